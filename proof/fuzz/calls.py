@@ -15,7 +15,7 @@ from typing import Any
 from xml.parsers.expat import ExpatError
 
 from oned.api.answers import LongAnswer
-from oned.api.flow import Envelope, Flow
+from oned.api.dispatcher import Dispatcher, Envelope
 from oned.api.forwarding import Forwarder
 from oned.api.services import Services
 from oned.api.turns import Account, Work
@@ -85,7 +85,7 @@ class Target:
         settings = Settings(options, 1000, 1000, 5.0, solo=True, fixed_id=None, name="fuzz")
         self._node = Node(store, settings, directory / "snapshots")
         registry = all_methods()
-        self._flow = Flow(Services(self._node, Config()), registry, Forwarder())
+        self._dispatcher = Dispatcher(Services(self._node, Config()), registry, Forwarder())
         self.calls = [
             (name, parameters)
             for name in registry.names()
@@ -117,7 +117,7 @@ class Target:
         return [list(self._store.rows(sql)) for sql in _OTHERS]
 
     async def _answer(self, body: bytes) -> bytes:
-        answer = await self._flow.answer(Envelope(body, Work(Account())))
+        answer = await self._dispatcher.answer(Envelope(body, Work(Account())))
         if isinstance(answer, LongAnswer):
             pieces = b"".join(answer.pieces)
             answer.close()

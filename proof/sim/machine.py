@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from typing_extensions import override
 
 from oned import daemon
-from oned.api.flow import Envelope, Flow
+from oned.api.dispatcher import Dispatcher, Envelope
 from oned.api.services import Services
 from oned.config import default_text, parse_config
 from oned.node import Node, Runtime, Settings
@@ -136,7 +136,7 @@ class Machine(Host):
         self.listening = False
         self.node: Node | None = None
         self.peers: SimPeers | None = None
-        self._flow: Flow | None = None
+        self._dispatcher: Dispatcher | None = None
         self.stopping = self._start_again = False
         self._conversations: list[asyncio.Task[Any]] = []
         self.loop.kill()
@@ -174,7 +174,9 @@ class Machine(Host):
         self.node = node
         self.peers = SimPeers(self, node.peer_events, self.world.zone_uuid)
         wall = lambda: self.clock.wall(self.world.agenda.now)  # noqa: E731
-        self._flow = Flow(Services(node, CONFIG, clock=wall), REGISTRY, SimForwarder(self))
+        self._dispatcher = Dispatcher(
+            Services(node, CONFIG, clock=wall), REGISTRY, SimForwarder(self)
+        )
         await node.start(self.peers)
 
     def _runtime(self) -> Runtime:
@@ -226,8 +228,8 @@ class Machine(Host):
         self._conversations.append(self.loop.create_task(converse()))
 
     async def answer(self, envelope: Envelope) -> bytes:
-        assert self._flow is not None
-        answer = await self._flow.answer(envelope)
+        assert self._dispatcher is not None
+        answer = await self._dispatcher.answer(envelope)
         assert isinstance(answer, bytes), "no call of the simulator asks for so much"
         return answer
 
@@ -238,7 +240,7 @@ class Machine(Host):
         if not self.up:
             return
         self.loop.kill()
-        self.listening, self.node, self.peers, self._flow = False, None, None, None
+        self.listening, self.node, self.peers, self._dispatcher = False, None, None, None
         network = self.world.network
         for connection in list(network.connections):
             for end in (connection.near, connection.far):

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 
 import aiohttp
 
-from oned.api.flow import Envelope
+from oned.api.dispatcher import Envelope
 from oned.api.forwarding import CONNECT_TIMEOUT_SECONDS, HOPS_HEADER, Forwarder
 from oned.api.turns import Account, Work
 from oned.errors import PeerError

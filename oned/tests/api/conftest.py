@@ -35,7 +35,7 @@ ENDPOINT = "http://localhost:2633/RPC2"
 
 
 class Database:
-    """``oned.api.ports.Front`` over one SQLite database; counts what it applied."""
+    """``oned.api.ports.ReplicatedDatabase`` over one SQLite database; counts what it applied."""
 
     def __init__(self) -> None:
         self.connection = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)

@@ -83,7 +83,7 @@ async def test_a_hand_over_not_seen_to_its_end_is_an_unknown_outcome(one, zone, 
     zone.can_hand_over = False
     with pytest.raises(pyone.OneInternalException, match=r"Outcome unknown: server 1 did not take"):
         await one("zone.transferleader", 0, 1)
-    monkeypatch.setattr("oned.api.orders.LEADER_KNOWN_SECONDS", 0.05)
+    monkeypatch.setattr("oned.api.effects.LEADER_KNOWN_SECONDS", 0.05)
     zone.can_hand_over, zone.elected = True, NO_SERVER
     with pytest.raises(pyone.OneInternalException, match=r"this server no longer leads"):
         await one("zone.transferleader", 0, 1)
@@ -111,7 +111,7 @@ async def test_a_disabled_zone_changes_its_leader(one, zone):
 
 async def test_servers_restart_when_it_is_their_turn(one, zone, monkeypatch):
     now = [1000.0]
-    monkeypatch.setattr("oned.api.orders.time.monotonic", lambda: now[0])
+    monkeypatch.setattr("oned.api.effects.time.monotonic", lambda: now[0])
     with pytest.raises(pyone.OneException, match="the leader does not know yet"):
         await one("zone.restartserver", 0, 1)
     now[0] += 10

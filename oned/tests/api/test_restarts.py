@@ -10,35 +10,35 @@ SETTLED = SETTLE_SECONDS + 1
 def led(term: int = 1) -> Restarts:
     """A leader's that has been asked before."""
     restarts = Restarts()
-    assert restarts.objection(A, {}, Term(term), 0.0) != ""
+    assert restarts.refusal(A, {}, Term(term), 0.0) != ""
     return restarts
 
 
 def test_one_at_a_time():
     restarts, term = led(), Term(1)
-    assert restarts.objection(A, {}, term, SETTLED) == ""
-    assert restarts.objection(B, {}, term, SETTLED) == "server 0 restarts"
-    assert restarts.objection(C, {}, term, SETTLED) == "server 0 restarts"
-    assert restarts.objection(B, {A: "server 0 is away"}, term, SETTLED + 2) == "server 0 is away"
-    assert restarts.objection(B, {}, term, SETTLED + 4) == ""
-    assert restarts.objection(C, {}, term, SETTLED + 4) == "server 1 restarts"
+    assert restarts.refusal(A, {}, term, SETTLED) == ""
+    assert restarts.refusal(B, {}, term, SETTLED) == "server 0 restarts"
+    assert restarts.refusal(C, {}, term, SETTLED) == "server 0 restarts"
+    assert restarts.refusal(B, {A: "server 0 is away"}, term, SETTLED + 2) == "server 0 is away"
+    assert restarts.refusal(B, {}, term, SETTLED + 4) == ""
+    assert restarts.refusal(C, {}, term, SETTLED + 4) == "server 1 restarts"
 
 
 def test_nobody_goes_while_another_is_unwell():
     restarts = led()
-    assert restarts.objection(A, {B: "b", C: "c"}, Term(1), SETTLED) == "b; c"
-    assert restarts.objection(A, {}, Term(1), SETTLED) == ""
+    assert restarts.refusal(A, {B: "b", C: "c"}, Term(1), SETTLED) == "b; c"
+    assert restarts.refusal(A, {}, Term(1), SETTLED) == ""
 
 
 def test_one_that_nobody_saw_go_holds_the_others_up_for_a_time():
     restarts = led()
-    assert restarts.objection(A, {}, Term(1), SETTLED) == ""
-    assert restarts.objection(A, {}, Term(1), SETTLED) == "", "it may ask again"
-    assert restarts.objection(B, {}, Term(1), SETTLED + AWAY_SECONDS - 1) != ""
-    assert restarts.objection(B, {}, Term(1), SETTLED + AWAY_SECONDS) == ""
+    assert restarts.refusal(A, {}, Term(1), SETTLED) == ""
+    assert restarts.refusal(A, {}, Term(1), SETTLED) == "", "it may ask again"
+    assert restarts.refusal(B, {}, Term(1), SETTLED + AWAY_SECONDS - 1) != ""
+    assert restarts.refusal(B, {}, Term(1), SETTLED + AWAY_SECONDS) == ""
 
 
 def test_new_leader_waits_for_what_it_cannot_know():
     restarts = led()
-    assert restarts.objection(A, {}, Term(2), SETTLED) != ""
-    assert restarts.objection(A, {}, Term(2), 2 * SETTLED) == ""
+    assert restarts.refusal(A, {}, Term(2), SETTLED) != ""
+    assert restarts.refusal(A, {}, Term(2), 2 * SETTLED) == ""

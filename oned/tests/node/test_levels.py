@@ -35,8 +35,8 @@ async def test_the_level_is_raised_when_the_last_server_knows_it(tmp_path):
 
 async def test_a_level_that_is_held_stays(tmp_path, monkeypatch):
     looks = []
-    tend = Levels.tend
-    monkeypatch.setattr(Levels, "tend", lambda self: (tend(self), looks.append(self)))
+    reconcile = Levels.reconcile
+    monkeypatch.setattr(Levels, "reconcile", lambda self: (reconcile(self), looks.append(self)))
     async with running_zone(tmp_path, former=SERVERS) as zone:
         leader = await zone.leader()
         await leader.propose(Change(levels.hold(leader.store, held=True)), term=leader.core.term)

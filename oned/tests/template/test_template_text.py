@@ -129,7 +129,7 @@ def test_a_value_that_xml_cannot_hold_is_refused(value):
         Vector({"A": value})
 
 
-def test_merge_replaces_names_and_removes_with_an_empty_vector():
+def test_merge_replaces_names_cascades_with_an_empty_vector():
     template = Template.parse("A=1 A=2 B=3 C=[X=1]")
     template.merge(Template.parse("A=[Y=1]\nC=[ ]\nD=4\nD=5"))
     assert template == Template.parse("B=3 A=[Y=1] D=4 D=5")

@@ -20,7 +20,7 @@ import structlog
 from aiohttp import web
 
 from oned.api.auth import Authenticator, TooManyGuesses
-from oned.api.ports import Front
+from oned.api.ports import ReplicatedDatabase
 from oned.errors import Busy, NotLeader, StorageError
 from oned.state import users
 from oned.storage.export import Export
@@ -51,15 +51,15 @@ class Backups:
     """Answers requests for backups of one server.
 
     Args:
-        front: the replicated database.
+        database: the replicated database.
         authenticator: who a user and password stand for.
         hook: see ``Hook``.
     """
 
     def __init__(
-        self, front: Front, authenticator: Authenticator, hook: Hook | None = None
+        self, database: ReplicatedDatabase, authenticator: Authenticator, hook: Hook | None = None
     ) -> None:
-        self._front = front
+        self._database = database
         self._authenticator = authenticator
         self._hook = hook
         self._under_way = asyncio.Lock()
@@ -90,8 +90,8 @@ class Backups:
         if session:
             caller = self._authenticator.caller(
                 session,
-                reader=self._front.reader,
-                version=self._front.table_version(users.KIND.table),
+                reader=self._database.reader,
+                version=self._database.table_version(users.KIND.table),
                 address=address,
             )
         if caller is None:
@@ -105,10 +105,12 @@ class Backups:
         # A follower waits until it has what was acknowledged anywhere before it was asked. Where
         # nobody can tell it, a backup of what it has is better than none.
         with suppress(NotLeader, Busy):
-            await self._front.read_barrier()
+            await self._database.read_barrier()
         try:
-            async with self._front.backup() as (path, export):
-                response, whole = await _send(request, path, export, self._front.status().server_id)
+            async with self._database.backup() as (path, export):
+                response, whole = await _send(
+                    request, path, export, self._database.status().server_id
+                )
                 size = export.size if whole else 0
                 return response
         except StorageError as error:

@@ -13,9 +13,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from oned.api import templates
+from oned.api.effects import Effects
 from oned.api.facts import Gathered, Unread
 from oned.api.holds import CHANGE_MAX, Hold, Room
-from oned.api.orders import Orders
 from oned.api.pending import Pending
 from oned.api.services import Services
 from oned.api.xmlrpc import write_success
@@ -53,7 +53,7 @@ class Changes:
 
     def __init__(self, services: Services) -> None:
         self._services = services
-        self._orders = Orders(services.front)
+        self._effects = Effects(services.database)
         self._pending = Pending()
         self._room = Room()
         self._term = Term(-1)
@@ -97,8 +97,8 @@ class Changes:
                 hold.keep_room(change)
         if change is not None:
             await asyncio.shield(change)  # it goes on when nobody waits for it any more
-        if decision.call.order is not None:
-            answer = await self._orders.carry_out(decision.call.order)
+        if decision.call.effect is not None:
+            answer = await self._effects.carry_out(decision.call.effect)
             return decision.answer if answer is None else write_success(answer)
         return decision.answer
 
@@ -107,7 +107,7 @@ class Changes:
     ) -> Decision | Key:
         """What a call comes to by what is true now, or what is about to change in it."""
         services = self._services
-        status = services.front.status()
+        status = services.database.status()
         if not status.serving or status.role not in (Role.LEADER, Role.SOLO):
             raise NotLeader("leadership was lost while the call waited")
         if status.term != self._term:
@@ -151,7 +151,7 @@ class Changes:
         call = decision.call
         if not call.changes:
             return None
-        change = self._services.front.propose(
+        change = self._services.database.propose(
             Change(call.changes), term=decision.term, configuration=call.configuration
         )
         self._ids |= call.ids

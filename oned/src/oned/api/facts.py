@@ -21,10 +21,10 @@ class Current:
         self._services = services
 
     def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:
-        return self._services.front.reader.rows(sql, parameters)
+        return self._services.database.reader.rows(sql, parameters)
 
     def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
-        return self._services.front.reader.scan(sql, parameters)
+        return self._services.database.reader.scan(sql, parameters)
 
     @property
     def rules(self) -> Rules:
@@ -79,7 +79,7 @@ class Gathered:
         if isinstance(question, _Key):
             self._cipher, self._has_cipher = self._services.vault.cipher(), True
             return
-        answer = self._answers[question] = self._services.front.reader.rows(*question)
+        answer = self._answers[question] = self._services.database.reader.rows(*question)
         self.keys.update(rows.read(question, answer))
 
     def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:

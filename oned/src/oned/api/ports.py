@@ -12,7 +12,7 @@ from oned.state.entry import Change, Reader
 from oned.storage.export import Export
 
 
-class Front(Protocol):
+class ReplicatedDatabase(Protocol):
     """The replicated database as one API call sees it."""
 
     @property

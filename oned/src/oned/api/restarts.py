@@ -27,7 +27,7 @@ class Restarts:
         self._let_go = 0.0
         self._was_away = False
 
-    def objection(
+    def refusal(
         self, server: ServerId, unwell: Mapping[ServerId, str], term: Term, now: float
     ) -> str:
         """Why a server must not restart yet; empty when it is let go.

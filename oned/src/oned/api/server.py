@@ -1,4 +1,4 @@
-"""The public port: HTTP around the flow of calls."""
+"""The public port: HTTP around the dispatcher of calls."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from aiohttp import web
 from oned.api import backups
 from oned.api.answers import LongAnswer
 from oned.api.bodies import SMALL, Bodies, Refused
-from oned.api.flow import Envelope, Flow, RequestHook
+from oned.api.dispatcher import Dispatcher, Envelope, RequestHook
 from oned.api.forwarding import (
     CONSISTENCY_HEADER,
     HOPS_HEADER,
@@ -24,7 +24,7 @@ from oned.api.forwarding import (
     NOT_RUN_HEADER,
     Forwarder,
 )
-from oned.api.ports import Front
+from oned.api.ports import ReplicatedDatabase
 from oned.api.services import Services
 from oned.api.turns import Work, pause
 from oned.api.xmlrpc import write_fault
@@ -80,7 +80,7 @@ class ApiServer:
     """XML-RPC on ``LISTEN_ADDRESS:PORT``.
 
     Args:
-        front: the replicated database.
+        database: the replicated database.
         config: oned.conf.
         requests: called once a call with method, outcome and seconds.
         backup: called once a backup with outcome, seconds and bytes.
@@ -93,7 +93,7 @@ class ApiServer:
 
     def __init__(
         self,
-        front: Front,
+        database: ReplicatedDatabase,
         config: Config,
         *,
         requests: RequestHook | None = None,
@@ -109,10 +109,12 @@ class ApiServer:
         self._forwarder = forwarder or Forwarder(
             context=None if certificates is None else certificates.client
         )
-        services = Services(front, config, keys=keys, rejected=rejected)
+        services = Services(database, config, keys=keys, rejected=rejected)
         self._turns = services.turns
-        self._flow = Flow(services, registry or all_methods(), self._forwarder, requests)
-        self._backups = backups.Backups(front, services.authenticator, backup)
+        self._dispatcher = Dispatcher(
+            services, registry or all_methods(), self._forwarder, requests
+        )
+        self._backups = backups.Backups(database, services.authenticator, backup)
         self._rejected = rejected or _ignore
         self._bodies = Bodies(
             min(config.xmlrpc.message_size, BODY_MAX),
@@ -192,7 +194,7 @@ class ApiServer:
                 while self._under_way:
                     self._all_answered.clear()
                     await self._all_answered.wait()
-        self._flow.is_stopping = True
+        self._dispatcher.is_stopping = True
         for task in list(self._under_way):
             task.cancel()
         if self._under_way:
@@ -262,7 +264,7 @@ class ApiServer:
         """Answer a request that has arrived."""
         headers = request.headers
         with self._at_work(request):
-            answer = await self._flow.answer(
+            answer = await self._dispatcher.answer(
                 Envelope(
                     body,
                     work,
@@ -308,7 +310,7 @@ class ApiServer:
         return response
 
     def _refuse_long(self, start: bytes, work: Work) -> web.Response | None:
-        refusal = self._flow.refusal(start, work)
+        refusal = self._dispatcher.refusal(start, work)
         if refusal is None:
             return None
         self._rejected("long_request_without_session")

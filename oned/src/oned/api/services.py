@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Generic, TypeVar
 
 from oned.api.auth import Authenticator
-from oned.api.ports import Front
+from oned.api.ports import ReplicatedDatabase
 from oned.api.turns import Turns
 from oned.api.vault import Vault
 from oned.config import Config
@@ -27,17 +27,19 @@ T = TypeVar("T")
 class Followed(Generic[T]):
     """What is read from one table, again only after that has changed."""
 
-    def __init__(self, front: Front, table: str, read: Callable[[Reader], T]) -> None:
-        self._front = front
+    def __init__(
+        self, database: ReplicatedDatabase, table: str, read: Callable[[Reader], T]
+    ) -> None:
+        self._database = database
         self._table = table
         self._read = read
         self._found: tuple[int, T] | None = None
 
     @property
     def value(self) -> T:
-        version = self._front.table_version(self._table)
+        version = self._database.table_version(self._table)
         if self._found is None or self._found[0] != version:
-            self._found = version, self._read(self._front.reader)
+            self._found = version, self._read(self._database.reader)
         return self._found[1]
 
 
@@ -45,7 +47,7 @@ class Services:
     """What all calls of a server share.
 
     Args:
-        front: the replicated database.
+        database: the replicated database.
         config: oned.conf.
         clock: seconds since the epoch.
         keys: files that may hold the key of encrypted attributes.
@@ -54,14 +56,14 @@ class Services:
 
     def __init__(
         self,
-        front: Front,
+        database: ReplicatedDatabase,
         config: Config,
         *,
         clock: Callable[[], float] = time.time,
         keys: Sequence[Path] = (),
         rejected: Callable[[str], object] | None = None,
     ) -> None:
-        self.front = front
+        self.database = database
         self.config = config
         self.turns = Turns()
         self.vault = Vault(keys)
@@ -74,12 +76,12 @@ class Services:
         self._clock = clock
         zone_id = config.federation.zone_id
         self._rules = Followed(
-            front, rules.TABLE, lambda tables: Rules.read(tables, zone_id=zone_id)
+            database, rules.TABLE, lambda tables: Rules.read(tables, zone_id=zone_id)
         )
         self._disabled = Followed(
-            front, zones.KIND.table, lambda tables: zones.is_disabled(tables, zone_id)
+            database, zones.KIND.table, lambda tables: zones.is_disabled(tables, zone_id)
         )
-        self._level = Followed(front, attributes.TABLE, levels.of)
+        self._level = Followed(database, attributes.TABLE, levels.of)
 
     @property
     def rules(self) -> Rules:
@@ -99,7 +101,7 @@ class Services:
         """
         if method.level <= self._level.value:
             return
-        lagging = ", ".join(self.front.lagging(method.level))
+        lagging = ", ".join(self.database.lagging(method.level))
         reason = (
             f"these run a former release, or are not connected: {lagging}"
             if lagging
@@ -113,7 +115,7 @@ class Services:
             method=method,
             caller=caller,
             facts=facts,
-            servers=self.front,
+            servers=self.database,
             config=self.config,
             now=int(self._clock()),
             fresh=secrets.token_hex(32),

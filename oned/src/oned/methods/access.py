@@ -21,7 +21,7 @@ _IDS_IN_STATEMENT_MAX = 20_000
 
 
 @dataclass(frozen=True, slots=True)
-class Want:
+class AccessCheck:
     """A right that a call needs, on an object or (``oid`` -1) on a type.
 
     Attributes:
@@ -42,9 +42,11 @@ class Want:
         return f"{self.right.name} {self.type.name}{where}"
 
 
-def wants(right: Right, target: PoolObject | Header, kind: Kind, *, lock: bool = True) -> Want:
+def needs(
+    right: Right, target: PoolObject | Header, kind: Kind, *, lock: bool = True
+) -> AccessCheck:
     """The right on one object; ``lock`` is False where a lock does not hinder."""
-    return Want(
+    return AccessCheck(
         right,
         kind.type,
         target.oid,
@@ -56,36 +58,36 @@ def wants(right: Right, target: PoolObject | Header, kind: Kind, *, lock: bool =
     )
 
 
-def create(kind: Kind) -> Want:
-    return Want(Right.CREATE, kind.type)
+def create(kind: Kind) -> AccessCheck:
+    return AccessCheck(Right.CREATE, kind.type)
 
 
-def refusal(caller: Caller, want: Want, rules: Rules) -> str:
+def refusal(caller: Caller, check: AccessCheck, rules: Rules) -> str:
     """Why ``caller`` does not have a right; empty when it does."""
-    if want.blocked:
+    if check.blocked:
         if caller.is_admin:
-            return f"{want.type.name} is locked. [{want.oid}]"
+            return f"{check.type.name} is locked. [{check.oid}]"
     elif caller.is_admin:
         return ""
-    elif _permitted(caller, want, rules):
-        reason = delegation.objection(caller, want.right, want.type, want.target, rules)
-        return f"Not authorized to perform {want}: {reason}" if reason else ""
-    return f"Not authorized to perform {want}"
+    elif _permitted(caller, check, rules):
+        reason = delegation.refusal(caller, check.right, check.type, check.target, rules)
+        return f"Not authorized to perform {check}: {reason}" if reason else ""
+    return f"Not authorized to perform {check}"
 
 
-def _permitted(caller: Caller, want: Want, rules: Rules) -> bool:
-    permissions = want.permissions
-    if want.oid >= 0:
+def _permitted(caller: Caller, check: AccessCheck, rules: Rules) -> bool:
+    permissions = check.permissions
+    if check.oid >= 0:
         # A session for one group has no part in what its user owns in others.
-        is_user = want.type is ObjectType.USER
-        is_open = not caller.restricted or want.gid in caller.groups or is_user
-        if want.uid == caller.uid and is_open and permissions.owner(want.right):
+        is_user = check.type is ObjectType.USER
+        is_open = not caller.restricted or check.gid in caller.groups or is_user
+        if check.uid == caller.uid and is_open and permissions.owner(check.right):
             return True
-        if want.gid in caller.groups and permissions.group(want.right):
+        if check.gid in caller.groups and permissions.group(check.right):
             return True
-        if permissions.other(want.right):
+        if permissions.other(check.right):
             return True
-    return rules.allow(caller, want.right, want.type, want.oid, want.gid)
+    return rules.allow(caller, check.right, check.type, check.oid, check.gid)
 
 
 class Condition(NamedTuple):

@@ -10,9 +10,9 @@ from typing import Protocol, TypeVar
 
 from oned.config import Config
 from oned.methods import access
-from oned.methods.access import Want, wants
+from oned.methods.access import AccessCheck, needs
+from oned.methods.effects import Effect
 from oned.methods.failures import internal, not_found, unauthorized
-from oned.methods.orders import Order
 from oned.raft.types import Configuration, Follower, RaftStatus, ServerId
 from oned.state import counters
 from oned.state.callers import Caller
@@ -85,12 +85,12 @@ class Call:
         changes: the statements of its change.
         configuration: the member set after it, if it changes.
         ids: those that it gives to new objects, the last one by table.
-        order: what is to be done beside the tables.
+        effect: what is to be done beside the tables.
     """
 
     __slots__ = (
         *("caller", "changes", "config", "configuration", "fresh", "ids", "method", "now"),
-        *("order", "reader", "servers"),
+        *("effect", "reader", "servers"),
     )
 
     def __init__(
@@ -114,7 +114,7 @@ class Call:
         self.changes: tuple[Statement, ...] = ()
         self.configuration: Configuration | None = None
         self.ids: dict[str, int] = {}
-        self.order: Order | None = None
+        self.effect: Effect | None = None
 
     def again(self) -> Call:
         """The same call, before anything was decided."""
@@ -148,7 +148,7 @@ class Call:
             raise not_found(model.KIND.word, oid)
         return found
 
-    def obtain(self, model: type[T], oid: int, right: Right, *, lock: bool = True) -> T:
+    def load_authorized(self, model: type[T], oid: int, right: Right, *, lock: bool = True) -> T:
         """The object with this id, for a caller with ``right`` on it.
 
         Raises:
@@ -156,19 +156,19 @@ class Call:
                 who has the right on all of it learns that there is no such object.
         """
         if oid < 0:
-            self.authorize(Want(right, model.KIND.type))
+            self.authorize(AccessCheck(right, model.KIND.type))
         found = self.load(model, oid)
-        self.authorize(wants(right, found, model.KIND, lock=lock))
+        self.authorize(needs(right, found, model.KIND, lock=lock))
         return found
 
-    def authorize(self, *wanted: Want) -> None:
+    def authorize(self, *wanted: AccessCheck) -> None:
         """Let the call go on only with all rights in ``wanted``.
 
         Raises:
             Failure: AUTHORIZATION, naming each right that is missing.
         """
         rules = self.rules
-        missing = [text for want in wanted if (text := access.refusal(self.caller, want, rules))]
+        missing = [text for check in wanted if (text := access.refusal(self.caller, check, rules))]
         if missing:
             raise unauthorized(self.caller.uid, "; ".join(missing))
 

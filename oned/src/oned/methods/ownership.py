@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TypeVar
 
-from oned.methods.access import wants
+from oned.methods.access import needs
 from oned.methods.call import Call
 from oned.methods.failures import Code, Failure, action, internal
 from oned.methods.registry import Parameter, Registry, Type, integer
@@ -43,7 +43,7 @@ def register_chmod(registry: Registry, resource: Resource[T]) -> None:
             )
         needs_admin = any(bits[position] != KEEP for position in _ADMIN_BITS)
         right = Right.ADMIN if needs_admin else Right.MANAGE
-        call.authorize(wants(right, found, resource.kind))
+        call.authorize(needs(right, found, resource.kind))
         try:
             found.permissions = old.changed(bits)
         except ValueError as error:
@@ -68,11 +68,11 @@ def register_chown(registry: Registry, resource: Resource[T]) -> None:
         user = call.load(User, uid) if uid >= 0 else None
         group = call.load(Group, gid) if gid >= 0 else None
         found = call.load(resource.model, oid)
-        wanted = [wants(Right.MANAGE, found, resource.kind)]
+        wanted = [needs(Right.MANAGE, found, resource.kind)]
         if user and uid != found.uid:
-            wanted.append(wants(Right.MANAGE, user, User.KIND))
+            wanted.append(needs(Right.MANAGE, user, User.KIND))
         if group and gid != found.gid:
-            wanted.append(wants(Right.USE, group, Group.KIND))
+            wanted.append(needs(Right.USE, group, Group.KIND))
         call.authorize(*wanted)
         if user:
             found.uid, found.uname = uid, user.name
@@ -97,7 +97,7 @@ def register_lock(registry: Registry, resource: Resource[T]) -> None:
     """``lock(id, level, test=false)`` and ``unlock(id)``."""
 
     def lock(call: Call, oid: int, level: int, test: bool) -> int:
-        found = call.obtain(resource.model, oid, Right.MANAGE, lock=False)
+        found = call.load_authorized(resource.model, oid, Right.MANAGE, lock=False)
         stored = LOCK_LEVELS.get(level)
         if stored is None:
             raise action("Wrong lock level specified")
@@ -110,7 +110,7 @@ def register_lock(registry: Registry, resource: Resource[T]) -> None:
         return oid
 
     def unlock(call: Call, oid: int) -> int:
-        found = call.obtain(resource.model, oid, Right.MANAGE, lock=False)
+        found = call.load_authorized(resource.model, oid, Right.MANAGE, lock=False)
         if found.lock is None:
             return oid
         if found.lock.owner != call.caller.uid and not call.caller.is_admin:

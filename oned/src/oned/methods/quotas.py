@@ -46,7 +46,7 @@ class Limits:
     def at_end(self, call: Call) -> str:
         return self.holder.defaults_xml(self.holder.load_defaults(call.reader))
 
-    def and_remove(self, _call: Call, oid: int) -> tuple[Statement, ...]:
+    def cascade(self, _call: Call, oid: int) -> tuple[Statement, ...]:
         return (self.holder.table.remove(oid),)
 
 
@@ -55,7 +55,7 @@ def register(registry: Registry, resource: Resource[T], holder: Holder) -> None:
     noun = resource.noun
 
     def set_quota(call: Call, oid: int, given: Given) -> int:
-        call.obtain(resource.model, oid, Right.ADMIN)
+        call.load_authorized(resource.model, oid, Right.ADMIN)
         if oid == ONEADMIN:
             raise action(f"Cannot set quotas for oneadmin {noun}")
         if resource.kind is User.KIND and not delegation.may_limit(call.caller, oid, call.rules):

@@ -1,6 +1,6 @@
 """The one way in which a method is declared: name, parameters, where it runs, handler.
 
-Each resource's module registers its methods here; the call's flow (``oned.api.flow``) reads the
+Each resource's module registers its methods here; ``oned.api.dispatcher`` reads the
 declaration and knows no method by name. Introspection is answered from the same declarations.
 """
 

@@ -16,7 +16,7 @@ from oned.template import Template
 T = TypeVar("T", bound=PoolObject)
 
 
-def _no_objection(_call: Call, _found: PoolObject) -> str | None:
+def _no_delete_blocker(_call: Call, _found: PoolObject) -> str | None:
     return None
 
 
@@ -45,7 +45,7 @@ SYSTEM_IDS = 100
 
 
 def system_stays(_call: Call, found: PoolObject) -> str | None:
-    """The objection to deleting what is OpenNebula's own."""
+    """What blocks deleting what is OpenNebula's own."""
     if found.oid >= SYSTEM_IDS:
         return None
     return f"System {found.KIND.word.title()}s (ID < {SYSTEM_IDS}) cannot be deleted."
@@ -66,7 +66,7 @@ class Beside(Protocol):
         """Elements behind the last one."""
         ...
 
-    def and_remove(self, call: Call, oid: int) -> tuple[Statement, ...]:
+    def cascade(self, call: Call, oid: int) -> tuple[Statement, ...]:
         """What goes when an object is deleted."""
         ...
 
@@ -92,11 +92,11 @@ class Resource(Generic[T]):
         rename_right: needed for ``rename``.
         delete_right: needed for ``delete``.
         self_id: of the caller's own object, that the id -1 means; None where it means nothing.
-        objection: why an object cannot be deleted now; None when it can.
-        and_remove: what else changes when an object is deleted. What names it goes in any case.
+        delete_blocker: why an object cannot be deleted now; None when it can.
+        cascade: what else changes when an object is deleted. What names it goes in any case.
         renamed: what else changes with an object's name.
         keep: puts into a new template what the caller does not see of the old one.
-        settle: puts a model in order after its template was changed.
+        normalize: puts a model in order after its template was changed.
         quota: from owner and id, what refuses an object that its owner has no room for, as it is
             to be written. It reads first, and looks at the object later.
         show: what the caller may read of an object, from id and stored body.
@@ -109,11 +109,11 @@ class Resource(Generic[T]):
     rename_right: Right = Right.MANAGE
     delete_right: Right = Right.MANAGE
     self_id: Callable[[Call], int] | None = None
-    objection: Callable[[Call, T], str | None] = _no_objection
-    and_remove: Callable[[Call, T], tuple[Statement, ...]] = _nothing_else
+    delete_blocker: Callable[[Call, T], str | None] = _no_delete_blocker
+    cascade: Callable[[Call, T], tuple[Statement, ...]] = _nothing_else
     renamed: Callable[[Call, T], tuple[Statement, ...]] = _nothing_else
     keep: Callable[[Call, T, Template], None] = _nothing_hidden
-    settle: Callable[[T], None] = _unchanged
+    normalize: Callable[[T], None] = _unchanged
     quota: Callable[[Call, int, int], Callable[[T], None]] = _no_quota
     show: Callable[[Call, int, str], str] = _as_stored
     beside: Beside | None = None

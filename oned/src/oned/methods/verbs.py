@@ -12,7 +12,7 @@ from functools import partial
 from typing import TypeVar
 
 from oned.methods import lists, sealing
-from oned.methods.access import Want, wants
+from oned.methods.access import AccessCheck, needs
 from oned.methods.call import Call
 from oned.methods.failures import (
     Code,
@@ -87,10 +87,10 @@ def register_info(
         found = objects.read_body(call.reader, resource.kind, oid) if oid >= 0 else None
         if found is None:
             if oid < 0:
-                call.authorize(Want(Right.USE, resource.kind.type))
+                call.authorize(AccessCheck(Right.USE, resource.kind.type))
             raise not_found(resource.kind.word, oid)
         header, body = found
-        call.authorize(wants(Right.USE, header, resource.kind, lock=False))
+        call.authorize(needs(Right.USE, header, resource.kind, lock=False))
         body = resource.show(call, oid, sealing.shown(call, resource.model, body, clear=decrypt))
         if resource.beside is None:
             return body
@@ -140,7 +140,7 @@ def register_update(registry: Registry, resource: Resource[T]) -> None:
     """``update(id, template, append=0)``."""
 
     def update(call: Call, oid: int, given: Given, how: int) -> int:
-        found = call.obtain(resource.model, oid, resource.update_right)
+        found = call.load_authorized(resource.model, oid, resource.update_right)
         check_quota = resource.quota(call, found.uid, oid)
         if how not in (REPLACE, APPEND):
             raise wrong_parameter("Wrong update type")
@@ -157,7 +157,7 @@ def register_update(registry: Registry, resource: Resource[T]) -> None:
             colon = "" if how == APPEND else ":"
             raise internal(f"Cannot update template. {wrong} restricted attribute{colon} {path}")
         old, found.template = found.template, new
-        resource.settle(found)
+        resource.normalize(found)
         sealed = sealing.seal(call, resource.kind, new, old=old)
         check_quota(found)
         call.change(*sealed, found.update())
@@ -215,7 +215,7 @@ def register_rename(registry: Registry, resource: Resource[T]) -> None:
         found = call.load(resource.model, oid)
         if found.name == name:
             return oid
-        call.authorize(wants(resource.rename_right, found, resource.kind))
+        call.authorize(needs(resource.rename_right, found, resource.kind))
         word = resource.kind.word
         taken = objects.named(call.reader, resource.kind, name) if resource.kind.taken_by else None
         if taken is not None:
@@ -243,8 +243,8 @@ def register_delete(registry: Registry, resource: Resource[T]) -> None:
     """``delete(id)``, with the rules that name the object."""
 
     def delete(call: Call, oid: int) -> int:
-        found = call.obtain(resource.model, oid, resource.delete_right)
-        reason = resource.objection(call, found)
+        found = call.load_authorized(resource.model, oid, resource.delete_right)
+        reason = resource.delete_blocker(call, found)
         if reason:
             raise action(f"Cannot delete {resource.kind.word}. {reason}")
         call.change(*removal(call, resource, found))
@@ -262,5 +262,5 @@ def register_delete(registry: Registry, resource: Resource[T]) -> None:
 def removal(call: Call, resource: Resource[T], found: T) -> tuple[Statement, ...]:
     """The statements that remove an object and everything that names it."""
     rules = [rule for rule in call.rules.rules if rule.names(resource.kind.type, found.oid)]
-    beside = resource.beside.and_remove(call, found.oid) if resource.beside else ()
-    return (found.delete(), *access_rules.delete(rules), *resource.and_remove(call, found), *beside)
+    beside = resource.beside.cascade(call, found.oid) if resource.beside else ()
+    return (found.delete(), *access_rules.delete(rules), *resource.cascade(call, found), *beside)

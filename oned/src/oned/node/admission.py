@@ -82,7 +82,7 @@ class Admission:
             raise PeerError(f"{link.name} is not a member of this zone")
         return link.hello
 
-    def tend(self) -> None:
+    def reconcile(self) -> None:
         """As the leader: see to it that there is a key. A former release made none."""
         if not self.keys and (self._renewal is None or self._renewal.done()):
             self._renewal = asyncio.create_task(self._begin())

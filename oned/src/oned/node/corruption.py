@@ -212,7 +212,7 @@ class CorruptionCheck:
 
     # --- as the leader ---------------------------------------------------------------------
 
-    def tend(self, now: float) -> None:
+    def reconcile(self, now: float) -> None:
         """Begin the next comparison when it is time. Called while this server leads."""
         is_wanted = self._pass_seconds > 0 and len(self._replica.core.voters) > 1
         if is_wanted and now >= self._next and not self._is_comparing:

@@ -79,12 +79,12 @@ class Driver:
             core.tick(now)
         if core.leadership is not None:
             if core.serving:
-                self._membership.tend(now)
-                self._admission.tend()
-                self._levels.tend()
-                self._corruption.tend(now)
+                self._membership.reconcile(now)
+                self._admission.reconcile()
+                self._levels.reconcile()
+                self._corruption.reconcile(now)
             # Not only when it serves: its no-op may wait for the very server that needs one.
-            self._snapshots.tend()
+            self._snapshots.reconcile()
         self._roles.note()
         self._peer_handler.reach_members()
         self._peer_handler.tell_news(now)

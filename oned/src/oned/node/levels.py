@@ -44,7 +44,7 @@ class Levels:
                 known[member.name] = 0 if hello is None else levels.supported(hello.supports)
         return levels.lagging(known, wanted)
 
-    def tend(self) -> None:
+    def reconcile(self) -> None:
         """As the leader: raise the level, unless something is in the way."""
         store, latest = self._replica.store, self._settings.latest_level
         if store.facts.level >= latest or self._replica.core.change_pending:

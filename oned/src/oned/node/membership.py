@@ -96,7 +96,7 @@ class Membership:
         if member is not None and not is_bound(link, member):
             self._replica.core.forget_progress(member.server_id)
 
-    def tend(self, now: float) -> None:
+    def reconcile(self, now: float) -> None:
         """Look at every member once; at most one change is proposed at a time."""
         core = self._replica.core
         configuration = core.configuration

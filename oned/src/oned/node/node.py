@@ -265,7 +265,7 @@ class Node:
         """Run something beside the steps; ``stop`` waits for it."""
         self._steps.spawn(work)
 
-    # --- what the API asks (oned.api.ports.Front) ------------------------------------
+    # --- what the API asks (oned.api.ports.ReplicatedDatabase) ------------------------------------
 
     @property
     def store(self) -> Store:
@@ -297,7 +297,7 @@ class Node:
     def propose(
         self, change: Change, *, term: Term, configuration: Configuration | None = None
     ) -> asyncio.Future[None]:
-        """See ``oned.api.ports.Front.propose``."""
+        """See ``oned.api.ports.ReplicatedDatabase.propose``."""
         core = self._replica.core
         if not core.is_leading or core.term != term:
             raise NotLeader("this server does not lead")
@@ -313,7 +313,7 @@ class Node:
         return done
 
     async def read_barrier(self) -> None:
-        """See ``oned.api.ports.Front.read_barrier``."""
+        """See ``oned.api.ports.ReplicatedDatabase.read_barrier``."""
         now, core = self._now(), self._replica.core
         if core.lease_read(now):
             if core.leadership is not None and core.applied < core.commit:
@@ -343,24 +343,24 @@ class Node:
         return await self.roles.transfer(to)
 
     def backup(self) -> AbstractAsyncContextManager[tuple[Path, Export]]:
-        """See ``oned.api.ports.Front.backup``."""
+        """See ``oned.api.ports.ReplicatedDatabase.backup``."""
         return self.snapshots.backup()
 
     def successor(self) -> ServerId | None:
-        """See ``oned.api.ports.Front.successor``."""
+        """See ``oned.api.ports.ReplicatedDatabase.successor``."""
         leadership = self._replica.core.leadership
         return None if leadership is None else leadership.successor()
 
     def lagging(self, level: int) -> tuple[str, ...]:
-        """See ``oned.api.ports.Front.lagging``."""
+        """See ``oned.api.ports.ReplicatedDatabase.lagging``."""
         return self._levels.lagging(level)
 
     def follower(self, server_id: ServerId) -> Follower | None:
-        """See ``oned.api.ports.Front.follower``."""
+        """See ``oned.api.ports.ReplicatedDatabase.follower``."""
         return self._report.of_follower(server_id)
 
     def troubles(self) -> list[str]:
-        """See ``oned.api.ports.Front.troubles``."""
+        """See ``oned.api.ports.ReplicatedDatabase.troubles``."""
         return list(self._report.of_troubles())
 
     async def reset_server(self, server_id: ServerId) -> None:

@@ -37,7 +37,7 @@ An election takes less, and clients wait longer; beyond that the outcome is unkn
 
 
 class Propose(Protocol):
-    """Has a change replicated: see ``oned.api.ports.Front.propose``."""
+    """Has a change replicated: see ``oned.api.ports.ReplicatedDatabase.propose``."""
 
     def __call__(
         self, change: Change, *, term: Term, configuration: Configuration | None = None

@@ -43,7 +43,7 @@ class Report:
         self._now = now
 
     def of_raft(self) -> RaftStatus:
-        """See ``oned.api.ports.Front.status``."""
+        """See ``oned.api.ports.ReplicatedDatabase.status``."""
         core = self._replica.core
         return RaftStatus(
             server_id=core.server_id,
@@ -60,7 +60,7 @@ class Report:
         )
 
     def of_troubles(self) -> Iterator[str]:
-        """See ``oned.api.ports.Front.troubles``."""
+        """See ``oned.api.ports.ReplicatedDatabase.troubles``."""
         database = self._status.database
         if database != "ok":
             yield f"takes no part in the zone: its database is {database}"
@@ -73,7 +73,7 @@ class Report:
         yield from self._observers.troubles()
 
     def of_follower(self, server_id: ServerId) -> Follower | None:
-        """See ``oned.api.ports.Front.follower``."""
+        """See ``oned.api.ports.ReplicatedDatabase.follower``."""
         core = self._replica.core
         progress = core.leadership.progress.get(server_id) if core.leadership else None
         if progress is None:

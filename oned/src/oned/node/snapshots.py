@@ -85,7 +85,7 @@ class Snapshots:
 
     @asynccontextmanager
     async def backup(self) -> AsyncIterator[tuple[Path, Export]]:
-        """See ``oned.api.ports.Front.backup``."""
+        """See ``oned.api.ports.ReplicatedDatabase.backup``."""
         core = self._replica.core
         if not core.initialised:
             raise StorageError("this server holds no zone yet")
@@ -107,7 +107,7 @@ class Snapshots:
 
     # --- as the leader -------------------------------------------------------------
 
-    def tend(self) -> None:
+    def reconcile(self) -> None:
         """Start a stream to each server that needs one and is there to take it."""
         core = self._replica.core
         for server_id in core.snapshots_wanted():

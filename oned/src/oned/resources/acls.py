@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from oned.methods.access import Want
+from oned.methods.access import AccessCheck
 from oned.methods.call import Call
 from oned.methods.failures import internal
 from oned.methods.registry import Parameter, Registry, Type, Where, integer, string
@@ -29,7 +29,7 @@ FIRST_RULES = (
 )
 """What a new zone has: users create, everybody sees zones and marketplaces."""
 
-_MANAGE = Want(Right.MANAGE, ObjectType.ACL)
+_MANAGE = AccessCheck(Right.MANAGE, ObjectType.ACL)
 _NEEDED = (str(_MANAGE),)
 
 

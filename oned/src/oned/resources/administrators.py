@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from oned.methods.access import wants
+from oned.methods.access import needs
 from oned.methods.call import Call
 from oned.methods.failures import internal, unauthorized
 from oned.methods.registry import Registry, integer
@@ -54,7 +54,7 @@ def rules_of(uid: int, gid: int) -> tuple[Rule, ...]:
 
 def _obtain(call: Call, oid: int, uid: int) -> Group:
     group, user = call.load(Group, oid), call.load(User, uid)
-    call.authorize(wants(Right.ADMIN, group, Group.KIND), wants(Right.ADMIN, user, User.KIND))
+    call.authorize(needs(Right.ADMIN, group, Group.KIND), needs(Right.ADMIN, user, User.KIND))
     return group
 
 

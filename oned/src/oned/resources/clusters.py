@@ -48,7 +48,7 @@ class Cluster(PoolObject):
         return (cls(oid=DEFAULT, name="default"),)
 
 
-def _objection(call: Call, cluster: Cluster) -> str | None:
+def _delete_blocker(call: Call, cluster: Cluster) -> str | None:
     if stays := system_stays(call, cluster):
         return stays
     for members in ("hosts", "datastores", "vnets"):
@@ -58,7 +58,7 @@ def _objection(call: Call, cluster: Cluster) -> str | None:
 
 
 RESOURCE: Resource[Cluster] = Resource(
-    noun="cluster", model=Cluster, delete_right=Right.ADMIN, objection=_objection
+    noun="cluster", model=Cluster, delete_right=Right.ADMIN, delete_blocker=_delete_blocker
 )
 
 

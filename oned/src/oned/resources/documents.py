@@ -8,7 +8,7 @@ from functools import partial
 from typing import ClassVar
 
 from oned.methods import lists, ownership, sealing, verbs
-from oned.methods.access import Condition, create, wants
+from oned.methods.access import Condition, create, needs
 from oned.methods.call import Call
 from oned.methods.failures import Code, Failure, internal
 from oned.methods.given import Given
@@ -128,7 +128,7 @@ def _allocate(call: Call, given: Given, kind: int) -> int:
 
 def _clone(call: Call, oid: int, name: str) -> int:
     source = call.load(Document, oid)
-    call.authorize(wants(Right.USE, source, Document.KIND), create(Document.KIND))
+    call.authorize(needs(Right.USE, source, Document.KIND), create(Document.KIND))
     return _insert(call, name, source.type, source.template)
 
 

@@ -37,14 +37,14 @@ class _LimitsAndVlans(Limits):
             for oid, own in zip(oids, limits, strict=True)
         ]
 
-    def and_remove(self, call: Call, oid: int) -> tuple[Statement, ...]:
+    def cascade(self, call: Call, oid: int) -> tuple[Statement, ...]:
         # Servers of a former release do not have the table of the rules.
         has_rules = vlans.RULES.read(call.reader, oid) is not None
         rules = (vlans.RULES.remove(oid),) if has_rules else ()
-        return (*Limits.and_remove(self, call, oid), *rules)
+        return (*Limits.cascade(self, call, oid), *rules)
 
 
-def _objection(call: Call, group: Group) -> str | None:
+def _delete_blocker(call: Call, group: Group) -> str | None:
     return system_stays(call, group) or (
         f"Group {group.oid} is not empty." if group.users else None
     )
@@ -56,7 +56,7 @@ RESOURCE: Resource[Group] = Resource(
     update_right=Right.ADMIN,
     delete_right=Right.ADMIN,
     self_id=lambda call: call.caller.gid,
-    objection=_objection,
+    delete_blocker=_delete_blocker,
     beside=_LimitsAndVlans(quota_state.GROUPS),
 )
 
@@ -95,7 +95,7 @@ def _allocate(call: Call, name: str) -> int:
 
 
 def _set_vlans(call: Call, oid: int, given: Given) -> int:
-    call.obtain(Group, oid, Right.ADMIN)
+    call.load_authorized(Group, oid, Right.ADMIN)
     try:
         rules = vlans.written(oid, given.read())
     except (TemplateError, vlans.VlanError) as error:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import ClassVar
 
 from oned.methods import verbs
-from oned.methods.access import create, wants
+from oned.methods.access import create, needs
 from oned.methods.call import Call
 from oned.methods.failures import internal
 from oned.methods.registry import Registry, integer, string
@@ -73,7 +73,7 @@ class Host(PoolObject):
     vms: set[int] = field(default_factory=set)
     monitoring: None = None
 
-    def settle_template(self) -> None:
+    def normalize_template(self) -> None:
         """Its drivers stand in the template, too: an update may name others, not remove them."""
         self.im_mad = self.template.get("IM_MAD") or self.im_mad
         self.vm_mad = self.template.get("VM_MAD") or self.vm_mad
@@ -81,11 +81,11 @@ class Host(PoolObject):
         self.template.set("VM_MAD", self.vm_mad)
 
 
-def _objection(_call: Call, host: Host) -> str | None:
+def _delete_blocker(_call: Call, host: Host) -> str | None:
     return "Can not remove a host with running VMs" if host.share["RUNNING_VMS"] else None
 
 
-def _and_remove(call: Call, host: Host) -> tuple[Statement, ...]:
+def _cascade(call: Call, host: Host) -> tuple[Statement, ...]:
     cluster = call.load(Cluster, host.cluster_id)
     cluster.hosts.discard(host.oid)
     return (cluster.update(),)
@@ -97,9 +97,9 @@ RESOURCE: Resource[Host] = Resource(
     rename_right=Right.ADMIN,
     update_right=Right.ADMIN,
     delete_right=Right.ADMIN,
-    objection=_objection,
-    and_remove=_and_remove,
-    settle=Host.settle_template,
+    delete_blocker=_delete_blocker,
+    cascade=_cascade,
+    normalize=Host.normalize_template,
 )
 
 
@@ -147,7 +147,7 @@ def _allocate(call: Call, name: str, im_mad: str, vm_mad: str, cluster_id: int) 
     wanted = [create(Host.KIND)]
     cluster = call.load(Cluster, DEFAULT if cluster_id < 0 else cluster_id)
     if cluster_id >= 0:
-        wanted.append(wants(Right.ADMIN, cluster, Cluster.KIND))
+        wanted.append(needs(Right.ADMIN, cluster, Cluster.KIND))
     call.authorize(*wanted)
     with verbs.creating(Host.KIND):
         _check(name, im_mad, vm_mad)
@@ -162,7 +162,7 @@ def _allocate(call: Call, name: str, im_mad: str, vm_mad: str, cluster_id: int) 
         cluster=cluster.name,
         template=clusters.nothing_reserved(),
     )
-    host.settle_template()
+    host.normalize_template()
     cluster.hosts.add(oid)
     call.change(host.insert(), counter, cluster.update())
     return oid
@@ -180,7 +180,7 @@ def _check(name: str, im_mad: str, vm_mad: str) -> None:
 
 
 def _status(call: Call, oid: int, status: int) -> int:
-    host = call.obtain(Host, oid, Right.ADMIN)
+    host = call.load_authorized(Host, oid, Right.ADMIN)
     if status != 0 and status not in _STATUS:
         raise internal("Wrong status code")
     was_measured = host.state == DISABLED and host.share["TOTAL_CPU"] > 0
@@ -195,7 +195,7 @@ def _status(call: Call, oid: int, status: int) -> int:
 def _administered(call: Call, oid: int, host_id: int) -> tuple[Cluster, Host]:
     """A cluster and a host that the caller may administer."""
     cluster, host = call.load(Cluster, oid), call.load(Host, host_id)
-    call.authorize(wants(Right.ADMIN, cluster, Cluster.KIND), wants(Right.ADMIN, host, Host.KIND))
+    call.authorize(needs(Right.ADMIN, cluster, Cluster.KIND), needs(Right.ADMIN, host, Host.KIND))
     return cluster, host
 
 

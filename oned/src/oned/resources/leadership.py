@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from oned.errors import NotLeader
 from oned.methods.call import Call
+from oned.methods.effects import AllowRestart, TransferLeadership
 from oned.methods.failures import action
-from oned.methods.orders import AllowRestart, TransferLeadership
 from oned.methods.registry import Registry, Where, boolean, integer
 from oned.raft.types import Configuration, Follower, Role, ServerId
 from oned.state import levels
@@ -67,7 +67,7 @@ def _hold_level(call: Call, oid: int, held: bool) -> int:
     """The zone's level."""
     if oid != call.zone_id:
         raise action("The level has to be held through the target zone endpoints")
-    call.obtain(Zone, oid, Right.ADMIN)
+    call.load_authorized(Zone, oid, Right.ADMIN)
     changes = levels.hold(call.reader, held=held)
     if changes:
         call.change(*changes)
@@ -78,7 +78,7 @@ def _restart_server(call: Call, oid: int, number: int) -> int:
     """The id of the server, whose turn it is."""
     if oid != call.zone_id:
         raise action("Servers restart through the target zone endpoints")
-    call.obtain(Zone, oid, Right.ADMIN)
+    call.load_authorized(Zone, oid, Right.ADMIN)
     front, server = call.servers, ServerId(number)
     status, configuration = front.status(), front.configuration()
     if status.role is Role.SOLO:
@@ -88,9 +88,9 @@ def _restart_server(call: Call, oid: int, number: int) -> int:
     unwell = {
         other: fault
         for other in configuration.voters - {server, status.server_id}
-        if (fault := objection(other, configuration, front.follower(other), leader=other))
+        if (fault := refusal(other, configuration, front.follower(other), leader=other))
     }
-    call.order = AllowRestart(server, unwell)
+    call.effect = AllowRestart(server, unwell)
     return number
 
 
@@ -98,7 +98,7 @@ def _transfer_leader(call: Call, oid: int, number: int) -> int:
     """The id of the server that leads afterwards."""
     if oid != call.zone_id:
         raise action("Leadership has to be transferred through the target zone endpoints")
-    call.obtain(Zone, oid, Right.ADMIN)
+    call.load_authorized(Zone, oid, Right.ADMIN)
     front = call.servers
     status = front.status()
     if status.role is Role.SOLO:
@@ -108,7 +108,7 @@ def _transfer_leader(call: Call, oid: int, number: int) -> int:
     if number == status.server_id:
         return number
     target = front.successor() if number == BEST else ServerId(number)
-    fault = objection(
+    fault = refusal(
         target,
         front.configuration(),
         None if target is None else front.follower(target),
@@ -116,11 +116,11 @@ def _transfer_leader(call: Call, oid: int, number: int) -> int:
     )
     if fault or target is None:
         raise action(fault)
-    call.order = TransferLeadership(target, any_will_do=number == BEST)
+    call.effect = TransferLeadership(target, any_will_do=number == BEST)
     return target
 
 
-def objection(
+def refusal(
     target: ServerId | None,
     configuration: Configuration,
     follower: Follower | None,

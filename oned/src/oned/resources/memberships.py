@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from oned.methods.access import wants
+from oned.methods.access import needs
 from oned.methods.call import Call
 from oned.methods.failures import action, internal, wrong_parameter
 from oned.methods.registry import Registry, integer
@@ -48,7 +48,7 @@ def _chgrp(call: Call, oid: int, gid: int) -> int:
         )
     # To see a group is no right to join it.
     right = Right.USE if gid in user.groups else Right.MANAGE
-    call.authorize(wants(Right.MANAGE, user, User.KIND), wants(right, group, Group.KIND))
+    call.authorize(needs(Right.MANAGE, user, User.KIND), needs(right, group, Group.KIND))
     if user.gid == gid:
         return oid
     old_gid, user.gid, user.gname = user.gid, gid, group.name
@@ -77,7 +77,7 @@ def _for_membership(call: Call, oid: int, gid: int) -> tuple[User, Group]:
     if user.driver in DRIVER_MANAGED:
         raise action(f"Groups cannot be manually managed for auth driver {user.driver}")
     group = call.load(Group, gid)
-    call.authorize(wants(Right.MANAGE, user, User.KIND), wants(Right.MANAGE, group, Group.KIND))
+    call.authorize(needs(Right.MANAGE, user, User.KIND), needs(Right.MANAGE, group, Group.KIND))
     return user, group
 
 

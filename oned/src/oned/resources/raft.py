@@ -58,7 +58,7 @@ def _refuse(call: Call, *_parameters: object) -> int:
 
 def _status(call: Call) -> str:
     if Zone.load(call.reader, call.zone_id) is not None:
-        call.obtain(Zone, call.zone_id, Right.ADMIN)
+        call.load_authorized(Zone, call.zone_id, Right.ADMIN)
     elif not call.caller.is_admin:
         raise unauthorized(call.caller.uid, word=Zone.KIND.word)
     return status_xml(call.servers.status(), call.servers.troubles())

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from oned.methods import quotas, verbs
-from oned.methods.access import create, wants
+from oned.methods.access import create, needs
 from oned.methods.call import Call
 from oned.methods.failures import action, internal, unauthorized
 from oned.methods.quotas import Limits
@@ -25,7 +25,7 @@ BODY_MAX = 256 * 1024
 """Characters of a user with all attributes: it is read whenever the user calls."""
 
 
-def _objection(_call: Call, user: User) -> str | None:
+def _delete_blocker(_call: Call, user: User) -> str | None:
     return "oneadmin cannot be deleted." if user.oid == ONEADMIN else None
 
 
@@ -49,8 +49,8 @@ RESOURCE: Resource[User] = Resource(
     model=User,
     delete_right=Right.ADMIN,
     self_id=lambda call: call.caller.uid,
-    objection=_objection,
-    and_remove=_leave_groups,
+    delete_blocker=_delete_blocker,
+    cascade=_leave_groups,
     keep=_keep_hidden,
     quota=at_most(BODY_MAX),
     show=_readable,
@@ -102,7 +102,7 @@ def _allocate(call: Call, name: str, password: str, driver: str, group_ids: tupl
     for gid in group_ids:
         group = call.load(Group, gid)
         if gid != caller.gid:
-            wanted.append(wants(Right.MANAGE, group, Group.KIND))
+            wanted.append(needs(Right.MANAGE, group, Group.KIND))
     call.authorize(*wanted)
     _check_driver(call, driver)
     fault = names.check_password(password) or names.check_name(name, also_forbidden=" ")
@@ -136,7 +136,7 @@ def _check_driver(call: Call, driver: str) -> None:
 
 
 def _passwd(call: Call, oid: int, password: str) -> int:
-    user = call.obtain(User, oid, Right.MANAGE)
+    user = call.load_authorized(User, oid, Right.MANAGE)
     if user.driver not in PASSWORD_CHANGE and not call.caller.is_admin:
         raise action(f"Password for driver {user.driver} cannot be changed.")
     _set_password(user, password)
@@ -152,7 +152,7 @@ def _set_password(user: User, password: str) -> None:
 
 
 def _chauth(call: Call, oid: int, driver: str, password: str) -> int:
-    user = call.obtain(User, oid, Right.ADMIN)
+    user = call.load_authorized(User, oid, Right.ADMIN)
     user.driver = driver or CORE_DRIVER
     _check_driver(call, user.driver)
     if password:
@@ -162,7 +162,7 @@ def _chauth(call: Call, oid: int, driver: str, password: str) -> int:
 
 
 def _enable(call: Call, oid: int, enable: bool) -> int:
-    user = call.obtain(User, oid, Right.ADMIN)
+    user = call.load_authorized(User, oid, Right.ADMIN)
     if oid == ONEADMIN:
         raise action("Cannot enable/disable oneadmin user")
     if user.enabled != enable:

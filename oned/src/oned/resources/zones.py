@@ -10,9 +10,9 @@ from oned.errors import TemplateError
 from oned.methods import verbs
 from oned.methods.access import create
 from oned.methods.call import Call
+from oned.methods.effects import SendSnapshot, StepDown
 from oned.methods.failures import Code, Failure, action, internal
 from oned.methods.given import Given
-from oned.methods.orders import SendSnapshot, StepDown
 from oned.methods.registry import Registry, boolean, integer, template
 from oned.methods.resource import Resource, system_stays
 from oned.raft.types import Configuration, Role, ServerId
@@ -24,8 +24,8 @@ RESOURCE: Resource[Zone] = Resource(
     noun="zone",
     model=Zone,
     delete_right=Right.ADMIN,
-    objection=system_stays,
-    settle=Zone.settle_template,
+    delete_blocker=system_stays,
+    normalize=Zone.normalize_template,
 )
 
 
@@ -83,7 +83,7 @@ def _allocate(call: Call, given: Given) -> int:
     template.remove("NAME")
     oid, counter = call.new_id(Zone.KIND.table)
     zone = Zone(oid=oid, name=name, template=template)
-    zone.settle_template()
+    zone.normalize_template()
     call.change(zone.insert(), counter)
     return oid
 
@@ -94,7 +94,7 @@ def _require_own(call: Call, oid: int, text: str) -> None:
 
 
 def _obtain(call: Call, oid: int) -> Zone:
-    return call.obtain(Zone, oid, Right.ADMIN)
+    return call.load_authorized(Zone, oid, Right.ADMIN)
 
 
 def _enable(call: Call, oid: int, enable: bool) -> int:
@@ -149,7 +149,7 @@ def _delete_server(call: Call, oid: int, number: int) -> int:
     if not configuration.voters - {server_id}:
         raise action("The last server of a zone that votes cannot be deleted")
     # A leader that removed itself would stop in the middle of its own change.
-    call.order = StepDown(
+    call.effect = StepDown(
         "Server was not deleted: it leads the zone, and no other server could take over"
     )
     return oid
@@ -171,5 +171,5 @@ def _reset_server(call: Call, oid: int, number: int) -> int:
             f"Server {number} leads the zone: the other servers get its database, and it gets none"
         )
     if call.servers.configuration().get(server_id):
-        call.order = SendSnapshot(server_id)
+        call.effect = SendSnapshot(server_id)
     return oid

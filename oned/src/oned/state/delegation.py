@@ -21,7 +21,7 @@ SERVICE_DRIVERS = "server"
 _CHANGES = Right.MANAGE | Right.ADMIN
 
 
-def objection(caller: Caller, right: Right, kind: ObjectType, target: object, rules: Rules) -> str:
+def refusal(caller: Caller, right: Right, kind: ObjectType, target: object, rules: Rules) -> str:
     """Why ``caller``, who has ``right`` on a user or a group, may not use it; empty if it may.
 
     Args:

@@ -61,7 +61,7 @@ class Zone(PoolObject):
         """Register a server; clients look for both endpoints, and nothing here speaks gRPC."""
         self.servers[server_id] = {"ENDPOINT_GRPC": "", **attributes, "ID": str(server_id)}
 
-    def settle_template(self) -> None:
+    def normalize_template(self) -> None:
         """After an update: servers have their own place, and ENDPOINT is never empty."""
         self.template.remove("SERVER")
         if not self.template.get("ENDPOINT"):

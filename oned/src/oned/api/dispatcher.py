@@ -18,9 +18,9 @@ from oned.api import listings
 from oned.api.answers import LongAnswer, LongAnswers, is_short
 from oned.api.auth import TooManyGuesses
 from oned.api.changes import Changes
+from oned.api.effects import PassToNewLeader
 from oned.api.facts import Current
 from oned.api.forwarding import HOPS_MAX, Forwarder
-from oned.api.orders import PassToNewLeader
 from oned.api.services import Services
 from oned.api.turns import Work, pause
 from oned.api.xmlrpc import (
@@ -86,7 +86,7 @@ class Envelope(NamedTuple):
     linearizable: bool = False
 
 
-class Flow:
+class Dispatcher:
     """Answers calls. One for each server.
 
     Attributes:
@@ -193,7 +193,7 @@ class Flow:
             caller = self._authenticate(method, parsed, envelope.work)
         except StorageError as error:
             raise internal(failures.NO_DATABASE) from error
-        status = self._services.front.status()
+        status = self._services.database.status()
         if status.role is Role.FOLLOWER and method.where is Where.LEADER:
             return await self._forward(method, envelope, wait=LEADERLESS_SECONDS)
         if must or method.where is Where.LEADER:
@@ -213,20 +213,20 @@ class Flow:
 
     async def _until_decided(self) -> None:
         """Wait a moment while this server is about to lead, or to learn who does."""
-        front = self._services.front
+        database = self._services.database
         deadline = time.monotonic() + LEADERLESS_SECONDS
-        while (  # noqa: ASYNC110 - the front has no event for this
-            _is_undecided(front.status()) and time.monotonic() < deadline
+        while (  # noqa: ASYNC110 - the database has no event for this
+            _is_undecided(database.status()) and time.monotonic() < deadline
         ):
             await asyncio.sleep(_POLL_SECONDS)
 
     async def _is_confirmed(self, method: Method) -> bool:
         """Whether this server follows, and its tables show what is true now."""
-        front = self._services.front
-        if method.where is Where.LEADER or front.status().role is not Role.FOLLOWER:
+        database = self._services.database
+        if method.where is Where.LEADER or database.status().role is not Role.FOLLOWER:
             return False
         try:
-            await front.read_barrier()
+            await database.read_barrier()
         except (NotLeader, Busy):
             return False
         return True
@@ -244,8 +244,8 @@ class Flow:
         try:
             caller = services.authenticator.caller(
                 parsed.parameters[0],
-                reader=services.front.reader,
-                version=services.front.table_version(users.KIND.table),
+                reader=services.database.reader,
+                version=services.database.table_version(users.KIND.table),
                 address=work.address,
             )
         except TooManyGuesses as error:
@@ -261,7 +261,7 @@ class Flow:
                 ),
             )
         if caller is None:
-            if not services.front.status().serving and self._is_empty():
+            if not services.database.status().serving and self._is_empty():
                 raise internal(_NO_COPY)
             raise Failure(Code.AUTHENTICATION, failures.UNAUTHENTICATED)
         work.account = services.turns.account(caller.uid)
@@ -269,7 +269,7 @@ class Flow:
 
     def _is_empty(self) -> bool:
         sql = "SELECT oid FROM user_pool WHERE oid = ?"
-        return not self._services.front.reader.rows(sql, (ONEADMIN,))
+        return not self._services.database.reader.rows(sql, (ONEADMIN,))
 
     async def _execute(
         self,
@@ -294,7 +294,7 @@ class Flow:
             raise internal(failures.ZONE_DISABLED)
         if method.linearizable and status.serving and status.role in (Role.LEADER, Role.SOLO):
             try:
-                await services.front.read_barrier()
+                await services.database.read_barrier()
             except (NotLeader, Busy):
                 if _must_be_true_now(method, envelope):
                     raise
@@ -303,7 +303,7 @@ class Flow:
         def read() -> Any:
             answer = method.handler(call, *arguments)
             is_list = isinstance(answer, Listing)
-            return listings.read(answer, services.front.reader) if is_list else answer
+            return listings.read(answer, services.database.reader) if is_list else answer
 
         answer = read()
         if is_short(answer):
@@ -331,18 +331,18 @@ class Flow:
 
     async def _leader_endpoint(self, wait: float) -> str | None:
         """Where the leader is, when it is another server; it is waited for that long."""
-        front = self._services.front
+        database = self._services.database
         deadline = time.monotonic() + wait
         while True:
-            status = front.status()
+            status = database.status()
             leader = status.leader_id
             if status.role is Role.FOLLOWER and leader not in (NO_SERVER, status.server_id):
-                member = front.configuration().get(leader)
+                member = database.configuration().get(leader)
                 if member is not None:
                     return member.endpoint
             if time.monotonic() >= deadline:
                 return None
-            # The front has no event for this; it happens once in a hand-over.
+            # The database has no event for this; it happens once in a hand-over.
             await asyncio.sleep(_POLL_SECONDS)
 
 

@@ -1,14 +1,14 @@
-"""Does what calls order beside the tables: leadership is transferred, a server restarts."""
+"""Does what calls effect beside the tables: leadership is transferred, a server restarts."""
 
 from __future__ import annotations
 
 import asyncio
 import time
 
-from oned.api.ports import Front
+from oned.api.ports import ReplicatedDatabase
 from oned.api.restarts import Restarts
+from oned.methods.effects import AllowRestart, Effect, SendSnapshot, StepDown, TransferLeadership
 from oned.methods.failures import action, internal, lost
-from oned.methods.orders import AllowRestart, Order, SendSnapshot, StepDown, TransferLeadership
 from oned.raft.types import NO_SERVER, ServerId
 
 LEADER_KNOWN_SECONDS = 3.0
@@ -21,34 +21,34 @@ class PassToNewLeader(Exception):
     """This server gave the lead away for the call's sake: nothing is done yet, the next one can."""
 
 
-class Orders:
-    """Carries out orders on one server."""
+class Effects:
+    """Carries out effects on one server."""
 
-    def __init__(self, front: Front) -> None:
-        self._front = front
+    def __init__(self, database: ReplicatedDatabase) -> None:
+        self._database = database
         self._restarts = Restarts()
 
-    async def carry_out(self, order: Order) -> int | None:
+    async def carry_out(self, effect: Effect) -> int | None:
         """Do it, and return the call's answer if it is another one than was decided.
 
         Raises:
             Failure: it cannot be done, or nobody knows whether it was.
             PassToNewLeader: the next leader answers the call.
         """
-        match order:
+        match effect:
             case TransferLeadership(to, any_will_do):
-                if not await self._front.transfer_leadership(to):
+                if not await self._database.transfer_leadership(to):
                     raise lost(f"server {to} did not take over in time", writes=True)
                 return await self._new_leader(to, any_will_do=any_will_do)
             case StepDown(otherwise):
-                if not await self._front.transfer_leadership():
+                if not await self._database.transfer_leadership():
                     raise internal(otherwise)
                 raise PassToNewLeader
             case SendSnapshot(to):
-                await self._front.reset_server(to)
+                await self._database.reset_server(to)
             case AllowRestart(server, unwell):
-                term = self._front.status().term
-                reason = self._restarts.objection(server, unwell, term, time.monotonic())
+                term = self._database.status().term
+                reason = self._restarts.refusal(server, unwell, term, time.monotonic())
                 if reason:
                     raise action(f"Server {server} has to wait with its restart: {reason}")
         return None
@@ -56,11 +56,11 @@ class Orders:
     async def _new_leader(self, target: ServerId, *, any_will_do: bool) -> int:
         """Who leads now that this server does not any more."""
         deadline = time.monotonic() + LEADER_KNOWN_SECONDS
-        while (leader := self._front.status().leader_id) == NO_SERVER:
+        while (leader := self._database.status().leader_id) == NO_SERVER:
             if time.monotonic() >= deadline:
                 text = "this server no longer leads, and does not know the new leader"
                 raise lost(text, writes=True)
-            # The front has no event for this; it happens once in a transfer.
+            # The database has no event for this; it happens once in a transfer.
             await asyncio.sleep(_POLL_SECONDS)
         if leader != target and not any_will_do:
             raise action(f"Server {leader} leads now: it was elected before server {target} was")

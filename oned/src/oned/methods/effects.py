@@ -1,4 +1,4 @@
-"""What a call wants done beside the tables; ``oned.api.orders`` does it."""
+"""What a call wants done beside the tables; ``oned.api.effects`` does it."""
 
 from __future__ import annotations
 
@@ -48,4 +48,4 @@ class AllowRestart:
     unwell: Mapping[ServerId, str]
 
 
-Order: TypeAlias = TransferLeadership | StepDown | SendSnapshot | AllowRestart
+Effect: TypeAlias = TransferLeadership | StepDown | SendSnapshot | AllowRestart
