@@ -8,7 +8,7 @@ from oned.errors import StorageError
 from oned.raft.types import Member, ServerId
 from oned.resources.acls import FIRST_RULES
 from oned.resources.catalogue import LATEST, MODELS
-from oned.state import counters, history, levels, recognition, rules, services
+from oned.state import counters, history, levels, orders, recognition, rules, services
 from oned.state.callers import ONEADMIN, USERS_GROUP
 from oned.state.disclosure import TOKEN_PASSWORD
 from oned.state.entry import Change, Reader, Statement
@@ -92,6 +92,7 @@ def gained(after: int, level: int) -> tuple[Statement, ...]:
     models = [model for model in MODELS if after < model.KIND.level <= level]
     return (
         *[counters.start(model.KIND.table, model.KIND.last_id) for model in models],
+        *([counters.start(orders.TABLE, 0)] if after < orders.LEVEL <= level else []),
         *[each.insert() for model in models for each in model.first()],
         *levels.reached(level),
     )

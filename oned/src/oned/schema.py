@@ -20,7 +20,7 @@ from sqlalchemy import (
 )
 
 from oned.resources.catalogue import MODELS
-from oned.state import vlans
+from oned.state import orders, vlans
 from oned.state.objects import Kind
 
 metadata = MetaData()
@@ -93,6 +93,13 @@ group_vlans = Table(
     Column("body", Text, nullable=False),
 )
 
+open_orders = Table(
+    orders.TABLE,
+    metadata,
+    Column("name", String(128), primary_key=True),
+    Column("body", Text, nullable=False),
+)
+
 pool_control = Table(
     "pool_control",
     metadata,
@@ -122,12 +129,13 @@ REPLICATED = (
     user_quotas,
     group_quotas,
     group_vlans,
+    open_orders,
     pool_control,
     db_versioning,
     system_attributes,
 )
 
-LEVELS = {vlans.RULES.table: vlans.LEVEL}
+LEVELS = {vlans.RULES.table: vlans.LEVEL, orders.TABLE: orders.LEVEL}
 """From which level on a zone has a table that is no pool, if that is not the first one."""
 
 logdb = Table(

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import Protocol, TypeVar
 
+from oned.agent.protocol import Query, Result
 from oned.config import Config
 from oned.methods import access
 from oned.methods.access import AccessCheck, needs
@@ -15,11 +16,12 @@ from oned.methods.effects import Effect
 from oned.methods.failures import internal, not_found, unauthorized
 from oned.raft.types import Configuration, Follower, RaftStatus, ServerId
 from oned.state import counters
-from oned.state.callers import Caller
+from oned.state.callers import ONEADMIN, Caller
 from oned.state.encryption import AttributeCipher
 from oned.state.entry import Reader, Statement
 from oned.state.objects import PoolObject
-from oned.state.permissions import Right
+from oned.state.orders import Target
+from oned.state.permissions import Permissions, Right
 from oned.state.rules import Rules
 
 T = TypeVar("T", bound=PoolObject)
@@ -62,6 +64,10 @@ class Facts(Reader, Protocol):
     @property
     def cipher(self) -> AttributeCipher | None:
         """Of encrypted attributes; None while this server has no key."""
+        ...
+
+    def ask(self, target: Target, query: Query) -> Result:
+        """A host's answer, for a call that writes; ``failed`` when it cannot be reached."""
         ...
 
     def last_id(self, table: str) -> int | None:
@@ -185,6 +191,17 @@ class Call:
             raise internal("No id is left for a new object")
         self.ids[table] = oid = last + 1
         return oid, counters.raise_to(table, oid)
+
+    def own(self, new: T) -> T:
+        """Make a new object the caller's, with the permissions of its umask."""
+        caller = self.caller
+        new.uid, new.gid, new.uname, new.gname = caller.uid, caller.gid, caller.uname, caller.gname
+        new.permissions = Permissions.from_umask(
+            caller.umask,
+            privileged=ONEADMIN in (caller.uid, caller.gid),
+            other_enabled=self.config.enable_other_permissions,
+        )
+        return new
 
     def change(self, *statements: Statement, configuration: Configuration | None = None) -> None:
         """Say what the call changes, once: all of it happens, or nothing."""

@@ -68,6 +68,11 @@ def action(text: str, object_id: int = -1) -> Failure:
     return Failure(Code.ACTION, text, object_id)
 
 
+def later(what: str) -> Failure:
+    """OpenNebula has it, and this release does not."""
+    return action(f"{what} is not supported yet")
+
+
 def wrong_parameter(text: str) -> Failure:
     return Failure(Code.RPC_API, text)
 

@@ -28,11 +28,15 @@ LATEST = max(model.KIND.level for model in MODELS)
 """The level of a zone whose servers all run this release: see ``oned.state.levels``."""
 
 
+def _is_in(model: type[PoolObject], module: str) -> bool:
+    return f"{model.__module__}.".startswith(f"{module}.")
+
+
 def all_methods() -> Registry:
     """Every resource's methods by name."""
     registry = Registry()
     for module in _MODULES:
-        kinds = [model.KIND for model in MODELS if model.__module__ == module.__name__]
+        kinds = [model.KIND for model in MODELS if _is_in(model, module.__name__)]
         with registry.since(max((kind.level for kind in kinds), default=1)):
             module.register(registry)
     return registry

@@ -21,7 +21,7 @@ from oned.state.callers import ONEADMIN
 from oned.state.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
 from oned.state.entry import Reader
 from oned.state.objects import NO_OID, Kind, PoolObject
-from oned.state.permissions import Permissions, Right
+from oned.state.permissions import Right
 from oned.template import Template
 
 KIND = Kind(
@@ -140,21 +140,8 @@ def _insert(call: Call, name: str, kind: int, template: Template) -> int:
     if fault := names.check_length(name):
         raise internal(fault)
     oid, counter = call.new_id(Document.KIND.table)
-    document = Document(
-        oid=oid,
-        name=name or f"document-{oid}",
-        uid=caller.uid,
-        gid=caller.gid,
-        uname=caller.uname,
-        gname=caller.gname,
-        permissions=Permissions.from_umask(
-            caller.umask,
-            privileged=caller.uid == 0 or caller.gid == 0,
-            other_enabled=call.config.enable_other_permissions,
-        ),
-        type=kind,
-        template=template,
-    )
+    name = name or f"document-{oid}"
+    document = call.own(Document(oid=oid, name=name, type=kind, template=template))
     check_quota(document)
     call.change(*sealed, document.insert(), counter)
     return oid

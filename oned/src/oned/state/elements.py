@@ -14,12 +14,11 @@ class Element(NamedTuple):
     """One attribute of a model.
 
     Attributes:
-        name: of the attribute.
+        name: of the attribute; empty for a constant.
         tag: of its XML element.
         write: the whole element for a value.
         read: the value in a body.
-        is_column: it also has a column of its own, which lists are chosen by. A number, and never
-            changed.
+        is_column: it also has a column of its own, which lists are chosen by. A number.
     """
 
     name: str
@@ -70,6 +69,12 @@ def ids(name: str, tag: str = "") -> Element:
     """A set of ids of other objects."""
     tag = tag or name.upper()
     return Element(name, tag, lambda value: xml.ids(tag, value), lambda body: body.integers(tag))
+
+
+def constant(tag: str, content: str = "") -> Element:
+    """One that clients expect, and that is the same in all objects."""
+    written = f"<{tag}>{content}</{tag}>" if content else f"<{tag}/>"
+    return Element("", tag, lambda _: written, lambda _: None)
 
 
 def _read_permissions(body: Body) -> Permissions:

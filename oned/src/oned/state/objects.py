@@ -43,6 +43,8 @@ class Kind:
         level: from which level on a zone has it: one more than the last release had, see
             ``oned.state.levels``.
         has_sizes: what an owner's objects hold can be summed up without reading them.
+        called: how messages name it, unless that is its root.
+        stored_in: its table, unless that is named after its root.
     """
 
     type: ObjectType
@@ -54,15 +56,17 @@ class Kind:
     last_counts: bool = False
     level: int = 1
     has_sizes: bool = False
+    called: str = ""
+    stored_in: str = ""
 
     @property
     def word(self) -> str:
         """How messages name it (``objname``)."""
-        return self.root.lower()
+        return self.called or self.root.lower()
 
     @property
     def table(self) -> str:
-        return f"{self.word}_pool"
+        return self.stored_in or f"{self.root.lower()}_pool"
 
     @property
     def pool_root(self) -> str:
@@ -120,14 +124,14 @@ class PoolObject:
     def body(self) -> str:
         """The object as XML, as it stands in the table."""
         kind = self.KIND
-        inner = "".join([element.write(getattr(self, element.name)) for element in kind.elements])
+        inner = "".join([each.write(getattr(self, each.name, None)) for each in kind.elements])
         return f"<{kind.root}>{inner}</{kind.root}>"
 
     @classmethod
     def parse(cls, text: str) -> Self:
         """The object in a body; a ``ValueError`` or ``KeyError`` when it is none."""
         body, kind = Body(text), cls.KIND
-        values = {element.name: element.read(body) for element in kind.elements}
+        values = {each.name: each.read(body) for each in kind.elements if each.name}
         return cls(**values, **{name: values[other] for name, other in kind.same})
 
     def _columns(self) -> tuple[Value, ...]:
@@ -140,15 +144,16 @@ class PoolObject:
             mode >> 8 & 1,
             mode >> 5 & 1,
             mode >> 2 & 1,
+            *[int(getattr(self, name)) for name in self.KIND.columns],
         )
 
     def insert(self) -> Statement:
-        extra = self.KIND.columns
-        form = rows.insert(self.KIND.table, "oid", *_COLUMNS, *extra)
-        return form(self.oid, *self._columns(), *[getattr(self, name) for name in extra])
+        form = rows.insert(self.KIND.table, "oid", *_COLUMNS, *self.KIND.columns)
+        return form(self.oid, *self._columns())
 
     def update(self) -> Statement:
-        return rows.update(self.KIND.table, *_COLUMNS, by="oid")(*self._columns(), self.oid)
+        form = rows.update(self.KIND.table, *_COLUMNS, *self.KIND.columns, by="oid")
+        return form(*self._columns(), self.oid)
 
     def delete(self) -> Statement:
         return rows.delete(self.KIND.table, by="oid")(self.oid)

@@ -6,7 +6,7 @@ what comes from outside is parsed in ``oned.template`` and ``oned.api.xmlrpc``.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from lxml import etree
 
@@ -31,6 +31,12 @@ def ids(name: str, numbers: Iterable[int]) -> str:
     """A set of ids, ascending: ``<USERS><ID>0</ID>…</USERS>``."""
     inner = "".join([f"<ID>{number}</ID>" for number in sorted(numbers)])
     return f"<{name}>{inner}</{name}>"
+
+
+def record(name: str, fields: Mapping[str, object]) -> str:
+    """An element with a child for each field, named in capitals."""
+    inner = [f"<{key.upper()}>{escape(str(it))}</{key.upper()}>" for key, it in fields.items()]
+    return f"<{name}>{''.join(inner)}</{name}>"
 
 
 class Body:

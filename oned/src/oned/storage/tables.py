@@ -11,17 +11,25 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "zone_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "host_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "cluster_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
+    "vm_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u", "state"),
     "acl": ("oid", "userset", "resource", "rights", "zone"),
     "user_quotas": ("user_oid", "body"),
     "group_quotas": ("group_oid", "body"),
     "group_vlans": ("group_oid", "body"),
+    "open_orders": ("name", "body"),
     "pool_control": ("tablename", "last_oid"),
     "db_versioning": ("oid", "version", "timestamp", "comment"),
     "system_attributes": ("name", "body"),
 }
 """Columns of the tables that a snapshot carries."""
 
-LEVELS: dict[str, int] = {"host_pool": 2, "cluster_pool": 2, "group_vlans": 2}
+LEVELS: dict[str, int] = {
+    "host_pool": 2,
+    "cluster_pool": 2,
+    "vm_pool": 3,
+    "group_vlans": 2,
+    "open_orders": 3,
+}
 """From which level on a zone has a table, if that is not the first one."""
 
 CREATE: tuple[str, ...] = (
@@ -120,6 +128,11 @@ CREATE: tuple[str, ...] = (
     checksum INTEGER NOT NULL,
     PRIMARY KEY (log_index)
 )""",
+    """CREATE TABLE IF NOT EXISTS open_orders (
+    name VARCHAR(128) NOT NULL,
+    body TEXT NOT NULL,
+    PRIMARY KEY (name)
+)""",
     """CREATE TABLE IF NOT EXISTS pool_control (
     tablename VARCHAR(32) NOT NULL,
     last_oid BIGINT NOT NULL,
@@ -154,6 +167,20 @@ CREATE: tuple[str, ...] = (
     body TEXT NOT NULL,
     PRIMARY KEY (user_oid)
 )""",
+    """CREATE TABLE IF NOT EXISTS vm_pool (
+    oid INTEGER NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body TEXT NOT NULL,
+    uid INTEGER NOT NULL,
+    gid INTEGER NOT NULL,
+    owner_u INTEGER NOT NULL,
+    group_u INTEGER NOT NULL,
+    other_u INTEGER NOT NULL,
+    state INTEGER NOT NULL,
+    PRIMARY KEY (oid)
+)""",
+    """CREATE INDEX IF NOT EXISTS vm_pool_access
+    ON vm_pool (oid, uid, gid, group_u, other_u, state, length(CAST(body AS BLOB)))""",
     """CREATE TABLE IF NOT EXISTS zone_pool (
     oid INTEGER NOT NULL,
     name VARCHAR(128) NOT NULL,
@@ -244,6 +271,18 @@ MYSQL: tuple[str, ...] = (
     PRIMARY KEY (oid),
     CONSTRAINT cluster_name UNIQUE (name)
 )""",
+    """CREATE TABLE IF NOT EXISTS vm_pool (
+    oid BIGINT NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body LONGTEXT NOT NULL,
+    uid BIGINT NOT NULL,
+    gid BIGINT NOT NULL,
+    owner_u BIGINT NOT NULL,
+    group_u BIGINT NOT NULL,
+    other_u BIGINT NOT NULL,
+    state BIGINT NOT NULL,
+    PRIMARY KEY (oid)
+)""",
     """CREATE TABLE IF NOT EXISTS acl (
     oid BIGINT NOT NULL,
     userset BIGINT NOT NULL,
@@ -267,6 +306,11 @@ MYSQL: tuple[str, ...] = (
     group_oid BIGINT NOT NULL,
     body LONGTEXT NOT NULL,
     PRIMARY KEY (group_oid)
+)""",
+    """CREATE TABLE IF NOT EXISTS open_orders (
+    name VARCHAR(128) NOT NULL,
+    body LONGTEXT NOT NULL,
+    PRIMARY KEY (name)
 )""",
     """CREATE TABLE IF NOT EXISTS pool_control (
     tablename VARCHAR(32) NOT NULL,

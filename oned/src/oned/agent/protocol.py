@@ -1,0 +1,222 @@
+"""What a leader and a host say to each other.
+
+All of it is JSON, and is stored in the zone's tables and in the hosts' journals. Two releases read
+it during an upgrade: add optional keys, and never change what a key means.
+"""
+
+from __future__ import annotations
+
+from typing import Literal, TypedDict
+
+
+class Token(TypedDict):
+    """The fencing token of a leader; ``history`` is that of ``oned.state.history``."""
+
+    history: str
+    term: int
+
+
+class Location(TypedDict):
+    """A file on a storage host. Without a ``host`` it is on a mount that every host has."""
+
+    host: str
+    path: str
+
+
+class Machine(TypedDict):
+    """A VM on its host: the directory of its files, and name and UUID of its domain."""
+
+    directory: str
+    domain: str
+    uuid: str
+
+
+class Disk(TypedDict):
+    """A file in a VM's directory: a copy of ``source`` grown to ``size_mb``, or an empty disk.
+
+    ``filesystem`` is what an empty one is formatted with: ``ext4``, ``swap``, or nothing.
+    """
+
+    name: str
+    source: Location | None
+    format: str
+    size_mb: int
+    filesystem: str
+
+
+class Bridge(TypedDict):
+    """A Linux bridge. One that is missing is created, with ``phydev`` in it if that is given."""
+
+    name: str
+    phydev: str
+
+
+class Prepare(TypedDict):
+    """Create a VM's directory and disks. A disk that the VM has already stays as it is."""
+
+    action: Literal["prepare"]
+    machine: Machine
+    disks: list[Disk]
+
+
+class Boot(TypedDict):
+    """Start a transient domain, unless it runs.
+
+    ``context`` has the variables of ``context.sh`` for the CD in the file ``context_disk``; there
+    is none when that is empty. They and ``xml`` may be secret.
+    """
+
+    action: Literal["boot"]
+    machine: Machine
+    xml: str
+    bridges: list[Bridge]
+    context_disk: str
+    context: dict[str, str]
+
+
+class Control(TypedDict):
+    """Act on a VM.
+
+    shutdown  press the power button; destroy the domain when the order's time is over
+    destroy   stop it at once
+    reboot    ask the guest to reboot
+    reset     press the reset button
+    inspect   nothing: like every order it cancels the VM's earlier ones, and says whether it runs
+    cleanup   destroy the domain and delete the directory
+    """
+
+    action: Literal["shutdown", "destroy", "reboot", "reset", "inspect", "cleanup"]
+    machine: Machine
+
+
+class Save(TypedDict):
+    """Copy disks of a VM that is off, by name, back to their persistent images; they stay here."""
+
+    action: Literal["save"]
+    machine: Machine
+    disks: dict[str, Location]
+
+
+class Origin(TypedDict):
+    """A path or an HTTP URL that a user gave, and the datastore's limits for paths."""
+
+    path: str
+    safe_dirs: list[str]
+    restricted_dirs: list[str]
+
+
+class Import(TypedDict):
+    """Create an image at ``path`` from a user's file, which may hold ``size_mb`` at most."""
+
+    action: Literal["import"]
+    path: str
+    origin: Origin
+    size_mb: int
+
+
+class Create(TypedDict):
+    """Create an image in a datastore's ``directory``: a clone, or an empty one."""
+
+    action: Literal["create"]
+    directory: str
+    disk: Disk
+
+
+class Remove(TypedDict):
+    """Delete an image, and what an unfinished copy left of it; done when it is missing."""
+
+    action: Literal["remove"]
+    path: str
+
+
+Work = Prepare | Boot | Control | Save | Import | Create | Remove
+
+
+class Order(TypedDict):
+    """Work that a host does once, however often it is sent.
+
+    Attributes:
+        id: random, so that no restored database repeats it.
+        subject: the VM or image, in a form that no restored database gives to another one.
+        sequence: grows with each order of a subject, with gaps. A higher one cancels a lower one.
+        timeout_seconds: how long the host may work on it.
+    """
+
+    id: str
+    subject: str
+    sequence: int
+    timeout_seconds: int
+    work: Work
+
+
+class Stat(TypedDict):
+    """Ask for ``size_mb`` of a user's file as a disk."""
+
+    query: Literal["stat"]
+    origin: Origin
+
+
+class Measure(TypedDict):
+    """Ask for the ``space`` of a datastore's directory."""
+
+    query: Literal["measure"]
+    directory: str
+
+
+Query = Stat | Measure
+"""Changes nothing, and is in no journal."""
+
+
+class Space(TypedDict):
+    total_mb: int
+    used_mb: int
+    free_mb: int
+
+
+class _Outcome(TypedDict):
+    outcome: Literal["done", "failed", "unknown", "cancelled"]
+
+
+class Result(_Outcome, total=False):
+    """What became of an order or a query. Nothing of it is at work any more.
+
+    Attributes:
+        outcome: ``unknown`` when neither journal nor inspection tell whether it was done;
+            ``cancelled`` when the host has a later order of the subject.
+        message: why it is not done; no secrets.
+        running: whether the VM's domain exists now. In each result about a VM that is not
+            ``cancelled``: a host that cannot tell gives no result until it can.
+        format: of an image: ``raw`` or ``qcow2``.
+        size_mb: of an image, as its guest sees it.
+    """
+
+    message: str
+    running: bool
+    format: str
+    size_mb: int
+    space: Space
+
+
+class Report(TypedDict):
+    """What a host is, and what it runs.
+
+    Attributes:
+        total_cpu: in hundredths of a core, as ``used_cpu``.
+        space: of the directory of its datastores.
+        attributes: for its template: ``ARCH``, ``HOSTNAME``, ``MODELNAME``, ``BRIDGES`` …
+        domains: their UUIDs by name; None when libvirt does not answer.
+        directories: those of VMs, and those that were moved aside, as ``<datastore>/<name>``.
+        problems: why it cannot run VMs, each with the command that fixes it.
+        warnings: the same for what only some VMs need.
+    """
+
+    total_cpu: int
+    used_cpu: int
+    total_memory_kb: int
+    used_memory_kb: int
+    space: Space
+    attributes: dict[str, str]
+    domains: dict[str, str] | None
+    directories: list[str]
+    problems: list[str]
+    warnings: list[str]

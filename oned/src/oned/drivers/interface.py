@@ -1,0 +1,63 @@
+"""The one interface between the server and whatever acts on hosts."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Callable
+from typing import Protocol
+
+from oned.agent.protocol import Order, Query, Report, Result, Token
+from oned.errors import OnedError
+
+
+class Unreachable(OnedError):
+    """The host does not answer: what it did is unknown. The text says what to check."""
+
+
+class Fenced(Unreachable):
+    """The host obeys a later leader, or another zone."""
+
+
+class Connection(Protocol):
+    """An open connection to one host, which many tasks may use at once.
+
+    Each method raises ``Unreachable`` when the connection is lost, or was silent for ten seconds.
+    Cancelling a call, or closing the connection, does not stop the host's work.
+    """
+
+    async def run(self, order: Order, progress: Callable[[str], None]) -> Result:
+        """The result of an order, the same each time; ``progress`` gets lines of its output."""
+        ...
+
+    async def ask(self, query: Query) -> Result:
+        """The answer to a query."""
+        ...
+
+    def reports(
+        self, *, hypervisor: str, datastores: str, interval_seconds: float
+    ) -> AsyncIterator[Report]:
+        """A report at once, then at each interval, and within two seconds when domains change.
+
+        Args:
+            hypervisor: the host's VM_MAD: what it is checked for.
+            datastores: the directory that has its datastores.
+            interval_seconds: between two reports when nothing changes.
+        """
+        ...
+
+    def close(self) -> None: ...
+
+
+class Driver(Protocol):
+    """Reaches hosts of one kind."""
+
+    async def prepare(self) -> None:
+        """Load what a connection needs, so that a failover does not wait for it."""
+        ...
+
+    async def connect(self, host: str, token: Token) -> Connection:
+        """A connection to a host that has stored ``token``, and rejects lower ones from now on.
+
+        Raises:
+            Unreachable: also after ten seconds without an answer.
+        """
+        ...

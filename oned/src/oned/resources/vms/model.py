@@ -1,0 +1,102 @@
+"""A VM as it is stored, with its last history record."""
+
+from __future__ import annotations
+
+from dataclasses import asdict, dataclass, field, fields
+from typing import Any, ClassVar
+
+from oned.state import orders, xml
+from oned.state.acl import ObjectType
+from oned.state.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, Element, constant, number, text
+from oned.state.objects import Kind, PoolObject
+from oned.state.xml import Body
+from oned.template import Template
+
+
+@dataclass(slots=True, kw_only=True)
+class Record:
+    """A history record: one stay on a host. Its attributes are OpenNebula's elements, in order.
+
+    Times that begin with p, r and e are those of prolog, running and epilog; ``action`` says why
+    the stay ended, and ``uid`` who asked for it.
+    """
+
+    oid: int
+    seq: int
+    hostname: str
+    hid: int
+    cid: int
+    stime: int
+    etime: int = 0
+    vm_mad: str
+    tm_mad: str
+    ds_id: int
+    plan_id: int = -2
+    action_id: int = -1
+    pstime: int = 0
+    petime: int = 0
+    rstime: int = 0
+    retime: int = 0
+    estime: int = 0
+    eetime: int = 0
+    action: int = 0
+    uid: int = -1
+    gid: int = -1
+    request_id: int = -1
+
+    def to_xml(self) -> str:
+        return xml.record("HISTORY", asdict(self))
+
+
+def _write_record(record: Record | None) -> str:
+    return f"<HISTORY_RECORDS>{record.to_xml() if record else ''}</HISTORY_RECORDS>"
+
+
+def _read_record(body: Body) -> Record | None:
+    for found in body.nested("HISTORY_RECORDS"):
+        values: dict[str, Any] = {
+            each.name: (int if each.type == "int" else str)(found[each.name.upper()])
+            for each in fields(Record)
+        }
+        return Record(**values)
+    return None
+
+
+def _template(name: str, tag: str) -> Element:
+    return Element(name, tag, lambda value: value.to_xml(tag), lambda body: body.template(tag))
+
+
+@dataclass(slots=True, kw_only=True)
+class Vm(PoolObject):
+    """A virtual machine.
+
+    Attributes:
+        spec: its TEMPLATE: capacity and devices, as the server resolved them.
+        template: its USER_TEMPLATE, which ``update`` changes.
+        record: its last history record; None until it is deployed.
+    """
+
+    KIND: ClassVar[Kind] = Kind(
+        type=ObjectType.VM,
+        root="VM",
+        elements=(
+            *(ID, *OWNER, NAME, PERMISSIONS, constant("LAST_POLL", "0")),
+            *(number("state", column=True), number("lcm_state")),
+            *(number("state", "PREV_STATE"), number("lcm_state", "PREV_LCM_STATE")),
+            *(constant("RESCHED", "0"), number("stime"), number("etime"), text("deploy_id"), LOCK),
+            *(constant("MONITORING"), constant("SCHED_ACTIONS")),
+            *(_template("spec", "TEMPLATE"), _template("template", "USER_TEMPLATE")),
+            Element("record", "HISTORY_RECORDS", _write_record, _read_record),
+            constant("BACKUPS", "<BACKUP_CONFIG/><BACKUP_IDS/>"),
+        ),
+        called="virtual machine",
+        level=orders.LEVEL,
+    )
+
+    state: int = 0
+    lcm_state: int = 0
+    stime: int
+    etime: int = 0
+    deploy_id: str = ""
+    spec: Template = field(default_factory=Template)
+    record: Record | None = None
