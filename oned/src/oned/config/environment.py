@@ -35,6 +35,8 @@ class Environment:
         log_file: the log, if ``LOG/SYSTEM`` is file; ``/var/log/one/oned.log`` by default.
         fence_file: while it says true, the server takes no part in the zone and only its admin port
             answers; ``fenced`` in the state directory by default.
+        ssh_directory: has ``id_ed25519``, ``known_hosts`` and an optional ``config``, with which
+            the server logs in to hosts; ``.ssh`` in the state directory by default.
         node_name: Kubernetes node of the pod, or empty; with the three below, for the hook.
         pod_name: name of the pod, or empty.
         pod_ip: address of the pod, or empty.
@@ -54,6 +56,7 @@ class Environment:
     var: Path = DEFAULT_VAR
     log_file: Path = DEFAULT_LOG
     fence_file: Path = field(default=DEFAULT_VAR / "fenced")
+    ssh_directory: Path = field(default=DEFAULT_VAR / ".ssh")
     node_name: str = ""
     pod_name: str = ""
     pod_ip: str = ""
@@ -108,6 +111,7 @@ def load_environment(config: Config, environ: Mapping[str, str] | None = None) -
             given.get("ONED_LOG_FILE", default_var / DEFAULT_LOG.name if location else DEFAULT_LOG)
         ),
         fence_file=Path(given.get("ONED_FENCE_FILE", var / "fenced")),
+        ssh_directory=Path(given.get("ONED_SSH_DIR", var / ".ssh")),
         node_name=given.get("ONED_NODE_NAME", ""),
         pod_name=given.get("ONED_POD_NAME", ""),
         pod_ip=given.get("ONED_POD_IP", ""),

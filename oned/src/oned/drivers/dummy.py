@@ -1,0 +1,70 @@
+"""Hosts that do nothing and always succeed, for trials without a hypervisor.
+
+They keep no state, because a new leader would not have it. So they never claim to know which
+domains run, and a VM stays in the state that its last operation left it in.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Callable
+
+from oned.agent.protocol import Order, Query, Report, Result, Space, Token
+
+IMAGE_MB = 1024
+_CPU = 8 * 100
+_MEMORY_KB = 16 * 1024 * 1024
+_SPACE = Space(total_mb=1024 * 1024, used_mb=0, free_mb=1024 * 1024)
+
+
+class DummyDriver:
+    async def prepare(self) -> None:
+        """There is nothing to load."""
+
+    async def connect(self, host: str, token: Token) -> DummyConnection:
+        del token
+        return DummyConnection(host)
+
+
+class DummyConnection:
+    def __init__(self, host: str) -> None:
+        self._host = host
+
+    async def run(self, order: Order, progress: Callable[[str], None]) -> Result:
+        del progress
+        work = order["work"]
+        if work["action"] == "import":
+            return Result(outcome="done", format="raw", size_mb=work["size_mb"])
+        if work["action"] == "create":
+            disk = work["disk"]
+            return Result(outcome="done", format=disk["format"], size_mb=disk["size_mb"])
+        if work["action"] in {"remove", "inspect"}:
+            return Result(outcome="done")
+        return Result(outcome="done", running=work["action"] in {"boot", "reboot", "reset"})
+
+    async def ask(self, query: Query) -> Result:
+        if query["query"] == "stat":
+            return Result(outcome="done", size_mb=IMAGE_MB)
+        return Result(outcome="done", space=_SPACE.copy())
+
+    async def reports(
+        self, *, hypervisor: str, datastores: str, interval_seconds: float
+    ) -> AsyncIterator[Report]:
+        del datastores
+        while True:
+            yield Report(
+                total_cpu=_CPU,
+                used_cpu=0,
+                total_memory_kb=_MEMORY_KB,
+                used_memory_kb=0,
+                space=_SPACE.copy(),
+                attributes={"ARCH": "x86_64", "HOSTNAME": self._host, "HYPERVISOR": hypervisor},
+                domains=None,
+                directories=[],
+                problems=[],
+                warnings=[],
+            )
+            await asyncio.sleep(interval_seconds)
+
+    def close(self) -> None:
+        """There is nothing to close."""
