@@ -33,7 +33,8 @@ def _pool(kind: Kind) -> Table:
     """A pool: id, name, XML body, and beside the body what permissions are filtered by."""
     name = kind.table
     extra = [Column(column, Integer, nullable=False) for column in kind.columns]
-    names = [UniqueConstraint("name", name=f"{kind.word}_name")] if kind.taken_by else []
+    unique = ("name", "uid") if kind.per_owner else ("name",)
+    names = [UniqueConstraint(*unique, name=f"{kind.root.lower()}_name")] if kind.taken_by else []
     return Table(
         name,
         metadata,

@@ -10,10 +10,10 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from oned.state import delegation
-from oned.state.acl import ObjectType
+from oned.state.acl import IN_CLUSTERS, ObjectType
 from oned.state.callers import Caller
-from oned.state.entry import Value
-from oned.state.objects import Header, Kind, PoolObject
+from oned.state.entry import Reader, Value
+from oned.state.objects import MODELS, Header, Kind, PoolObject
 from oned.state.permissions import Permissions, Right
 from oned.state.rules import Rules
 
@@ -87,7 +87,8 @@ def _permitted(caller: Caller, check: AccessCheck, rules: Rules) -> bool:
             return True
         if permissions.other(check.right):
             return True
-    return rules.allow(caller, check.right, check.type, check.oid, check.gid)
+    clusters = check.target.cluster_ids if check.target else ()
+    return rules.allow(caller, check.right, check.type, check.oid, check.gid, clusters=clusters)
 
 
 class Condition(NamedTuple):
@@ -97,7 +98,9 @@ class Condition(NamedTuple):
     parameters: tuple[Value, ...] = ()
 
 
-def visible(caller: Caller, kind: Kind, rules: Rules, *, only_own: bool = False) -> Condition:
+def visible(
+    caller: Caller, kind: Kind, rules: Rules, reader: Reader, *, only_own: bool = False
+) -> Condition:
     """Which objects of a kind a caller may use: the same rights as for a single one, as SQL."""
     if caller.is_admin:
         return Condition()
@@ -110,11 +113,16 @@ def visible(caller: Caller, kind: Kind, rules: Rules, *, only_own: bool = False)
     if ruled.everything:
         return Condition()
     texts = [mine, "other_u = 1", f"group_u = 1 AND gid IN ({numbers(caller.groups)})"]
-    if ruled.oids:
-        texts.append(f"oid IN ({numbers(ruled.oids)})")
+    if oids := ruled.oids.union(*(_members(reader, kind, oid) for oid in ruled.clusters)):
+        texts.append(f"oid IN ({numbers(oids)})")
     if ruled.gids:
         texts.append(f"gid IN ({numbers(ruled.gids)})")
     return Condition(" OR ".join(texts), (caller.uid,))
+
+
+def _members(reader: Reader, kind: Kind, cluster_id: int) -> set[int]:
+    cluster = MODELS[ObjectType.CLUSTER].load(reader, cluster_id)
+    return getattr(cluster, IN_CLUSTERS[kind.type]) if cluster else set()
 
 
 def numbers(ids: frozenset[int]) -> str:

@@ -60,6 +60,10 @@ class Draft:
         new.oid = self._new_id(new.KIND.table)
         return self.row((type(new), new.oid), lambda: new, lambda it: [it.insert()])
 
+    def remove(self, found: PoolObject, *statements: Statement) -> None:
+        """Delete an object with the statements of ``verbs.removal``, instead of updating it."""
+        self._rows[type(found), found.oid] = found, lambda _: statements
+
     def add(self, *statements: Statement) -> None:
         """Statements that follow those of the rows."""
         self._statements += statements

@@ -93,7 +93,9 @@ def choose(
         Failure: the filter is none.
     """
     conditions, parameters = [], list[Value]()
-    may_see = access.visible(call.caller, kind, call.rules, only_own=filter_flag == MINE)
+    may_see = access.visible(
+        call.caller, kind, call.rules, call.reader, only_own=filter_flag == MINE
+    )
     for text, values in (_chosen(call, filter_flag), may_see, where):
         if text:
             conditions.append(f"({text})")

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from typing import TypeVar
 
+from oned.methods import usage
 from oned.methods.access import needs
 from oned.methods.call import Call
+from oned.methods.draft import Draft
 from oned.methods.failures import Code, Failure, action, internal
 from oned.methods.registry import Parameter, Registry, Type, integer
 from oned.methods.resource import Resource
 from oned.methods.verbs import needed
+from oned.state import objects
 from oned.state.elements import LOCK
 from oned.state.groups import Group
 from oned.state.objects import PoolObject
@@ -62,7 +65,7 @@ def register_chmod(registry: Registry, resource: Resource[T]) -> None:
 
 
 def register_chown(registry: Registry, resource: Resource[T]) -> None:
-    """``chown(id, uid, gid)``, -1 keeps; for resources whose names may repeat."""
+    """``chown(id, uid, gid)``, -1 keeps; quota usage moves with the object."""
 
     def chown(call: Call, oid: int, uid: int, gid: int) -> int:
         user = call.load(User, uid) if uid >= 0 else None
@@ -74,12 +77,20 @@ def register_chown(registry: Registry, resource: Resource[T]) -> None:
         if group and gid != found.gid:
             wanted.append(needs(Right.USE, group, Group.KIND))
         call.authorize(*wanted)
+        kind, old = resource.kind, (found.uid, found.gid)
         if user:
+            taken = objects.named(call.reader, kind, found.name, uid) if kind.per_owner else None
+            if taken not in (None, oid):
+                raise internal(
+                    f"USER [{uid}] already owns {kind.type.name} [{taken}] with NAME {found.name}"
+                )
             found.uid, found.uname = uid, user.name
             resource.quota(call, uid, oid)(found)
         if group:
             found.gid, found.gname = gid, group.name
-        call.change(found.update())
+        with Draft(call) as draft:
+            usage.move(draft, resource.usage(found), old=old, new=(found.uid, found.gid))
+            draft.add(found.update())
         return oid
 
     registry.write(

@@ -1,4 +1,4 @@
-"""Quotas of users and groups: limits are kept and shown; see ``oned.state.quotas``."""
+"""Quotas of users and groups: setting and showing them; ``usage`` enforces them."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from oned.methods.failures import Code, Failure, action, unauthorized
 from oned.methods.given import Given
 from oned.methods.registry import Registry, Where, integer, template
 from oned.methods.resource import Resource
-from oned.state import delegation, quotas, rows
+from oned.state import delegation, objects, quotas
 from oned.state.acl import ObjectType
 from oned.state.callers import ONEADMIN
 from oned.state.entry import Statement
@@ -112,8 +112,7 @@ def _take_over(call: Call, limits: Quotas, given: Given, *, default: bool) -> No
     """Put the limits of a quota template into ``limits``, or fail with OpenNebula's text."""
 
     def is_cluster(oid: int) -> bool:
-        table = MODELS[ObjectType.CLUSTER].KIND.table
-        return bool(call.reader.rows(*rows.select(table, "oid", by="oid")(oid)))
+        return objects.exists(call.reader, MODELS[ObjectType.CLUSTER].KIND, oid)
 
     try:
         template = given.read()

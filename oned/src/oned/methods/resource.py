@@ -11,6 +11,7 @@ from oned.methods.failures import internal
 from oned.state.entry import Statement
 from oned.state.objects import Kind, PoolObject
 from oned.state.permissions import Right
+from oned.state.quotas import Usage
 from oned.template import Template
 
 T = TypeVar("T", bound=PoolObject)
@@ -30,6 +31,10 @@ def _nothing_hidden(_call: Call, _found: PoolObject, _new: Template) -> None:
 
 def _no_quota(_call: Call, _uid: int, _oid: int) -> Callable[[PoolObject], None]:
     return lambda _found: None
+
+
+def _no_usage(_found: PoolObject) -> Usage:
+    return {}
 
 
 def _unchanged(_found: PoolObject) -> None:
@@ -99,6 +104,7 @@ class Resource(Generic[T]):
         normalize: puts a model in order after its template was changed.
         quota: from owner and id, what refuses an object that its owner has no room for, as it is
             to be written. It reads first, and looks at the object later.
+        usage: what an object counts for in the quotas of its user and group; chown moves it.
         show: what the caller may read of an object, from id and stored body.
         beside: what is shown with it.
     """
@@ -115,6 +121,7 @@ class Resource(Generic[T]):
     keep: Callable[[Call, T, Template], None] = _nothing_hidden
     normalize: Callable[[T], None] = _unchanged
     quota: Callable[[Call, int, int], Callable[[T], None]] = _no_quota
+    usage: Callable[[T], Usage] = _no_usage
     show: Callable[[Call, int, str], str] = _as_stored
     beside: Beside | None = None
 

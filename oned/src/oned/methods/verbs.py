@@ -37,6 +37,7 @@ from oned.methods.registry import (
 from oned.methods.resource import Resource
 from oned.state import names, objects
 from oned.state import rules as access_rules
+from oned.state.acl import IN_CLUSTERS
 from oned.state.entry import Row, Statement
 from oned.state.objects import NO_OID, Kind, PoolObject
 from oned.state.permissions import Right
@@ -61,7 +62,7 @@ def check_free_name(
     if fault:
         raise internal(fault)
     if resource.kind.taken_by:
-        taken = objects.named(call.reader, resource.kind, name)
+        taken = objects.named(call.reader, resource.kind, name, call.caller.uid)
         if taken is not None:
             raise internal(f"NAME is already taken by {resource.kind.taken_by} {taken}.")
 
@@ -90,6 +91,8 @@ def register_info(
                 call.authorize(AccessCheck(Right.USE, resource.kind.type))
             raise not_found(resource.kind.word, oid)
         header, body = found
+        if resource.kind.type in IN_CLUSTERS and not call.caller.is_admin:
+            header.cluster_ids = resource.model.parse(body).cluster_ids
         call.authorize(needs(Right.USE, header, resource.kind, lock=False))
         body = resource.show(call, oid, sealing.shown(call, resource.model, body, clear=decrypt))
         if resource.beside is None:
@@ -133,6 +136,21 @@ def register_pool_info(registry: Registry, resource: Resource[T]) -> None:
         f"one.{resource.noun}pool.info",
         pool_info,
         summary=f"Every {resource.kind.word} that the caller may see, as XML",
+    )
+
+
+def register_filtered_pool_info(registry: Registry, resource: Resource[T]) -> None:
+    """``pool.info(filter, start, end)``: see ``lists.choose``."""
+
+    def pool_info(call: Call, flag: int, start: int, end: int) -> Listing:
+        chosen = lists.choose(call, resource.kind, filter_flag=flag, start=start, end=end)
+        return Listing(chosen, partial(show_pool, call, resource), has_parts=True)
+
+    registry.read(
+        f"one.{resource.noun}pool.info",
+        pool_info,
+        *(integer("filter"), integer("start"), integer("end")),
+        summary=f"Every {resource.kind.word} in a range that the caller may see, as XML",
     )
 
 
@@ -216,8 +234,8 @@ def register_rename(registry: Registry, resource: Resource[T]) -> None:
         if found.name == name:
             return oid
         call.authorize(needs(resource.rename_right, found, resource.kind))
-        word = resource.kind.word
-        taken = objects.named(call.reader, resource.kind, name) if resource.kind.taken_by else None
+        kind, word = resource.kind, resource.kind.word
+        taken = objects.named(call.reader, kind, name, found.uid) if kind.taken_by else None
         if taken is not None:
             raise action(
                 f"{word} cannot be renamed to {name} because it collides with {word} {taken}"

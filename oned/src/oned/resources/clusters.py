@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from functools import partial
 from typing import ClassVar, Self
 
 from oned.methods import verbs
-from oned.methods.access import create
+from oned.methods.access import create, needs
 from oned.methods.call import Call
-from oned.methods.registry import Registry, Where, string
+from oned.methods.draft import Draft
+from oned.methods.registry import Registry, Where, integer, string
 from oned.methods.resource import Resource, system_stays
-from oned.state.acl import ObjectType
+from oned.state.acl import IN_CLUSTERS, ObjectType
 from oned.state.elements import ID, NAME, TEMPLATE, ids
+from oned.state.entry import Statement
 from oned.state.objects import Kind, PoolObject
 from oned.state.permissions import Right
 from oned.template import Template
@@ -47,11 +50,27 @@ class Cluster(PoolObject):
     def first(cls) -> tuple[Self, ...]:
         return (cls(oid=DEFAULT, name="default"),)
 
+    def members(self, kind: Kind) -> set[int]:
+        """Its hosts, datastores or networks, to read or change."""
+        found: set[int] = getattr(self, IN_CLUSTERS[kind.type])
+        return found
+
+
+@dataclass(slots=True, kw_only=True)
+class Member(PoolObject):
+    """A datastore or a network: it is in any number of clusters, which list it too."""
+
+    clusters: set[int] = field(default_factory=set)
+
+    @property
+    def cluster_ids(self) -> frozenset[int]:
+        return frozenset(self.clusters)
+
 
 def _delete_blocker(call: Call, cluster: Cluster) -> str | None:
     if stays := system_stays(call, cluster):
         return stays
-    for members in ("hosts", "datastores", "vnets"):
+    for members in IN_CLUSTERS.values():
         if count := len(getattr(cluster, members)):
             return f"Cluster {cluster.oid} is not empty, it contains {count} {members}."
     return None
@@ -84,3 +103,56 @@ def _allocate(call: Call, name: str) -> int:
     oid, counter = call.new_id(Cluster.KIND.table)
     call.change(Cluster(oid=oid, name=name).insert(), counter)
     return oid
+
+
+def authorize_creation(call: Call, kind: Kind, cluster_id: int) -> int:
+    """Check the rights to create an object in a cluster, -1 for the default one; its id."""
+    if cluster_id < 0:
+        call.authorize(create(kind))
+        return DEFAULT
+    call.authorize(create(kind), needs(Right.ADMIN, call.load(Cluster, cluster_id), Cluster.KIND))
+    return cluster_id
+
+
+def join(draft: Draft, member: Member, cluster_id: int) -> None:
+    """Add an object of the draft to a cluster."""
+    draft.edit(Cluster, cluster_id).members(member.KIND).add(member.oid)
+    member.clusters.add(cluster_id)
+
+
+def _leave(draft: Draft, member: Member, cluster_id: int) -> None:
+    draft.edit(Cluster, cluster_id).members(member.KIND).discard(member.oid)
+    member.clusters.discard(cluster_id)
+
+
+def leave_all(call: Call, member: Member) -> tuple[Statement, ...]:
+    """The ``cascade`` of a member that is deleted."""
+    draft = Draft(call)
+    for cluster_id in sorted(member.clusters):
+        _leave(draft, member, cluster_id)
+    return draft.statements()
+
+
+def register_membership(registry: Registry, model: type[Member]) -> None:
+    """``one.cluster.adddatastore`` and ``deldatastore``, or ``addvnet`` and ``delvnet``."""
+    kind, noun = model.KIND, model.KIND.root.lower()
+
+    def change(call: Call, oid: int, member_id: int, *, joins: bool) -> int:
+        cluster, member = call.load(Cluster, oid), call.load(model, member_id)
+        call.authorize(needs(Right.ADMIN, cluster, Cluster.KIND), needs(Right.ADMIN, member, kind))
+        if joins != (oid in member.clusters):
+            with Draft(call) as draft:
+                (join if joins else _leave)(draft, draft.edit(model, member_id), oid)
+        return oid
+
+    for verb, summary in (
+        ("add", f"Add a {kind.word} to a cluster"),
+        ("del", f"Remove a {kind.word} from a cluster"),
+    ):
+        registry.write(
+            f"one.cluster.{verb}{noun}",
+            partial(change, joins=verb == "add"),
+            *(integer("id"), integer(f"{noun}_id")),
+            rights=("ADMIN CLUSTER", *verbs.needed(Right.ADMIN, kind)),
+            summary=summary,
+        )

@@ -73,6 +73,10 @@ class Host(PoolObject):
     vms: set[int] = field(default_factory=set)
     monitoring: None = None
 
+    @property
+    def cluster_ids(self) -> frozenset[int]:
+        return frozenset({self.cluster_id})
+
     def normalize_template(self) -> None:
         """Its drivers stand in the template, too: an update may name others, not remove them."""
         self.im_mad = self.template.get("IM_MAD") or self.im_mad

@@ -48,6 +48,13 @@ class ObjectType(IntFlag):
     SCHEDULEDACTION = 0x200_0000_0000_0000
 
 
+IN_CLUSTERS = {
+    ObjectType.HOST: "hosts",
+    ObjectType.DATASTORE: "datastores",
+    ObjectType.NET: "vnets",
+}
+"""Types that rules can select by cluster, and the attribute of a cluster that lists them."""
+
 NEVER_NAMED = ObjectType.ACL | ObjectType.HOOK
 """Types that rules cannot name: only oneadmin's group acts on them."""
 _RULE_TYPES = tuple(t for t in ObjectType if not t & NEVER_NAMED)

@@ -9,6 +9,7 @@ from oned.state.acl import (
     CLUSTER,
     GROUP,
     ID,
+    IN_CLUSTERS,
     INDIVIDUAL,
     KINDS,
     NEVER_NAMED,
@@ -20,7 +21,7 @@ _INT32_MAX = 0x7FFF_FFFF
 _RIGHTS_MAX = 0xF
 _TYPES = ~(KINDS | ID)
 _KNOWN_TYPES = sum(ObjectType) & ~NEVER_NAMED
-_IN_CLUSTERS = ObjectType.DATASTORE | ObjectType.HOST | ObjectType.NET
+_IN_CLUSTERS = sum(IN_CLUSTERS)
 _IN_NO_GROUP = (
     ObjectType.HOST | ObjectType.GROUP | ObjectType.CLUSTER | ObjectType.ZONE | ObjectType.VDC
 )

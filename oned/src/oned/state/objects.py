@@ -37,6 +37,7 @@ class Kind:
         elements: an object's body, in OpenNebula's order.
         same: attributes that have no element, and those that they are equal to.
         taken_by: how ``NAME is already taken by …`` names it; empty when names need not differ.
+        per_owner: names differ only among the objects of one user.
         last_id: what counts as given when there is a zone: OpenNebula's own objects are below 100.
         last_counts: of a name that an update gives several times, the last attribute counts, and
             the others go. Elsewhere all are kept.
@@ -52,6 +53,7 @@ class Kind:
     elements: tuple[Element, ...]
     same: tuple[tuple[str, str], ...] = ()
     taken_by: str = ""
+    per_owner: bool = False
     last_id: int = -1
     last_counts: bool = False
     level: int = 1
@@ -87,6 +89,7 @@ class Header:
     gid: int
     permissions: Permissions
     lock: Lock | None = None
+    cluster_ids: frozenset[int] = frozenset()
 
 
 @dataclass(slots=True, kw_only=True)
@@ -114,7 +117,13 @@ class PoolObject:
     template: Template = field(default_factory=Template)
 
     def __init_subclass__(cls) -> None:
-        MODELS[cls.KIND.type] = cls
+        if hasattr(cls, "KIND"):
+            MODELS[cls.KIND.type] = cls
+
+    @property
+    def cluster_ids(self) -> frozenset[int]:
+        """The clusters that it is in, for access rules."""
+        return frozenset()
 
     @classmethod
     def first(cls) -> tuple[Self, ...]:
@@ -164,6 +173,10 @@ class PoolObject:
         return cls.parse(str(found[0][0])) if found else None
 
 
+def exists(reader: Reader, kind: Kind, oid: int) -> bool:
+    return bool(reader.rows(*rows.select(kind.table, "oid", by="oid")(oid)))
+
+
 def read_body(reader: Reader, kind: Kind, oid: int) -> tuple[Header, str] | None:
     """Columns and body of one object, without parsing it: what an ``info`` needs."""
     found = reader.rows(*rows.select(kind.table, *_HEADER, "body", by="oid")(oid))
@@ -175,7 +188,10 @@ def _header(row: Row) -> Header:
     return Header(oid, uid, gid, Permissions(owner_u << 8 | group_u << 5 | other_u << 2))
 
 
-def named(reader: Reader, kind: Kind, name: str) -> int | None:
-    """Id of the object called ``name``, where names are unique in the zone."""
-    found = reader.rows(*rows.select(kind.table, "oid", by="name")(name))
+def named(reader: Reader, kind: Kind, name: str, uid: int = NO_OID) -> int | None:
+    """Id of the object called ``name``; of user ``uid``, where names are unique per owner."""
+    if kind.per_owner:
+        found = reader.rows(*rows.select_owned(kind.table)(name, uid))
+    else:
+        found = reader.rows(*rows.select(kind.table, "oid", by="name")(name))
     return int(found[0][0] or 0) if found else None

@@ -1,14 +1,11 @@
-"""Quotas: limits of users and groups, and the defaults of a zone.
-
-What they limit (virtual machines, images, networks, datastores) is not served yet, so that every
-``_USED`` is 0.
-"""
+"""Quotas: limits and usage of users and groups, and the default limits of a zone."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
-from typing import Self
+from decimal import Decimal
+from typing import Self, TypeAlias
 
 from oned.state import attributes, xml
 from oned.state.attached import Attached
@@ -19,6 +16,13 @@ USE_DEFAULT = "-1"
 UNLIMITED = "-2"
 
 _CLUSTERS = "CLUSTER_IDS"
+_USAGE = "USAGE"
+
+Usage: TypeAlias = dict[tuple[str, str, str], Decimal | int]
+"""Amounts by item, key and metric, such as ``{("NETWORK", "3", "LEASES"): 1}``.
+
+The key of ``VM`` is empty for the whole zone, or the id of one cluster.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,9 +71,16 @@ class QuotaError(ValueError):
 
 @dataclass(slots=True)
 class Quotas:
-    """Limits by section and key, in the order in which they were set."""
+    """The quotas of a user or a group.
+
+    Attributes:
+        limits: by item and key, in the order in which they were set.
+        used: exact, and for each cluster, so that a new cluster quota counts the VMs that exist.
+            It is stored in an element of its own; clients see it summed and rounded in ``*_USED``.
+    """
 
     limits: dict[str, dict[str, dict[str, str]]] = field(default_factory=dict)
+    used: Usage = field(default_factory=dict)
 
     @classmethod
     def parse(cls, text: str) -> Self:
@@ -78,9 +89,11 @@ class Quotas:
         quotas = cls()
         for section in SECTIONS:
             for item in body.nested(section.element):
-                quotas.limits.setdefault(section.item, {})[item.get(section.key, "")] = {
-                    name: item[name] for name in section.limits if name in item
-                }
+                limits = {name: item[name] for name in section.limits if name in item}
+                if set(limits.values()) != {USE_DEFAULT}:
+                    quotas.limits.setdefault(section.item, {})[item.get(section.key, "")] = limits
+        for used in body.nested(_USAGE):
+            quotas.used[used["ITEM"], used["KEY"], used["METRIC"]] = Decimal(used["AMOUNT"])
         return quotas
 
     def set(self, template: Template, *, default: bool, is_cluster: Callable[[int], bool]) -> None:
@@ -114,19 +127,68 @@ class Quotas:
                 else:
                     items[key] = new
 
+    def add(self, usage: Usage) -> None:
+        """Count ``usage``, whatever the limits are."""
+        for metric, amount in usage.items():
+            total = self.used.pop(metric, 0) + amount
+            if total > 0:
+                self.used[metric] = total
+
+    def refusal(self, usage: Usage, defaults: Quotas) -> str:
+        """Which limit ``usage`` would exceed, in OpenNebula's words; empty if none."""
+        for item, single, metric in usage:
+            keys = self.limits.get(item, ())
+            key = next((each for each in keys if single in each.split(",")), single)
+            limit = self._limit(item, key, metric)
+            if limit == USE_DEFAULT:
+                limit = defaults._limit(item, key, metric)
+            more = _total(usage, item, key, metric)
+            if more > 0 and 0 <= Decimal(limit) < _total(self.used, item, key, metric) + more:
+                where = "" if item == "VM" else f" with ID: {key}"
+                return f"limit of {limit} reached for {metric} quota in {item}{where}"
+        return ""
+
+    def _limit(self, item: str, key: str, metric: str) -> str:
+        return self.limits.get(item, {}).get(key, {}).get(metric, USE_DEFAULT)
+
     def to_xml(self) -> str:
         """The four sections."""
-        return "".join(
-            f"<{section.element}>"
-            + "".join(
-                [
-                    _item_xml(section, key, limits)
-                    for key, limits in self.limits.get(section.item, {}).items()
-                ]
-            )
-            + f"</{section.element}>"
-            for section in SECTIONS
-        )
+        return "".join([self._section_xml(section) for section in SECTIONS])
+
+    def usage_xml(self) -> str:
+        """What is stored after the sections."""
+        used = [
+            xml.record("USED", {"item": item, "key": key, "metric": metric, "amount": amount})
+            for (item, key, metric), amount in sorted(self.used.items())
+        ]
+        return f"<{_USAGE}>{''.join(used)}</{_USAGE}>" if used else ""
+
+    def _section_xml(self, section: Section) -> str:
+        limited = self.limits.get(section.item, {})
+        used = {key for item, key, _ in self.used if item == section.item and key not in limited}
+        if section.key == _CLUSTERS:
+            keys = [*(used & {""}), *limited]
+        else:
+            keys = [*limited, *sorted(used, key=int)]
+        inner = "".join([self._item_xml(section, key) for key in keys])
+        return f"<{section.element}>{inner}</{section.element}>"
+
+    def _item_xml(self, section: Section, key: str) -> str:
+        parts = {section.key: key} if key else {}
+        for name in section.limits:
+            parts[name] = self._limit(section.item, key, name)
+            parts[f"{name}_USED"] = _shown(_total(self.used, section.item, key, name))
+        inner = "".join([f"<{name}>{xml.cdata(parts[name])}</{name}>" for name in sorted(parts)])
+        return f"<{section.item}>{inner}</{section.item}>"
+
+
+def _total(usage: Usage, item: str, key: str, metric: str) -> Decimal | int:
+    """The amount for a quota's key, which may list several clusters."""
+    return sum(usage.get((item, single, metric), 0) for single in key.split(","))
+
+
+def _shown(number: Decimal | float) -> str:
+    return str(int(number)) if number == int(number) else f"{number:.2f}"
 
 
 def _limit(text: str, *, has_default: bool) -> str:
@@ -136,7 +198,7 @@ def _limit(text: str, *, has_default: bool) -> str:
         return USE_DEFAULT if has_default else UNLIMITED
     if not (0 <= limit < float("inf") or limit == float(UNLIMITED)):
         raise ValueError(text)
-    return str(int(limit)) if limit.is_integer() else f"{limit:.2f}"
+    return _shown(limit)
 
 
 def _check_clusters(key: str, known: Iterable[str], is_cluster: Callable[[int], bool]) -> None:
@@ -147,15 +209,6 @@ def _check_clusters(key: str, known: Iterable[str], is_cluster: Callable[[int], 
             raise QuotaError(f"Cluster {cluster} does not exist")
         if cluster in taken:
             raise QuotaError(f"Quota for cluster id {cluster} already exists")
-
-
-def _item_xml(section: Section, key: str, limits: Mapping[str, str]) -> str:
-    parts = {section.key: key} if key else {}
-    for name in section.limits:
-        parts[name] = limits.get(name, USE_DEFAULT)
-        parts[f"{name}_USED"] = "0"
-    inner = "".join([f"<{name}>{xml.cdata(parts[name])}</{name}>" for name in sorted(parts)])
-    return f"<{section.item}>{inner}</{section.item}>"
 
 
 @dataclass(frozen=True, slots=True)
@@ -171,7 +224,7 @@ class Holder:
         return None if body is None else Quotas.parse(body)
 
     def save(self, oid: int, quotas: Quotas, *, exists: bool) -> Statement:
-        return self.table.write(oid, body(oid, quotas), exists=exists)
+        return self.table.write(oid, body(oid, quotas, quotas.usage_xml()), exists=exists)
 
     def load_defaults(self, reader: Reader) -> Quotas | None:
         """The zone's defaults, None while none were ever set."""
@@ -185,9 +238,9 @@ class Holder:
         return attributes.write(self.defaults, self.defaults_xml(quotas), exists=exists)
 
 
-def body(oid: int, quotas: Quotas) -> str:
+def body(oid: int, quotas: Quotas, ending: str = "") -> str:
     """The quotas of one object, as they are stored and stand in lists."""
-    return f"<QUOTAS><ID>{oid}</ID>{quotas.to_xml()}</QUOTAS>"
+    return f"<QUOTAS><ID>{oid}</ID>{quotas.to_xml()}{ending}</QUOTAS>"
 
 
 USERS = Holder(Attached("user_quotas", "user_oid"), "DEFAULT_USER_QUOTAS")

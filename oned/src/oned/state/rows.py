@@ -95,6 +95,16 @@ def select(table: str, *columns: str, by: str) -> Form:
 
 
 @cache
+def select_owned(table: str) -> Form:
+    """``SELECT`` of the id of the row with a name and an owner.
+
+    It depends on that name whoever owns it: every write that could match names it.
+    """
+    sql = f"SELECT oid FROM {table} WHERE name = ? AND uid = ?"  # noqa: S608  # constants
+    return _known(Form(sql, table, _places(("name",)), _places(("oid",))))
+
+
+@cache
 def search(table: str, sql: str) -> Form:
     """A ``SELECT`` that looks at the whole table."""
     return _known(Form(sql, table, whole=True))

@@ -21,6 +21,7 @@ class Visible:
     everything: bool
     oids: frozenset[int] = frozenset()
     gids: frozenset[int] = frozenset()
+    clusters: frozenset[int] = frozenset()
 
 
 class Rules:
@@ -61,10 +62,17 @@ class Rules:
         )
 
     def allow(
-        self, caller: Caller, right: Right, kind: ObjectType, oid: int = -1, gid: int = -1
+        self,
+        caller: Caller,
+        right: Right,
+        kind: ObjectType,
+        oid: int = -1,
+        gid: int = -1,
+        *,
+        clusters: Iterable[int] = (),
     ) -> bool:
         """Whether a rule gives ``right``; without an id, on the whole type."""
-        targets = {ALL}
+        targets = {ALL, *(CLUSTER | cluster for cluster in clusters)}
         if oid >= 0:
             targets.add(INDIVIDUAL | oid)
         if gid >= 0:
@@ -78,17 +86,19 @@ class Rules:
 
     def visible(self, caller: Caller, kind: ObjectType) -> Visible:
         """What of ``kind`` rules let the caller use."""
-        oids: set[int] = set()
-        gids: set[int] = set()
+        ids: dict[int, set[int]] = {INDIVIDUAL: set(), GROUP: set(), CLUSTER: set()}
         for rule in self._of(caller):
             if not (rule.rights & Right.USE and rule.resource & kind):
                 continue
             if rule.resource & ALL:
                 return Visible(everything=True)
-            target = gids if rule.resource & GROUP else oids
-            if not rule.resource & CLUSTER:
-                target.add(rule.resource & ID)
-        return Visible(everything=False, oids=frozenset(oids), gids=frozenset(gids))
+            ids[rule.resource & KINDS].add(rule.resource & ID)
+        return Visible(
+            everything=False,
+            oids=frozenset(ids[INDIVIDUAL]),
+            gids=frozenset(ids[GROUP]),
+            clusters=frozenset(ids[CLUSTER]),
+        )
 
     def equal_to(self, rule: Rule) -> Rule | None:
         """The stored rule that says the same."""
