@@ -30,9 +30,10 @@ test: prepare     ## everything that CI runs; a few failures are tried once more
 	-$(BIN)/python tools/cluster build
 	$(BIN)/python tools/test
 
-prepare: deps     ## compile the programs that tests run, once: some minutes for each of four; and a Debian for hosts
+prepare: deps     ## compile the programs that tests run, once: some minutes for each of four; a Debian for hosts; the lab's guests
 	$(BIN)/python -m benchmarks.goprograms
 	$(BIN)/python -m tests.hosts.debian
+	$(BIN)/python -m proof.hostlab prepare
 
 lint: deps        ## format, lint, types, import contracts
 	$(BIN)/python tools/lint

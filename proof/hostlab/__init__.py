@@ -1,0 +1,1 @@
+"""Real hypervisors on one machine: see docs/development/host-lab.md."""

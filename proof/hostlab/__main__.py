@@ -1,0 +1,70 @@
+"""Real hypervisors on this machine, each with its own network, files, sshd and libvirtd."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import sys
+from pathlib import Path
+
+from benchmarks.processes import BenchmarkError
+from proof.hostlab import guests, packages
+from proof.hostlab.lab import Lab
+
+VERBS = {
+    "prepare": "install the lab's packages and build its guests",
+    "up": "start hosts; those that run are kept",
+    "status": "list the hosts and their guests",
+    "ssh": "log in to a host as oneadmin",
+    "kill": "cut a host's power; its disk stays",
+    "cut": "pull a host's network cables",
+    "heal": "give a host power and network again",
+    "down": "remove everything, disks too",
+}
+
+
+def _arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="python -m proof.hostlab", description=__doc__)
+    parser.add_argument("--dir", type=Path, default=guests.CACHE / "lab", help="the lab's folder")
+    subparsers = parser.add_subparsers(dest="verb", required=True)
+    verbs = {verb: subparsers.add_parser(verb, help=text) for verb, text in VERBS.items()}
+    verbs["up"].add_argument("count", nargs="?", type=int, default=2)
+    for verb in ("ssh", "kill", "cut", "heal"):
+        verbs[verb].add_argument("host")
+    verbs["ssh"].add_argument("command", nargs=argparse.REMAINDER)
+    return parser.parse_args()
+
+
+def _status(lab: Lab) -> None:
+    for host in lab.hosts:
+        domains = [run.domain for run in host.runs() if run.is_running]
+        print(host.name, host.address, "on" if host.has_power() else "off", *domains)
+
+
+def main() -> None:
+    arguments = _arguments()
+    lab = Lab(arguments.dir)
+    match arguments.verb:
+        case "prepare" if reason := packages.unsupported():
+            print(f"note: tests with virtual machines will be skipped: {reason}")
+        case "prepare":
+            packages.install()
+            guests.build()
+        case "up":
+            lab.up(arguments.count)
+            _status(lab)
+        case "status":
+            _status(lab)
+        case "ssh":
+            os.execvp("ssh", [*lab.host(arguments.host).ssh(), *arguments.command])
+        case "down":
+            lab.down()
+        case fault:
+            getattr(lab.host(arguments.host), fault)()
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except BenchmarkError as error:
+        sys.exit(f"error: {error}")

@@ -1,0 +1,108 @@
+"""The lab's two guests: a Linux that answers HTTP, and a boot sector that costs almost nothing."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import subprocess
+import tempfile
+from contextlib import closing
+from http.client import HTTPConnection, HTTPException
+from pathlib import Path
+from typing import Any
+
+from benchmarks import goprograms
+from benchmarks.processes import wait_until
+from proof.hostlab.processes import PATH, LabError, run
+
+SOURCE = Path(__file__).resolve().parent / "guest"
+CACHE = goprograms.CACHE.parent / "hostlab"
+LINUX_MEMORY_MB = 128
+TINY_MEMORY_MB = 16
+PROBE_SECONDS = 10
+"""With KVM the guest boots in about a second. If it takes this long, emulation is faster."""
+
+
+def linux() -> Path:
+    """A qcow2 image. Beside it are its vmlinuz, initrd and cmdline."""
+    return _built("disk.qcow2")
+
+
+def tiny() -> Path:
+    """A raw image of 1 MiB that counts its boots and obeys the power button."""
+    return _built("tiny.raw")
+
+
+def tiny_boots(disk: Path) -> int:
+    """How often a copy of the tiny guest has booted, reboots and resets included."""
+    with disk.open("rb") as file:
+        file.seek(512)
+        return int.from_bytes(file.read(2), "little")
+
+
+def page(address: str) -> dict[str, Any]:
+    """What the Linux guest says about itself; empty if it does not answer."""
+    # A short timeout to connect: the kernel would only retry once a second.
+    with closing(HTTPConnection(address, timeout=0.1)) as connection:
+        try:
+            connection.connect()
+            connection.sock.settimeout(10)
+            connection.request("GET", "/")
+            return dict(json.load(connection.getresponse()))
+        except (OSError, HTTPException, ValueError):
+            return {}
+
+
+def wait_for_page(address: str, seconds: float = 120) -> dict[str, Any]:
+    found: dict[str, Any] = {}
+
+    def answers() -> bool:
+        found.update(page(address))
+        return bool(found)
+
+    wait_until(answers, f"answering: http://{address}/", seconds)
+    return found
+
+
+def boots_with(accelerator: str, seconds: float = PROBE_SECONDS) -> bool:
+    """Whether Linux boots with ``kvm`` or ``tcg``. Some machines' /dev/kvm hangs guests."""
+    command = [
+        *("timeout", "--kill-after=1", str(seconds), "qemu-system-x86_64", "-accel", accelerator),
+        *("-m", str(LINUX_MEMORY_MB), "-nodefaults", "-display", "none", "-serial", "stdio"),
+        *("-drive", f"file={linux()},if=virtio,snapshot=on"),
+    ]
+    with subprocess.Popen(
+        command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL
+    ) as qemu:
+        assert qemu.stdout is not None
+        try:
+            return any(b"GUEST READY" in line for line in qemu.stdout)
+        finally:
+            qemu.terminate()
+
+
+def build() -> None:
+    """Build the guests, once for each state of their sources."""
+    if _folder().exists():
+        return
+    print("building the lab's guests (a minute)", flush=True)
+    run("apt-get", "update", "-q")  # mirrors drop the kernels of old package lists
+    CACHE.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=CACHE) as work:
+        built = Path(work, "guests")
+        environment = os.environ | {"PATH": PATH}
+        if subprocess.run([SOURCE / "build", built], env=environment, check=False).returncode:
+            raise LabError("the guests could not be built: see the messages above")
+        built.rename(_folder())
+
+
+def _folder() -> Path:
+    sources = b"".join(file.read_bytes() for file in sorted(SOURCE.iterdir()))
+    return CACHE / f"guests-{hashlib.sha256(sources).hexdigest()[:12]}"
+
+
+def _built(name: str) -> Path:
+    if not (file := _folder() / name).exists():
+        raise goprograms.NotBuilt("the lab's guests are not built: python -m proof.hostlab prepare")
+    return file

@@ -1,0 +1,61 @@
+"""The Debian packages that the lab needs. Hosts run the machine's programs, not its services."""
+
+from __future__ import annotations
+
+import os
+import platform
+from pathlib import Path
+
+from benchmarks.goprograms import NotBuilt
+from proof.hostlab.processes import run
+
+PACKAGES = (
+    # for hosts
+    *("qemu-system-x86", "qemu-utils", "libvirt-daemon-system", "libvirt-clients", "python3"),
+    *("openssh-server", "openssh-client", "sudo", "iproute2", "iptables", "nftables"),
+    # to build the guests
+    *("busybox-static", "cpio", "fdisk", "mtools", "syslinux", "e2fsprogs", "xz-utils"),
+    *("gcc", "make"),
+)
+
+
+def unsupported() -> str | None:
+    """Why this machine cannot have a lab."""
+    if (platform.system(), platform.machine()) != ("Linux", "x86_64") or (
+        platform.freedesktop_os_release().get("VERSION_CODENAME") != "bookworm"
+    ):
+        return "the host lab needs Debian 12 on x86-64; a virtual machine will do"
+    return "the host lab needs root" if os.geteuid() != 0 else None
+
+
+def require() -> None:
+    """Raise NotBuilt unless a lab can start."""
+    if reason := unsupported():
+        raise NotBuilt(reason)
+    if missing := _missing():
+        raise NotBuilt(f"the host lab needs {', '.join(missing)}: python -m proof.hostlab prepare")
+
+
+def install() -> None:
+    """Install what is missing, and turn off the services that came with it."""
+    if not (missing := _missing()):
+        return
+    print(f"installing {' '.join(missing)}", flush=True)
+    before = _enabled_units()
+    apt = ("env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "-qy", "-oDPkg::Lock::Timeout=600")
+    try:
+        run(*apt, "update")
+        run(*apt, "install", "--no-install-recommends", *missing)
+    finally:
+        added = sorted(_enabled_units() - before)
+        if added and Path("/run/systemd/system").exists():
+            run("systemctl", "disable", "--now", *added)
+
+
+def _missing() -> list[str]:
+    lines = run("dpkg-query", "-Wf", "${Package} ${db:Status-Status}\n").splitlines()
+    return [package for package in PACKAGES if f"{package} installed" not in lines]
+
+
+def _enabled_units() -> set[str]:
+    return {link.name for link in Path("/etc/systemd/system").glob("*.wants/*")}

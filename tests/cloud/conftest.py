@@ -1,0 +1,30 @@
+"""Real hypervisors for tests: see docs/development/host-lab.md."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from proof.hostlab import guests, records
+from proof.hostlab.lab import Lab, temporary
+
+
+@pytest.fixture(scope="module")
+def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
+    """Two hosts with emulation, in this worker's network. No domain may ever run twice at once."""
+    with temporary(tmp_path_factory.mktemp("lab")) as lab:
+        yield lab
+        assert not records.overlaps(lab.runs())
+
+
+@pytest.fixture(scope="module")
+def linux_image(lab: Lab) -> str:
+    """The path on every host of a qcow2 image that answers HTTP."""
+    return lab.share(guests.linux())
+
+
+@pytest.fixture(scope="module")
+def tiny_image(lab: Lab) -> str:
+    """The path on every host of a raw image that boots at once and obeys the power button."""
+    return lab.share(guests.tiny())

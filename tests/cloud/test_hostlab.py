@@ -1,0 +1,52 @@
+"""The lab itself: other tests rely on its records."""
+
+from __future__ import annotations
+
+import os
+import re
+import socket
+from pathlib import Path
+
+import pytest
+
+from benchmarks.processes import has_ended, wait_until
+from proof.hostlab import guests, records
+from proof.hostlab.lab import Host, temporary
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
+
+DISK = "/var/tmp/disk"
+DOMAIN = f"""<domain type='qemu'>
+  <name>twin</name><memory unit='MiB'>{guests.TINY_MEMORY_MB}</memory>
+  <os><type machine='q35'>hvm</type></os><features><acpi/></features>
+  <devices><disk type='file'><source file='{DISK}'/><target dev='vda'/></disk></devices>
+</domain>"""
+
+
+def boot(host: Host, image: str) -> None:
+    host.run("cp", image, DISK)
+    host.path("/var/tmp/domain.xml").write_text(DOMAIN)
+    host.virsh("create", "/var/tmp/domain.xml")
+    wait_until(lambda: guests.tiny_boots(host.path(DISK)) == 1, "booted")
+
+
+def test_a_domain_that_runs_twice_is_recorded_and_nothing_is_left(tmp_path: Path) -> None:
+    cards = socket.if_nameindex()
+    with temporary(tmp_path / "lab") as lab:
+        first, second = lab.hosts
+        image = lab.share(guests.tiny())
+        boot(first, image)
+        assert not records.overlaps(lab.runs())
+        boot(second, image)
+        first.virsh("reboot", "twin")
+        wait_until(lambda: guests.tiny_boots(first.path(DISK)) == 2, "rebooted")
+        first.virsh("shutdown", "twin")
+        second.kill()
+        wait_until(lambda: not any(run.is_running for run in lab.runs()), "stopped")
+        assert [(a.host, b.host) for a, b in records.overlaps(lab.runs())] == [("node1", "node2")]
+        process = Path("/proc", (lab.folder / "node1.pid").read_text().strip())
+        cgroup = re.findall(r"hostlab-\w+", (process / "cgroup").read_text())[0]
+    assert not lab.folder.exists()
+    assert has_ended(int(process.name))
+    assert socket.if_nameindex() == cards
+    assert not [path for path, _, _ in os.walk("/sys/fs/cgroup") if cgroup in path]
