@@ -6,7 +6,7 @@ it during an upgrade: add optional keys, and never change what a key means.
 
 from __future__ import annotations
 
-from typing import Literal, TypedDict
+from typing import Literal, TypedDict, Union
 
 
 class Token(TypedDict):
@@ -129,7 +129,7 @@ class Remove(TypedDict):
     path: str
 
 
-Work = Prepare | Boot | Control | Save | Import | Create | Remove
+Work = Union[Prepare, Boot, Control, Save, Import, Create, Remove]
 
 
 class Order(TypedDict):
@@ -163,7 +163,7 @@ class Measure(TypedDict):
     directory: str
 
 
-Query = Stat | Measure
+Query = Union[Stat, Measure]
 """Changes nothing, and is in no journal."""
 
 

@@ -1,0 +1,170 @@
+"""The agent of one connection. Several run on a host at once, and share only its files."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncGenerator, Awaitable, Callable
+from typing import Any, TypeVar, cast
+
+from oned.agent import directories, images, journal, machines
+from oned.agent.attempt import POLL_SECONDS, Attempt, clock
+from oned.agent.errors import AgentError, Failed, Stale, Superseded, Unavailable, Uncertain
+from oned.agent.fence import Fence
+from oned.agent.journal import Journal
+from oned.agent.protocol import Machine, Order, Query, Report, Result, Token
+from oned.agent.system import Lock, System
+from oned.agent.watch import DomainWatch
+
+__all__ = ["Agent", "Stale"]
+
+_ACTIONS: dict[str, Callable[[Attempt, Any], Awaitable[Result]]] = {
+    "prepare": machines.prepare,
+    "boot": machines.boot,
+    "shutdown": machines.shutdown,
+    "destroy": machines.destroy,
+    "reboot": machines.restart,
+    "reset": machines.restart,
+    "inspect": machines.inspect,
+    "cleanup": machines.cleanup,
+    "save": machines.save,
+    "import": images.import_file,
+    "create": images.create,
+    "remove": images.remove,
+}
+_RETRY_SECONDS = 1.0
+_WATCH_SECONDS = 0.5
+_RECHECK_SECONDS = 10
+"""Between the reports of a host with problems, so that a repair shows soon."""
+_GRACE_SECONDS = 60
+"""How much longer than its order's timeout an agent waits for another one."""
+
+T = TypeVar("T")
+
+
+class Agent:
+    """Serves one leader, with the methods of a driver's ``Connection``.
+
+    Each method raises ``Stale`` once the host obeys another leader, and another ``AgentError``
+    when it has no answer: the leader then asks again.
+    """
+
+    def __init__(self, system: System, token: Token) -> None:
+        self._system = system
+        self._fence = Fence(system, journal.directory(system), token)
+
+    async def accept(self) -> None:
+        """Store the leader's token. Call this first."""
+        for name in ("orders", "locks"):
+            await self._system.make_directory(f"{journal.directory(self._system)}/{name}")
+        await self._fence.accept()
+
+    async def run(self, order: Order, progress: Callable[[str], None]) -> Result:
+        """Carry out an order, wait for the agent that does, or repeat its result.
+
+        Cancelling this is like a crash: let it finish when the connection is lost.
+        """
+        record = Journal(self._system, self._fence, order)
+        await record.receive()
+        deadline, shown = clock() + order["timeout_seconds"] + _GRACE_SECONDS, ""
+        while (result := await record.result()) is None:
+            if (lock := await record.try_lock()) is not None:
+                try:
+                    return await self._attempt(record, order, lock, progress)
+                finally:
+                    lock.release()
+            line = await record.output() or "Waiting for earlier work to end"
+            if line != shown:
+                progress(shown := line)
+            if clock() > deadline:
+                raise Unavailable("Earlier work does not end. To find it, run on the host: lslocks")
+            await asyncio.sleep(POLL_SECONDS)
+            await self._fence.check()
+        return result
+
+    async def _attempt(
+        self, record: Journal, order: Order, lock: Lock, progress: Callable[[str], None]
+    ) -> Result:
+        entry = await record.begin()
+        if entry["result"] is not None:
+            return entry["result"]
+        attempt = Attempt(self._system, self._fence, record, order, entry, lock, progress)
+        machine = cast("Machine | None", order["work"].get("machine"))
+        try:
+            result = await _outcome(attempt)
+            if machine and "running" not in result:
+                result["running"] = await _retry(
+                    attempt, lambda: machines.is_running(self._system, machine)
+                )
+        except Superseded:
+            result = journal.cancelled()
+        await record.finish(result)
+        return result
+
+    async def ask(self, query: Query) -> Result:
+        await self._fence.check()
+        try:
+            if query["query"] == "stat":
+                return await images.stat(self._system, query["origin"])
+            return {"outcome": "done", "space": await self._system.space(query["directory"])}
+        except (Failed, Unavailable) as error:
+            return {"outcome": "failed", "message": str(error)}
+
+    async def reports(
+        self, *, hypervisor: str, datastores: str, interval_seconds: float
+    ) -> AsyncGenerator[Report, None]:
+        """A report at once, at each interval, and when the domains change."""
+        watch = DomainWatch(self._system)
+        while True:
+            await self._fence.check()
+            due = clock() + interval_seconds
+            host = await self._system.describe(hypervisor, datastores)
+            await watch.may_have_changed()
+            last = await self._complete(host, datastores)
+            yield last
+            while clock() < due:
+                await asyncio.sleep(min(_WATCH_SECONDS, interval_seconds))
+                if await watch.may_have_changed():
+                    report = await self._complete(host, datastores)
+                    if report["domains"] != last["domains"]:
+                        yield (last := report)
+                if last["problems"]:
+                    due = min(due, clock() + _RECHECK_SECONDS)
+
+    async def _complete(self, host: Report, datastores: str) -> Report:
+        report = host.copy()
+        try:
+            report["directories"] = await directories.find_all(self._system, datastores)
+        except Failed as error:
+            report["warnings"] = [*host["warnings"], str(error)]
+        try:
+            report["domains"] = await self._system.domains()
+        except (Failed, Unavailable) as error:
+            report["domains"] = None
+            report["problems"] = [str(error), *host["problems"]]
+        return report
+
+
+async def _outcome(attempt: Attempt) -> Result:
+    work = attempt.order["work"]
+    action = _ACTIONS.get(work["action"])
+    if action is None:
+        # No result: the order stays open for a leader of the release that wrote it.
+        raise AgentError(f"This release cannot {work['action']}. Finish the zone's upgrade")
+    try:
+        return await _retry(attempt, lambda: action(attempt, work))
+    except Failed as error:
+        return {"outcome": "failed", "message": str(error)}
+    except (Uncertain, Unavailable) as error:
+        return {"outcome": "unknown", "message": str(error)}
+
+
+async def _retry(attempt: Attempt, step: Callable[[], Awaitable[T]]) -> T:
+    """Repeat a step while libvirt or a storage host does not answer, until the order's timeout."""
+    while True:
+        try:
+            return await step()
+        except Unavailable as error:
+            if attempt.is_overdue:
+                raise
+            await attempt.say(str(error))
+        await attempt.pause(_RETRY_SECONDS)

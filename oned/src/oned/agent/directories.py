@@ -1,0 +1,86 @@
+"""The directories of VMs.
+
+A restored zone gives out VM ids again, so a name does not tell whose directory it is. A file in it
+does. A directory gets and loses its name in one rename, so it is never seen without that file.
+"""
+
+from __future__ import annotations
+
+from contextlib import AbstractAsyncContextManager
+from posixpath import basename, split
+from urllib.parse import quote
+
+from oned.agent import files, journal
+from oned.agent.attempt import Attempt
+from oned.agent.errors import Failed
+from oned.agent.system import System
+
+OWNER = ".owner"
+
+
+async def is_owned(attempt: Attempt, directory: str) -> bool:
+    return await attempt.system.read(f"{directory}/{OWNER}") == _owner(attempt)
+
+
+async def require(attempt: Attempt, directory: str) -> None:
+    if not await is_owned(attempt, directory):
+        raise Failed(
+            f"{directory} is missing or belongs to another VM. To find the directory of this one,"
+            f" run on the host: grep -lx {attempt.order['subject']} {directory}*/{OWNER}"
+        )
+
+
+async def claim(attempt: Attempt, directory: str) -> None:
+    """Create the VM's directory unless it exists. That of another VM is moved aside."""
+    system, scratch = attempt.system, _scratch(attempt, directory)
+    async with _locked(system, directory):
+        if await is_owned(attempt, directory):
+            await system.sync(split(directory)[0])
+            return
+        await system.remove(scratch)
+        await system.make_directory(scratch)
+        await files.replace(system, f"{scratch}/{OWNER}", _owner(attempt))
+        await attempt.check()
+        if await system.exists(directory):
+            aside = f"{directory}.aside-{attempt.unique_name()}"
+            await attempt.say(f"{directory} belongs to another VM: moving it to {aside}")
+            await files.rename(system, directory, aside)
+        await files.rename(system, scratch, directory)
+
+
+async def delete(attempt: Attempt, directory: str) -> None:
+    """Delete the VM's directory. That of another VM stays."""
+    system, scratch = attempt.system, _scratch(attempt, directory)
+    async with _locked(system, directory):
+        if await is_owned(attempt, directory):
+            await attempt.check()
+            await files.rename(system, directory, scratch)
+    await system.remove(scratch)
+    if await system.exists(parent := split(directory)[0]):
+        await system.sync(parent)
+
+
+async def find_all(system: System, datastores: str) -> list[str]:
+    """The directories of VMs, and those that were moved aside, as ``<datastore>/<name>``."""
+    return [
+        f"{datastore}/{name}"
+        for datastore in await system.names(datastores)
+        if datastore.isdigit()
+        for name in await system.names(f"{datastores}/{datastore}")
+        if name.partition(".aside-")[0].isdigit()
+        and await system.names(f"{datastores}/{datastore}/{name}")
+    ]
+
+
+def _owner(attempt: Attempt) -> bytes:
+    return f"{attempt.order['subject']}\n".encode()
+
+
+def _scratch(attempt: Attempt, directory: str) -> str:
+    """The directory's name while it is being created or deleted."""
+    return f"{split(directory)[0]}/.{quote(attempt.order['subject'], safe='')}"
+
+
+def _locked(system: System, directory: str) -> AbstractAsyncContextManager[None]:
+    """Two VMs with the same id are two subjects, so the subject's lock is not enough."""
+    return files.locked(system, journal.lock_path(system, f"{basename(directory)}.directory"))

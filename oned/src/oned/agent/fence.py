@@ -1,0 +1,71 @@
+"""The fencing token: which leader this host obeys."""
+
+from __future__ import annotations
+
+import json
+
+from oned.agent import files
+from oned.agent.errors import Stale
+from oned.agent.protocol import Token
+from oned.agent.system import System
+
+
+class _Stored(Token):
+    retired: list[str]
+
+
+class Fence:
+    """Compares one leader's token with the highest that the host has seen."""
+
+    def __init__(self, system: System, directory: str, token: Token) -> None:
+        self._system = system
+        self._directory = directory
+        self._path = f"{directory}/token.json"
+        self.token = token
+
+    async def accept(self) -> None:
+        """Store the token, so that lower ones are rejected from now on; or raise ``Stale``."""
+        async with files.locked(self._system, f"{self._directory}/token.lock"):
+            stored = await self._load()
+            if stored is None:
+                stored = _Stored(history=self.token["history"], term=0, retired=[])
+            self._admit(stored)
+            if stored["history"] != self.token["history"]:
+                stored["retired"].append(stored["history"])
+            content = json.dumps({**stored, **self.token}) + "\n"
+            await files.replace(self._system, self._path, content.encode())
+
+    async def check(self) -> None:
+        """Raise ``Stale`` unless the host still obeys this token."""
+        stored = await self._load()
+        if stored is None:
+            raise Stale("The host was released, or has lost its journal")
+        self._admit(stored)
+
+    def _admit(self, stored: _Stored) -> None:
+        history, term = self.token["history"], self.token["term"]
+        if _zone(history) != _zone(stored["history"]):
+            raise Stale(
+                "The host belongs to another zone. If that zone no longer uses it,"
+                f" run on the host: rm {self._path}"
+            )
+        # A history that was restored from is over, even if this host has never seen it.
+        seen = (stored["history"], *stored["retired"])
+        if history in stored["retired"] or any(one.startswith(f"{history}.") for one in seen):
+            raise Stale("The zone was restored, and the host obeys the restored zone")
+        if history == stored["history"] and term < stored["term"]:
+            raise Stale(f"The host obeys the leader of term {stored['term']}, not of term {term}")
+
+    async def _load(self) -> _Stored | None:
+        content = await self._system.read(self._path)
+        if content is None:
+            return None
+        try:
+            stored: _Stored = json.loads(content)
+        except ValueError:
+            raise Stale(f"The host's token is damaged. Run on the host: rm {self._path}") from None
+        return stored
+
+
+def _zone(history: str) -> str:
+    return history.partition(".")[0]

@@ -1,0 +1,42 @@
+"""Locks, and files that are complete or absent."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from posixpath import dirname
+
+from oned.agent.errors import Unavailable
+from oned.agent.system import System
+
+_LOCK_SECONDS = 60
+
+
+@asynccontextmanager
+async def locked(system: System, path: str) -> AsyncIterator[None]:
+    """Hold a lock that everybody holds only briefly."""
+    waited, delay = 0.0, 0.002
+    while (lock := await system.try_lock(path)) is None:
+        if waited > _LOCK_SECONDS:
+            raise Unavailable(f"{path} stays locked. To see by whom, run on the host: lslocks")
+        await asyncio.sleep(delay)
+        waited, delay = waited + delay, min(2 * delay, 0.1)
+    try:
+        yield
+    finally:
+        lock.release()
+
+
+async def rename(system: System, path: str, target: str, host: str = "") -> None:
+    """Rename within a directory, durably."""
+    await system.rename(path, target, host)
+    await system.sync(dirname(target), host)
+
+
+async def replace(system: System, path: str, content: bytes) -> None:
+    """Write a small file atomically and durably. The caller holds a lock that covers it."""
+    temporary = f"{path}.new"
+    await system.write(temporary, content)
+    await system.sync(temporary)
+    await rename(system, temporary, path)

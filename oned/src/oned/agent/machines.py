@@ -1,0 +1,140 @@
+"""Orders about VMs. Each inspects the host first, so it can continue an interrupted attempt."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from functools import partial
+from posixpath import join
+
+from oned.agent import context, directories, disks, files
+from oned.agent.attempt import POLL_SECONDS, Attempt, clock
+from oned.agent.errors import Failed, Uncertain
+from oned.agent.protocol import Boot, Control, Location, Machine, Prepare, Result, Save
+from oned.agent.system import Signal, System
+from oned.agent.watch import DomainWatch
+
+_POWER_BUTTON_SECONDS = 3
+
+
+async def is_running(system: System, machine: Machine) -> bool:
+    """By UUID: a domain with the same name may be another VM, from before a restore."""
+    return machine["uuid"] in (await system.domains()).values()
+
+
+async def prepare(attempt: Attempt, work: Prepare) -> Result:
+    directory = work["machine"]["directory"]
+    await directories.claim(attempt, directory)
+    for disk in work["disks"]:
+        await disks.create(attempt, directory, disk)
+    return {"outcome": "done"}
+
+
+async def boot(attempt: Attempt, work: Boot) -> Result:
+    system, machine = attempt.system, work["machine"]
+    domains = await system.domains()
+    if machine["uuid"] in domains.values():
+        return {"outcome": "done", "running": True}
+    await directories.require(attempt, machine["directory"])
+    _require_not_issued(attempt)
+    if machine["domain"] in domains:
+        raise Failed(
+            f"Another VM runs under the name {machine['domain']}. If it is no longer needed,"
+            f" run on the host: virsh -c qemu:///system destroy {machine['domain']}"
+        )
+    await attempt.say(f"Starting {machine['domain']}")
+    for bridge in work["bridges"]:
+        await system.ensure_bridge(bridge)
+    if work["context_disk"]:
+        path = join(machine["directory"], work["context_disk"])
+        await files.replace(system, path, context.build_cd(work["context"]))
+    await _note_issued(attempt)
+    await system.start_domain(work["xml"], attempt.lock)
+    return {"outcome": "done", "running": True}
+
+
+async def shutdown(attempt: Attempt, work: Control) -> Result:
+    system, machine = attempt.system, work["machine"]
+    # The guest's time does not start again with each new leader.
+    if attempt.noted("deadline") is None:
+        await attempt.note("deadline", system.now() + attempt.order["timeout_seconds"])
+    await attempt.say(f"Waiting for {machine['domain']} to shut down")
+    watch, next_press = DomainWatch(system), clock()
+    while not await watch.may_have_changed() or await is_running(system, machine):
+        if attempt.is_overdue or system.now() >= attempt.noted("deadline"):
+            await attempt.say(f"{machine['domain']} did not shut down in time: destroying it")
+            return await destroy(attempt, work)
+        # A guest that is still booting misses the button, and a paused one refuses it.
+        if clock() >= next_press:
+            await attempt.check()
+            with suppress(Failed):
+                await system.signal_domain(machine["uuid"], "shutdown", attempt.lock)
+            next_press = clock() + _POWER_BUTTON_SECONDS
+        await attempt.pause(POLL_SECONDS)
+    return {"outcome": "done", "running": False}
+
+
+async def destroy(attempt: Attempt, work: Control) -> Result:
+    system, machine = attempt.system, work["machine"]
+    if await is_running(system, machine):
+        await attempt.check()
+        try:
+            await system.signal_domain(machine["uuid"], "destroy", attempt.lock)
+        except Failed:
+            if await is_running(system, machine):
+                raise
+    return {"outcome": "done", "running": False}
+
+
+async def restart(attempt: Attempt, work: Control) -> Result:
+    system, machine = attempt.system, work["machine"]
+    _require_not_issued(attempt)
+    if not await is_running(system, machine):
+        raise Failed(f"{machine['domain']} is not running")
+    signal: Signal = "reset" if work["action"] == "reset" else "reboot"
+    await _note_issued(attempt)
+    await system.signal_domain(machine["uuid"], signal, attempt.lock)
+    return {"outcome": "done"}
+
+
+async def inspect(_attempt: Attempt, _work: Control) -> Result:
+    return {"outcome": "done"}
+
+
+async def cleanup(attempt: Attempt, work: Control) -> Result:
+    result = await destroy(attempt, work)
+    await directories.delete(attempt, work["machine"]["directory"])
+    return result
+
+
+async def save(attempt: Attempt, work: Save) -> Result:
+    machine = work["machine"]
+    if await is_running(attempt.system, machine):
+        raise Failed(f"{machine['domain']} is running, so its disks cannot be saved")
+    await directories.require(attempt, machine["directory"])
+    for name, image in work["disks"].items():
+        if not attempt.noted(f"saved {name}"):
+            path = f"{machine['directory']}/{name}"
+            await disks.publish(attempt, image, partial(_copy_back, attempt, path, image))
+            await attempt.note(f"saved {name}", True)
+    return {"outcome": "done"}
+
+
+async def _copy_back(attempt: Attempt, path: str, image: Location, temporary: str) -> None:
+    await attempt.say(f"Copying {path} to {disks.display(image)}")
+    target = Location(host=image["host"], path=temporary)
+    await attempt.system.copy(disks.local(path), target, attempt.lock)
+
+
+def _require_not_issued(attempt: Attempt) -> None:
+    """A boot or a reboot may leave no trace, so only the journal can prevent a second one."""
+    action = attempt.order["work"]["action"]
+    if attempt.noted("issued"):
+        raise Uncertain(f"The {action} was interrupted, and may have taken place")
+    # Every VM comes to a host with an order to prepare it.
+    if attempt.entry["first"]:
+        raise Uncertain(f"The host has lost its journal: the {action} may have taken place")
+
+
+async def _note_issued(attempt: Attempt) -> None:
+    await attempt.check()
+    await attempt.note("issued", True)
