@@ -1,0 +1,204 @@
+"""The ``System`` of ``oned.agent`` on a simulated host: one for each agent process."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from posixpath import normpath
+
+from oned.agent.errors import Failed, Unavailable
+from oned.agent.protocol import Bridge, Location, Report, Space
+from oned.agent.system import ImageInfo, Lock, Signal
+from proof.sim.clock import WALL_START
+from proof.sim.cloud.files import DiskImage
+from proof.sim.cloud.hypervisor import CORES, HOME, MEMORY_KB, Hypervisor
+
+STEP_SECONDS = 0.002
+"""The longest that a sync, a rename or a removal takes."""
+
+COMMAND_SECONDS = 0.04
+"""About what a short program takes, such as virsh."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Lock:
+    path: str
+    process: SimSystem
+
+    def release(self) -> None:
+        self.process.host.locks.get(self.path, set()).discard(self.process)
+
+
+def _path(lock: Lock) -> str:
+    assert isinstance(lock, _Lock)
+    return lock.path
+
+
+class SimSystem:
+    """Reads and buffered writes take no time. Anything can happen before each other step."""
+
+    home = HOME
+
+    def __init__(self, host: Hypervisor) -> None:
+        self.host = host
+
+    def now(self) -> float:
+        return WALL_START + self.host.loop.time()
+
+    async def try_lock(self, path: str) -> Lock | None:
+        if self.host.locks.get(path):
+            return None
+        self.host.locks[path] = {self}
+        return _Lock(path, self)
+
+    async def _step(self, what: str, seconds: float = STEP_SECONDS) -> None:
+        self.host.observer.step(self.host, what)
+        await asyncio.sleep(seconds * self.host.chance.uniform(0.8, 1))
+
+    def _at(self, name: str) -> Hypervisor:
+        peer = self.host.peers.get(name or self.host.name)
+        if peer is None or not peer.is_up:
+            raise Unavailable(f"ssh: connect to host {name}: No route to host")
+        return peer
+
+    # --- files -----------------------------------------------------------------------
+
+    async def read(self, path: str) -> bytes | None:
+        content = self.host.files.read(path)
+        return repr(content).encode() if isinstance(content, DiskImage) else content
+
+    async def write(self, path: str, content: bytes) -> None:
+        self.host.files.write(path, content)
+        self.host.observer.changed(path)
+
+    async def exists(self, path: str, host: str = "") -> bool:
+        return self._at(host).files.find(path) is not None
+
+    async def names(self, directory: str, host: str = "") -> list[str]:
+        return self._at(host).files.names(directory)
+
+    async def make_directory(self, path: str) -> None:
+        self.host.files.make_directory(path)
+
+    async def sync(self, path: str, host: str = "") -> None:
+        await self._step(f"sync {path}")
+        self._at(host).files.sync(path)
+        self.host.observer.changed(path)
+
+    async def rename(self, path: str, target: str, host: str = "") -> None:
+        await self._step(f"rename to {target}")
+        self._at(host).files.rename(path, target)
+        self.host.observer.acts(self.host, "remove", path)
+        self.host.observer.acts(self.host, "replace", target)
+        self.host.observer.changed(target)
+
+    async def remove(self, path: str, host: str = "") -> None:
+        if await self.exists(path, host):
+            await self._step(f"remove {path}")
+            self._at(host).files.remove(path)
+            self.host.observer.acts(self.host, "remove", path)
+            self.host.observer.changed(path)
+
+    async def real_path(self, path: str) -> str:
+        return normpath(path)
+
+    async def space(self, directory: str) -> Space:  # noqa: ARG002
+        return Space(total_mb=100_000, used_mb=1_000, free_mb=99_000)
+
+    # --- disks -----------------------------------------------------------------------
+
+    async def copy(self, source: Location, target: Location, lock: Lock) -> None:
+        await self._fill(target, self._disk(source["path"], source["host"]), _path(lock))
+
+    async def create_disk(
+        self,
+        path: str,
+        disk_format: str,
+        size_mb: int,
+        filesystem: str,  # noqa: ARG002
+        lock: Lock,
+    ) -> None:
+        await self._fill({"host": "", "path": path}, DiskImage(disk_format, size_mb), _path(lock))
+
+    async def grow_disk(self, path: str, disk_format: str, size_mb: int, lock: Lock) -> None:  # noqa: ARG002
+        disk = self._disk(path)
+        self.host.files.write(path, replace(disk, size_mb=max(size_mb, disk.size_mb)))
+
+    async def examine(self, source: str) -> ImageInfo:
+        disk = self._disk(source)
+        return ImageInfo(disk.format, disk.size_mb, disk.external)
+
+    async def fetch(self, source: str, target: str, limit_mb: int) -> ImageInfo:  # noqa: ARG002
+        await self._fill({"host": "", "path": target}, self._disk(source))
+        return await self.examine(source)
+
+    def _disk(self, path: str, host: str = "") -> DiskImage:
+        content = self._at(host).files.read(path)
+        if not isinstance(content, DiskImage):
+            raise Failed(f"{path}: No such file or directory")
+        return content
+
+    async def _fill(self, target: Location, disk: DiskImage, lock: str = "") -> None:
+        host, receiver = self.host, self._at(target["host"])
+        file = receiver.files.write(target["path"], replace(disk, complete=False))
+        boots = receiver.boots
+        host.observer.changed(target["path"])
+
+        def finish() -> None:
+            if receiver.boots != boots:
+                raise Unavailable(f"Connection to {receiver.name} closed")
+            if host.health.copies_fail:
+                host.observer.failed()
+                raise Failed(f"{target['path']}: No space left on device")
+            file.content = disk
+
+        host.observer.step(host, f"fill {target['path']}")
+        await host.run_program(host.health.copy_seconds, finish, lock)
+
+    # --- libvirt ---------------------------------------------------------------------
+
+    async def domains(self) -> dict[str, str]:
+        self.host.require_libvirt()
+        found = {domain.name: uuid for uuid, domain in self.host.domains.items()}
+        await self._step("list domains", COMMAND_SECONDS)
+        return found
+
+    async def domains_version(self) -> int | None:
+        return len(self.host.events)
+
+    async def start_domain(self, xml: str, lock: Lock) -> None:
+        seconds = self.host.health.start_seconds
+        await self._virsh("start", seconds, lambda: self.host.start(xml), lock)
+
+    async def signal_domain(self, uuid: str, signal: Signal, lock: Lock) -> None:
+        await self._virsh(signal, COMMAND_SECONDS, lambda: self.host.signal(uuid, signal), lock)
+
+    async def _virsh(
+        self, verb: str, seconds: float, effect: Callable[[], None], lock: Lock
+    ) -> None:
+        await self._step(f"run virsh {verb}")
+        self.host.require_libvirt()
+        self.host.observer.acts(self.host, verb, "")
+        self.host.observer.step(self.host, f"wait for virsh {verb}")
+        await self.host.run_program(seconds, effect, _path(lock))
+        self.host.require_libvirt()  # it may go down between the effect and its answer
+
+    # --- the host --------------------------------------------------------------------
+
+    async def ensure_bridge(self, bridge: Bridge) -> None:
+        await self._step(f"create {bridge['name']}", COMMAND_SECONDS)
+
+    async def describe(self, hypervisor: str, datastores: str) -> Report:
+        return Report(
+            total_cpu=100 * CORES,
+            used_cpu=self.host.chance.randrange(100 * CORES),
+            total_memory_kb=MEMORY_KB,
+            used_memory_kb=self.host.chance.randrange(MEMORY_KB),
+            space=await self.space(datastores),
+            attributes={"ARCH": "x86_64", "HOSTNAME": self.host.name, "HYPERVISOR": hypervisor},
+            domains=None,
+            directories=[],
+            problems=[],
+            warnings=[],
+        )
