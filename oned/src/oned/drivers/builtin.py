@@ -6,9 +6,9 @@ from pathlib import Path
 
 from oned.drivers.dummy import DummyDriver
 from oned.drivers.interface import Driver
+from oned.drivers.ssh.driver import SshDriver
 
 
 def drivers(ssh_directory: Path) -> dict[str, Driver]:
     """Drivers by the name that an order's target has."""
-    del ssh_directory
-    return {"dummy": DummyDriver()}
+    return {"dummy": DummyDriver(), "ssh": SshDriver(ssh_directory)}

@@ -1,0 +1,44 @@
+"""How calls travel between a leader and the agent that it started: a JSON object on each line.
+
+A request has an ``id``, the name of its ``call`` and that call's arguments. Each reply has the
+``id`` of its request, so that many calls can be open at once.
+
+    accept   token                                      a result; the first call
+    run      order                                      any progress, then a result
+    ask      query                                      a result
+    reports  hypervisor, datastores, interval_seconds   reports without end
+    cancel                                              none: ends call ``id``, unless it is a run
+    ping                                                an empty reply
+
+Both ends are always of the same release, so unlike ``protocol`` this may change freely.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from typing import TypedDict
+
+from oned.agent.protocol import Report, Result
+
+GREETING = b"oned agent\n"
+"""The agent says this first. What comes before it is from the login scripts of its shell."""
+REPLY_BYTES_MAX = 1024 * 1024
+REQUEST_BYTES_MAX = 32 * 1024 * 1024
+TEXT_MAX = 2048
+"""Characters of a line of progress, or any other text in a reply, that a leader keeps."""
+
+
+class Reply(TypedDict, total=False):
+    """``error`` ends a call without a result; ``fenced`` ends the connection."""
+
+    id: int
+    progress: str
+    result: Result
+    report: Report
+    fenced: str
+    error: str
+
+
+def encode(message: Mapping[str, object]) -> bytes:
+    return json.dumps(message, separators=(",", ":")).encode() + b"\n"

@@ -1,0 +1,146 @@
+"""Logs in to hosts. Key, known hosts and ``config`` are read again for each login."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+import socket
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, suppress
+from functools import lru_cache, partial
+from pathlib import Path
+from typing import NamedTuple
+
+import asyncssh
+
+from oned.drivers.interface import Unreachable
+from oned.drivers.ssh.advice import DEFAULT_PORT, DEFAULT_USER, Advice
+from oned.drivers.ssh.replies import one_line
+from oned.pki.ssh import CONFIG, KEY, KNOWN_HOSTS
+
+LOGIN_SECONDS = 9.0
+SPACING_SECONDS = 0.005
+"""Between the starts of two handshakes: about what one costs the event loop."""
+_RESOLVERS = 8
+_HOST = re.compile(r"[A-Za-z0-9_:][A-Za-z0-9._:-]{0,252}")
+# Diffie-Hellman in large groups would block the event loop for longer than a heartbeat.
+_KEY_EXCHANGES = "mlkem*,curve25519-*,ecdh-sha2-nistp*"
+# AES-GCM is one call of OpenSSL for a packet, and much the cheapest.
+_CIPHERS = "aes*-gcm@openssh.com,chacha20-poly1305@openssh.com,aes*-ctr"
+
+
+class _Settings(NamedTuple):
+    options: asyncssh.SSHClientConnectionOptions
+    advice: Advice
+    is_known: bool
+
+
+class Login:
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
+        self._turn = asyncio.Lock()
+        # Not the loop's own resolver: slow DNS for hosts must not delay the lookup of a peer.
+        self._resolvers = ThreadPoolExecutor(_RESOLVERS, "resolve-host")
+
+    async def connect(self, host: str) -> asyncssh.SSHClientConnection:
+        """An authenticated connection to a host whose key is known; else ``Unreachable``."""
+        if not _HOST.fullmatch(host):
+            raise Unreachable(f"{host!r} is neither a host name nor an IP address.")
+        # A new leader connects to all hosts at once. Spacing the handshakes leaves time for
+        # heartbeats, and unlike a pool of slots it gives a dead host nothing to hold on to.
+        async with self._turn:
+            options, advice, is_known = await asyncio.to_thread(self._read_settings, host)
+            await asyncio.sleep(SPACING_SECONDS)
+        try:
+            async with asyncio.timeout(LOGIN_SECONDS):
+                is_direct = not (options.tunnel or options.proxy_command)
+                sock = await self._dial(options.host, options.port) if is_direct else None
+                try:
+                    return await asyncssh.connect(host, sock=sock, config=None, options=options)
+                except BaseException:
+                    if sock:
+                        sock.close()
+                    raise
+        except (socket.gaierror, UnicodeError):
+            problem = advice.not_resolved()
+        except asyncssh.HostKeyNotVerifiable:
+            problem = advice.changed_host_key() if is_known else advice.unknown_host_key()
+        except asyncssh.PermissionDenied:
+            problem = advice.login_refused()
+        except OSError as error:
+            problem = advice.no_answer(os.strerror(error.errno) if error.errno else "no answer")
+        except (asyncssh.Error, ValueError) as error:
+            problem = advice.no_answer(one_line(str(error)))
+        raise Unreachable(problem)
+
+    async def _dial(self, host: str, port: int) -> socket.socket:
+        loop = asyncio.get_running_loop()
+        resolve = partial(socket.getaddrinfo, host, port, type=socket.SOCK_STREAM)
+        try:
+            found = resolve(flags=socket.AI_NUMERICHOST)
+        except socket.gaierror:
+            found = await loop.run_in_executor(self._resolvers, resolve)
+        failure = OSError()
+        for family, _, _, _, address in found:
+            try:
+                with ExitStack() as on_failure:
+                    sock = on_failure.enter_context(socket.socket(family))
+                    sock.setblocking(False)
+                    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                    async with asyncio.timeout(LOGIN_SECONDS / len(found)):
+                        await loop.sock_connect(sock, address)
+                    on_failure.pop_all()
+                    return sock
+            except OSError as error:
+                failure = error
+        raise failure
+
+    def _read_settings(self, host: str) -> _Settings:
+        directory = self._directory
+        try:
+            key = asyncssh.read_private_key(directory / KEY)
+        except (OSError, ValueError) as error:
+            reason = getattr(error, "strerror", "it is damaged or has a passphrase")
+            raise Unreachable(Advice(directory, host).no_key(reason)) from None
+        try:
+            options = _options(host, key, directory / CONFIG)
+            known_hosts = b""
+            with suppress(FileNotFoundError):
+                known_hosts = (directory / KNOWN_HOSTS).read_bytes()
+        except (OSError, ValueError) as error:
+            raise Unreachable(f"Cannot use the SSH settings in {directory}: {error}") from None
+        port = None if options.port == DEFAULT_PORT else options.port
+        trusted = _parse(known_hosts).match(options.host_key_alias or options.host, "", port)
+        user = str(options.config.get("User", DEFAULT_USER))
+        options.update(known_hosts=trusted, username=user)
+        return _Settings(options, Advice(directory, options.host, options.port, user), any(trusted))
+
+
+def _options(host: str, key: asyncssh.SSHKey, config: Path) -> asyncssh.SSHClientConnectionOptions:
+    """What is set here wins over ``config``, and keeps the library out of the home directory."""
+    return asyncssh.SSHClientConnectionOptions(
+        host=host,
+        config=[config] if config.exists() else None,
+        client_keys=[key],
+        preferred_auth="publickey",
+        agent_path=None,
+        agent_forwarding=False,
+        gss_host=None,
+        x509_trusted_certs=None,
+        x509_trusted_cert_paths=[],
+        kex_algs=_KEY_EXCHANGES,
+        encryption_algs=_CIPHERS,
+        compression_algs=None,
+        request_pty=False,
+    )
+
+
+@lru_cache(maxsize=1)
+def _parse(known_hosts: bytes) -> asyncssh.SSHKnownHosts:
+    parsed = asyncssh.SSHKnownHosts()
+    for line in known_hosts.decode(errors="replace").splitlines():
+        # As in OpenSSH, one bad line does not lock the zone out of all its hosts.
+        with suppress(ValueError):
+            parsed.load(line)
+    return parsed

@@ -1,0 +1,62 @@
+"""Checks what a host says. A guest may have taken it over, and its words reach tables and XML."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+import msgspec
+
+from oned.agent.wire import REPLY_BYTES_MAX, TEXT_MAX, Reply
+
+NUMBER_MAX = 2**53
+ITEMS_MAX = 10_000
+"""Domains or directories of a host."""
+STORED_MAX = 64
+"""Attributes, problems and warnings together: they go into the host's template."""
+_UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
+_ATTRIBUTE = re.compile(r"[A-Z][A-Z0-9_]{0,63}")
+_decoder = msgspec.json.Decoder(Reply)
+
+
+def parse(line: bytes) -> Reply:
+    """A reply with known keys only, and texts that are short and printable.
+
+    Raises:
+        ValueError: no agent of ours would say this.
+    """
+    if len(line) > REPLY_BYTES_MAX or not line.endswith(b"\n"):
+        raise ValueError("it is too long or incomplete")
+    try:
+        reply: Reply = _limited(_decoder.decode(line))
+    except (msgspec.DecodeError, RecursionError) as error:
+        raise ValueError(one_line(str(error))) from None
+    if "result" in reply and reply["result"].get("format", "raw") not in {"raw", "qcow2"}:
+        raise ValueError("unknown image format")
+    if report := reply.get("report"):
+        if len([*report["attributes"], *report["problems"], *report["warnings"]]) > STORED_MAX:
+            raise ValueError("too many attributes and problems")
+        if not all(map(_ATTRIBUTE.fullmatch, report["attributes"])):
+            raise ValueError("invalid attribute name")
+    return reply
+
+
+def one_line(text: str) -> str:
+    """A host's text, safe for a log, a terminal and XML."""
+    return _UNPRINTABLE.sub(" ", text[:TEXT_MAX]).strip()
+
+
+def _limited(value: Any) -> Any:
+    match value:
+        case str():
+            return one_line(value)
+        case int() if not 0 <= value <= NUMBER_MAX:
+            raise ValueError("a number is out of range")
+        case list() | dict() if len(value) > ITEMS_MAX:
+            raise ValueError("too many items")
+        case list():
+            return [_limited(each) for each in value]
+        case dict():
+            return {one_line(key): _limited(each) for key, each in value.items()}
+        case _:
+            return value
