@@ -216,7 +216,7 @@ def build_environment() -> str:
         "| variable | meaning |\n|---|---|",
     ]
     meanings = _attributes(inspect.getdoc(Environment) or "")
-    special = {"auth_file": "ONE_AUTH"}
+    special = {"auth_file": "ONE_AUTH", "ssh_directory": "ONED_SSH_DIR"}
     for each in fields(Environment):
         variable = special.get(each.name, f"ONED_{each.name.upper()}")
         parts.append(f"| `{variable}` | {_code(meanings[each.name])} |")

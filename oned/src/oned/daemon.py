@@ -24,6 +24,7 @@ from oned.errors import (
     DatabaseDamaged,
     DatabaseFailed,
     OnedError,
+    PeerError,
 )
 from oned.fencing import Fence, fenced_report
 from oned.hooks.addresses import Floating, named_addresses
@@ -34,6 +35,7 @@ from oned.hooks.vip import Vip
 from oned.identity import Owner
 from oned.listener import raise_descriptor_limit
 from oned.node import Metrics, Node, Observers, Settings
+from oned.pki import ssh
 from oned.raft.timing import Options
 from oned.raft.types import Configuration, ServerId
 from oned.storage.backends import open_store
@@ -178,6 +180,10 @@ def _bootstrap(store: Store, config: Config, environment: Environment, *, zone_u
     )
     services.provide(environment.var, store)
     _write_key(environment.key_file)
+    try:
+        ssh.create_key(environment.ssh_directory)
+    except PeerError as error:
+        _log.warning("the SSH key for hosts cannot be created", error=str(error))
     _log.info("zone created", server=environment.server_name, solo=solo)
 
 

@@ -118,6 +118,7 @@ class LocalServer:
             "ONED_SERVER_PEER": self.peer_endpoint,
             "ONED_ZONE_ENDPOINT": zone_endpoint,
             "ONED_VAR": str(self.directory / "var"),
+            "ONED_SSH_DIR": str(ssh_directory(self.directory.parent)),
             "ONE_AUTH": str(auth_file),
         }
         return inherited | own | ({"ONED_BOOTSTRAP": bootstrap} if bootstrap else {})
@@ -189,6 +190,11 @@ def read_status(port: int) -> dict[str, Any] | None:
     finally:
         connection.close()
     return status if isinstance(status, dict) else None
+
+
+def ssh_directory(zone_directory: Path) -> Path:
+    """Where all servers of a local zone find their SSH key and known hosts."""
+    return Path(os.environ.get("ONED_SSH_DIR") or zone_directory / "ssh").absolute()
 
 
 def load_server(directory: Path) -> LocalServer:

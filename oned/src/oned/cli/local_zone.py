@@ -3,6 +3,7 @@
     D/zone.json    the zone: uuid and servers (name, id, endpoint, admin endpoint, process id)
     D/one_auth     oneadmin's credentials
     D/one_key      key of the attributes that are stored encrypted
+    D/ssh/         SSH key and known hosts of all servers, unless ONED_SSH_DIR is set
     D/authority/   certificate and key of the zone's CA
     D/trusted/     ca.crt, for clients of a zone that speaks https
     D/<name>/      one server, see ``local_server``
@@ -34,8 +35,10 @@ from oned.cli.local_server import (
     choose_shared_port,
     create_server,
     load_server,
+    ssh_directory,
 )
 from oned.cli.resource import CommandError
+from oned.pki import ssh
 from oned.template import Template, Vector
 
 WAIT_SECONDS = 60.0
@@ -157,6 +160,7 @@ class LocalZone:
                 descriptor = os.open(path, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600)
                 with os.fdopen(descriptor, "w") as file:
                     file.write(text)
+        ssh.create_key(ssh_directory(self.directory))
         for number in range(count):
             name = f"server-{number}"
             if name in self.servers:

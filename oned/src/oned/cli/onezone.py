@@ -45,6 +45,8 @@ secrets. Erase it, or change them on the servers that stay (docs/how-to/replace-
       oneuser passwd serveradmin --sha256 PASSWORD, then .one/*_auth on every server
   one_key, with which attributes are encrypted
       a new one on every server, then set these attributes again
+  the SSH key, with which servers log in to hosts
+      a new .ssh/id_ed25519 on every server, and in place of the old one in hosts' authorized_keys
   users' password hashes and login tokens
       oneuser passwd USER PASSWORD\
 """

@@ -103,7 +103,10 @@ def _restore(path: Path, home: Path) -> Examined:
     (home / "oned.conf").write_text(f"{template.to_text()}\n", encoding="utf-8")
     config = load_config(home / "oned.conf")
     environment = dataclasses.replace(
-        load_environment(config, {}), var=home / "var", auth_file=home / "one_auth"
+        load_environment(config, {}),
+        var=home / "var",
+        auth_file=home / "one_auth",
+        ssh_directory=home / "ssh",
     )
     users: list[int] = []
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import os
+import shlex
 import shutil
 import subprocess
 import tarfile
@@ -48,6 +49,10 @@ FETCH = (
     f"cd /etc/one && tar --dereference -cf - -- $(ls -d {' '.join([*FILES, *FOLDERS])} 2>/dev/null)"
 )
 
+FETCH_SSH = (
+    "cd {directory} 2>/dev/null || exit 0; ls -d {names} 2>/dev/null | tar --dereference -cf - -T -"
+)
+
 FETCHED_BYTES = 64 * 2**20
 RESTART_SECONDS = 300
 REACH_SECONDS = 60
@@ -65,6 +70,9 @@ def serversync(session: Session, server: str, *, db: bool, keep_ha: bool, dry_ru
     SERVER is a host that root reaches by ssh without a password, as root or as oneadmin. Files of
     /etc/one that differ are replaced, and kept in /etc/one/backup-TIME; FEDERATION in oned.conf
     stays. Services whose files changed are restarted. Never use it between zones of a federation.
+
+    The SSH key for hosts, known_hosts and config in /var/lib/one/.ssh are replaced too, and kept
+    there as NAME.backup-TIME.
     """
     from oned.cli.main import default_path  # noqa: PLC0415 (loads what no other command needs)
     from oned.config import parse_config  # noqa: PLC0415
@@ -82,17 +90,18 @@ def serversync(session: Session, server: str, *, db: bool, keep_ha: bool, dry_ru
     for change in found:
         if change.path == ONED_CONF:
             parse_config(change.new.content.decode(), path=Path(f"{server}:/etc/one", ONED_CONF))
+    differing = len(found) + _sync_ssh_files(server, dry_run=dry_run)
     if dry_run:
         for change in found:
             click.echo("\n".join(change.difference()))
-        click.echo(f"Files that differ: {len(found)}. Nothing was changed." if found else _SAME)
+        click.echo(f"Files that differ: {differing}. Nothing was changed." if differing else _SAME)
         return
     if found:
         kept = write(directory, found)
         click.echo("\n".join(f"{change.path} replaced" for change in found))
         click.echo(f"The files that were there are in {kept}.")
         restart(services(found))
-    else:
+    elif not differing:
         click.echo(_SAME)
     if db:
         _renew_database(session)
@@ -101,27 +110,55 @@ def serversync(session: Session, server: str, *, db: bool, keep_ha: bool, dry_ru
 _SAME = "The configuration is the same on both servers."
 
 
+def _sync_ssh_files(server: str, *, dry_run: bool) -> int:
+    """Take over what the other server logs in to hosts with; the number of files that differ."""
+    from oned.config import Config, load_environment  # noqa: PLC0415 (as above)
+    from oned.pki import ssh  # noqa: PLC0415
+
+    directory = load_environment(Config()).ssh_directory
+    command = FETCH_SSH.format(directory=shlex.quote(str(directory)), names=" ".join(ssh.FILES))
+    files = {name: file.content for name, file in _fetch(server, str(directory), command).items()}
+    names = ssh.differing(directory, files)
+    if not dry_run:
+        ssh.install(directory, files, backup_suffix=f".{_backup_name()}")
+    for name in names:
+        click.echo(f"{directory / name} {'differs' if dry_run else 'replaced'}")
+    return len(names)
+
+
+def _backup_name() -> str:
+    return f"backup-{time.strftime('%Y%m%d-%H%M%S')}"
+
+
 def fetch(server: str) -> dict[str, File]:
     """The shared files of another front-end.
 
     Raises:
         CommandError: it cannot be reached, or has none.
     """
+    files = _fetch(server, "/etc/one", FETCH)
+    if ONED_CONF not in files:
+        raise CommandError(f"{server} has no /etc/one/{ONED_CONF}: is it a front-end?")
+    return files
+
+
+def _fetch(server: str, directory: str, command: str) -> dict[str, File]:
+    """The files of the archive that ``command`` writes on another front-end."""
     users = [""] if "@" in server else [f"{user}@" for user in USERS]
     said = ""
     for user in users:
         keys = [
             word
             for key in (sorted(KEYS.glob("id_*")) if user != "root@" else ())
-            if key.suffix != ".pub"
+            if ".pub" not in key.suffixes
             for word in ("-i", str(key))
         ]
-        code, content, said = _run([*SSH, *keys, "--", f"{user}{server}", FETCH])
+        code, content, said = _run([*SSH, *keys, "--", f"{user}{server}", command])
         if code == SSH_FAILED:
             continue
-        if code or not content:
-            raise CommandError(f"{server} does not give its files in /etc/one: {said}")
-        return _unpack(server, content)
+        if code:
+            raise CommandError(f"{server} does not give its files in {directory}: {said}")
+        return _unpack(server, content) if content else {}
     raise CommandError(
         f"{server} cannot be reached by ssh without a password ({said}). See what it says to: ssh"
         f" {users[-1]}{server}"
@@ -156,8 +193,6 @@ def _unpack(server: str, content: bytes) -> dict[str, File]:
                     files[str(path)] = File(file.read(), entry.mode & 0o777)
     except tarfile.TarError as error:
         raise CommandError(f"{server} sent no archive: {error}") from None
-    if ONED_CONF not in files:
-        raise CommandError(f"{server} has no /etc/one/{ONED_CONF}: is it a front-end?")
     return files
 
 
@@ -177,7 +212,7 @@ def write(directory: Path, found: Iterable[Change]) -> Path:
     Raises:
         CommandError: one cannot be written; those before it are.
     """
-    kept = directory / f"backup-{time.strftime('%Y%m%d-%H%M%S')}"
+    kept = directory / _backup_name()
     kept.mkdir(mode=0o700, exist_ok=True)
     for change in found:
         path, temporary = directory / change.path, directory / f"{change.path}.new"

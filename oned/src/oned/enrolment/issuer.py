@@ -25,6 +25,7 @@ from oned.enrolment.tokens import digest
 from oned.enrolment.zone import Zone
 from oned.errors import ConfigError, OnedError, PeerError
 from oned.listener import Listener
+from oned.pki import ssh
 
 REQUEST_BYTES = 16 * 1024
 REQUEST_SECONDS = 10.0
@@ -84,6 +85,7 @@ class Issuer:
                 authorities=authority.trusted_pem.decode(),
                 settings=self._zone.settings(),
                 credentials=self._zone.credentials(),
+                ssh=ssh.read(self._zone.environment.ssh_directory),
             )
         )
 

@@ -20,6 +20,7 @@ from oned.enrolment import calls, messages
 from oned.enrolment.calls import Address
 from oned.enrolment.tokens import Token
 from oned.errors import JoinError
+from oned.pki import ssh
 from oned.pki.files import PRIVATE, PUBLIC, key_pem, load_key, write
 from oned.storage import backup, mark
 from oned.storage.store import Store
@@ -140,6 +141,7 @@ def _place(
         if name != "one_auth":
             place = environment.auth_file.with_name(os.path.basename(name))  # noqa: PTH119
         write(place, text.encode(), PRIVATE)
+    kept += ssh.install(environment.ssh_directory, joined.ssh, backup_suffix=BEFORE)
     path = config.path
     if path.exists() and path.read_text(encoding="utf-8", errors="replace") != joined.settings:
         kept.append(_keep(path))

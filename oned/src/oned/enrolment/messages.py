@@ -51,6 +51,7 @@ class Joined(msgspec.Struct, frozen=True):
         authorities: see ``Certified``.
         settings: oned.conf.
         credentials: files of ``.one`` by name.
+        ssh: files of ``.ssh`` by name; a former release sends none.
     """
 
     server: str
@@ -58,3 +59,4 @@ class Joined(msgspec.Struct, frozen=True):
     authorities: str
     settings: str
     credentials: dict[str, str]
+    ssh: dict[str, bytes] = {}
