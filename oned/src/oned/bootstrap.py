@@ -3,16 +3,22 @@
 from __future__ import annotations
 
 import secrets
+from collections.abc import Iterator
+from typing import NamedTuple
 
+from oned.config import Config
 from oned.errors import StorageError
 from oned.raft.types import Member, ServerId
-from oned.resources.acls import FIRST_RULES
+from oned.resources.acls import FIRST_RULES, group_rules
 from oned.resources.catalogue import LATEST, MODELS
+from oned.resources.clusters import DEFAULT, Cluster
+from oned.resources.datastores.attributes import first_datastores
 from oned.state import counters, history, levels, orders, recognition, rules, services
 from oned.state.callers import ONEADMIN, USERS_GROUP
 from oned.state.disclosure import TOKEN_PASSWORD
 from oned.state.entry import Change, Reader, Statement
 from oned.state.groups import Group
+from oned.state.rules import Rules
 from oned.state.users import User, stored_password
 from oned.state.zones import LOCAL_ZONE, Zone
 from oned.template import Template, Vector
@@ -23,6 +29,16 @@ SERVERADMIN_DRIVER = "server_cipher"
 ZONE_NAME = "OpenNebula"
 
 
+class _Content(NamedTuple):
+    """What a zone has when it reaches a level; ``groups`` are all but oneadmin's."""
+
+    oneadmin: str
+    groups: list[int]
+    rules: Rules
+    last_rule: int
+    default_cluster: Cluster | None
+
+
 def bootstrap_change(
     *,
     oneadmin: tuple[str, str],
@@ -31,6 +47,7 @@ def bootstrap_change(
     server: Member | None,
     now: int,
     level: int = LATEST,
+    config: Config = Config(),  # noqa: B008  # immutable
 ) -> Change:
     """The first change of a zone.
 
@@ -41,6 +58,7 @@ def bootstrap_change(
         server: the seed, when it is to be a member from the start; its id counts as given.
         now: seconds since the epoch.
         level: a simulated server of a former release creates a zone of a lower one.
+        config: oned.conf.
     """
     name, password = oneadmin
     users = (
@@ -72,6 +90,8 @@ def bootstrap_change(
         rules.TABLE: max(rule.oid for rule in FIRST_RULES),
         counters.ZONE_SERVER: server.server_id if server else -1,
     }
+    known = Rules(FIRST_RULES, zone_id=config.federation.zone_id)
+    content = _Content(name, [USERS_GROUP], known, given[rules.TABLE], None)
     return Change(
         (
             *[rules.insert(rule) for rule in FIRST_RULES],
@@ -79,7 +99,7 @@ def bootstrap_change(
             *[user.insert() for user in users],
             _zone(zone_endpoint, server).insert(),
             *[counters.start(table, oid) for table, oid in given.items()],
-            *gained(0, level),
+            *_gained(0, level, config, content),
             history.begun(now),
             *recognition.renewed((), secrets.token_hex(recognition.KEY_BYTES)),
             services.kept(serveradmin_password),
@@ -87,15 +107,45 @@ def bootstrap_change(
     )
 
 
-def gained(after: int, level: int) -> tuple[Statement, ...]:
+def raised(reader: Reader, level: int, config: Config) -> Change:
+    """The change that raises a zone's level. Nothing else may change until it is applied."""
+    oneadmin = User.load(reader, ONEADMIN)
+    assert oneadmin is not None
+    groups = reader.rows("SELECT oid FROM group_pool WHERE oid != ? ORDER BY oid", (ONEADMIN,))
+    content = _Content(
+        oneadmin.name,
+        [int(oid or 0) for (oid,) in groups],
+        Rules.read(reader, zone_id=config.federation.zone_id),
+        counters.last_oid(reader, rules.TABLE),
+        Cluster.load(reader, DEFAULT),
+    )
+    return Change(_gained(levels.of(reader), level, config, content))
+
+
+def _gained(after: int, level: int, config: Config, content: _Content) -> tuple[Statement, ...]:
     """What a zone gets with the levels behind ``after``: counters and first objects, rows only."""
     models = [model for model in MODELS if after < model.KIND.level <= level]
     return (
         *[counters.start(model.KIND.table, model.KIND.last_id) for model in models],
-        *([counters.start(orders.TABLE, 0)] if after < orders.LEVEL <= level else []),
         *[each.insert() for model in models for each in model.first()],
+        *(_for_vms(config, content) if after < orders.LEVEL <= level else ()),
         *levels.reached(level),
     )
+
+
+def _for_vms(config: Config, content: _Content) -> Iterator[Statement]:
+    """The counter of orders, the first datastores, and the rules that let groups run VMs."""
+    yield counters.start(orders.TABLE, 0)
+    cluster = content.default_cluster or Cluster.first()[0]
+    for datastore in first_datastores(config, content.oneadmin, ONEADMIN_GROUP_NAME):
+        cluster.datastores.add(datastore.oid)
+        yield datastore.insert()
+    yield cluster.update()
+    wanted = [rule for gid in content.groups for rule in group_rules(config, gid)]
+    missing = [rule for rule in wanted if content.rules.equal_to(rule) is None]
+    for oid, rule in enumerate(missing, content.last_rule + 1):
+        yield rules.insert(rule.with_id(oid))
+    yield counters.raise_to(rules.TABLE, content.last_rule + len(missing))
 
 
 def refounded(

@@ -171,6 +171,7 @@ def _bootstrap(store: Store, config: Config, environment: Environment, *, zone_u
         zone_endpoint=config.federation.master_oned or environment.zone_endpoint,
         server=server,
         now=int(time.time()),
+        config=config,
     )
     store.bootstrap(
         change,
@@ -261,6 +262,7 @@ def _settings(config: Config, environment: Environment) -> Settings:
         solo=config.federation.solo,
         fixed_id=None if wanted == "AUTO" else ServerId(wanted),
         name=environment.server_name,
+        config=config,
     )
 
 

@@ -1,10 +1,12 @@
 """Calls are decided without a server: what is known goes in, an answer and changes come out."""
 
 import sqlite3
+from contextlib import contextmanager
 
 from oned.bootstrap import bootstrap_change
 from oned.config import Config
 from oned.methods.call import Call
+from oned.methods.draft import Draft
 from oned.resources.catalogue import all_methods
 from oned.state.callers import Caller
 from oned.state.rules import Rules
@@ -16,11 +18,23 @@ ALICE = Caller(2, 1, "alice", "users", frozenset({1}), umask=0o177)
 
 
 class Known:
-    """All that calls may know: the tables of a new zone."""
+    """All that calls may know: the tables of a new zone.
+
+    Attributes:
+        answers: what every host answers, by query.
+        asked: the hosts that were asked, and their queries.
+    """
 
     cipher = None
 
     def __init__(self) -> None:
+        space = {"total_mb": 100_000, "used_mb": 0, "free_mb": 100_000}
+        self.answers = {
+            "stat": {"outcome": "done", "size_mb": 256},
+            "measure": {"outcome": "done", "space": space},
+        }
+        self.asked = []
+        self.config = Config()
         self._connection = sqlite3.connect(":memory:")
         for statement in tables.CREATE:
             self._connection.execute(statement)
@@ -48,6 +62,10 @@ class Known:
     def rules(self) -> Rules:
         return Rules.read(self, zone_id=0)
 
+    def ask(self, target, query):
+        self.asked.append((target, query))
+        return self.answers[query["query"]]
+
     def last_id(self, _table: str) -> None:
         return None
 
@@ -60,16 +78,27 @@ class Known:
         self.write(changes)
         return answer
 
+    @contextmanager
+    def draft(self, caller=ONEADMIN):
+        """A change that is no call of the API; it is made when the block ends."""
+        with Draft(new_call(self, caller)) as draft:
+            yield draft
+        self.write(draft.call.changes)
+
 
 def decided(known, caller, method, *arguments) -> tuple:
     """The answer of a call, and what it would change."""
-    call = Call(
+    call = new_call(known, caller, method)
+    return METHODS.get(method).handler(call, *arguments), call.changes
+
+
+def new_call(known, caller, method="") -> Call:
+    return Call(
         method=method,
         caller=caller,
         facts=known,
         servers=None,
-        config=Config(),
+        config=known.config,
         now=1_700_000_000,
         fresh="f" * 64,
     )
-    return METHODS.get(method).handler(call, *arguments), call.changes

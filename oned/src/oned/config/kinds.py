@@ -109,6 +109,29 @@ class YesNo:
 
 
 @dataclass(frozen=True, slots=True)
+class Pattern:
+    """Text that matches a regular expression; ``meaning`` says it in words."""
+
+    expression: str
+    meaning: str
+
+    def parse(self, text: str) -> str:
+        if not re.fullmatch(self.expression, text):
+            raise ValueError(self.meaning)
+        return text
+
+    def format(self, value: str) -> str:
+        return value
+
+
+YES_NO_OR_EMPTY = Pattern("(?i)yes|no|", "YES, NO or empty")
+RIGHTS = Pattern(
+    r"-|(USE|MANAGE|ADMIN|CREATE)(\+(USE|MANAGE|ADMIN|CREATE))*|",
+    "rights such as USE+MANAGE, or - for none",
+)
+
+
+@dataclass(frozen=True, slots=True)
 class Umask:
     """Permission bits that new objects do not get, in octal."""
 

@@ -257,14 +257,52 @@ class DocumentQuotaSettings:
     size_mb: int = _single("SIZE", kinds.Integer(-1), 256)
 
 
+@dataclass(frozen=True, slots=True)
+class ImageSettings:
+    """Defaults of images.
+
+    Attributes:
+        type: of an image without TYPE.
+        persistent_new: whether an image without PERSISTENT is persistent; empty is NO.
+        persistent_clone: whether a clone is; empty means like its original.
+        capacity_check: whether an image that does not fit into its datastore is refused.
+    """
+
+    type: str = _single("DEFAULT_IMAGE_TYPE", kinds.Choice(("OS", "CDROM", "DATABLOCK")), "OS")
+    persistent_new: str = _single("DEFAULT_IMAGE_PERSISTENT_NEW", kinds.YES_NO_OR_EMPTY, "")
+    persistent_clone: str = _single("DEFAULT_IMAGE_PERSISTENT", kinds.YES_NO_OR_EMPTY, "")
+    capacity_check: bool = _single("DATASTORE_CAPACITY_CHECK", kinds.YesNo(), True)
+
+
+@dataclass(frozen=True, slots=True)
+class GroupRightsSettings:
+    """The rights that a new group gets, as from OpenNebula's default VDC.
+
+    Attributes:
+        hosts: on all hosts; the scheduler needs MANAGE for a VM's owner.
+        networks: on all networks.
+        datastores: on all datastores.
+    """
+
+    hosts: str = _single("DEFAULT_VDC_CLUSTER_HOST_ACL", kinds.RIGHTS, "MANAGE")
+    networks: str = _single("DEFAULT_VDC_CLUSTER_NET_ACL", kinds.RIGHTS, "USE")
+    datastores: str = _single("DEFAULT_VDC_CLUSTER_DATASTORE_ACL", kinds.RIGHTS, "USE")
+
+
 VM_OPERATIONS = ("VM_USE_OPERATIONS", "VM_MANAGE_OPERATIONS", "VM_ADMIN_OPERATIONS")
 
-DEFAULT_RESTRICTED = {"USER": VM_OPERATIONS, "GROUP": VM_OPERATIONS}
+DEFAULT_RESTRICTED = {
+    "USER": VM_OPERATIONS,
+    "GROUP": VM_OPERATIONS,
+    "IMAGE": ("SOURCE",),
+    "DATASTORE": ("BRIDGE_LIST", "SAFE_DIRS", "RESTRICTED_DIRS"),
+}
 """Attributes that only oneadmin's group may set, by resource."""
 
 DEFAULT_ENCRYPTED = {
     "USER": ("SSH_PRIVATE_KEY", "SSH_PASSPHRASE"),
     "DOCUMENT": ("PROVISION_BODY",),
+    "DATASTORE": ("RESTIC_PASSWORD", "NETAPP_PASS", "PUREFA_API_TOKEN"),
 }
 """Attributes that are stored encrypted, by resource."""
 
@@ -295,6 +333,14 @@ class Config:
     api_tls: ApiTlsSettings | None = _optional("API_TLS", ApiTlsSettings, "CERTIFICATE", "KEY")
     api_list_order: str = _single("API_LIST_ORDER", kinds.Choice(("DESC", "ASC")), "DESC")
     document_quota: DocumentQuotaSettings = _section("DOCUMENT_QUOTA", DocumentQuotaSettings)
+    datastore_location: Path = _single(
+        "DATASTORE_LOCATION", kinds.Directory(), Path("/var/lib/one/datastores")
+    )
+    default_device_prefix: str = _single(
+        "DEFAULT_DEVICE_PREFIX", kinds.Choice(("sd", "vd", "hd")), "sd"
+    )
+    images: ImageSettings = _group(ImageSettings)
+    group_rights: GroupRightsSettings = _group(GroupRightsSettings)
     log: LogSettings = _section("LOG", LogSettings)
     database: DatabaseSettings = _section("DB", DatabaseSettings)
     federation: FederationSettings = _section("FEDERATION", FederationSettings)

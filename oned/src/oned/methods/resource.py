@@ -25,7 +25,7 @@ def _nothing_else(_call: Call, _found: PoolObject) -> tuple[Statement, ...]:
     return ()
 
 
-def _nothing_hidden(_call: Call, _found: PoolObject, _new: Template) -> None:
+def _no_action(_call: Call, _found: PoolObject, _template: Template) -> None:
     return None
 
 
@@ -102,6 +102,7 @@ class Resource(Generic[T]):
         renamed: what else changes with an object's name.
         keep: puts into a new template what the caller does not see of the old one.
         normalize: puts a model in order after its template was changed.
+        updated: the same where that depends on the call or on the former template; it may refuse.
         quota: from owner and id, what refuses an object that its owner has no room for, as it is
             to be written. It reads first, and looks at the object later.
         usage: what an object counts for in the quotas of its user and group; chown moves it.
@@ -118,8 +119,9 @@ class Resource(Generic[T]):
     delete_blocker: Callable[[Call, T], str | None] = _no_delete_blocker
     cascade: Callable[[Call, T], tuple[Statement, ...]] = _nothing_else
     renamed: Callable[[Call, T], tuple[Statement, ...]] = _nothing_else
-    keep: Callable[[Call, T, Template], None] = _nothing_hidden
+    keep: Callable[[Call, T, Template], None] = _no_action
     normalize: Callable[[T], None] = _unchanged
+    updated: Callable[[Call, T, Template], None] = _no_action
     quota: Callable[[Call, int, int], Callable[[T], None]] = _no_quota
     usage: Callable[[T], Usage] = _no_usage
     show: Callable[[Call, int, str], str] = _as_stored

@@ -176,6 +176,7 @@ def register_update(registry: Registry, resource: Resource[T]) -> None:
             raise internal(f"Cannot update template. {wrong} restricted attribute{colon} {path}")
         old, found.template = found.template, new
         resource.normalize(found)
+        resource.updated(call, found, old)
         sealed = sealing.seal(call, resource.kind, new, old=old)
         check_quota(found)
         call.change(*sealed, found.update())

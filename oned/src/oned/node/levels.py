@@ -8,14 +8,13 @@ from typing import Any
 
 import structlog
 
-from oned.bootstrap import gained
+from oned.bootstrap import raised
 from oned.errors import ProposalError
 from oned.node.connections import Connections
 from oned.node.pending_proposals import Propose
 from oned.node.replica import Replica
 from oned.node.settings import Settings
 from oned.state import levels
-from oned.state.entry import Change
 
 _log = structlog.get_logger()
 
@@ -69,8 +68,11 @@ class Levels:
         return self._is_held
 
     async def _raise_to(self, latest: int) -> None:
-        core, level = self._replica.core, self._replica.store.facts.level
-        before, change = core.configuration, Change(gained(level, latest))
+        core = self._replica.core
+        before, change = (
+            core.configuration,
+            raised(self._replica.store, latest, self._settings.config),
+        )
         # With the members, so that a leader knows whom it may send its log before it is applied.
         configuration = replace(before, level=latest) if before.members else None
         try:

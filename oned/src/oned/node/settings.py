@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
+from oned.config import Config
 from oned.raft.timing import Options
 from oned.raft.types import ServerId, Term
 from oned.resources.catalogue import LATEST
@@ -26,6 +27,8 @@ class Settings:
     """The level that this release knows; a simulated server may be of a former one."""
     digest_pass_seconds: float = 60.0
     """The shortest time in which all tables are compared with those of other servers; 0: never."""
+    config: Config = field(default_factory=Config)
+    """For the objects that a zone gets with a new level."""
 
 
 @dataclass(slots=True)

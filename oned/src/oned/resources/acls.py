@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
+from oned.config import Config
 from oned.methods.access import AccessCheck
 from oned.methods.call import Call
 from oned.methods.failures import internal
@@ -9,6 +12,7 @@ from oned.methods.registry import Parameter, Registry, Type, Where, integer, str
 from oned.state import acl, malformed, rules
 from oned.state.acl import ALL, GROUP, ObjectType, Rule
 from oned.state.callers import USERS_GROUP
+from oned.state.entry import Statement
 from oned.state.permissions import Right
 
 _MAY_CREATE = (
@@ -31,6 +35,30 @@ FIRST_RULES = (
 
 _MANAGE = AccessCheck(Right.MANAGE, ObjectType.ACL)
 _NEEDED = (str(_MANAGE),)
+
+
+def group_rules(config: Config, gid: int) -> list[Rule]:
+    """What lets the members of a group run VMs. In OpenNebula, its default VDC gives these."""
+    given, zone = config.group_rights, acl.INDIVIDUAL | config.federation.zone_id
+    return [
+        Rule(GROUP | gid, kind | ALL, rights, zone)
+        for kind, names in (
+            (ObjectType.HOST, given.hosts),
+            (ObjectType.NET, given.networks),
+            (ObjectType.DATASTORE, given.datastores),
+        )
+        if (rights := sum(right for right in Right if right.name in names.split("+")))
+    ]
+
+
+def add_missing(call: Call, wanted: Iterable[Rule]) -> list[Statement]:
+    """The statements that add those of ``wanted`` which do not exist yet."""
+    statements = []
+    for rule in wanted:
+        if call.rules.equal_to(rule) is None:
+            oid, counter = call.new_id(rules.TABLE)
+            statements += [rules.insert(rule.with_id(oid)), counter]
+    return statements
 
 
 def register(registry: Registry) -> None:

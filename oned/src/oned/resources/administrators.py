@@ -6,6 +6,7 @@ from oned.methods.access import needs
 from oned.methods.call import Call
 from oned.methods.failures import internal, unauthorized
 from oned.methods.registry import Registry, integer
+from oned.resources import acls
 from oned.state import delegation, rules
 from oned.state.acl import ALL, GROUP, INDIVIDUAL, ObjectType, Rule
 from oned.state.groups import Group
@@ -68,12 +69,7 @@ def _add(call: Call, oid: int, uid: int) -> int:
     if not delegation.may_appoint(call.caller, given, call.rules):
         raise unauthorized(call.caller.uid, "Nobody gives rights that they do not have")
     group.admins.add(uid)
-    statements = [group.update()]
-    for rule in given:
-        if call.rules.equal_to(rule) is None:
-            rule_id, counter = call.new_id(rules.TABLE)
-            statements += [rules.insert(rule.with_id(rule_id)), counter]
-    call.change(*statements)
+    call.change(group.update(), *acls.add_missing(call, given))
     return oid
 
 

@@ -14,8 +14,9 @@ from oned.methods.given import Given
 from oned.methods.quotas import Limits
 from oned.methods.registry import Registry, integer, string, template
 from oned.methods.resource import Resource, system_stays
+from oned.resources import acls
+from oned.state import levels, orders, vlans
 from oned.state import quotas as quota_state
-from oned.state import vlans
 from oned.state.entry import Statement
 from oned.state.groups import Group
 from oned.state.permissions import Right
@@ -90,7 +91,10 @@ def _allocate(call: Call, name: str) -> int:
     verbs.check_free_name(call, RESOURCE, name, also_forbidden=" ")
     oid, counter = call.new_id(Group.KIND.table)
     group = Group(oid=oid, gid=oid, name=name, gname=name)
-    call.change(group.insert(), counter)
+    # Below that level a group gets its rules when the level is raised.
+    has_vms = levels.of(call.reader) >= orders.LEVEL
+    rules = acls.add_missing(call, acls.group_rules(call.config, oid) if has_vms else ())
+    call.change(group.insert(), counter, *rules)
     return oid
 
 

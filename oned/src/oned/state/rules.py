@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass
+from functools import cached_property
 
 from oned.state import rows
 from oned.state.acl import ALL, CLUSTER, GROUP, ID, INDIVIDUAL, KINDS, ObjectType, Rule
@@ -102,15 +103,11 @@ class Rules:
 
     def equal_to(self, rule: Rule) -> Rule | None:
         """The stored rule that says the same."""
-        for stored in self.rules:
-            if (stored.user, stored.resource, stored.rights, stored.zone) == (
-                rule.user,
-                rule.resource,
-                rule.rights,
-                rule.zone,
-            ):
-                return stored
-        return None
+        return self._by_meaning.get(rule.with_id(-1))
+
+    @cached_property
+    def _by_meaning(self) -> dict[Rule, Rule]:
+        return {rule.with_id(-1): rule for rule in self.rules}
 
     def numbered(self, oid: int) -> Rule | None:
         return next((rule for rule in self.rules if rule.oid == oid), None)

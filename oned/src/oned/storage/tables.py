@@ -12,6 +12,8 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "host_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "cluster_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "vm_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u", "state"),
+    "image_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
+    "datastore_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "acl": ("oid", "userset", "resource", "rights", "zone"),
     "user_quotas": ("user_oid", "body"),
     "group_quotas": ("group_oid", "body"),
@@ -27,6 +29,8 @@ LEVELS: dict[str, int] = {
     "host_pool": 2,
     "cluster_pool": 2,
     "vm_pool": 3,
+    "image_pool": 3,
+    "datastore_pool": 3,
     "group_vlans": 2,
     "open_orders": 3,
 }
@@ -56,6 +60,20 @@ CREATE: tuple[str, ...] = (
 )""",
     """CREATE INDEX IF NOT EXISTS cluster_pool_access
     ON cluster_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
+    """CREATE TABLE IF NOT EXISTS datastore_pool (
+    oid INTEGER NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body TEXT NOT NULL,
+    uid INTEGER NOT NULL,
+    gid INTEGER NOT NULL,
+    owner_u INTEGER NOT NULL,
+    group_u INTEGER NOT NULL,
+    other_u INTEGER NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT datastore_name UNIQUE (name)
+)""",
+    """CREATE INDEX IF NOT EXISTS datastore_pool_access
+    ON datastore_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
     """CREATE TABLE IF NOT EXISTS db_versioning (
     oid INTEGER NOT NULL,
     version VARCHAR(256) NOT NULL,
@@ -117,6 +135,20 @@ CREATE: tuple[str, ...] = (
 )""",
     """CREATE INDEX IF NOT EXISTS host_pool_access
     ON host_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
+    """CREATE TABLE IF NOT EXISTS image_pool (
+    oid INTEGER NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body TEXT NOT NULL,
+    uid INTEGER NOT NULL,
+    gid INTEGER NOT NULL,
+    owner_u INTEGER NOT NULL,
+    group_u INTEGER NOT NULL,
+    other_u INTEGER NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT image_name UNIQUE (name, uid)
+)""",
+    """CREATE INDEX IF NOT EXISTS image_pool_access
+    ON image_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
     """CREATE TABLE IF NOT EXISTS logdb (
     log_index INTEGER NOT NULL,
     term INTEGER NOT NULL,
@@ -282,6 +314,30 @@ MYSQL: tuple[str, ...] = (
     other_u BIGINT NOT NULL,
     state BIGINT NOT NULL,
     PRIMARY KEY (oid)
+)""",
+    """CREATE TABLE IF NOT EXISTS image_pool (
+    oid BIGINT NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body LONGTEXT NOT NULL,
+    uid BIGINT NOT NULL,
+    gid BIGINT NOT NULL,
+    owner_u BIGINT NOT NULL,
+    group_u BIGINT NOT NULL,
+    other_u BIGINT NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT image_name UNIQUE (name, uid)
+)""",
+    """CREATE TABLE IF NOT EXISTS datastore_pool (
+    oid BIGINT NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body LONGTEXT NOT NULL,
+    uid BIGINT NOT NULL,
+    gid BIGINT NOT NULL,
+    owner_u BIGINT NOT NULL,
+    group_u BIGINT NOT NULL,
+    other_u BIGINT NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT datastore_name UNIQUE (name)
 )""",
     """CREATE TABLE IF NOT EXISTS acl (
     oid BIGINT NOT NULL,

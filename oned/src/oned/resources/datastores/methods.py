@@ -1,0 +1,131 @@
+"""``one.datastore.*``; ``rename`` is with the images, which carry the name too."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from oned.methods import ownership, sealing, verbs
+from oned.methods.call import Call
+from oned.methods.draft import Draft
+from oned.methods.failures import internal
+from oned.methods.given import Given
+from oned.methods.registry import Parameter, Registry, Type, boolean, integer, template
+from oned.methods.resource import Resource, at_most
+from oned.resources import clusters
+from oned.resources.datastores import attributes
+from oned.resources.datastores.model import DISABLED, READY, Datastore
+from oned.state import orders, rows
+from oned.state.permissions import Right
+from oned.template import Template
+
+_MOVED = "IMAGES_MOVED"
+_VM_DONE = 6
+_VM_LIKE = rows.search(
+    "vm_pool", "SELECT oid FROM vm_pool WHERE state != ? AND body LIKE ? LIMIT 1"
+)
+_ORDER_LIKE = rows.search(
+    orders.TABLE, "SELECT name FROM open_orders WHERE body LIKE ? OR body LIKE ? LIMIT 1"
+)
+
+
+def _in_use(call: Call, datastore: Datastore) -> str | None:
+    """What has files in a datastore; None if nothing has."""
+    if datastore.images:
+        return f"Datastore {datastore.oid} is not empty."
+    if datastore.is_system:
+        for (vm_id,) in call.reader.rows(*_VM_LIKE(_VM_DONE, f"%<DS_ID>{datastore.oid}</DS_ID>%")):
+            return f"Datastore {datastore.oid} has the disks of VM {vm_id}."
+    return None
+
+
+def _updated(call: Call, datastore: Datastore, former: Template) -> None:
+    """Apply a new template, unless that separates images or VMs from their files."""
+    old = replace(datastore, template=former)
+    is_confirmed = datastore.template.get(_MOVED).upper() == "YES" and call.caller.is_admin
+    datastore.template.remove(_MOVED)
+    attributes.apply_template(datastore)
+    if datastore.oid == 0 and not datastore.is_system:
+        raise internal("Cannot update template. Datastore 0 must be a SYSTEM_DS.")
+    is_replaced = (datastore.type, datastore.is_dummy) != (old.type, old.is_dummy)
+    is_moved = datastore.storage_host != old.storage_host or datastore.is_mounted != old.is_mounted
+    if is_replaced and (reason := _in_use(call, old)):
+        raise internal(f"Cannot update template. TYPE and drivers must stay: {reason}")
+    if is_moved and datastore.images:
+        _check_move(call, datastore, is_confirmed=is_confirmed)
+    if is_replaced or is_moved:
+        datastore.total_mb = datastore.free_mb = datastore.used_mb = 0
+
+
+def _check_move(call: Call, datastore: Datastore, *, is_confirmed: bool) -> None:
+    path = datastore.base_path
+    if not (datastore.bridge or datastore.is_mounted):
+        raise internal("Cannot update template. A datastore with images needs its BRIDGE_LIST.")
+    if not is_confirmed:
+        raise internal(
+            f"Cannot update template. The images of datastore {datastore.oid} would stay behind."
+            f" Copy {path} to the new storage, then repeat the update as oneadmin with {_MOVED}=YES"
+        )
+    for (name,) in call.reader.rows(*_ORDER_LIKE(f'%"{path}/%', f'%"{path}"%')):
+        raise internal(
+            f"Cannot update template. An open order of {name} uses the former storage."
+            " Wait for it, and copy the files again"
+        )
+
+
+RESOURCE: Resource[Datastore] = Resource(
+    noun="datastore",
+    model=Datastore,
+    delete_blocker=_in_use,
+    cascade=clusters.leave_all,
+    updated=_updated,
+    quota=at_most(4 << 20),
+)
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods of datastores."""
+    registry.write(
+        "one.datastore.allocate",
+        _allocate,
+        *(template("template", secret=True), Parameter("cluster_id", Type.INT, default=-1)),
+        rights=verbs.needed(Right.CREATE, Datastore.KIND),
+        summary="Create a datastore in a cluster; -1 is the default cluster",
+    )
+    registry.write(
+        "one.datastore.enable",
+        _enable,
+        *(integer("id"), boolean("enable")),
+        rights=verbs.needed(Right.MANAGE, Datastore.KIND),
+        summary="Enable or disable a system datastore for the scheduler",
+    )
+    verbs.register_info(registry, RESOURCE)
+    verbs.register_pool_info(registry, RESOURCE)
+    verbs.register_update(registry, RESOURCE)
+    verbs.register_delete(registry, RESOURCE)
+    ownership.register_chmod(registry, RESOURCE)
+    ownership.register_chown(registry, RESOURCE)
+    clusters.register_membership(registry, Datastore)
+
+
+def _allocate(call: Call, given: Given, cluster_id: int) -> int:
+    template = given.accept()
+    cluster_id = clusters.authorize_creation(call, Datastore.KIND, cluster_id)
+    verbs.check_restricted(call, RESOURCE, template)
+    verbs.check_free_name(call, RESOURCE, template.get("NAME"))
+    template.remove(_MOVED)
+    with Draft(call) as draft:
+        datastore = draft.insert(call.own(Datastore(name=template.get("NAME"))))
+        attributes.initialize(datastore, template, call.config)
+        RESOURCE.quota(call, datastore.uid, datastore.oid)(datastore)
+        draft.add(*sealing.seal(call, Datastore.KIND, template, old=Template()))
+        clusters.join(draft, datastore, cluster_id)
+    return datastore.oid
+
+
+def _enable(call: Call, oid: int, enable: bool) -> int:
+    datastore = call.load_authorized(Datastore, oid, Right.MANAGE)
+    if not datastore.is_system:
+        raise internal("Only SYSTEM_DS can be disabled or enabled")
+    datastore.state = READY if enable else DISABLED
+    call.change(datastore.update())
+    return oid

@@ -1,0 +1,101 @@
+"""A datastore as it is stored."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from enum import IntEnum
+from typing import ClassVar
+
+from oned.resources.clusters import Member
+from oned.state import orders
+from oned.state.acl import ObjectType
+from oned.state.elements import (
+    ID,
+    NAME,
+    OWNER,
+    PERMISSIONS,
+    TEMPLATE,
+    constant,
+    ids,
+    number,
+    quoted,
+)
+from oned.state.objects import Kind
+
+READY, DISABLED = 0, 1
+NO_DRIVER = "-"
+MOUNTED = ("shared", "qcow2")
+"""Values of TM_MAD for a directory that every host has mounted."""
+
+
+class Type(IntEnum):
+    IMAGE_DS = 0
+    SYSTEM_DS = 1
+    FILE_DS = 2
+
+
+@dataclass(slots=True, kw_only=True)
+class Datastore(Member):
+    """A datastore.
+
+    Attributes:
+        base_path: its directory. It never changes, because images and VMs have files in it.
+        total_mb: 0 until it is measured. Each host reports its own part of a system datastore.
+    """
+
+    KIND: ClassVar[Kind] = Kind(
+        type=ObjectType.DATASTORE,
+        root="DATASTORE",
+        elements=(
+            *(ID, *OWNER, NAME, PERMISSIONS),
+            *(quoted("ds_mad"), quoted("tm_mad"), quoted("base_path")),
+            *(number("type"), constant("DISK_TYPE", "0"), number("state"), ids("clusters")),
+            *(number("total_mb"), number("free_mb"), number("used_mb"), ids("images"), TEMPLATE),
+        ),
+        taken_by="DATASTORE",
+        last_id=99,
+        last_counts=True,
+        level=orders.LEVEL,
+    )
+
+    ds_mad: str = NO_DRIVER
+    tm_mad: str = ""
+    base_path: str = ""
+    type: int = Type.IMAGE_DS
+    state: int = READY
+    total_mb: int = 0
+    free_mb: int = 0
+    used_mb: int = 0
+    images: set[int] = field(default_factory=set)
+
+    @property
+    def is_system(self) -> bool:
+        return self.type == Type.SYSTEM_DS
+
+    @property
+    def is_enabled(self) -> bool:
+        return self.state == READY
+
+    @property
+    def is_dummy(self) -> bool:
+        """Whether it only pretends to have files."""
+        return orders.DUMMY in (self.ds_mad, self.tm_mad)
+
+    @property
+    def is_mounted(self) -> bool:
+        return self.tm_mad in MOUNTED
+
+    @property
+    def bridge(self) -> str:
+        """The host that creates and deletes its images, if it names one."""
+        return self.template.get("BRIDGE_LIST").strip()
+
+    @property
+    def storage_host(self) -> str:
+        """The host from which others copy its images; empty when each host has them."""
+        return "" if self.is_mounted or self.is_dummy else self.bridge
+
+    @property
+    def available_mb(self) -> int:
+        limit = int(self.template.get("LIMIT_MB") or -1)
+        return self.free_mb if limit < 0 else max(0, min(self.free_mb, limit - self.used_mb))

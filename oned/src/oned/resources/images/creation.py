@@ -1,0 +1,221 @@
+"""New images: imported, empty, registered or cloned."""
+
+from __future__ import annotations
+
+import re
+from pathlib import PurePosixPath
+
+from oned.agent.protocol import Create, Disk, Import, Location, Origin, Stat
+from oned.methods import sealing, usage, verbs
+from oned.methods.access import create, needs
+from oned.methods.call import Call
+from oned.methods.draft import Draft
+from oned.methods.failures import action, internal, later, unauthorized
+from oned.resources import datastores
+from oned.resources.datastores import Datastore
+from oned.resources.images import files
+from oned.resources.images.model import (
+    RESOURCE,
+    Image,
+    State,
+    Type,
+    parse_size,
+    parse_type,
+    refuse_unsupported,
+)
+from oned.state.groups import Group
+from oned.state.permissions import Right
+from oned.state.users import User
+from oned.template import Template
+
+_IN_BODY = ("NAME", "TYPE", "PERSISTENT", "SIZE", "FS", "DRIVER", "PATH", "SOURCE", "FORMAT")
+_SCHEME = re.compile(r"([a-z0-9]{1,16})://")
+_PATH_MAX = 4096
+
+
+def allocate(draft: Draft, template: Template, datastore_id: int, *, check_space: bool) -> Image:
+    """Create an image from a user's template."""
+    call = draft.call
+    datastore = draft.edit(Datastore, datastore_id)
+    call.authorize(create(Image.KIND), needs(Right.USE, datastore, Datastore.KIND))
+    verbs.check_restricted(call, RESOURCE, template)
+    if template.get("SOURCE") and not call.caller.is_admin:
+        # Whatever oned.conf says: it gives access to any file of the storage host.
+        raise unauthorized(call.caller.uid, "Template includes a restricted attribute SOURCE")
+    with verbs.creating(Image.KIND):
+        image = _from_template(call, template, datastore)
+        target = datastores.required_target(call, datastore)
+    origin = _origin(call, datastore, image.path)
+    if image.path:
+        result = call.reader.ask(target, Stat(query="stat", origin=origin))
+        if result["outcome"] != "done":
+            reason = result.get("message", "")
+            raise internal(f"Cannot determine Image SIZE on host {target.host}: {reason}")
+        image.size = parse_size(str(max(result["size_mb"], 1)))
+    if not image.source and (check_space or not call.caller.is_admin):
+        datastores.check_space(call, datastore, image.size)
+    draft.add(*sealing.seal(call, Image.KIND, template, old=Template()))
+    _insert(draft, image, datastore)
+    if image.path:
+        work = Import(action="import", path=image.source, origin=origin, size_mb=image.size)
+        files.order(draft, image, target, work)
+    elif image.is_locked:
+        files.order(draft, image, target, _create(image, None))
+    return image
+
+
+def clone(
+    draft: Draft, oid: int, name: str, datastore_id: int = -1, *, persistent: bool | None = None
+) -> Image:
+    """Copy an image for the caller, by default in the same datastore.
+
+    Raises:
+        Failure: rights, name, quota, space or the image's state forbid it.
+    """
+    call, original = draft.call, draft.edit(Image, oid)
+    home = call.load(Datastore, original.datastore_id)
+    datastore = draft.edit(Datastore, home.oid if datastore_id < 0 else datastore_id)
+    call.authorize(
+        needs(Right.USE, original, Image.KIND),
+        create(Image.KIND),
+        needs(Right.USE, datastore, Datastore.KIND),
+    )
+    if datastore.type != datastores.Type.IMAGE_DS:
+        raise action("Clone only supported for IMAGE_DS Datastores")
+    if datastore.is_dummy != home.is_dummy:
+        raise action("Clone only supported to same DS_MAD Datastores")
+    with verbs.creating(Image.KIND):
+        if original.state not in (State.READY, State.USED, State.CLONE):
+            raise internal(f"Cannot clone image in state: {original.state_name}")
+        verbs.check_free_name(call, RESOURCE, name)
+        target = datastores.required_target(call, datastore)
+        holder = datastores.required_target(call, home)
+    datastores.check_space(call, datastore, original.size)
+    if persistent is None:
+        wanted = _default(call, "DEFAULT_IMAGE_PERSISTENT") or call.config.images.persistent_clone
+        persistent = wanted.upper() == "YES" if wanted else original.persistent
+    image = Image(
+        name=name,
+        type=original.type,
+        persistent=persistent,
+        path=original.source,
+        format=original.format,
+        fs=original.fs,
+        size=original.size,
+        cloning_id=oid,
+        template=original.template.copy(),
+    )
+    _insert(draft, image, datastore)
+    original.clones.add(image.oid)
+    original.update_state()
+    source = Location(host="" if holder == target else holder.host, path=original.source)
+    files.order(draft, image, target, _create(image, source))
+    return image
+
+
+def _from_template(call: Call, template: Template, datastore: Datastore) -> Image:
+    settings = call.config.images
+    if datastore.is_system:
+        raise internal("New images can only be allocated in a files or image datastore.")
+    refuse_unsupported(template)
+    persistent = template.get("PERSISTENT") or _default(call, "DEFAULT_IMAGE_PERSISTENT_NEW")
+    image = Image(
+        name=template.get("NAME"),
+        type=parse_type(template.get("TYPE") or settings.type),
+        persistent=(persistent or settings.persistent_new).upper() == "YES",
+        path=template.get("PATH"),
+        source=template.get("SOURCE"),
+        template=template,
+    )
+    if datastore.type == datastores.Type.FILE_DS:
+        raise internal(
+            "Only IMAGES of type KERNEL, RAMDISK and CONTEXT can be registered in a FILE_DS"
+            " datastore"
+        )
+    verbs.check_free_name(call, RESOURCE, image.name)
+    if image.path:
+        _check_import(image)
+    else:
+        _describe_file(image, datastore)
+    for name in _IN_BODY:
+        template.remove(name)
+    if image.type != Type.CDROM and not template.get("DEV_PREFIX"):
+        template.set("DEV_PREFIX", call.config.default_device_prefix)
+    RESOURCE.quota(call, call.caller.uid, image.oid)(image)
+    return image
+
+
+def _check_import(image: Image) -> None:
+    """Only the host can resolve links, so it is the one that checks SAFE_DIRS."""
+    if image.source:
+        raise internal("PATH and SOURCE cannot be both set.")
+    scheme = _SCHEME.match(image.path)
+    if scheme and scheme[1] not in ("http", "https"):
+        raise later(f"A PATH that begins with {scheme[0]}")
+    if not (_is_line(image.path) and (scheme or image.path.startswith("/"))):
+        raise internal("PATH must be an HTTP URL, or an absolute path on the storage host.")
+
+
+def _describe_file(image: Image, datastore: Datastore) -> None:
+    """Take size and format of an existing or an empty file from the template."""
+    template = image.template
+    given = (template.get("FORMAT") or template.get("DRIVER")).lower()
+    if image.source:
+        if not given:
+            raise internal("SOURCE needs FORMAT to be set.")
+        if not (_is_line(image.source) and image.source.startswith("/")):
+            raise internal("SOURCE must be an absolute path on the storage host.")
+        image.state = State.READY
+    elif image.type == Type.CDROM:
+        raise internal("No PATH nor SOURCE in template.")
+    image.size, image.fs = parse_size(template.get("SIZE")), template.get("FS")
+    image.format = given or datastore.template.get("DRIVER") or "raw"
+    if image.format not in ("raw", "qcow2"):
+        raise internal("FORMAT must be raw or qcow2.")
+    if image.fs not in ("", "ext4", "swap"):
+        raise later("An FS other than ext4 or swap")
+
+
+def _is_line(path: str) -> bool:
+    return len(path) <= _PATH_MAX and path.isprintable()
+
+
+def _default(call: Call, name: str) -> str:
+    """A setting of the caller, or else of its group, in the vector OPENNEBULA or by itself."""
+    for owner in (call.load(User, call.caller.uid), call.load(Group, call.caller.gid)):
+        vector = owner.template.vector("OPENNEBULA")
+        if value := (vector and vector.get(name)) or owner.template.get(name):
+            return value
+    return ""
+
+
+def _origin(call: Call, datastore: Datastore, path: str) -> Origin:
+    others_disks = str(call.config.datastore_location)
+    return Origin(
+        path=path,
+        safe_dirs=datastore.template.get("SAFE_DIRS").split(),
+        restricted_dirs=[*datastore.template.get("RESTRICTED_DIRS").split(), others_disks],
+    )
+
+
+def _insert(draft: Draft, image: Image, datastore: Datastore) -> None:
+    call = draft.call
+    image.regtime = image.modtime = call.now
+    image.datastore_id, image.datastore = datastore.oid, datastore.name
+    image.persistent &= image.type != Type.CDROM
+    draft.insert(call.own(image))
+    usage.charge(draft, image.uid, image.gid, image.usage())
+    image.source = image.source or files.new_source(call, datastore, image)
+    datastore.images.add(image.oid)
+
+
+def _create(image: Image, source: Location | None) -> Create:
+    file = PurePosixPath(image.source)
+    disk = Disk(
+        name=file.name,
+        source=source,
+        format=image.format,
+        size_mb=image.size,
+        filesystem="" if source else image.fs,
+    )
+    return Create(action="create", directory=str(file.parent), disk=disk)

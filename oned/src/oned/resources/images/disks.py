@@ -1,0 +1,144 @@
+"""How the disks of VMs take images and give them back."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from oned.agent.protocol import Location
+from oned.methods.access import needs
+from oned.methods.call import Call
+from oned.methods.draft import Draft
+from oned.methods.failures import internal
+from oned.resources.datastores import Datastore
+from oned.resources.images.model import Image, State, Type, parse_size
+from oned.state import objects
+from oned.state.names import NAME_LENGTH_MAX
+from oned.state.objects import PoolObject
+from oned.state.permissions import Right
+from oned.state.users import User
+
+_INHERITED = ("DEV_PREFIX", "TARGET", "READONLY", "SERIAL")
+_FLAGS = ("PERSISTENT", "SHAREABLE", "CLONING")
+"""Keys that only some disks get: what a user wrote there must not stay."""
+
+_ID_DIGITS_MAX = 10
+
+
+def find(call: Call, disk: Mapping[str, str], uid: int) -> Image:
+    """The image that a DISK names, by default among those of user ``uid``. No right is checked."""
+    return call.load(Image, _find_id(call, disk, uid))
+
+
+def _find_id(call: Call, disk: Mapping[str, str], uid: int) -> int:
+    if disk.get("IMAGE_ID"):
+        return _id(disk, "IMAGE_ID")
+    if disk.get("IMAGE_UID"):
+        uid = _id(disk, "IMAGE_UID")
+    elif disk.get("IMAGE_UNAME"):
+        owner = objects.named(call.reader, User.KIND, disk["IMAGE_UNAME"])
+        if owner is None:
+            raise internal("User set in IMAGE_UNAME does not exist")
+        uid = owner
+    name = disk.get("IMAGE", "")
+    oid = objects.named(call.reader, Image.KIND, name, uid)
+    if oid is None:
+        raise internal(
+            f"User {uid} does not own an image with name: {name[:NAME_LENGTH_MAX]} ."
+            " Set IMAGE_UNAME or IMAGE_UID of owner in DISK."
+        )
+    return oid
+
+
+def _id(disk: Mapping[str, str], key: str) -> int:
+    if not disk[key].isdecimal() or len(disk[key]) > _ID_DIGITS_MAX:
+        raise internal(f"Wrong ID set in {key}")
+    return int(disk[key])
+
+
+def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, str]:
+    """Take the image of a DISK for a VM; the DISK with the keys of its image and datastore.
+
+    Raises:
+        Failure: there is no such image, the caller may not use it, or its state or size forbid it.
+    """
+    call = draft.call
+    image = draft.edit(Image, _find_id(call, disk, vm.uid))
+    call.authorize(needs(Right.USE, image, Image.KIND))
+    if image.state in (State.USED_PERS, State.LOCKED_USED_PERS):
+        raise internal(f"Cannot acquire image {image.oid}, it is persistent and already in use")
+    if not (image.is_locked or image.state in (State.READY, State.USED)):
+        raise internal(f"Cannot acquire image {image.oid}, it is in state: {image.state_name}")
+    size = _size(image, disk.get("SIZE", ""))
+    image.vms.add(vm.oid)
+    image.update_state()
+    return {
+        "READONLY": "NO",
+        **{name: value for name in _INHERITED if (value := image.template.get(name))},
+        **{name: value for name, value in disk.items() if value and name not in _FLAGS},
+        **_image_keys(image),
+        **_datastore_keys(call.load(Datastore, image.datastore_id)),
+        "SIZE": str(size),
+    }
+
+
+def _size(image: Image, given: str) -> int:
+    size = parse_size(given) if given else image.size
+    if size != image.size and (image.persistent or image.type == Type.CDROM):
+        kind = "persistent" if image.persistent else "CDROM"
+        raise internal(f"SIZE attribute is not supported for {kind} image [{image.oid}].")
+    if size < image.size:
+        raise internal(
+            f"SIZE of {size}MB is less than the image [{image.oid}] size of {image.size}MB."
+        )
+    return size
+
+
+def _image_keys(image: Image) -> dict[str, str]:
+    keys = {
+        "IMAGE": image.name,
+        "IMAGE_ID": str(image.oid),
+        "IMAGE_STATE": str(image.state),
+        "SOURCE": image.source,
+        "ORIGINAL_SIZE": str(image.size),
+        "DISK_SNAPSHOT_TOTAL_SIZE": "0",
+        "DRIVER": image.format,
+        "FORMAT": image.format,
+    }
+    if image.is_locked:
+        keys["CLONING"] = "YES"
+    if image.type == Type.CDROM:
+        return keys | {"TYPE": "CDROM", "CLONE": "NO", "SAVE": "NO", "READONLY": "YES"}
+    if image.persistent:
+        return keys | {"TYPE": "FILE", "CLONE": "NO", "SAVE": "YES", "PERSISTENT": "YES"}
+    return keys | {"TYPE": "FILE", "CLONE": "YES", "SAVE": "NO"}
+
+
+def _datastore_keys(datastore: Datastore) -> dict[str, str]:
+    copied = ("TM_MAD", "CLONE_TARGET", "LN_TARGET", "DISK_TYPE")
+    return {
+        "DATASTORE": datastore.name,
+        "DATASTORE_ID": str(datastore.oid),
+        "CLUSTER_ID": ",".join(map(str, sorted(datastore.clusters))),
+        **{name: datastore.template.get(name) for name in copied},
+    }
+
+
+def release(draft: Draft, image_id: int, vm_id: int, *, damaged: bool = False) -> None:
+    """A VM no longer uses an image; ``damaged`` says that its disk was not copied back."""
+    image = draft.edit(Image, image_id)
+    image.vms.discard(vm_id)
+    if image.state == State.USED_PERS and not image.vms:
+        if damaged:
+            image.fail(
+                f"The changes of VM {vm_id} may not have been saved. To use the image as it is:"
+                f" oneimage enable {image_id}",
+                draft.call.now,
+            )
+        else:
+            image.modtime = draft.call.now
+    image.update_state()
+
+
+def location(call: Call, image: Image) -> Location:
+    """Where hosts find the file of an image."""
+    return Location(host=call.load(Datastore, image.datastore_id).storage_host, path=image.source)

@@ -1,0 +1,114 @@
+"""The orders that create and delete the file of an image, and what their results change."""
+
+from __future__ import annotations
+
+from pathlib import PurePosixPath
+
+from oned.agent.protocol import Remove, Result, Work
+from oned.methods import usage, verbs
+from oned.methods.call import Call
+from oned.methods.draft import Draft
+from oned.methods.failures import action, internal
+from oned.resources import datastores
+from oned.resources.datastores import Datastore
+from oned.resources.images.model import RESOURCE, Image, State
+from oned.state import orders
+from oned.state.objects import NO_OID
+from oned.state.orders import OpenOrder, Target
+from oned.state.permissions import Right
+
+_FORCED = "forced"
+_TIMEOUT_SECONDS = 3600
+"""For an order, with one more second for each megabyte, and a week at most."""
+_TIMEOUT_MAX_SECONDS = 7 * 24 * 3600
+
+
+def new_source(call: Call, datastore: Datastore, image: Image) -> str:
+    """A path that no other image has, even when a restored database gives its id again."""
+    return f"{datastore.base_path}/{_prefix(image)}{call.fresh[:16]}"
+
+
+def _prefix(image: Image) -> str:
+    return f"image-{image.oid}-"
+
+
+def order(draft: Draft, image: Image, target: Target, work: Work, purpose: str = "") -> None:
+    seconds = min(_TIMEOUT_SECONDS + image.size, _TIMEOUT_MAX_SECONDS)
+    draft.order(
+        image, target, work, created=image.regtime, timeout_seconds=seconds, purpose=purpose
+    )
+
+
+def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
+    """Delete an image's file, and the image when the host has confirmed that.
+
+    ``force`` cancels a copy in progress, and deletes the image even if the file cannot be deleted.
+    For an image in DELETE it stops waiting for the host.
+
+    Raises:
+        Failure: the caller may not, or the image is in use. The draft is unchanged then.
+    """
+    call = draft.call
+    found = call.load_authorized(Image, oid, Right.ADMIN if force else Right.MANAGE)
+    _check_unused(found, force=force)
+    is_registered = not PurePosixPath(found.source).name.startswith(_prefix(found))
+    if is_registered or (force and found.state == State.DELETE):
+        _drop(draft, draft.edit(Image, oid))  # a file that was given as SOURCE is not ours
+    elif found.state != State.DELETE:
+        # Only the host that copies can cancel the copy.
+        if copying := orders.load(call.reader, Image.KIND.root, oid):
+            target = copying.target
+        else:
+            target = datastores.required_target(call, call.load(Datastore, found.datastore_id))
+        image = draft.edit(Image, oid)
+        image.state = State.DELETE
+        work = Remove(action="remove", path=image.source)
+        order(draft, image, target, work, _FORCED if force else "")
+
+
+def _check_unused(image: Image, *, force: bool) -> None:
+    if image.vms:
+        raise action(f"Cannot delete image. There are {len(image.vms)} VMs using it.")
+    if image.clones:
+        raise action(f"Cannot delete image. There are {len(image.clones)} active clone operations.")
+    if image.is_locked and not force:
+        raise internal("Image locked, use --force flag to remove the image.")
+
+
+def finish(draft: Draft, open_order: OpenOrder, result: Result) -> None:
+    """Apply the result of an image's open order."""
+    image, now = draft.edit(Image, open_order.oid), draft.call.now
+    is_done, reason = result["outcome"] == "done", result.get("message") or result["outcome"]
+    _end_cloning(draft, image)
+    if image.state == State.DELETE:
+        if is_done or open_order.purpose == _FORCED:
+            _drop(draft, image)
+        else:
+            image.fail(f"Error removing image from datastore: {reason}", now)
+    elif is_done:
+        usage.refund(draft, image.uid, image.gid, image.usage())
+        image.format = image.format or result.get("format", "raw")
+        image.size, image.modtime = result.get("size_mb") or image.size, now
+        usage.charge(draft, image.uid, image.gid, image.usage(), check=False)
+        image.make_ready()
+    else:
+        image.format = ""
+        image.fail(f"Error creating image in datastore: {reason}", now)
+
+
+def _end_cloning(draft: Draft, image: Image) -> None:
+    if image.cloning_id != NO_OID:
+        original, image.cloning_id = draft.edit(Image, image.cloning_id), NO_OID
+        original.clones.discard(image.oid)
+        original.update_state()
+
+
+def _drop(draft: Draft, image: Image) -> None:
+    listed = draft.edit(Datastore, image.datastore_id).images
+    if image.oid not in listed:  # a template that is deleted may name an image twice
+        return
+    listed.remove(image.oid)
+    _end_cloning(draft, image)
+    usage.refund(draft, image.uid, image.gid, image.usage())
+    draft.remove(image, *verbs.removal(draft.call, RESOURCE, image))
+    draft.add(orders.delete(Image.KIND.root, image.oid))

@@ -1,0 +1,120 @@
+"""``one.image.*``."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from oned.methods import ownership, verbs
+from oned.methods.call import Call
+from oned.methods.draft import Draft
+from oned.methods.failures import internal
+from oned.methods.given import Given
+from oned.methods.registry import Registry, boolean, integer, string, template
+from oned.resources import datastores
+from oned.resources.datastores import Datastore
+from oned.resources.images import creation, files
+from oned.resources.images.model import RESOURCE, Image, State, Type, parse_type
+from oned.state import rows
+from oned.state.entry import Statement
+from oned.state.permissions import Right
+
+_IMAGES_LIKE = rows.search(Image.KIND.table, "SELECT oid, body FROM image_pool WHERE body LIKE ?")
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods of images."""
+    registry.write(
+        "one.image.allocate",
+        _allocate,
+        *(template("template", secret=True), integer("datastore_id")),
+        replace(boolean("no_check_capacity"), default=False),
+        rights=("CREATE IMAGE", "USE DATASTORE"),
+        summary="Create an image; it is LOCKED until its file is complete",
+    )
+    registry.write(
+        "one.image.clone",
+        _clone,
+        *(integer("id"), string("name"), replace(integer("datastore_id"), default=-1)),
+        rights=("USE IMAGE", "CREATE IMAGE", "USE DATASTORE"),
+        summary="Copy an image; -1 is its own datastore",
+    )
+    force = replace(boolean("force"), default=False)
+    for verb, handler, parameter, summary in (
+        ("delete", _delete, force, "Delete an image and its file; force needs ADMIN"),
+        ("enable", _enable, boolean("enable"), "Enable or disable an image for new VMs"),
+        ("persistent", _persistent, boolean("persistent"), "Set whether a VM's changes are kept"),
+        ("chtype", _change_type, string("type"), "Set the type: OS, DATABLOCK or CDROM"),
+    ):
+        registry.write(
+            f"one.image.{verb}",
+            handler,
+            *(integer("id"), parameter),
+            rights=verbs.needed(Right.MANAGE, Image.KIND),
+            summary=summary,
+        )
+    verbs.register_info(registry, RESOURCE)
+    verbs.register_filtered_pool_info(registry, RESOURCE)
+    verbs.register_update(registry, RESOURCE)
+    verbs.register_rename(registry, RESOURCE)
+    verbs.register_rename(registry, replace(datastores.RESOURCE, renamed=_rename_in_images))
+    ownership.register_chmod(registry, RESOURCE)
+    ownership.register_chown(registry, RESOURCE)
+    ownership.register_lock(registry, RESOURCE)
+
+
+def _rename_in_images(call: Call, datastore: Datastore) -> tuple[Statement, ...]:
+    found = call.reader.rows(*_IMAGES_LIKE(f"%<DATASTORE_ID>{datastore.oid}</DATASTORE_ID>%"))
+    images = [Image.parse(str(body)) for oid, body in found if oid in datastore.images]
+    return tuple(replace(image, datastore=datastore.name).update() for image in images)
+
+
+def _allocate(call: Call, given: Given, datastore_id: int, unchecked: bool) -> int:
+    with Draft(call) as draft:
+        return creation.allocate(draft, given.accept(), datastore_id, check_space=not unchecked).oid
+
+
+def _clone(call: Call, oid: int, name: str, datastore_id: int) -> int:
+    with Draft(call) as draft:
+        return creation.clone(draft, oid, name, datastore_id).oid
+
+
+def _delete(call: Call, oid: int, force: bool) -> int:
+    with Draft(call) as draft:
+        files.delete(draft, oid, force=force)
+    return oid
+
+
+def _enable(call: Call, oid: int, enable: bool) -> int:
+    image = call.load_authorized(Image, oid, Right.MANAGE)
+    refused = f"Could not {'enable' if enable else 'disable'} image"
+    if image.state not in (State.READY, State.DISABLED, State.ERROR):
+        raise internal(f"{refused}: Image cannot be in state {image.state_name}.")
+    if not image.format:
+        raise internal(f"{refused}: its file was not created. Run: oneimage delete {oid}")
+    if enable:
+        image.make_ready()
+    else:
+        image.state = State.DISABLED
+    call.change(image.update())
+    return oid
+
+
+def _persistent(call: Call, oid: int, persistent: bool) -> int:
+    image = call.load_authorized(Image, oid, Right.MANAGE)
+    refused = f"Could not make image {'persistent' if persistent else 'non-persistent'}"
+    if image.vms or image.clones:
+        raise internal(f"{refused}: Image cannot be in state {image.state_name}.")
+    if persistent and image.type == Type.CDROM:
+        raise internal(f"{refused}: a CDROM is read-only.")
+    image.persistent = persistent
+    call.change(image.update())
+    return oid
+
+
+def _change_type(call: Call, oid: int, name: str) -> int:
+    image = call.load_authorized(Image, oid, Right.MANAGE)
+    image.type = parse_type(name)
+    if image.persistent and image.type == Type.CDROM:
+        raise internal(f"A CDROM cannot be persistent. First run: oneimage nonpersistent {oid}")
+    call.change(image.update())
+    return oid
