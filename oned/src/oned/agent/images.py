@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from posixpath import dirname
 
-from oned.agent import disks
+from oned.agent import disks, formats
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed, Uncertain
 from oned.agent.protocol import Create, Import, Origin, Remove, Result
@@ -65,7 +65,7 @@ def _check(info: ImageInfo) -> None:
     # Through a backing file or a data file, a guest could read any file of its host.
     if info.external:
         problem = "has a backing file or an external data file"
-    elif info.format not in ("raw", "qcow2"):
+    elif info.format not in formats.SUPPORTED:
         problem = f"has the format {info.format}, which is not supported"
     else:
         return

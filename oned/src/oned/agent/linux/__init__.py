@@ -1,0 +1,42 @@
+"""The primitives of ``oned.agent.system`` on a real host."""
+
+from __future__ import annotations
+
+import os
+import time
+
+from oned.agent.linux import bridges, disks, files, libvirt
+from oned.agent.linux.probes import Probes
+
+
+class Linux:
+    def __init__(self, home: str | None = None) -> None:
+        self.home = home or os.path.expanduser("~")
+        self.describe = Probes().describe
+        self.write = files.Reserve(f"{self.home}/.journal-reserve").write
+
+    now = staticmethod(time.time)
+
+    try_lock = staticmethod(files.try_lock)
+    read = staticmethod(files.read)
+    exists = staticmethod(files.exists)
+    names = staticmethod(files.names)
+    make_directory = staticmethod(files.make_directory)
+    sync = staticmethod(files.sync)
+    rename = staticmethod(files.rename)
+    remove = staticmethod(files.remove)
+    real_path = staticmethod(files.real_path)
+    space = staticmethod(files.space)
+
+    copy = staticmethod(disks.copy)
+    create_disk = staticmethod(disks.create)
+    grow_disk = staticmethod(disks.grow)
+    examine = staticmethod(disks.examine)
+    fetch = staticmethod(disks.fetch)
+
+    domains = staticmethod(libvirt.domains)
+    domains_version = staticmethod(libvirt.domains_version)
+    start_domain = staticmethod(libvirt.start_domain)
+    signal_domain = staticmethod(libvirt.signal_domain)
+
+    ensure_bridge = staticmethod(bridges.ensure)

@@ -1,0 +1,117 @@
+"""Copies, creates and grows disks. qemu-img is always told the format, and never probes it."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import re
+import sys
+from collections.abc import Awaitable
+from typing import BinaryIO
+
+from oned.agent import formats
+from oned.agent.errors import Failed, Unavailable
+from oned.agent.linux import files, programs, remote
+from oned.agent.protocol import Location
+from oned.agent.system import ImageInfo, Lock
+
+_EXAMINE_SECONDS = 120
+_MKFS = {
+    **{name: ("mke2fs", "-qF", "-t", name) for name in ("ext2", "ext3", "ext4")},
+    "xfs": ("mkfs.xfs", "-q"),
+    "swap": ("mkswap", "-L", "swap"),
+}
+_FILE_ERROR = re.compile(r"(?<! -): (Cannot (open|stat|write)|Wrote only)|is not installed")
+_DOWNLOAD = "import sys; sys.path[:] = sys.argv[1:]; from oned.agent.download import main; main()"
+
+
+async def copy(source: Location, target: Location, lock: Lock) -> None:
+    pulls, pushes = await remote.is_remote(source["host"]), await remote.is_remote(target["host"])
+    if not pulls and not pushes:
+        options = ("--reflink=auto", "--sparse=always", "--no-preserve=mode", "-T", "--")
+        await programs.run("cp", *options, source["path"], target["path"], lock=lock)
+        return
+    # tar sends the data of a sparse file, and only a map of its holes.
+    directory, name = os.path.split(source["path"])
+    pack = ("tar", "-cShf", "-", "-b", "256", "--mode=600", "-C", directory, "--", name)
+    directory, name = os.path.split(target["path"])
+    name = re.sub(r"[\\&]", r"\\\g<0>", name)
+    unpack = ("tar", "-xmf", "-", "-b", "256", f"--transform=s/.*/{name}/", "-C", directory)
+    reader, writer = os.pipe()
+    with open(reader, "rb") as reading, open(writer, "wb") as writing:  # noqa: ASYNC230
+        if pulls:
+            far = _then_close(remote.run(source["host"], *pack, stdout=writer), writing)
+            near = _then_close(programs.run(*unpack, stdin=reader, lock=lock), reading)
+        else:
+            far = _then_close(remote.run(target["host"], *unpack, stdin=reader), reading)
+            near = _then_close(programs.run(*pack, stdout=writer, lock=lock), writing)
+        outcomes = await asyncio.gather(far, near, return_exceptions=True)
+    if errors := [outcome for outcome in outcomes if outcome is not None]:
+        # When one end fails, so does the other. Report the cause.
+        raise next((error for error in errors if _FILE_ERROR.search(str(error))), errors[0])
+
+
+async def _then_close(program: Awaitable[str], end_of_pipe: BinaryIO) -> None:
+    with end_of_pipe:
+        await program
+
+
+async def create(path: str, disk_format: str, size_mb: int, filesystem: str, lock: Lock) -> None:
+    _check_format(disk_format)
+    if not filesystem:
+        await _qemu_img(lock, "create", "-f", disk_format, path, f"{size_mb}M")
+        return
+    if filesystem not in _MKFS:
+        raise Failed(f"FS is {filesystem!r}, but must be one of: {', '.join(_MKFS)}")
+    raw = path if disk_format == "raw" else f"{path}.raw"
+    await _qemu_img(lock, "create", "-f", "raw", raw, f"{size_mb}M")
+    await programs.run(*_MKFS[filesystem], raw, lock=lock)
+    if raw != path:
+        await _qemu_img(lock, "convert", "-f", "raw", "-O", disk_format, raw, path)
+        await files.remove(raw)
+
+
+async def grow(path: str, disk_format: str, size_mb: int, lock: Lock) -> None:
+    _check_format(disk_format)
+    if await files.in_thread(_size_mb, path, disk_format) < size_mb:
+        await _qemu_img(lock, "resize", "-f", disk_format, path, f"{size_mb}M")
+
+
+async def examine(source: str) -> ImageInfo:
+    try:
+        return await _download({"source": source}, _EXAMINE_SECONDS)
+    except Unavailable as error:
+        raise Failed(
+            f"The image's size is still unknown after {_EXAMINE_SECONDS} seconds. Download and"
+            " decompress it on the storage host, and give that file's path"
+        ) from error
+
+
+async def fetch(source: str, target: str, limit_mb: int) -> ImageInfo:
+    return await _download({"source": source, "target": target, "limit_mb": limit_mb}, None)
+
+
+async def _download(request: dict[str, object], seconds: int | None) -> ImageInfo:
+    command = (sys.executable, "-IS", "-c", _DOWNLOAD, *sys.path)
+    answer = await programs.run(*command, text=json.dumps(request), seconds=seconds)
+    return ImageInfo(*json.loads(answer))
+
+
+def _size_mb(path: str, disk_format: str) -> int:
+    if disk_format == "raw":
+        return formats.megabytes(os.path.getsize(path))
+    with open(path, "rb") as file:
+        info = formats.identify(file.read(formats.HEADER_BYTES))
+    if info is None or info.format != disk_format or info.external:
+        raise Failed(f"The image is registered as {disk_format}, but its file is something else")
+    return info.size_mb
+
+
+def _check_format(disk_format: str) -> None:
+    if disk_format not in formats.SUPPORTED:
+        raise Failed(f"FORMAT is {disk_format!r}, but must be {' or '.join(formats.SUPPORTED)}")
+
+
+async def _qemu_img(lock: Lock, *arguments: str) -> None:
+    await programs.run("qemu-img", *arguments, lock=lock)

@@ -1,0 +1,194 @@
+"""Files here and on storage hosts. Threads do the work: a slow disk must not silence the agent."""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import fcntl
+import os
+import shutil
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from typing import Any, TypeVar
+
+from oned.agent.errors import Failed
+from oned.agent.linux import remote
+from oned.agent.linux.programs import FileLock
+from oned.agent.protocol import Space
+from oned.agent.system import MB
+
+_MISSING = (FileNotFoundError, NotADirectoryError)
+_THREADS = ThreadPoolExecutor(64)
+
+T = TypeVar("T")
+
+
+async def in_thread(function: Callable[..., T], path: str, *arguments: Any) -> T:
+    try:
+        loop = asyncio.get_running_loop()
+        return await loop.run_in_executor(_THREADS, function, path, *arguments)
+    except OSError as error:
+        raise _failure(path, error) from error
+
+
+class Reserve:
+    """Space for the journal on a full disk. Without it, no order could delete anything there."""
+
+    _BYTES = 2 * MB
+
+    def __init__(self, path: str) -> None:
+        self._path = path
+
+    async def write(self, path: str, content: bytes) -> None:
+        await in_thread(self._write, path, content)
+
+    def _write(self, path: str, content: bytes) -> None:
+        try:
+            _write(path, content)
+        except OSError as error:
+            if error.errno != errno.ENOSPC:
+                raise
+            _remove(self._path)
+            _write(path, content)
+        if not os.path.exists(self._path) and _space(self._path)["free_mb"] * MB > 2 * self._BYTES:
+            with suppress(OSError), open(self._path, "wb") as file:
+                os.posix_fallocate(file.fileno(), 0, self._BYTES)
+
+
+async def try_lock(path: str) -> FileLock | None:
+    try:
+        lock = FileLock(_private(path, os.O_RDWR | os.O_CREAT))
+        try:
+            fcntl.flock(lock.descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except OSError:
+            lock.release()
+            raise
+    except BlockingIOError:
+        return None
+    except OSError as error:
+        raise _failure(path, error) from error
+    return lock
+
+
+async def read(path: str) -> bytes | None:
+    return await in_thread(_read, path)
+
+
+async def exists(path: str, host: str = "") -> bool:
+    if await remote.is_remote(host):
+        return os.path.basename(path) in await names(os.path.dirname(path), host)
+    return await in_thread(_exists, path)
+
+
+async def names(directory: str, host: str = "") -> list[str]:
+    if await remote.is_remote(host):
+        script = '[ ! -d "$0" ] || ls -A -- "$0"'
+        return sorted((await remote.run(host, "sh", "-c", script, directory)).splitlines())
+    return await in_thread(_names, directory)
+
+
+async def make_directory(path: str) -> None:
+    await in_thread(_make_directory, path)
+
+
+async def sync(path: str, host: str = "") -> None:
+    if await remote.is_remote(host):
+        await remote.run(host, "sync", "--", path)
+    else:
+        await in_thread(_sync, path)
+
+
+async def rename(path: str, target: str, host: str = "") -> None:
+    if await remote.is_remote(host):
+        await remote.run(host, "mv", "-fT", "--", path, target)
+    else:
+        await in_thread(os.rename, path, target)
+
+
+async def remove(path: str, host: str = "") -> None:
+    if await remote.is_remote(host):
+        await remote.run(host, "rm", "-rf", "--", path)
+    else:
+        await in_thread(_remove, path)
+
+
+async def real_path(path: str) -> str:
+    return await in_thread(os.path.realpath, path)
+
+
+async def space(directory: str) -> Space:
+    return await in_thread(_space, directory)
+
+
+def nearest_existing(path: str) -> str:
+    path = os.path.abspath(path)
+    return path if os.path.exists(path) else nearest_existing(os.path.dirname(path))
+
+
+def _failure(path: str, error: OSError) -> Failed:
+    directory = os.path.dirname(error.filename or path)
+    advice = {
+        errno.ENOSPC: f". To see what uses it, run on the host: du -xh -d2 {directory}",
+        errno.EACCES: f". It must belong to oneadmin; to check, run on the host: namei -l {path}",
+    }
+    return Failed(f"{path}: {error.strerror}{advice.get(error.errno or 0, '')}")
+
+
+def _private(path: str, flags: int) -> int:
+    return os.open(path, flags, 0o600)
+
+
+def _read(path: str) -> bytes | None:
+    with suppress(*_MISSING), open(path, "rb") as file:
+        return file.read()
+    return None
+
+
+def _write(path: str, content: bytes) -> None:
+    with open(path, "wb", opener=_private) as file:
+        file.write(content)
+
+
+def _exists(path: str) -> bool:
+    """Unlike ``os.path.exists``, it does not take an I/O error for a missing disk."""
+    with suppress(*_MISSING):
+        os.lstat(path)
+        return True
+    return False
+
+
+def _names(directory: str) -> list[str]:
+    with suppress(*_MISSING):
+        return sorted(os.listdir(directory))
+    return []
+
+
+def _make_directory(path: str) -> None:
+    path = os.path.abspath(path)
+    if not os.path.isdir(path):
+        _make_directory(os.path.dirname(path))
+        # Others may pass through, for a QEMU that runs under its own user. Files are private.
+        os.makedirs(path, 0o711, exist_ok=True)
+        _sync(os.path.dirname(path))
+
+
+def _sync(path: str) -> None:
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def _remove(path: str) -> None:
+    try:
+        with suppress(*_MISSING):
+            os.unlink(path)
+    except IsADirectoryError:
+        shutil.rmtree(path)
+
+
+def _space(directory: str) -> Space:
+    usage = shutil.disk_usage(nearest_existing(directory))
+    return Space(total_mb=usage.total // MB, used_mb=usage.used // MB, free_mb=usage.free // MB)

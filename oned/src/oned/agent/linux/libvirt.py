@@ -1,0 +1,87 @@
+"""libvirt, through virsh."""
+
+from __future__ import annotations
+
+import os
+import re
+from typing import Any
+from xml.etree import ElementTree as ET
+
+from oned.agent.errors import Failed, Unavailable
+from oned.agent.linux import programs
+from oned.agent.system import Lock, Signal
+
+_STATUS_FILES = "/run/libvirt/qemu"
+_QUERY_SECONDS = 10
+_DISCONNECTED = re.compile(
+    "failed to connect to the hypervisor|Disconnected from|End of file while reading data"
+    "|Cannot (recv|write) data|client socket is closed"
+)
+
+
+async def domains() -> dict[str, str]:
+    lines = (await _query("list", "--uuid", "--name")).splitlines()
+    pairs = (line.strip().partition(" ") for line in lines)
+    return {name.strip(): uuid for uuid, _, name in pairs if uuid}
+
+
+async def domains_version() -> int | None:
+    """Each active domain has files in one directory, whose time anybody may read."""
+    try:
+        return os.stat(_STATUS_FILES).st_mtime_ns
+    except OSError:
+        return None
+
+
+async def domain_types() -> set[str]:
+    """What it can run guests of this host's architecture with: ``qemu``, ``kvm``."""
+    capabilities = ET.fromstring(await _query("capabilities"))  # noqa: S314
+    found = capabilities.iterfind(f"guest/arch[@name='{os.uname().machine}']/domain")
+    return {domain.attrib["type"] for domain in found}
+
+
+async def start_domain(xml: str, lock: Lock) -> None:
+    await _change(lock, "create", "/dev/stdin", text=xml)
+
+
+async def signal_domain(uuid: str, signal: Signal, lock: Lock) -> None:
+    await _change(lock, signal, "--domain", uuid)
+
+
+async def _query(*arguments: str) -> str:
+    try:
+        return await _virsh(*arguments, seconds=_QUERY_SECONDS)
+    except (programs.ProgramFailed, Unavailable) as error:
+        raise _unavailable(error) from error
+    except Failed as error:  # virsh is missing, which says nothing about domains.
+        raise Unavailable(str(error)) from error
+
+
+async def _change(lock: Lock, *arguments: str, text: str = "") -> None:
+    """Without a timeout: while libvirt may still act, virsh has to keep the VM's lock."""
+    try:
+        await _virsh(*arguments, text=text, lock=lock, outlives_agent=True)
+    except programs.ProgramFailed as error:
+        if error.status < 0 or _DISCONNECTED.search(str(error)):
+            raise _unavailable(error) from error
+        # After a syntax error, libvirt quotes the line of the XML, with any password in it.
+        reason = re.sub(r"(\(domain_definition\):\d+).*", r"invalid XML in \1", _reason(error))
+        raise Failed(f"virsh {arguments[0]}: {reason}") from error
+
+
+async def _virsh(*arguments: str, **options: Any) -> str:
+    connection = ("--connect=qemu:///system", "--keepalive-interval=0")
+    return await programs.run("virsh", "--quiet", *connection, *arguments, **options)
+
+
+def _unavailable(error: Exception) -> Unavailable:
+    if re.search("Permission denied|authentication|access denied", str(error)):
+        fix = "sudo usermod -aG libvirt oneadmin && sudo loginctl terminate-user oneadmin"
+    else:
+        fix = "sudo systemctl restart libvirtd"
+    return Unavailable(f"libvirt does not answer ({_reason(error)}). Run on the host: {fix}")
+
+
+def _reason(error: Exception) -> str:
+    """Without virsh's first line, which only repeats the command."""
+    return re.sub(r"^error: ([Ff]ailed to .*? error: )?", "", str(error))

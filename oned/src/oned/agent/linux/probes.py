@@ -1,0 +1,126 @@
+"""What a host is, and what it lacks to run VMs."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from oned.agent.errors import Failed, Unavailable
+from oned.agent.linux import bridges, files, libvirt, programs
+from oned.agent.protocol import Report
+
+_FULL_MB = 64
+_LOW_MB = 1024
+
+
+class Probes:
+    """Remembers the costly checks once they pass, and the CPU times of the last report."""
+
+    def __init__(self) -> None:
+        self._domain_types: set[str] = set()
+        self._can_create_bridges = False
+        self._ticks = (0, 0)
+
+    async def describe(self, hypervisor: str, datastores: str) -> Report:
+        memory, cpu, machine = _fields("/proc/meminfo"), _fields("/proc/cpuinfo"), os.uname()
+        total_kb, free_kb = (int(memory[key].split()[0]) for key in ("MemTotal", "MemAvailable"))
+        total_cpu = 100 * (os.cpu_count() or 1)
+        report = Report(
+            total_cpu=total_cpu,
+            used_cpu=round(total_cpu * self._busy_fraction()),
+            total_memory_kb=total_kb,
+            used_memory_kb=total_kb - free_kb,
+            space=await files.space(datastores),
+            attributes={
+                "ARCH": machine.machine,
+                "BRIDGES": " ".join(bridges.existing()),
+                "CGROUPS_VERSION": _cgroups_version(),
+                "HOSTNAME": machine.nodename,
+                "HYPERVISOR": hypervisor,
+                "MODELNAME": cpu.get("model name", machine.machine),
+            },
+            domains=None,
+            directories=[],
+            problems=[],
+            warnings=[],
+        )
+        with suppress(Unavailable):  # The agent reports that when it asks for the domains.
+            await self._check_emulator(report, hypervisor)
+        _check_programs(report)
+        await self._check_bridges(report)
+        await files.in_thread(_check_datastores, datastores, report)
+        return report
+
+    def _busy_fraction(self) -> float:
+        """Since the last report; in the first one, since the host started."""
+        with open("/proc/stat") as file:
+            ticks = [int(field) for field in file.readline().split()[1:9]]
+        total, idle = sum(ticks), ticks[3] + ticks[4]
+        (last_total, last_idle), self._ticks = self._ticks, (total, idle)
+        elapsed = total - last_total
+        return (elapsed - max(idle - last_idle, 0)) / elapsed if elapsed > 0 else 0
+
+    async def _check_emulator(self, report: Report, hypervisor: str) -> None:
+        if hypervisor not in self._domain_types:
+            self._domain_types = await libvirt.domain_types()
+        if not self._domain_types:
+            install = programs.install_command("qemu-system", "qemu-kvm")
+            report["problems"].append(f"libvirt finds no QEMU. Run on the host: {install}")
+        elif hypervisor not in self._domain_types:
+            module = (
+                "kvm_amd" if "svm" in _fields("/proc/cpuinfo").get("flags", "") else "kvm_intel"
+            )
+            report["problems"].append(
+                "KVM is not available. Enable virtualization in the firmware and run on the host:"
+                f" sudo modprobe {module}. Or delete the host and register it for emulation:"
+                " onehost create NAME -i qemu -v qemu"
+            )
+
+    async def _check_bridges(self, report: Report) -> None:
+        if self._can_create_bridges or bridges.existing():
+            return
+        self._can_create_bridges = await bridges.can_create()
+        if not self._can_create_bridges:
+            report["warnings"].append(
+                "There is no bridge and oneadmin may not create one, so VMs cannot have a NIC."
+                f" Run on the host: {bridges.ALLOW_SUDO}"
+            )
+
+
+def _check_programs(report: Report) -> None:
+    # ssh and tar are only for copies from and to other hosts.
+    for program, findings in (
+        ("qemu-img", report["problems"]),
+        ("ssh", report["warnings"]),
+        ("tar", report["warnings"]),
+    ):
+        try:
+            programs.find(program)
+        except Failed as error:
+            findings.append(str(error))
+
+
+def _check_datastores(directory: str, report: Report) -> None:
+    if not os.access(files.nearest_existing(directory), os.W_OK | os.X_OK):
+        report["problems"].append(
+            f"oneadmin cannot write to {directory}."
+            f" Run on the host: sudo install -d -o oneadmin -g oneadmin {directory}"
+        )
+    # The text has the threshold and not the free space: each new text is a write to the zone's log.
+    for threshold, findings in ((_FULL_MB, report["problems"]), (_LOW_MB, report["warnings"])):
+        if report["space"]["free_mb"] < threshold:
+            findings.append(
+                f"{directory} has less than {threshold} MB free."
+                f" To see what uses the space, run on the host: du -xh -d2 {directory}"
+            )
+            break
+
+
+def _cgroups_version() -> str:
+    return "2" if os.path.exists("/sys/fs/cgroup/cgroup.controllers") else "1"
+
+
+def _fields(path: str) -> dict[str, str]:
+    with open(path) as file:
+        pairs = (line.partition(":") for line in file)
+        return {name.strip(): value.strip() for name, _, value in pairs}

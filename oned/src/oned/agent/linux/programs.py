@@ -1,0 +1,112 @@
+"""Runs other programs, and stops them."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import shutil
+import signal
+from contextlib import suppress
+from typing import NamedTuple
+
+from oned.agent.errors import Failed, Unavailable
+from oned.agent.system import Lock
+
+_MESSAGE_CHARACTERS = 1000
+_PACKAGES = {
+    # program: its package in Debian, and in RHEL
+    "virsh": ("libvirt-daemon-system", "libvirt"),
+    "qemu-img": ("qemu-utils", "qemu-img"),
+    "ssh": ("openssh-client", "openssh-clients"),
+    "ip": ("iproute2", "iproute"),
+    "setpriv": ("util-linux", "util-linux"),
+    "mkswap": ("util-linux", "util-linux"),
+    "mke2fs": ("e2fsprogs", "e2fsprogs"),
+    "mkfs.xfs": ("xfsprogs", "xfsprogs"),
+}
+
+
+class FileLock(NamedTuple):
+    """flock(2) belongs to the open file: it lasts until every process has closed its copy."""
+
+    descriptor: int
+
+    def release(self) -> None:
+        os.close(self.descriptor)
+
+
+class ProgramFailed(Failed):
+    def __init__(self, message: str, status: int) -> None:
+        super().__init__(message)
+        self.status = status
+
+
+def install_command(debian: str, rhel: str) -> str:
+    return f"sudo dnf install {rhel}" if shutil.which("dnf") else f"sudo apt install {debian}"
+
+
+def find(program: str) -> str:
+    """Its path; or an error that says how to install it."""
+    path = shutil.which(program) or shutil.which(program, path="/usr/sbin:/sbin")
+    if path is None:
+        command = install_command(*_PACKAGES.get(program, (program, program)))
+        raise Failed(f"{program} is not installed. Run on the host: {command}")
+    return path
+
+
+async def run(
+    program: str,
+    *arguments: str,
+    text: str = "",
+    stdin: int | None = None,
+    stdout: int = asyncio.subprocess.PIPE,
+    lock: Lock | None = None,
+    seconds: float | None = None,
+    outlives_agent: bool = False,
+) -> str:
+    """The output of a program. When this returns or is cancelled, the program has ended.
+
+    Args:
+        program: its name.
+        arguments: every user of the host can see these.
+        text: its input, which may be secret.
+        stdin: a descriptor to read instead.
+        stdout: a descriptor to write to.
+        lock: one for it to inherit.
+        seconds: after which it is killed, and ``Unavailable`` is raised.
+        outlives_agent: otherwise it is killed with the agent, since nobody could cancel it.
+    """
+    command = [find(program), *arguments]
+    if not outlives_agent:
+        command = [find("setpriv"), "--pdeathsig", "KILL", *command]
+    try:
+        # A file rather than a pipe: the input is complete even if the agent is killed.
+        with os.fdopen(os.memfd_create("input"), "w+b") as file:
+            file.write(text.encode())
+            file.seek(0)
+            process = await asyncio.create_subprocess_exec(
+                *command,
+                stdin=file if stdin is None else stdin,
+                stdout=stdout,
+                stderr=asyncio.subprocess.PIPE,
+                pass_fds=[lock.descriptor] if isinstance(lock, FileLock) else [],
+                env={**os.environ, "LC_ALL": "C.UTF-8", "LANGUAGE": ""},
+                umask=0o077,
+                start_new_session=True,
+            )
+    except OSError as error:
+        raise Unavailable(f"Cannot start {program}: {error.strerror}") from error
+    ending = asyncio.ensure_future(process.communicate())
+    try:
+        await asyncio.wait([ending], timeout=seconds)
+        if not ending.done():
+            raise Unavailable(f"{program} did not finish within {seconds} seconds")
+    finally:
+        if not ending.done() and not outlives_agent:
+            with suppress(ProcessLookupError, PermissionError):
+                os.killpg(process.pid, signal.SIGKILL)
+        output, errors = await ending
+    if status := process.returncode:
+        message = " ".join(errors.decode(errors="replace").split())[-_MESSAGE_CHARACTERS:]
+        raise ProgramFailed(message or f"{program} ended with status {status}", status)
+    return (output or b"").decode(errors="replace")

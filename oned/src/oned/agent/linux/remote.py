@@ -1,0 +1,66 @@
+"""Runs commands on a storage host, by SSH from this host."""
+
+from __future__ import annotations
+
+import asyncio
+import shlex
+import socket
+from contextlib import suppress
+from typing import Any
+
+from oned.agent.errors import AgentError, Failed, Unavailable
+from oned.agent.linux import programs
+
+_SSH_ITSELF_FAILED = 255
+_OPTIONS = (
+    "-T",
+    "-oBatchMode=yes",
+    "-oConnectTimeout=10",
+    "-oServerAliveInterval=5",
+    "-oServerAliveCountMax=3",
+    # A shared connection would break for all copies when one of them is cancelled.
+    "-oControlPath=none",
+)
+
+
+async def is_remote(host: str) -> bool:
+    """Whether the host of a ``Location`` is another machine."""
+    if host in ("", socket.gethostname()):
+        return False
+    return not await asyncio.to_thread(_has_own_address, host)
+
+
+async def run(host: str, *command: str, **options: Any) -> str:
+    """As ``programs.run``."""
+    try:
+        return await programs.run("ssh", *_OPTIONS, "--", host, shlex.join(command), **options)
+    except programs.ProgramFailed as error:
+        if error.status == _SSH_ITSELF_FAILED:
+            raise _explain(host, str(error).rstrip(".")) from error
+        raise Failed(f"On {host}: {error}") from error
+
+
+def _has_own_address(host: str) -> bool:
+    with suppress(OSError, UnicodeError):
+        for family, kind, _, _, address in socket.getaddrinfo(host, 22, type=socket.SOCK_DGRAM):
+            # This sends nothing. The route to one of our addresses starts at that address.
+            with suppress(OSError), socket.socket(family, kind) as probe:
+                probe.connect(address)
+                if probe.getsockname()[0] in (address[0], "127.0.0.1"):
+                    return True
+    return False
+
+
+def _explain(host: str, message: str) -> AgentError:
+    here = socket.gethostname()
+    problem, fix = f"{here} cannot log in to {host}", f"Run as oneadmin on {here}:"
+    if "Host key verification failed" in message:
+        return Failed(
+            f"{problem}: its host key is unknown or has changed. {fix}"
+            f" ssh-keygen -R {host}; ssh {host} true"
+        )
+    if "Permission denied" in message:
+        return Failed(f"{problem}: no key was accepted. {fix} ssh-copy-id {host}")
+    if "Could not resolve" in message and "Temporary" not in message:
+        return Failed(f"{problem}: the name is unknown. Add it to DNS or to /etc/hosts on {here}")
+    return Unavailable(f"{problem}: {message}. {fix} ssh -v {host} true")
