@@ -200,6 +200,7 @@ def _objects(names: set[str], pods: set[str]) -> set[tuple[str, str]]:
         ("Secret", "zone-auth"),
         ("Secret", "zone-ca"),
         ("Secret", "zone-peers"),
+        ("Secret", "zone-ssh"),
         ("ServiceAccount", "zone"),
         ("Role", "zone"),
         ("RoleBinding", "zone"),

@@ -110,10 +110,11 @@ def build_observed(zone: OneZone, servers: int = 3, **changes: Any) -> ObservedZ
     }
     owners = objects[("Service", "zone")]["metadata"]["ownerReferences"]
     labels = objects[("Service", "zone")]["metadata"]["labels"]
-    objects[("Secret", "zone-auth")] = {
-        "kind": "Secret",
-        "metadata": {"name": "zone-auth", "labels": labels, "ownerReferences": []},
-    }
+    for name in ("zone-auth", "zone-ssh"):
+        objects[("Secret", name)] = {
+            "kind": "Secret",
+            "metadata": {"name": name, "labels": labels, "ownerReferences": []},
+        }
     assert owners
     observed = ObservedZone(
         objects=objects,

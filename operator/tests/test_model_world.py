@@ -234,7 +234,7 @@ async def test_kept_volumes_are_taken_up_by_a_new_onezone():
     world = await grown(3)
     uuid = world.zone().status.zone_uuid
     for kind, name in list(world.objects):
-        if kind != "PersistentVolumeClaim" and (kind, name) != ("Secret", "zone-auth"):
+        if kind != "PersistentVolumeClaim" and name not in {"zone-auth", "zone-ssh"}:
             del world.objects[(kind, name)]
     world.leader = None
     world.declare(replicas=3)

@@ -15,6 +15,7 @@ from onezone_operator.reconcile.steps import (
     ApplyObjects,
     CreateAuthority,
     CreateCredentials,
+    CreateSshKey,
     HandOver,
     IssueCertificates,
     Nothing,
@@ -112,7 +113,24 @@ def test_credentials_are_made_and_stay_with_the_volumes():
 
 def test_credentials_go_when_volumes_go():
     zone = build_zone(storage={"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"}})
-    assert step_of(zone) == SetCredentialsOwner(owned=True)
+    assert step_of(zone) == SetCredentialsOwner("zone-auth", owned=True)
+
+
+def test_a_missing_ssh_key_is_created_and_stays_with_the_volumes():
+    observed = build_observed(ZONE)
+    del observed.objects["Secret", "zone-ssh"]
+    assert step_of(ZONE, observed) == CreateSshKey(owned=False)
+
+
+def test_the_ssh_key_goes_when_volumes_go_unless_it_is_the_users():
+    zone = build_zone(
+        credentialsSecretRef={"name": "ours"},
+        storage={"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"}},
+    )
+    observed = build_observed(zone)
+    assert step_of(zone, observed) == SetCredentialsOwner("zone-ssh", owned=True)
+    del observed.objects["Secret", "zone-ssh"]["metadata"]["labels"]
+    assert isinstance(step_of(zone, observed), Nothing)
 
 
 def test_given_credentials_are_waited_for():

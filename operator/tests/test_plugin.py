@@ -210,7 +210,7 @@ async def test_report_holds_everything_but_secrets(run, server, tmp_path):
     server.world.objects[("Pod", "zone-1")]["metadata"]["annotations"] = {"note": secret}
     answer = await run("report", "zone", "-o", "out.zip")
     assert answer.exit_code == 0, answer.output
-    assert "3 Secrets" in answer.stderr
+    assert "4 Secrets" in answer.stderr
     assert "none left" in answer.stderr
     path = tmp_path / "out.zip"
     assert stat.S_IMODE(path.stat().st_mode) == 0o600

@@ -14,12 +14,14 @@ import pytest
 import structlog
 import yaml
 from click.testing import CliRunner
+from cryptography.hazmat.primitives import serialization
 from kube_server import KubeServer
 from operator_operations import DELETED
 from test_model_world import grown, settle
 
 from onezone_operator import naming
 from onezone_operator.errors import OperatorError
+from onezone_operator.kube.observe import secret_data
 from onezone_operator.plugin import follow
 from onezone_operator.plugin import main as plugin
 
@@ -329,3 +331,47 @@ async def test_tab_completes_zones_and_servers(server, monkeypatch, capsys):
     await server.stop()
     assert await completed(server, monkeypatch, capsys, "replace", "") == []
     server.kubeconfig = await server.start(0, server.kubeconfig.parent)
+
+
+def ssh_files(server):
+    return secret_data(server.world.objects["Secret", "zone-ssh"])
+
+
+async def test_ssh_key_prints_the_public_part_of_the_servers_key(server, run):
+    answer = await run("ssh-key", "zone", works=False)
+    private = serialization.load_ssh_private_key(ssh_files(server)["id_ed25519"], None)
+    assert serialization.load_ssh_public_key(answer.stdout_bytes) == private.public_key()
+    server.forbidden = {"Secret"}
+    assert "you may not read Secret zone-ssh" in (await run("ssh-key", "zone", works=False)).stderr
+
+
+async def test_host_keys_are_added_replaced_and_removed_without_a_restart(server, run, tmp_path):
+    def pods():
+        return [server.world.objects["Pod", f"zone-{each}"]["metadata"] for each in range(3)]
+
+    async def known_after(scanned, *more):
+        (tmp_path / "scan").write_text(scanned)
+        assert (await run("known-hosts", "zone", "--add", "scan", *more)).exit_code == 0
+        await settle(server.world)
+        return (await run("known-hosts", "zone", works=False)).stdout
+
+    server.writable = {"Secret", "Pod"}
+    key, uids = ssh_files(server)["id_ed25519"], [pod["uid"] for pod in pods()]
+    first = "@revoked a ssh-rsa AAAA0\na,10.0.0.1 ssh-rsa AAAA1\nb ssh-ed25519 AAAA2\n"
+    assert await known_after(f"# a:22 SSH-2.0\n{first}") == first
+    assert await known_after("a ssh-ed25519 AAAA3", "--remove", "b") == (
+        "@revoked a ssh-rsa AAAA0\n10.0.0.1 ssh-rsa AAAA1\na ssh-ed25519 AAAA3\n"
+    )
+    version = server.world.objects["Secret", "zone-ssh"]["metadata"]["resourceVersion"]
+    assert {pod["annotations"][naming.SSH_VERSION_ANNOTATION] for pod in pods()} == {version}
+    assert (ssh_files(server)["id_ed25519"], [pod["uid"] for pod in pods()]) == (key, uids)
+
+
+async def test_what_is_no_host_key_changes_nothing(server, run, tmp_path):
+    for content in ssh_files(server).values():  # a private key, a key without a host, nothing
+        (tmp_path / "scan").write_bytes(content)
+        answer = await run("known-hosts", "zone", "--add", "scan", works=False)
+        assert (answer.exit_code, "ssh-keyscan" in answer.stderr) == (2, True)
+    answer = await run("known-hosts", "zone", "--remove", "typo", works=False)
+    assert "no key of typo is known" in answer.stderr
+    assert not server.written

@@ -140,7 +140,7 @@ def test_operator_of_an_unknown_namespace_is_known_by_its_labels():
 
 def test_where_servers_get_to():
     made = policies()
-    assert reaches(made, SERVER, OUTSIDE, 443, 6443, 80, 22, 9000, PEER) == [443, 6443]
+    assert reaches(made, SERVER, OUTSIDE, 443, 6443, 80, 22, 9000, PEER) == [443, 6443, 22]
     assert is_let_through(made, SERVER, OUTSIDE, 53, "UDP")
     assert is_let_through(made, SERVER, OUTSIDE, 53)
     assert not is_let_through(made, SERVER, OUTSIDE, 123, "UDP")

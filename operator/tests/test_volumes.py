@@ -286,7 +286,8 @@ def test_volumes_do_not_go_with_the_statefulset():
     owned = tuple(build_volume(each, "20Gi", is_owned=True) for each in range(3))
     observed, zone = facts(*owned, before={**SMALL, **both}), wanting(**LARGE, **both)
     owner = [{"kind": "OneZone", "uid": "uid-zone"}]
-    observed.objects["Secret", "zone-auth"]["metadata"]["ownerReferences"] = owner
+    for name in ("zone-auth", "zone-ssh"):
+        observed.objects["Secret", name]["metadata"]["ownerReferences"] = owner
     step = plan(zone, observed, NOW)
     assert isinstance(step, ApplyObjects)
     policy = step.manifests[0]["spec"]["persistentVolumeClaimRetentionPolicy"]

@@ -70,6 +70,7 @@ def test_environment_is_the_servers_own(tmp_path, monkeypatch):
         "ONED_SERVER_PEER": "127.0.0.1:2635",
         "ONED_ZONE_ENDPOINT": "http://127.0.0.1:1/RPC2",
         "ONED_VAR": str(tmp_path / "var"),
+        "ONED_SSH_DIR": str(tmp_path.parent / "ssh"),
         "ONE_AUTH": "/a/one_auth",
     }
 

@@ -93,6 +93,9 @@ ROTATE_ANNOTATION: Final = f"{GROUP}/rotate"
 ANNOUNCED_ANNOTATION: Final = f"{GROUP}/announced"
 """On the CA's Secret: when the next CA became trusted."""
 
+SSH_VERSION_ANNOTATION: Final = f"{GROUP}/ssh-version"
+"""On a server's pod: changed with the SSH Secret, so that the kubelet updates its files at once."""
+
 CONTAINER: Final = "oned"
 PREPARATION: Final = "prepare"
 """The container that runs before the server: it carries out a rebuild."""
@@ -114,6 +117,11 @@ TLS_KEYS: Final = (TLS_CERTIFICATE_KEY, TLS_PRIVATE_KEY, AUTHORITY_KEY)
 """What a server reads of the Secret of its API's certificate."""
 
 TLS_DIRECTORY: Final = "/etc/one/tls"
+
+SSH_PRIVATE_KEY: Final = "id_ed25519"
+SSH_PUBLIC_KEY: Final = "id_ed25519.pub"
+KNOWN_HOSTS_KEY: Final = "known_hosts"
+SSH_DIRECTORY: Final = "/etc/one/ssh"
 
 CERTIFICATE_KIND: Final = "Certificate"
 CERTIFICATE_API_VERSION: Final = "cert-manager.io/v1"
@@ -159,6 +167,10 @@ def authority_secret_name(zone: str) -> str:
 
 def peers_secret_name(zone: str) -> str:
     return f"{zone}-peers"
+
+
+def ssh_secret_name(zone: str) -> str:
+    return f"{zone}-ssh"
 
 
 def tls_secret_name(zone: str) -> str:

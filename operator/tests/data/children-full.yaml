@@ -317,7 +317,7 @@ metadata:
     controller: true
     blockOwnerDeletion: true
   annotations:
-    onezone.dev/desired: d92a9eb1b5e63cf7
+    onezone.dev/desired: e19cddc2aa274cb4
 spec:
   podSelector:
     matchLabels:
@@ -408,6 +408,9 @@ spec:
       protocol: TCP
     - port: 6443
       protocol: TCP
+  - ports:
+    - port: 22
+      protocol: TCP
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -477,7 +480,7 @@ metadata:
     controller: true
     blockOwnerDeletion: true
   annotations:
-    onezone.dev/desired: 1d44b4919adeb51c
+    onezone.dev/desired: 1ef2922a705a40d3
 spec:
   serviceName: zone-servers
   replicas: 3
@@ -660,6 +663,8 @@ spec:
           value: '2'
         - name: ONE_AUTH
           value: /etc/one/auth/one_auth
+        - name: ONED_SSH_DIR
+          value: /etc/one/ssh
         ports:
         - name: api
           containerPort: 2633
@@ -732,6 +737,9 @@ spec:
         - name: tls
           mountPath: /etc/one/tls
           readOnly: true
+        - name: ssh
+          mountPath: /etc/one/ssh
+          readOnly: true
         - name: token
           mountPath: /var/run/secrets/kubernetes.io/serviceaccount
           readOnly: true
@@ -754,6 +762,11 @@ spec:
         secret:
           secretName: zone-tls
           defaultMode: 288
+      - name: ssh
+        secret:
+          secretName: zone-ssh
+          defaultMode: 288
+          optional: true
       - name: token
         projected:
           defaultMode: 288

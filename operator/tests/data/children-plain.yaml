@@ -311,7 +311,7 @@ metadata:
     controller: true
     blockOwnerDeletion: true
   annotations:
-    onezone.dev/desired: fe2fb737f6ead7c7
+    onezone.dev/desired: fae65dc48d3df1ab
 spec:
   serviceName: zone-servers
   replicas: 3
@@ -492,6 +492,8 @@ spec:
           value: '2'
         - name: ONE_AUTH
           value: /etc/one/auth/one_auth
+        - name: ONED_SSH_DIR
+          value: /etc/one/ssh
         ports:
         - name: api
           containerPort: 2633
@@ -559,6 +561,9 @@ spec:
           readOnly: true
         - name: tmp
           mountPath: /tmp
+        - name: ssh
+          mountPath: /etc/one/ssh
+          readOnly: true
         - name: token
           mountPath: /var/run/secrets/kubernetes.io/serviceaccount
           readOnly: true
@@ -577,6 +582,11 @@ spec:
         secret:
           secretName: zone-peers
           defaultMode: 288
+      - name: ssh
+        secret:
+          secretName: zone-ssh
+          defaultMode: 288
+          optional: true
       - name: token
         projected:
           defaultMode: 288

@@ -2,3 +2,7 @@
   templates:
     plain: c87ac915f1b1e81d
     full: f89492d3f9e4398b
+- why: Servers mount the Secret with the SSH key and known hosts, to reach hosts.
+  templates:
+    plain: 5a440d2102b3dfff
+    full: e5e6b53b3bb10fd1

@@ -45,6 +45,7 @@ from onezone_operator.kube.authority import (
 from onezone_operator.kube.backups import create_object, write_backup_status
 from onezone_operator.kube.observe import Credentials, secret_data
 from onezone_operator.kube.ports import KubeApi
+from onezone_operator.kube.ssh import create_ssh_files
 from onezone_operator.kube.volumes import delete_stateful_set, expand_volume
 from onezone_operator.models.observed import Manifest, ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone
@@ -54,6 +55,7 @@ from onezone_operator.reconcile.steps import (
     CreateAuthority,
     CreateCredentials,
     CreateObject,
+    CreateSshKey,
     DeleteObject,
     DeleteVolume,
     DropCertificates,
@@ -117,8 +119,7 @@ class Executor:
 
     @_do.register
     async def _set_credentials_owner(self, step: SetCredentialsOwner) -> None:
-        name = naming.auth_secret_name(self.zone.name)
-        await set_secret_owner(self.kube, self.zone, name, owned=step.owned)
+        await set_secret_owner(self.kube, self.zone, step.secret, owned=step.owned)
 
     @_do.register
     async def _issue_peer_certificates(self, step: IssueCertificates) -> None:
@@ -206,6 +207,13 @@ class Executor:
             live=self.observed.objects.get(("Secret", name)),
             owned=step.owned,
         )
+
+    @_do.register
+    async def _create_ssh_key(self, step: CreateSshKey) -> None:
+        zone = self.zone
+        name = naming.ssh_secret_name(zone.name)
+        values = create_ssh_files(f"oneadmin@{zone.name}.{zone.namespace}")
+        await create_secret(self.kube, zone, name, values, live=None, owned=step.owned)
 
     async def _read_authority(self) -> tuple[Manifest, dict[str, bytes], str]:
         """The CA's Secret, its values, and the zone's uuid."""

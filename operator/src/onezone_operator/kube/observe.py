@@ -236,6 +236,7 @@ def _object_keys(zone: OneZone) -> list[ObjectKey]:
         ("Secret", naming.authority_secret_name(name)),
         ("Secret", naming.peers_secret_name(name)),
         ("Secret", _auth_name(zone)),
+        ("Secret", naming.ssh_secret_name(name)),
         ("ServiceAccount", name),
         ("Role", name),
         ("RoleBinding", name),

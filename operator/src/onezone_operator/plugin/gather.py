@@ -129,6 +129,7 @@ async def gather_report(kube: KubeReader, zone: OneZone) -> Material:
     for name in (
         naming.authority_secret_name(zone.name),
         naming.peers_secret_name(zone.name),
+        naming.ssh_secret_name(zone.name),
         reference.name if reference is not None else naming.auth_secret_name(zone.name),
     ):
         try:
@@ -177,7 +178,7 @@ def _is_about(zone: OneZone, event: Manifest) -> bool:
     name = str(event.get("involvedObject", {}).get("name", ""))
     name = name.removeprefix(f"{naming.DATA_VOLUME}-")
     rest = name.removeprefix(f"{zone.name}-")
-    known = {"any", "auth", "ca", "config", "leader", "peers", "servers"}
+    known = {"any", "auth", "ca", "config", "leader", "peers", "servers", "ssh"}
     return name == zone.name or (rest != name and (rest.isdecimal() or rest in known))
 
 

@@ -26,7 +26,7 @@ from onezone_operator.errors import (
 )
 from onezone_operator.kube import KubeReader
 from onezone_operator.models.observed import Manifest
-from onezone_operator.plugin import acts, completion, gather, report, view
+from onezone_operator.plugin import acts, completion, gather, report, ssh, view
 from onezone_operator.plugin.session import (
     EXIT_UNREAD,
     login_from,
@@ -281,7 +281,7 @@ async def _all_shown(shown: list[Any]) -> int:
     return code
 
 
-for act in acts.COMMANDS:
+for act in (*acts.COMMANDS, *ssh.COMMANDS):
     main.add_command(act)
 
 

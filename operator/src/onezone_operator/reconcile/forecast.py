@@ -31,6 +31,7 @@ from onezone_operator.reconcile.steps import (
     ApplyObjects,
     CreateAuthority,
     CreateCredentials,
+    CreateSshKey,
     DeleteObject,
     DropCertificates,
     ExpandVolume,
@@ -110,10 +111,20 @@ def _(_: RecordBootstrap, world: _World) -> ObservedZone:
     return replace(world.observed, authority=replace(world.observed.authority, bootstrapped=True))
 
 
-@_after.register(CreateCredentials)
-@_after.register(SetCredentialsOwner)
-def _(step: CreateCredentials | SetCredentialsOwner, world: _World) -> ObservedZone:
-    return _with_credentials(world.zone, world.observed, owned=step.owned)
+@_after.register
+def _(step: CreateCredentials, world: _World) -> ObservedZone:
+    observed = _with_secret(world, naming.auth_secret_name(world.zone.name), owned=step.owned)
+    return replace(observed, has_credentials=True)
+
+
+@_after.register
+def _(step: CreateSshKey, world: _World) -> ObservedZone:
+    return _with_secret(world, naming.ssh_secret_name(world.zone.name), owned=step.owned)
+
+
+@_after.register
+def _(step: SetCredentialsOwner, world: _World) -> ObservedZone:
+    return _with_secret(world, step.secret, owned=step.owned)
 
 
 @_after.register
@@ -247,8 +258,8 @@ def _with_api_certificate(
     return replace(observed, api_certificate=certificate)
 
 
-def _with_credentials(zone: OneZone, observed: ObservedZone, *, owned: bool) -> ObservedZone:
-    name = naming.auth_secret_name(zone.name)
+def _with_secret(world: _World, name: str, *, owned: bool) -> ObservedZone:
+    zone, observed = world.zone, world.observed
     owner = [{"kind": naming.KIND, "uid": zone.metadata.uid}] if owned else []
     secret = {
         "kind": "Secret",
@@ -259,7 +270,7 @@ def _with_credentials(zone: OneZone, observed: ObservedZone, *, owned: bool) -> 
         },
     }
     objects = {**observed.objects, ("Secret", name): secret}
-    return replace(observed, objects=objects, has_credentials=True)
+    return replace(observed, objects=objects)
 
 
 def _with_object(observed: ObservedZone, manifest: Manifest, now: datetime) -> ObservedZone:

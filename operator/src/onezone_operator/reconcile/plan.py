@@ -240,8 +240,8 @@ def _plan_foreign(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def _provided(zone: OneZone) -> set[tuple[str, str]]:
-    """Secrets that somebody else makes."""
-    provided = set()
+    """Secrets that somebody else makes, or may make."""
+    provided = {("Secret", naming.ssh_secret_name(zone.name))}
     if zone.spec.credentials_secret_ref is not None:
         provided.add(("Secret", zone.spec.credentials_secret_ref.name))
     if zone.spec.tls.enabled and not zone.spec.tls.is_own:

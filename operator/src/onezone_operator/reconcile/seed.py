@@ -19,6 +19,7 @@ from onezone_operator.reconcile.certificates import (
 from onezone_operator.reconcile.steps import (
     CreateAuthority,
     CreateCredentials,
+    CreateSshKey,
     RecordBootstrap,
     SetCredentialsOwner,
     SetReplicas,
@@ -26,6 +27,7 @@ from onezone_operator.reconcile.steps import (
     Wait,
 )
 from onezone_operator.resources.children import Shape, build_sized_stateful_set
+from onezone_operator.resources.metadata import is_foreign
 
 __all__ = [
     "initial_replicas",
@@ -85,7 +87,7 @@ def initial_replicas(zone: OneZone, observed: ObservedZone) -> int:
 def plan_secrets(
     zone: OneZone, observed: ObservedZone, *, servers: int, now: datetime
 ) -> Step | None:
-    """Make what is missing of CA, credentials and certificates.
+    """Make what is missing of CA, credentials, SSH key and certificates.
 
     Args:
         zone: the zone.
@@ -95,7 +97,7 @@ def plan_secrets(
     """
     if observed.authority is None or observed.authority.fingerprint is None:
         return _plan_authority(zone, observed)
-    credentials = _plan_credentials(zone, observed)
+    credentials = _plan_credentials(zone, observed) or _plan_ssh_key(zone, observed)
     if credentials is not None:
         return credentials
     return plan_peers_certificates(
@@ -172,11 +174,28 @@ def _plan_credentials(zone: OneZone, observed: ObservedZone) -> Step | None:
             f"Waiting for Secret {reference.name} with key {naming.AUTH_KEY} (oneadmin:<password>)",
             is_trouble=True,
         )
-    policy = zone.spec.storage.persistent_volume_claim_retention_policy
-    owned = policy.when_deleted == "Delete"
     if not observed.has_credentials:
-        return CreateCredentials(owned=owned)
-    live = observed.objects.get(("Secret", naming.auth_secret_name(zone.name)))
+        return CreateCredentials(owned=_deletes_volumes(zone))
+    return _plan_owner(zone, observed, naming.auth_secret_name(zone.name))
+
+
+def _plan_ssh_key(zone: OneZone, observed: ObservedZone) -> Step | None:
+    """Hosts trust the key, so it is never replaced. A Secret of the user's is not even adopted."""
+    name = naming.ssh_secret_name(zone.name)
+    live = observed.objects.get(("Secret", name))
+    if live is None:
+        return CreateSshKey(owned=_deletes_volumes(zone))
+    return None if is_foreign(zone, live) else _plan_owner(zone, observed, name)
+
+
+def _plan_owner(zone: OneZone, observed: ObservedZone, secret: str) -> Step | None:
+    """Keep a Secret exactly as long as the volumes."""
+    live = observed.objects.get(("Secret", secret))
     owners = (live or {}).get("metadata", {}).get("ownerReferences") or []
     is_owned = any(owner.get("uid") == zone.metadata.uid for owner in owners)
-    return None if is_owned == owned else SetCredentialsOwner(owned=owned)
+    owned = _deletes_volumes(zone)
+    return None if is_owned == owned else SetCredentialsOwner(secret, owned=owned)
+
+
+def _deletes_volumes(zone: OneZone) -> bool:
+    return zone.spec.storage.persistent_volume_claim_retention_policy.when_deleted == "Delete"

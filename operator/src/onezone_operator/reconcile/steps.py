@@ -22,6 +22,7 @@ __all__ = [
     "CreateAuthority",
     "CreateCredentials",
     "CreateObject",
+    "CreateSshKey",
     "DeleteObject",
     "DeleteVolume",
     "DropCertificates",
@@ -128,16 +129,28 @@ class CreateCredentials(Step):
 
 
 @dataclass(frozen=True, slots=True)
-class SetCredentialsOwner(Step):
-    """Let the credentials go with the OneZone, or stay with the volumes."""
+class CreateSshKey(Step):
+    """Create the Secret with which the servers log in to hosts."""
 
     owned: bool
 
     @property
     def sentence(self) -> str:
+        return "Creating the SSH key for hosts"
+
+
+@dataclass(frozen=True, slots=True)
+class SetCredentialsOwner(Step):
+    """Let a Secret with credentials go with the OneZone, or stay with the volumes."""
+
+    secret: str
+    owned: bool
+
+    @property
+    def sentence(self) -> str:
         if self.owned:
-            return "Marking the credentials Secret for deletion with the OneZone"
-        return "Keeping the credentials Secret, as the volumes, when the OneZone is deleted"
+            return f"Marking Secret {self.secret} for deletion with the OneZone"
+        return f"Keeping Secret {self.secret}, as the volumes, when the OneZone is deleted"
 
 
 @dataclass(frozen=True, slots=True)

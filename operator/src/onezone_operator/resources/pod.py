@@ -101,7 +101,7 @@ def _container(zone: OneZone) -> dict[str, Any]:
         "image": zone.spec.image,
         "imagePullPolicy": zone.spec.image_pull_policy,
         "command": ["oned", "serve", "-c", f"/etc/one/{naming.CONFIG_KEY}"],
-        "env": _environment(zone),
+        "env": [*_environment(zone), {"name": "ONED_SSH_DIR", "value": naming.SSH_DIRECTORY}],
         "ports": [
             {"name": "api", "containerPort": naming.API_PORT, "protocol": "TCP"},
             {"name": "peer", "containerPort": naming.PEER_PORT, "protocol": "TCP"},
@@ -116,6 +116,7 @@ def _container(zone: OneZone) -> dict[str, Any]:
         "volumeMounts": [
             *_mounts(),
             *_tls_mounts(zone),
+            {"name": "ssh", "mountPath": naming.SSH_DIRECTORY, "readOnly": True},
             {
                 "name": "token",
                 "mountPath": "/var/run/secrets/kubernetes.io/serviceaccount",
@@ -207,6 +208,7 @@ def _environment(zone: OneZone) -> list[dict[str, Any]]:
 def _volumes(zone: OneZone) -> list[dict[str, Any]]:
     reference = zone.spec.credentials_secret_ref
     auth = reference.name if reference else naming.auth_secret_name(zone.name)
+    ssh = naming.ssh_secret_name(zone.name)
     return [
         {"name": "config", "configMap": {"name": naming.config_map_name(zone.name)}},
         {
@@ -222,6 +224,8 @@ def _volumes(zone: OneZone) -> list[dict[str, Any]]:
             "secret": {"secretName": naming.peers_secret_name(zone.name), "defaultMode": 0o440},
         },
         *_tls_volumes(zone),
+        # Optional: a server that cannot reach hosts still has to vote and answer.
+        {"name": "ssh", "secret": {"secretName": ssh, "defaultMode": 0o440, "optional": True}},
         {"name": "token", "projected": {"defaultMode": 0o440, "sources": _token_sources()}},
         {"name": "pod", "downwardAPI": {"defaultMode": 0o440, "items": [_fence_file()]}},
         {"name": "tmp", "emptyDir": {"sizeLimit": "64Mi"}},

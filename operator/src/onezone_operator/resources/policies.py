@@ -25,6 +25,7 @@ POLICY = "NetworkPolicy"
 _DNS_PORTS = (53, 5353)
 _KUBERNETES_PORTS = (443, 6443)
 """Of the API server, which no selector can name: it runs on nodes, or outside of the cluster."""
+_SSH_PORT = 22
 _STORE_PORTS = {"http": 80, "https": 443}
 _NAMESPACE_LABEL = "kubernetes.io/metadata.name"
 
@@ -67,6 +68,8 @@ def build_policies(
             _rule((naming.PEER_PORT, naming.API_PORT), to=[_servers(zone)]),
             # The leader's hook writes the route.
             _rule(_KUBERNETES_PORTS),
+            # Hosts are registered in the zone: the operator does not know their addresses.
+            _rule((_SSH_PORT,)),
             *_to_stores(restored_from),
         ],
     }
