@@ -9,7 +9,7 @@ import pytest
 from oned.cli import programs
 from oned.cli.command import exit_code
 
-KVM = ("-i", "kvm", "-v", "kvm")
+KVM = ("-i", "kvm", "-v", "kvm", "--no-wait")
 
 
 @pytest.fixture

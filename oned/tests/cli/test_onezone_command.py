@@ -289,7 +289,7 @@ def test_ambiguous_name(zone, run):
     body = zone_xml("x") + zone_xml("y", number=100)
     zone.answers["one.zonepool.info"] = f"<ZONE_POOL>{body}</ZONE_POOL>"
     result = run(onezone, "show", "OpenNebula")
-    assert (result.code, result.err) == (255, "There are multiple ZONES with name OpenNebula.\n")
+    assert (result.code, result.err) == (255, "There are multiple ZONEs with name OpenNebula.\n")
 
 
 def test_create_rename_and_update(zone, run, tmp_path):

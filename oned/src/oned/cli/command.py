@@ -9,6 +9,7 @@ from __future__ import annotations
 import inspect
 import os
 import sys
+import textwrap
 from collections.abc import Callable, Sequence
 from typing import Any, NoReturn
 
@@ -54,6 +55,9 @@ class ArityError(click.UsageError):
 class ResourceCommand(click.Command):
     """One subcommand, with OpenNebula's usage text and complaint about missing arguments."""
 
+    later: Sequence[str] = ()
+    """Options that OpenNebula has, and this release does not."""
+
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
         self.params.append(_version_option())
@@ -74,7 +78,9 @@ class ResourceCommand(click.Command):
             needed = sum(argument.required for argument in self.arguments)
             count = "one parameter to run" if needed == 1 else f"{needed} parameters to run."
             raise ArityError(f"Command {self.name} requires {count}", ctx) from None
-        except click.NoSuchOption:
+        except click.NoSuchOption as error:
+            if error.option_name in self.later:
+                raise _unsupported(ctx, error.option_name) from None
             raise
         except click.UsageError as error:
             if not error.message.startswith("Got unexpected extra argument"):
@@ -101,11 +107,19 @@ class ResourceGroup(click.Group):
     """A program whose subcommands act on one kind of resource."""
 
     command_class = ResourceCommand
+    later: Sequence[str] = ()
+    """Commands that OpenNebula has, and this release does not."""
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
         self.params.append(_version_option())
         self.context_settings.setdefault("help_option_names", ["-h", "--help"])
+
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        """The command of that name."""
+        if cmd_name in self.later and not ctx.resilient_parsing:
+            raise _unsupported(ctx, cmd_name)
+        return super().get_command(ctx, cmd_name)
 
     def get_help(self, ctx: click.Context) -> str:
         """Synopsis, options, and each command with its arguments."""
@@ -116,7 +130,15 @@ class ResourceGroup(click.Group):
             if isinstance(command, ResourceCommand) and not command.hidden:
                 first = inspect.cleandoc(command.help or "").partition("\n\n")[0]
                 lines += [f"* {command.usage}", *(f"        {x}" for x in first.splitlines()), ""]
+        if self.later:
+            names = f"Not supported yet: {', '.join(sorted(self.later))}."
+            lines += [textwrap.fill(names, 100, break_on_hyphens=False), ""]
         return "\n".join([*lines, f"Options of a command: {ctx.info_name} <command> --help"])
+
+
+def _unsupported(ctx: click.Context, word: str) -> click.UsageError:
+    path = ctx.command_path
+    return click.UsageError(f"{path} {word} is not supported yet. See: {path} --help")
 
 
 def _options(command: click.Command, ctx: click.Context) -> list[str]:

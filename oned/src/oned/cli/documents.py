@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import copy
 import json
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import Any
 
 import click
@@ -50,9 +51,11 @@ def as_data(element: etree._Element, *, lists: frozenset[str] = frozenset()) -> 
     return data
 
 
-def shown_as_template(found: etree._Element, path: str) -> str:
-    """What an element holds, as text that can be edited."""
+def shown_as_template(found: etree._Element, path: str, hidden: Collection[str] = ()) -> str:
+    """What an element holds, but for the ``hidden`` attributes, as text that can be edited."""
     template = found.find(path)
     if template is None:
         return ""
-    return Template.parse(etree.tostring(template, encoding="unicode", with_tail=False)).to_text()
+    shown = copy.deepcopy(template)
+    shown[:] = [each for each in shown if each.tag not in hidden]
+    return Template.parse(etree.tostring(shown, encoding="unicode", with_tail=False)).to_text()

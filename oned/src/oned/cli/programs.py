@@ -19,11 +19,12 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 import click
 
 from oned import resources
-from oned.cli import layouts
-from oned.cli.command import ResourceGroup, argument, run
-from oned.cli.resource import Resource, connected, document_options, edited, read_template
+from oned.cli import inputs, layouts
+from oned.cli.command import ResourceCommand, ResourceGroup, argument, run
+from oned.cli.resource import Resource, connected, document_options, edited
 from oned.cli.tables import ListOptions, Table, list_options
-from oned.commands.program import Argument, Command, Edit, On, Option, Program
+from oned.commands.parameters import Flag, Placeholder, TemplateFile
+from oned.commands.program import Command, Edit, On, Program
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
@@ -32,6 +33,12 @@ if TYPE_CHECKING:
 
 PREFIX = "one"
 TOP_SECONDS = 1.0
+
+_ALL = Flag("", "--all", "Show the whole template")
+_DECRYPT = Flag("", "--decrypt", "Show encrypted attributes in clear")
+_EXTENDED = Flag("-e", "--extended", "Ask for the whole objects, for -x, -j and -y")
+_DRY = Flag("", "--dry", "Print the template and change nothing")
+_FILTER_HELP = "Filter: a (all), m (mine), g (my groups), G (my primary group), or a user"
 
 Prepare: TypeAlias = "Callable[[Session, list[_Element]], None]"
 """Puts into objects what their columns and sections show, and the API does not answer."""
@@ -68,7 +75,10 @@ def build(
     group = ResourceGroup(
         name=f"{PREFIX}{program.noun}", help=f"Manage OpenNebula {program.plural}."
     )
+    group.later = program.later
     _add_list(group, program, in_list)
+    if program.device:
+        _add_orphans(group, program, *program.device)
     if program.sections:
         _add_show(group, program, in_show)
     for command in program.commands:
@@ -80,44 +90,55 @@ def build(
 
 
 def _add_list(group: click.Group, program: Program, prepare: Prepare) -> None:
-    resource = Resource(program.noun, program.pool)
+    resource = Resource(program.noun)
     table = Table(program.columns)
 
-    def command(session: Session, options: ListOptions, form: str | None) -> None:
+    takes = inputs.takes(*program.pool_parameters, *[_EXTENDED] * bool(program.extended_pool))
+
+    def command(
+        session: Session, options: ListOptions, form: str | None, typed: inputs.Words
+    ) -> None:
+        method = program.extended_pool if _EXTENDED.name in typed else resource.pool
+        parameters = inputs.values(session, program.pool_parameters, typed)
+
         def rows(pool: _Element) -> list[_Element]:
+            if program.beside:
+                pool.insert(0, session.pool(Resource(program.beside)))
             found = pool.findall(resource.word)
             prepare(session, found)
             return found
 
         if form is None:
             wanted = layouts.read(str(group.name), options.layout).table(program.columns)
-            wanted.show(lambda: rows(session.pool(resource)), options)
+            wanted.show(lambda: rows(session.document(method, *parameters)), options)
             return
         # Loaded late, as all that knows XML: a help text needs none of it.
         from oned.cli.documents import print_document  # noqa: PLC0415
 
         options.refuse_for_documents()
-        pool = session.pool(resource)
+        pool = session.document(method, *parameters)
         if options.filters:
             kept = table.filtered(rows(copy.deepcopy(pool)), options)
             _keep_only(pool, resource.word, {each.findtext("ID") for each in kept})
         print_document(pool, form, lists=(resource.word, *program.lists))
 
-    function = list_options(program.columns)(document_options(command))
+    function = takes(list_options(program.columns)(document_options(command)))
     shown = " ".join(table.default)
     rest = " ".join(column.name for column in program.columns if column.extra)
     about = f"List the {program.plural}.\n\nColumns: {shown}" + (
         f"\nWith --list: {rest}" if rest else ""
     )
+    if program.pool_parameters:
+        about += f"\n{_FILTER_HELP}"
     _register(group, "list", about, function)
     if program.has_top:
 
-        def top(session: Session, options: ListOptions) -> None:
+        def top(session: Session, options: ListOptions, typed: inputs.Words) -> None:
             delay = options.delay_seconds or TOP_SECONDS
-            command(session, replace(options, delay_seconds=delay), None)
+            command(session, replace(options, delay_seconds=delay), None, typed)
 
         about = f"List the {program.plural} every second, or after --delay seconds."
-        _register(group, "top", about, list_options(program.columns)(top))
+        _register(group, "top", about, takes(list_options(program.columns)(top)))
 
 
 def _keep_only(pool: _Element, word: str, ids: set[str | None]) -> None:
@@ -127,12 +148,30 @@ def _keep_only(pool: _Element, word: str, ids: set[str | None]) -> None:
             pool.remove(each)
 
 
-def _add_show(group: click.Group, program: Program, prepare: Prepare) -> None:
-    resource = Resource(program.noun, program.pool)
+def _add_orphans(group: click.Group, program: Program, vector: str, attribute: str) -> None:
+    def command(session: Session) -> None:
+        devices = session.pool(Resource("template")).findall(f"*/TEMPLATE/{vector}")
+        ids = {each.findtext(f"{attribute}_ID") for each in devices}
+        # Whose object a name means depends on who instantiates, so it counts for all owners.
+        used = {each.findtext(attribute) for each in devices}
+        for each in session.pool(Resource(program.noun)):
+            if each.findtext("ID") not in ids and each.findtext("NAME") not in used:
+                click.echo(each.findtext("ID"))
 
-    def command(session: Session, identity: str | None, form: str | None, *, decrypt: bool) -> None:
+    about = f"Print the ids of {program.plural} that no VM template refers to."
+    _register(group, "orphans", about, command)
+
+
+def _add_show(group: click.Group, program: Program, prepare: Prepare) -> None:
+    resource = Resource(program.noun)
+
+    def command(
+        session: Session, identity: str | None, form: str | None, typed: inputs.Words
+    ) -> None:
         number = program.own if identity is None else session.identify(resource, identity)
-        found = session.document(f"{resource.prefix}.info", int(number or 0), *([True] * decrypt))
+        parameters = inputs.values(session, program.info_parameters, typed)
+        parameters += [True] * (_DECRYPT.name in typed)
+        found = session.document(f"{resource.prefix}.info", int(number or 0), *parameters)
         prepare(session, [found])
         from oned.cli.documents import print_document  # noqa: PLC0415 (as above)
         from oned.cli.sections import print_sections  # noqa: PLC0415
@@ -140,69 +179,58 @@ def _add_show(group: click.Group, program: Program, prepare: Prepare) -> None:
         if form:
             print_document(found, form, lists=program.lists)
             return
-        print_sections(found, program.sections, lambda noun: session.pool(Resource(noun)))
+        sections = [each for each in program.sections if not each.flag or each.flag.name in typed]
+        if _ALL.name in typed:
+            sections = [each._replace(hidden=()) for each in sections]
+        print_sections(session, found, sections)
 
     is_needed = program.own is None
     takes = argument("identity", metavar=f"{program.noun}id", required=is_needed)
     also = "" if is_needed else ", or your own"
-    decrypts = click.option("--decrypt", is_flag=True, help="Show encrypted attributes in clear")
-    function = takes(decrypts(document_options(command)))
-    _register(group, "show", f"Show a {program.noun}{also}.", function)
+    flags = [_DECRYPT, *program.info_parameters]
+    flags += [each.flag for each in program.sections if each.flag]
+    flags += [_ALL] * any(each.hidden for each in program.sections)
+    function = takes(inputs.takes(*flags)(document_options(command)))
+    _register(group, "show", program.describe(f"Show {{one}}{also}."), function)
 
 
 def _add_command(group: click.Group, program: Program, declared: Command) -> None:
-    resource = Resource(program.noun, program.pool)
+    resource = Resource(program.noun)
     method = f"{resource.prefix}.{declared.method or declared.name}"
+    parameters = declared.parameters
+    id_at = parameters.index(Placeholder.ID) if Placeholder.ID in parameters else 0
+    templates = [each for each in parameters if isinstance(each, TemplateFile) and each.parts]
 
-    def parameters(session: Session, given: dict[str, Any]) -> list[str | int | bool]:
-        found: list[str | int | bool] = []
-        for position, parameter in enumerate(declared.parameters):
-            if not isinstance(parameter, Argument | Option):
-                found.append(parameter)
-                continue
-            value = given[f"parameter_{position}"]
-            if isinstance(parameter, Argument) and parameter.is_template:
-                found.append(read_template(value))
-            elif value is None and isinstance(parameter, Option):
-                found.append(-1 if parameter.default is None else parameter.default)
-            else:
-                found.append(
-                    session.identify(Resource(parameter.of), value) if parameter.of else value
-                )
-        return found
-
-    def command(session: Session, identity: str | None = None, **given: Any) -> None:
-        if identity is None:
-            click.echo(f"ID: {session.call(method, *parameters(session, given))}")
+    def command(
+        session: Session, typed: inputs.Words, identity: str | None = None, multiple: int = 1
+    ) -> None:
+        if _DRY.name in typed:
+            click.echo(inputs.template(session, templates[0], typed))
             return
-        ids = session.identify_all(resource, identity, many=declared.on is On.EACH)
-        values = parameters(session, given)
-        session.act(resource, ids, declared.done, lambda each: session.call(method, each, *values))
+        values = inputs.values(session, parameters, typed)
+        if identity is None:
+            for _ in range(multiple):
+                click.echo(f"ID: {session.call(method, *values)}")
+            return
 
-    function: Callable[..., Any] = command
-    for position, parameter in reversed(list(enumerate(declared.parameters))):
-        if isinstance(parameter, Argument):
-            add = argument(
-                f"parameter_{position}",
-                metavar=parameter.name,
-                required=not parameter.is_template,
-            )
-            function = add(function)
-        elif isinstance(parameter, Option):
-            function = click.option(
-                parameter.short,
-                parameter.long,
-                f"parameter_{position}",
-                metavar=parameter.value,
-                help=parameter.description,
-                required=parameter.default is None,
-            )(function)
+        def call(number: int) -> None:
+            answer = session.call(method, *values[:id_at], number, *values[id_at:])
+            if declared.prints:
+                click.echo(f"{declared.prints}: {answer}")
+
+        ids = session.identify_all(resource, identity, many=declared.on is On.EACH)
+        session.act(resource, ids, declared.done, call)
+
+    function = inputs.takes(*parameters, *[_DRY] * len(templates))(command)
+    if declared.repeats:
+        function = inputs.multiple(function)
     function = _takes(declared.on, program)(function)
-    _register(group, declared.name, _describe(declared.description, program), function)
+    about = program.describe(declared.description)
+    _register(group, declared.name, about, function).later = declared.later
 
 
 def _add_edit(group: click.Group, program: Program, declared: Edit) -> None:
-    resource = Resource(program.noun, program.pool)
+    resource = Resource(program.noun)
     method = declared.method if "." in declared.method else ""
     method = method or f"{resource.prefix}.{declared.method or declared.name}"
 
@@ -242,7 +270,7 @@ def _add_edit(group: click.Group, program: Program, declared: Edit) -> None:
     about = (
         f"{declared.description}\n\nWithout a file it is read from a pipe, or $EDITOR is opened."
     )
-    _register(group, declared.name, _describe(about, program), function)
+    _register(group, declared.name, program.describe(about), function)
 
 
 def _takes(on: On, program: Program) -> Callable[..., Any]:
@@ -253,14 +281,12 @@ def _takes(on: On, program: Program) -> Callable[..., Any]:
     return argument("identity", metavar=listed)
 
 
-def _describe(text: str, program: Program) -> str:
-    return text.format(noun=program.noun, plural=program.plural)
-
-
-def _register(group: click.Group, name: str, about: str, function: Callable[..., Any]) -> None:
+def _register(
+    group: click.Group, name: str, about: str, function: Callable[..., Any]
+) -> ResourceCommand:
     own = list(getattr(function, "__click_params__", ()))
-    # ``onehost create -v`` names a driver.
-    is_free = all("-v" not in each.opts for each in own)
-    command = group.command(name, help=about)(connected(function, short=is_free))
+    command: ResourceCommand = click.command(name, ResourceCommand, help=about)(connected(function))
+    group.add_command(command)
     # What all commands have stands behind a command's own.
     command.params.sort(key=lambda each: each not in own)
+    return command

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import importlib
 import os
 import sys
 from collections.abc import Callable
@@ -17,6 +18,7 @@ from oned.errors import OnedError
 
 if TYPE_CHECKING:
     from oned.cli.client import Client
+    from oned.commands.program import Program
 
 
 class CommandError(OnedError):
@@ -25,25 +27,30 @@ class CommandError(OnedError):
 
 @dataclass(frozen=True, slots=True)
 class Resource:
-    """One kind of object of the API.
-
-    Attributes:
-        noun: in its methods: ``host`` in ``one.host.info``.
-        pool: the method that lists all of them, where it has another name.
-    """
+    """One kind of object of the API, by the noun in its program's name."""
 
     noun: str
-    pool: str = ""
+
+    @property
+    def program(self) -> Program:
+        """The declaration of its command line."""
+        declared: Program = importlib.import_module(f"oned.resources.one{self.noun}").PROGRAM
+        return declared
 
     @property
     def word(self) -> str:
         """Its XML element, also used in messages."""
-        return self.noun.upper()
+        return self.program.root or self.noun.upper()
 
     @property
     def prefix(self) -> str:
         """Of its methods."""
-        return f"one.{self.noun}"
+        return f"one.{self.program.api or self.noun}"
+
+    @property
+    def pool(self) -> str:
+        """The method that lists them."""
+        return self.program.pool or f"{self.prefix}pool.info"
 
 
 ZONE = Resource("zone")
@@ -51,13 +58,10 @@ USER = Resource("user")
 GROUP = Resource("group")
 
 
-def connected(function: Callable[..., Any], *, short: bool = True) -> Callable[..., Any]:
-    """Give a command the connection options, and a ``Session`` as its first argument.
-
-    Args:
-        function: the command.
-        short: ``-v`` is ``--verbose``.
-    """
+def connected(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Give a command the connection options, and a ``Session`` as its first argument."""
+    # ``onehost create -v`` names a driver.
+    short = all("-v" not in each.opts for each in getattr(function, "__click_params__", ()))
 
     @click.option(*(["-v"] if short else []), "--verbose", is_flag=True, help="Verbose mode")
     @click.option(

@@ -2,53 +2,84 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+import re
+from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 import click
 
+from oned.cli.client import ClientError
 from oned.cli.documents import shown_as_template
+from oned.cli.resource import Resource
 from oned.cli.tables import Table
 from oned.commands.program import Section
+from oned.commands.values import number
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
 
+    from oned.cli.session import Session
+
 _TITLE_WIDTH = 80
+_METHOD_SECONDS = 3.0
+"""A section's own method may need a leader. ``show`` must stay useful when there is none."""
 
 
-def print_sections(
-    found: _Element, sections: Iterable[Section], pool: Callable[[str], _Element]
-) -> None:
-    """Print each section of an object; the title of the first one is underlined on a terminal.
-
-    Args:
-        found: the object.
-        sections: in their order.
-        pool: the list of another resource.
-    """
+def print_sections(session: Session, found: _Element, sections: Iterable[Section]) -> None:
+    """Print each section of an object; the title of the first one is underlined on a terminal."""
     is_first = True
     for section in sections:
-        rows = (
-            section.rows(found) if callable(section.rows) else found.iterfind(section.rows or "_")
-        )
-        elements = list(rows)
-        if section.optional and not elements:
-            continue
-        if section.beside and (elements or section.facts):
-            found.append(pool(section.beside))
-        if not is_first:
-            click.echo("\n" * section.apart, nl=False)
-        if section.title:
-            title = section.title.replace("{ID}", found.findtext("ID") or "")
-            click.secho(f"{title:<{_TITLE_WIDTH}}", bold=True, underline=is_first)
-        is_first = False
-        for name, value in section.facts:
-            shown = value(found)
-            if shown is not None:
-                click.echo(f"{name:<{section.width}}: {shown:<20}")
-        # A table without a title is one of those whose header is the title.
-        if section.columns and (elements or not section.title):
-            click.echo(Table(section.columns).render(elements))
-        if section.template:
-            click.echo(shown_as_template(found, section.template))
+        for subject in _subjects(session, found, section):
+            find = section.rows
+            rows = list(find(subject) if callable(find) else subject.iterfind(find or "_"))
+            if section.optional and not rows:
+                continue
+            if section.beside and (rows or section.facts):
+                found.append(session.pool(Resource(section.beside)))
+            if not is_first:
+                click.echo("\n" * section.apart, nl=False)
+            if section.title:
+                click.secho(_title(section, subject), bold=True, underline=is_first)
+            is_first = False
+            _print_content(section, subject, rows)
+            if section.members:
+                _print_members(session, Resource(section.members), rows)
+
+
+def _subjects(session: Session, found: _Element, section: Section) -> list[_Element]:
+    """The elements that the section is about: usually the object itself."""
+    if section.method:
+        try:
+            found = session.within(_METHOD_SECONDS).document(section.method, number(found, "ID"))
+        except ClientError as error:
+            click.echo(
+                f"\nLeft out the answer of {section.method}: {error}\n"
+                "Check that the zone has a leader: onezone show 0",
+                err=True,
+            )
+            return []
+    return found.findall(section.each or ".")
+
+
+def _title(section: Section, subject: _Element) -> str:
+    title = re.sub(r"\{(\w+)\}", lambda tag: subject.findtext(tag[1]) or "", section.title)
+    return title.ljust(_TITLE_WIDTH)
+
+
+def _print_content(section: Section, subject: _Element, rows: list[_Element]) -> None:
+    for name, value in section.facts:
+        shown = value(subject)
+        if shown is not None:
+            indented = shown.rstrip("\n").replace("\n", "\n  " + " " * section.width)
+            click.echo(f"{name:<{section.width}}: {indented:<20}")
+    # A table without a title is one of those whose header is the title.
+    if section.columns and (rows or not section.title):
+        click.echo("\n" * bool(section.facts) + Table(section.columns).render(rows))
+    if section.template:
+        click.echo(shown_as_template(subject, section.template, section.hidden))
+
+
+def _print_members(session: Session, resource: Resource, rows: list[_Element]) -> None:
+    ids = {row.text for row in rows}
+    members = [each for each in session.pool(resource) if each.findtext("ID") in ids] if ids else []
+    click.echo(f"\n{Table(resource.program.columns).render(members)}")

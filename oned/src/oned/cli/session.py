@@ -40,6 +40,11 @@ class Session:
         connect = functools.partial(self._connect, name, password)
         return Session(connect, verbose=self.verbose)
 
+    def within(self, seconds: float) -> Session:
+        """The same connection with a shorter timeout."""
+        client = self.client.at(self.client.endpoint, timeout_seconds=seconds)
+        return Session(lambda: client, verbose=self.verbose)
+
     def call(self, method: str, *parameters: str | int | bool) -> Any:
         """Call the API as this user; errors carry the front-end's text."""
         try:
@@ -62,7 +67,10 @@ class Session:
 
     def pool(self, resource: Resource) -> etree._Element:
         """All objects of a kind that this user may see."""
-        return self.document(resource.pool or f"{resource.prefix}pool.info")
+        defaults: list[Any] = [
+            getattr(each, "default", each) for each in resource.program.pool_parameters
+        ]
+        return self.document(resource.pool, *defaults)
 
     def identify(self, resource: Resource, text: str) -> int:
         """Id of the object that ``text`` means: its id or its name.
@@ -77,7 +85,7 @@ class Session:
         if not found:
             raise CommandError(f"{resource.word} named {text} not found.")
         if len(found) > 1:
-            raise CommandError(f"There are multiple {resource.word}S with name {text}.")
+            raise CommandError(f"There are multiple {resource.word}s with name {text}.")
         return int(found[0].findtext("ID") or -1)
 
     def identify_all(self, resource: Resource, text: str, *, many: bool = True) -> list[int]:

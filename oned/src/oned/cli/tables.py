@@ -33,7 +33,10 @@ _COMPARISONS: Mapping[str, Callable[[Any, Any], bool]] = {
 }
 _STATES = "STAT"
 """The column whose words are coloured."""
-_COLOURS = {"on": "green", "rdy": "green", "err": "red", "error": "red", "fail": "red"}
+_COLOURS = {
+    **dict.fromkeys(("on", "rdy", "runn"), "green"),
+    **dict.fromkeys(("err", "error", "fail"), "red"),
+}
 
 _FOR_TABLES = {"columns": "--list", "layout": "--listconf", "csv": "--csv"}
 
@@ -55,6 +58,7 @@ class ListOptions:
     expand: Sequence[str] = ()
     no_expand: bool = False
     numeric: bool = False
+    kilobytes: bool = False
     describe: bool = False
     delay_seconds: float | None = None
 
@@ -116,6 +120,8 @@ class Table:
         columns = self.chosen(options.columns or self.default)
         if options.numeric:
             columns = [each._replace(value=each.numeric or each.value) for each in columns]
+        if options.kilobytes:
+            columns = [each._replace(value=each.unitless or each.value) for each in columns]
         cells = [[column.value(row) for column in columns] for row in self.filtered(rows, options)]
         titles = [column.name for column in columns]
         if options.csv:
@@ -276,6 +282,7 @@ _OPTIONS = (
     ),
     click.option("--no-expand", is_flag=True, help="Keep the columns' sizes"),
     click.option("-n", "--numeric", is_flag=True, help="Show ids of users and groups, not names"),
+    click.option("-k", "--kilobytes", is_flag=True, help="Show sizes as the API has them"),
     click.option("--describe", is_flag=True, help="Describe the columns"),
     click.option(
         "-d",

@@ -6,7 +6,8 @@ from collections.abc import Callable, Iterable
 from enum import Enum
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from oned.commands.values import Value, text
+from oned.commands.parameters import Argument, Flag, Option, Parameter, Scalar, TemplateFile, Typed
+from oned.commands.values import Value, size, text
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
@@ -25,6 +26,7 @@ class Column(NamedTuple):
         expands: whether it takes what is left of the terminal's width.
         extra: shown only when it is asked for.
         numeric: what it shows with ``--numeric``.
+        unitless: what it shows with ``--kilobytes``.
     """
 
     name: str
@@ -36,6 +38,7 @@ class Column(NamedTuple):
     expands: bool = False
     extra: bool = False
     numeric: Value | None = None
+    unitless: Value | None = None
 
 
 def identity(size: int = 4) -> Column:
@@ -46,19 +49,29 @@ def name(size: int = 15) -> Column:
     return Column("NAME", "Name", size, text("NAME"), left=True, expands=True)
 
 
+def amount(title: str, description: str, path: str, unit: str) -> Column:
+    """A column for an amount of memory or disk."""
+    return Column(title, description, 7, size(path, unit), unitless=text(path))
+
+
 class Section(NamedTuple):
     """One part of what ``show`` prints: facts, then a table, then a template.
 
     Attributes:
-        title: with ``{ID}`` for the object's id.
+        title: ``{ID}`` in it stands for the text of that element.
         facts: names and values, one a line; those whose value is None are left out.
         width: of the facts' names.
         rows: path of the elements that the table shows, or what finds them.
         columns: of the table.
         template: path of the element that is shown as a template.
         beside: a resource whose list is put into the object, since facts or columns look at it.
-        optional: left out when the table has no rows.
+        optional: left out when ``rows`` finds nothing.
         apart: how many empty lines are before it.
+        each: path of elements; the section is repeated for each, and is about that element.
+        method: full name of a method whose answer the section is about, instead of the object.
+        members: ``rows`` are ids of this resource, and the table is that of its ``list``.
+        hidden: attributes of the template that only ``--all`` shows.
+        flag: the section is shown only with this option.
     """
 
     title: str
@@ -70,6 +83,16 @@ class Section(NamedTuple):
     beside: str = ""
     optional: bool = False
     apart: int = 1
+    each: str = ""
+    method: str = ""
+    members: str = ""
+    hidden: tuple[str, ...] = ()
+    flag: Flag | None = None
+
+
+def id_list(title: str, path: str) -> Section:
+    """A section with one id on each line."""
+    return Section("", rows=path, columns=(Column(title, "", 15, text("."), left=True),))
 
 
 class On(Enum):
@@ -80,50 +103,19 @@ class On(Enum):
     NEW = "nothing: it makes one, and prints its id"
 
 
-class Argument(NamedTuple):
-    """A parameter of the method that is typed as an argument.
-
-    Attributes:
-        name: in the usage.
-        of: the resource that it names, by id or name; a text when empty.
-        is_template: it is a file, or what is piped in, and the method gets the content.
-    """
-
-    name: str
-    of: str = ""
-    is_template: bool = False
-
-
-class Option(NamedTuple):
-    """A parameter of the method that is typed as an option.
-
-    Attributes:
-        short: ``-c``.
-        long: ``--cluster``.
-        value: what follows it, in the usage.
-        description: for ``--help``.
-        of: as of an ``Argument``.
-        default: what the method gets without it; None when it has to be given.
-    """
-
-    short: str
-    long: str
-    value: str
-    description: str
-    of: str = ""
-    default: str | int | None = None
-
-
 class Command(NamedTuple):
     """A command that calls a method, once for each object that it is given.
 
     Attributes:
         name: of the command.
-        description: for ``--help``; ``{noun}`` and ``{plural}`` are the resource's.
+        description: for ``--help``; ``{one}`` becomes "a host", and ``{plural}`` "hosts".
         done: what ``-v`` says of each object.
         on: what comes first.
         method: behind ``one.<noun>.``; the command's name unless given.
         parameters: of the method after the id: typed ones, and constants.
+        prints: the label of the id that the method answers, if it is printed.
+        repeats: it has ``--multiple``.
+        later: options that OpenNebula has here, and this release does not.
     """
 
     name: str
@@ -131,7 +123,10 @@ class Command(NamedTuple):
     done: str = ""
     on: On = On.EACH
     method: str = ""
-    parameters: tuple[Argument | Option | str | int | bool, ...] = ()
+    parameters: tuple[Parameter, ...] = ()
+    prints: str = ""
+    repeats: bool = False
+    later: tuple[str, ...] = ()
 
 
 class Edit(NamedTuple):
@@ -159,11 +154,21 @@ class Edit(NamedTuple):
 
 
 CREATE = Command(
-    "create", "Create a {noun}.", on=On.NEW, method="allocate", parameters=(Argument("name"),)
+    "create", "Create {one}.", on=On.NEW, method="allocate", parameters=(Argument("name"),)
 )
 DELETE = Command("delete", "Delete {plural}.", "deleted")
-RENAME = Command("rename", "Rename a {noun}.", "renamed", On.ONE, parameters=(Argument("name"),))
-UPDATE = Edit("update", "Change the template of a {noun}.", ("TEMPLATE",), appends=True)
+RENAME = Command("rename", "Rename {one}.", "renamed", On.ONE, parameters=(Argument("name"),))
+UPDATE = Edit("update", "Change the template of {one}.", ("TEMPLATE",), appends=True)
+CLUSTER = Option("-c", "--cluster", "id|name", "Its cluster", of="cluster", default=-1)
+ENABLE = Command("enable", "Enable {plural}.", "enabled", parameters=(True,))
+DISABLE = Command("disable", "Disable {plural}.", "disabled", method="enable", parameters=(False,))
+
+
+def create(template: TemplateFile, *parameters: Parameter) -> Command:
+    """``create`` of a resource that is described by a template."""
+    sources = "a file, a pipe or the options" if template.parts else "a file or a pipe"
+    description = f"Create {{one}} from {sources}."
+    return CREATE._replace(description=description, parameters=(template, *parameters))
 
 
 class Program(NamedTuple):
@@ -180,6 +185,14 @@ class Program(NamedTuple):
             ``SERVER`` or ``GROUPS/ID``.
         pool: method that lists all.
         has_top: has ``top``, which lists them again and again.
+        api: the noun in the methods' names, if it differs: ``vn``.
+        root: its XML element, if that is not the noun.
+        pool_parameters: of the method that lists.
+        extended_pool: the method of ``list --extended``.
+        info_parameters: of ``info``, between the id and ``decrypt``.
+        beside: a resource whose list is put into this one's, since columns look at it.
+        device: the vector and the attribute by which VM templates use one; it has ``orphans``.
+        later: commands that OpenNebula has, and this release does not.
     """
 
     noun: str
@@ -191,3 +204,17 @@ class Program(NamedTuple):
     lists: tuple[str, ...] = ()
     pool: str = ""
     has_top: bool = False
+    api: str = ""
+    root: str = ""
+    pool_parameters: tuple[Typed | Scalar, ...] = ()
+    extended_pool: str = ""
+    info_parameters: tuple[Flag, ...] = ()
+    beside: str = ""
+    device: tuple[str, str] | None = None
+    later: tuple[str, ...] = ()
+
+    def describe(self, description: str) -> str:
+        """A command's description, with this resource's words in it."""
+        article = "an" if self.plural[0] in "aeioAEIO" else "a"
+        one = f"{article} {self.plural.removesuffix('s')}"
+        return description.format(one=one, plural=self.plural)

@@ -178,7 +178,7 @@ def commands(noun: str) -> tuple[Edit, ...]:
     """``quota``, ``batchquota`` and ``defaultquota``."""
     kinds = tuple(f"{kind}_QUOTA" for kind in ("DATASTORE", "VM", "NETWORK", "IMAGE"))
     return (
-        Edit("quota", "Set limits of a {noun}.", kinds, _AND_DEFAULT),
+        Edit("quota", "Set limits of {one}.", kinds, _AND_DEFAULT),
         Edit("batchquota", "Set limits of {plural}.", (), _AND_DEFAULT, On.EACH, method="quota"),
         Edit(
             "defaultquota",

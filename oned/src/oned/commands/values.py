@@ -20,6 +20,37 @@ def text(path: str, *, missing: str = "") -> Value:
     return lambda element: element.findtext(path) or missing
 
 
+def if_set(path: str) -> Callable[[_Element], str | None]:
+    """The text of an element, for a fact that is left out when it is empty."""
+    return lambda element: element.findtext(path) or None
+
+
+def joined(path: str, *, missing: str = "") -> Value:
+    """The texts of several elements, with commas between them."""
+    return lambda element: ",".join(each.text or "" for each in element.iterfind(path)) or missing
+
+
+def numbered(path: str, words: str) -> Value:
+    """The word for a number, of ``words`` that are separated by blanks and count from 0."""
+    return word(path, {str(at): each for at, each in enumerate(words.split())})
+
+
+def elapsed(element: _Element, start: str, end: str) -> int:
+    """Seconds between two times, or until now while there is no end."""
+    began = number(element, start)
+    return max(0, (number(element, end) or int(time.time())) - began) if began else 0
+
+
+def duration(start: str, end: str) -> Value:
+    """``  0d 01h05m``."""
+
+    def value(element: _Element) -> str:
+        hours, minutes = divmod(elapsed(element, start, end) // 60, 60)
+        return f"{hours // 24:3}d {hours % 24:02}h{minutes:02}m"
+
+    return value
+
+
 def count(path: str) -> Value:
     """How many elements there are."""
     return lambda element: str(len(element.findall(path)))

@@ -5,17 +5,18 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from oned.commands.parameters import Argument
 from oned.commands.program import (
     CREATE,
     DELETE,
     RENAME,
     UPDATE,
-    Argument,
     Column,
     Command,
     On,
     Program,
     Section,
+    id_list,
     identity,
     name,
 )
@@ -49,6 +50,11 @@ def _sum(show: Callable[[int, int], int], kind: str, unit: int) -> Callable[[_El
     return value
 
 
+def _membership(verb: str, noun: str, description: str) -> Command:
+    member = Argument(f"{noun}id", of=noun)
+    return Command(f"{verb}{noun}", description, "updated", On.ONE, parameters=(member,))
+
+
 PROGRAM = Program(
     noun="cluster",
     plural="clusters",
@@ -73,29 +79,19 @@ PROGRAM = Program(
             beside="host",
         ),
         Section("CLUSTER TEMPLATE", template="TEMPLATE"),
-        *(
-            Section("", rows=f"{tag}/ID", columns=(Column(tag, "", 15, text("."), left=True),))
-            for tag, _ in _MEMBERS
-        ),
+        *(id_list(tag, f"{tag}/ID") for tag, _ in _MEMBERS),
     ),
     commands=(
         CREATE,
         DELETE,
         UPDATE,
         RENAME,
-        Command(
-            "addhost",
-            "Move a host into a cluster.",
-            "updated",
-            On.ONE,
-            parameters=(Argument("hostid", of="host"),),
-        ),
-        Command(
-            "delhost",
-            "Move a host from a cluster to the default one.",
-            "updated",
-            On.ONE,
-            parameters=(Argument("hostid", of="host"),),
-        ),
+        _membership("add", "host", "Move a host into a cluster."),
+        _membership("del", "host", "Move a host from a cluster to the default one."),
+        _membership("add", "datastore", "Add a datastore to a cluster."),
+        _membership("del", "datastore", "Remove a datastore from a cluster."),
+        _membership("add", "vnet", "Add a virtual network to a cluster."),
+        _membership("del", "vnet", "Remove a virtual network from a cluster."),
     ),
+    later=("optimize", "planexecute", "plandelete"),
 )

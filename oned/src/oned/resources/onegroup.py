@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from oned.commands import quotas
+from oned.commands.parameters import Argument
 from oned.commands.program import (
     DELETE,
     UPDATE,
-    Argument,
     Column,
     Command,
     Edit,
@@ -75,7 +75,7 @@ PROGRAM = Program(
             parameters=(Argument("userid", of="user"),),
         ),
         *quotas.commands("group"),
-        Edit("vlan", "Set which VLANs networks of a {noun} may use.", ("VLAN_RULES",)),
+        Edit("vlan", "Set which VLANs networks of {one} may use.", ("VLAN_RULES",)),
     ),
     own=-1,
     lists=("VLAN_RULES/RULE", "QUOTAS"),

@@ -1,4 +1,4 @@
-"""``onehost``. Commands for monitoring are missing, as nothing monitors hosts yet."""
+"""``onehost``; ``create``, ``forceupdate`` and ``sync`` are in ``oned.cli.onehost``."""
 
 from __future__ import annotations
 
@@ -8,11 +8,8 @@ from oned.commands.program import (
     DELETE,
     RENAME,
     UPDATE,
-    Argument,
     Column,
     Command,
-    On,
-    Option,
     Program,
     Section,
     identity,
@@ -33,6 +30,8 @@ _STATES = (
 )
 _LONG = {str(number): state for number, (state, _) in enumerate(_STATES)}
 _SHORT = {str(number): state for number, (_, state) in enumerate(_STATES)}
+
+STATE = word("STATE", _LONG)
 
 _TOTAL_CPU, _TOTAL_MEM = "HOST_SHARE/MAX_CPU", "HOST_SHARE/MAX_MEM"
 _GIVEN_CPU, _GIVEN_MEM = "HOST_SHARE/CPU_USAGE", "HOST_SHARE/MEM_USAGE"
@@ -67,12 +66,17 @@ PROGRAM = Program(
         Column("TVM", "Running virtual machines", 3, text("HOST_SHARE/RUNNING_VMS")),
         Column("ALLOCATED_CPU", "CPU given to machines", 18, share(_GIVEN_CPU, _TOTAL_CPU)),
         Column(
-            "ALLOCATED_MEM", "Memory given to machines", 18, share(_GIVEN_MEM, _TOTAL_MEM, in_units)
+            "ALLOCATED_MEM",
+            "Memory given to machines",
+            18,
+            share(_GIVEN_MEM, _TOTAL_MEM, in_units),
+            unitless=share(_GIVEN_MEM, _TOTAL_MEM),
         ),
         Column("STAT", "State", 4, word("STATE", _SHORT), left=True),
         *(
             Column(*column, extra=True)
             for column in (
+                ("ZVM", "Zombie virtual machines", 3, text("TEMPLATE/TOTAL_ZOMBIES", missing="0")),
                 ("TCPU", "CPU, in hundredths of a core", 4, text(_TOTAL_CPU)),
                 ("FCPU", "CPU that is idle", 4, _rest(_TOTAL_CPU, _USED_CPU)),
                 ("ACPU", "CPU that is not given to machines", 4, _rest(_TOTAL_CPU, _GIVEN_CPU)),
@@ -96,7 +100,7 @@ PROGRAM = Program(
                 ("ID", text("ID")),
                 ("NAME", text("NAME")),
                 ("CLUSTER", text("CLUSTER", missing="-")),
-                ("STATE", word("STATE", _LONG)),
+                ("STATE", STATE),
                 ("IM_MAD", text("IM_MAD")),
                 ("VM_MAD", text("VM_MAD")),
                 ("LAST MONITORING TIME", local_time("MONITORING/TIMESTAMP")),
@@ -106,22 +110,16 @@ PROGRAM = Program(
         Section("HOST SHARES", (("RUNNING VMS", text("HOST_SHARE/RUNNING_VMS")),), 22),
         Section("MEMORY", _amounts("MEM", _USED_MEM, size), 22, apart=0),
         Section("CPU", _amounts("CPU", _USED_CPU, text), 22, apart=0),
+        Section(
+            "LOCAL SYSTEM DATASTORE #{ID} CAPACITY",
+            tuple((f"{kind}:", size(f"{kind}_MB", "M")) for kind in ("TOTAL", "USED", "FREE")),
+            22,
+            each="HOST_SHARE/DATASTORES/DS",
+        ),
         Section("MONITORING INFORMATION", template="TEMPLATE"),
-        Section("VIRTUAL MACHINES", rows="VMS/ID", columns=(Column("ID", "", 4, text(".")),)),
+        Section("VIRTUAL MACHINES", rows="VMS/ID", members="vm"),
     ),
     commands=(
-        Command(
-            "create",
-            "Register a host.",
-            on=On.NEW,
-            method="allocate",
-            parameters=(
-                Argument("hostname"),
-                Option("-i", "--im", "im_mad", "Driver that monitors the host"),
-                Option("-v", "--vm", "vmm_mad", "Driver that runs its virtual machines"),
-                Option("-c", "--cluster", "id|name", "Its cluster", of="cluster", default=-1),
-            ),
-        ),
         DELETE,
         UPDATE,
         RENAME,
@@ -129,4 +127,5 @@ PROGRAM = Program(
         _set_status("disable", 1, "Keep the scheduler from using hosts.", "disabled"),
         _set_status("offline", 2, "Take hosts out of service.", "offline"),
     ),
+    later=("flush", "monitoring"),
 )

@@ -6,10 +6,10 @@ import time
 from typing import TYPE_CHECKING
 
 from oned.commands import quotas
+from oned.commands.parameters import Argument
 from oned.commands.program import (
     DELETE,
     UPDATE,
-    Argument,
     Column,
     Command,
     Program,

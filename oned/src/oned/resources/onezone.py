@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from oned.commands.parameters import TemplateFile
 from oned.commands.program import (
     DELETE,
     RENAME,
     UPDATE,
-    Argument,
     Column,
     Command,
-    On,
     Program,
     Section,
+    create,
     identity,
     name,
 )
@@ -91,13 +91,7 @@ PROGRAM = Program(
         Section("ZONE TEMPLATE", template="TEMPLATE"),
     ),
     commands=(
-        Command(
-            "create",
-            "Create a zone from a template.\n\nWithout a file it is read from a pipe.",
-            on=On.NEW,
-            method="allocate",
-            parameters=(Argument("file", is_template=True),),
-        ),
+        create(TemplateFile()),
         DELETE,
         UPDATE,
         RENAME,

@@ -1,0 +1,79 @@
+"""``onetemplate instantiate``; the rest is declared."""
+
+from __future__ import annotations
+
+import functools
+from typing import TYPE_CHECKING
+
+import click
+
+from oned.cli import inputs
+from oned.cli.command import argument
+from oned.cli.programs import build
+from oned.cli.resource import CommandError, Resource, connected
+from oned.cli.user_inputs import answer
+from oned.commands import vm_options
+from oned.commands.parameters import Flag, Option, TemplateFile, integer
+from oned.resources.onetemplate import PROGRAM
+
+if TYPE_CHECKING:
+    from oned.cli.session import Session
+
+_TEMPLATE = Resource("template")
+_INDEX = "%i"
+_FIRST = Option("", "--prefix", "n", "First number for %i, such as 007", default=0, convert=integer)
+_OPTIONS = (
+    Option("", "--name", "name", "Name of the VM; %i in it counts the VMs of --multiple"),
+    _FIRST,
+    vm_options.HOLD,
+    Flag("", "--persistent", "Give the VM its own copy of the template and its images"),
+)
+
+onetemplate = build(PROGRAM)
+
+
+@onetemplate.command("instantiate")
+@argument("templateid")
+@inputs.multiple
+@inputs.takes(*_OPTIONS, TemplateFile(vm_options.OPTIONS))
+@connected
+def instantiate(session: Session, templateid: str, multiple: int, typed: inputs.Words) -> None:
+    """Create virtual machines from a template.
+
+    Attributes from a file, a pipe or the options replace those of the template.
+    """
+    name, first, hold, persistent = inputs.values(session, _OPTIONS, typed)
+    if persistent and multiple > 1 and _INDEX not in str(name):
+        if not name:
+            raise CommandError("Several persistent VMs need a --name, such as web-%i.")
+        name = f"{name}-{_INDEX}"
+    oid = session.identify(_TEMPLATE, templateid)
+    extra = _extra_attributes(session, oid, typed)
+    digits = len(typed.get(_FIRST.name, ""))
+    indexes = (str(int(first) + at).zfill(digits) for at in range(multiple))
+
+    def create(template: int) -> None:
+        called = str(name).replace(_INDEX, next(indexes))
+        vm = session.call("one.template.instantiate", template, called, hold, extra, persistent)
+        click.echo(f"VM ID: {vm}")
+
+    for _ in range(multiple):
+        session.act(_TEMPLATE, oid, "instantiated", create)
+
+
+def _extra_attributes(session: Session, oid: int, typed: inputs.Words) -> str:
+    from oned.template import Template  # noqa: PLC0415 (help needs no XML parser)
+
+    found = session.document("one.template.info", oid)
+
+    def vector(name: str) -> dict[str, str]:
+        return {str(each.tag): each.text or "" for each in found.iterfind(f"TEMPLATE/{name}/*")}
+
+    # A vector is replaced as a whole, so --ssh alone would drop the rest of the context.
+    compose = functools.partial(vm_options.compose, context=vector("CONTEXT"))
+    declared = TemplateFile(vm_options.OPTIONS, compose)
+    extra = Template.parse(inputs.template(session, declared, typed, required=False))
+    for name, definition in vector("USER_INPUTS").items():
+        if name not in extra and (value := answer(name, definition)):
+            extra.add(name, value)
+    return extra.to_text()

@@ -1,0 +1,143 @@
+"""The parameters of an API method, as they are typed: arguments, options and flags."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from enum import Enum
+from typing import Any, NamedTuple, TypeAlias
+
+Scalar: TypeAlias = str | int | bool
+
+Given: TypeAlias = Mapping[str, Any]
+"""Values of the options and arguments that were typed, by ``--long`` form or name."""
+
+Convert: TypeAlias = Callable[[str], Scalar | tuple[Scalar, ...]]
+"""Makes one or several parameters of a word. Its ``ValueError`` says what is expected."""
+
+
+class Argument(NamedTuple):
+    """A positional argument.
+
+    Attributes:
+        name: in the usage.
+        of: the resource that it names, by id or name.
+        default: what the method gets without it; None if it is required.
+        convert: checks and converts what was typed.
+        words: values of words with a special meaning.
+    """
+
+    name: str
+    of: str = ""
+    default: Scalar | None = None
+    convert: Convert = str
+    words: Mapping[str, Scalar] = {}
+
+
+class Option(NamedTuple):
+    """An option with a value. ``of``, ``default`` and ``convert`` are as in ``Argument``.
+
+    Attributes:
+        short: ``-c``, or empty.
+        name: ``--cluster``.
+        value: what follows it, in the usage.
+        description: for ``--help``.
+        is_file: the value names a file, and stands for its content.
+        bare: what the option means without a value; None if it needs one.
+    """
+
+    short: str
+    name: str
+    value: str
+    description: str
+    of: str = ""
+    default: Scalar | None = ""
+    convert: Convert = str
+    is_file: bool = False
+    bare: str | None = None
+
+
+class Flag(NamedTuple):
+    """An option without a value: the method gets ``value`` with it, and ``default`` without."""
+
+    short: str
+    name: str
+    description: str
+    value: Scalar = True
+    default: Scalar = False
+
+
+Typed: TypeAlias = Argument | Option | Flag
+
+
+class Choice(NamedTuple):
+    """Flags that exclude each other. One is required unless there is a ``default``."""
+
+    parts: tuple[Flag, ...]
+    default: Scalar | None = None
+
+
+class Composed(NamedTuple):
+    """A text that ``compose`` makes from several arguments and options."""
+
+    parts: tuple[Typed, ...]
+    compose: Callable[[Given], str]
+
+
+class TemplateFile(NamedTuple):
+    """A template from a file or a pipe, or else composed from options."""
+
+    parts: tuple[Option | Flag, ...] = ()
+    compose: Callable[[Given], str] | None = None
+
+
+class Placeholder(Enum):
+    """Marks the place of the object's id, in a method that does not take it first."""
+
+    ID = "id"
+
+
+Parameter: TypeAlias = Typed | Choice | Composed | TemplateFile | Placeholder | Scalar
+
+NAME = Option("", "--name", "name", "Its name")
+"""The one option of a ``TemplateFile`` that can be combined with a file."""
+
+
+def integer(word: str) -> int:
+    """A number that XML-RPC can carry, and that is not negative."""
+    if not re.fullmatch(r"[0-9]{1,9}", word):
+        raise ValueError("expected a whole number")
+    return int(word)
+
+
+def megabytes(word: str) -> int:
+    """A size, in megabytes unless it has a unit."""
+    match = re.fullmatch(r"([0-9]{1,12}(?:\.[0-9]+)?)(?:([mgt])b?)?", word.strip().lower())
+    if not match:
+        raise ValueError("expected a size such as 512, 512m or 0.5g")
+    return int(float(match[1]) * 1024 ** "mgt".index(match[2] or "m"))
+
+
+def permission_bits(word: str) -> tuple[int, ...]:
+    """The nine parameters of ``chmod``."""
+    if not re.fullmatch(r"[0-7]{3}", word):
+        raise ValueError("expected three octal digits such as 640")
+    return tuple(int(bit) for bit in f"{int(word, 8):09b}")
+
+
+def attributes(given: Given, **options: str) -> dict[str, str]:
+    """Template attributes for the options that were typed: ``attributes(given, CPU="--cpu")``."""
+    return {name: str(given[option]) for name, option in options.items() if option in given}
+
+
+def template_text(*pairs: tuple[str, str | Mapping[str, str]]) -> str:
+    """A template of values and vectors. Empty vectors are left out."""
+    from oned.template import Template, Vector  # noqa: PLC0415 (--help needs no XML parser)
+
+    template = Template()
+    for name, value in pairs:
+        if isinstance(value, str):
+            template.add(name, value)
+        elif value:
+            template.add(name, Vector(value))
+    return template.to_text()
