@@ -125,6 +125,7 @@ class Pattern:
 
 
 YES_NO_OR_EMPTY = Pattern("(?i)yes|no|", "YES, NO or empty")
+MAC_PREFIX = Pattern("(?i)[0-9a-f][02468ace]:[0-9a-f]{2}", "two bytes, the first even: 02:00")
 RIGHTS = Pattern(
     r"-|(USE|MANAGE|ADMIN|CREATE)(\+(USE|MANAGE|ADMIN|CREATE))*|",
     "rights such as USE+MANAGE, or - for none",

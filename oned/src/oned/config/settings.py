@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, fields
 from pathlib import Path
 from typing import Any, Literal
 
-from oned.config import kinds
+from oned.config import kinds, restricted
 from oned.constants import ADMIN_PORT, PEER_PORT, RPC_PORT
 from oned.template import Template, Vector
 
@@ -248,6 +248,8 @@ class XmlRpcSettings:
 class DocumentQuotaSettings:
     """DOCUMENT_QUOTA: what the documents of one user may hold. OpenNebula has no such quota.
 
+    The same limits apply, separately, to a user's VM templates.
+
     Attributes:
         documents: how many; -1 is unlimited.
         size_mb: megabytes of all together; -1 is unlimited.
@@ -295,12 +297,15 @@ DEFAULT_RESTRICTED = {
     "USER": VM_OPERATIONS,
     "GROUP": VM_OPERATIONS,
     "IMAGE": ("SOURCE",),
+    "VM": restricted.VM,
+    "VNET": restricted.VNET,
     "DATASTORE": ("BRIDGE_LIST", "SAFE_DIRS", "RESTRICTED_DIRS"),
 }
 """Attributes that only oneadmin's group may set, by resource."""
 
 DEFAULT_ENCRYPTED = {
     "USER": ("SSH_PRIVATE_KEY", "SSH_PASSPHRASE"),
+    "VM": ("CONTEXT/PASSWORD", "ONEAPP_ONEKS_CLUSTER_SPEC"),
     "DOCUMENT": ("PROVISION_BODY",),
     "DATASTORE": ("RESTIC_PASSWORD", "NETAPP_PASS", "PUREFA_API_TOKEN"),
 }
@@ -328,6 +333,7 @@ class Config:
     shared_port: int = _single("SHARED_PORT", kinds.Integer(0, 65535), 0)
     session_expiration_time_seconds: int = _single("SESSION_EXPIRATION_TIME", kinds.Integer(0), 900)
     default_auth: str = _single("DEFAULT_AUTH", kinds.Text(required=True), "default")
+    mac_prefix: str = _single("MAC_PREFIX", kinds.MAC_PREFIX, "02:00")
     default_umask: int = _single("DEFAULT_UMASK", kinds.Umask(), 0o177)
     enable_other_permissions: bool = _single("ENABLE_OTHER_PERMISSIONS", kinds.YesNo(), True)
     api_tls: ApiTlsSettings | None = _optional("API_TLS", ApiTlsSettings, "CERTIFICATE", "KEY")

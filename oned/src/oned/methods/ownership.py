@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TypeVar
 
 from oned.methods import usage
@@ -21,36 +22,41 @@ from oned.state.users import User
 
 T = TypeVar("T", bound=PoolObject)
 
-_CHMOD = tuple(
+BITS = tuple(
     integer(f"{who}_{right}") for who in ("owner", "group", "other") for right in ("u", "m", "a")
 )
 _OTHER_BITS = slice(6, 9)
 _ADMIN_BITS = (2, 5, 8)
 
 
+def set_permissions(call: Call, found: PoolObject, given: Sequence[int]) -> None:
+    """Change the nine bits; it takes ADMIN for the admin bits, MANAGE for all others."""
+    old = found.permissions
+    bits = [
+        KEEP if bit == (old.mode >> (8 - position) & 1) else bit
+        for position, bit in enumerate(given)
+    ]
+    disabled = not (call.config.enable_other_permissions or call.caller.is_admin)
+    if disabled and any(bit != KEEP for bit in bits[_OTHER_BITS]):
+        raise Failure(
+            Code.AUTHORIZATION,
+            f"User [{call.caller.uid}] : 'other' permissions is disabled in oned.conf.",
+        )
+    needs_admin = any(bits[position] != KEEP for position in _ADMIN_BITS)
+    right = Right.ADMIN if needs_admin else Right.MANAGE
+    call.authorize(needs(right, found, found.KIND))
+    try:
+        found.permissions = old.changed(bits)
+    except ValueError as error:
+        raise internal(str(error)) from None
+
+
 def register_chmod(registry: Registry, resource: Resource[T]) -> None:
-    """``chmod(id, nine bits)``; ADMIN for the admin bits, MANAGE for all others."""
+    """``chmod(id, nine bits)``."""
 
     def chmod(call: Call, oid: int, *given: int) -> int:
         found = call.load(resource.model, oid)
-        old = found.permissions
-        bits = [
-            KEEP if bit == (old.mode >> (8 - position) & 1) else bit
-            for position, bit in enumerate(given)
-        ]
-        disabled = not (call.config.enable_other_permissions or call.caller.is_admin)
-        if disabled and any(bit != KEEP for bit in bits[_OTHER_BITS]):
-            raise Failure(
-                Code.AUTHORIZATION,
-                f"User [{call.caller.uid}] : 'other' permissions is disabled in oned.conf.",
-            )
-        needs_admin = any(bits[position] != KEEP for position in _ADMIN_BITS)
-        right = Right.ADMIN if needs_admin else Right.MANAGE
-        call.authorize(needs(right, found, resource.kind))
-        try:
-            found.permissions = old.changed(bits)
-        except ValueError as error:
-            raise internal(str(error)) from None
+        set_permissions(call, found, given)
         call.change(found.update())
         return oid
 
@@ -58,7 +64,7 @@ def register_chmod(registry: Registry, resource: Resource[T]) -> None:
         f"one.{resource.noun}.chmod",
         chmod,
         integer("id"),
-        *_CHMOD,
+        *BITS,
         rights=needed(Right.MANAGE, resource.kind),
         summary=f"Change the permissions of a {resource.kind.word}",
     )

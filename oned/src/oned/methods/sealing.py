@@ -24,7 +24,20 @@ _MARKED = "one_key"
 
 def _paths(call: Call, kind: Kind) -> tuple[str, ...]:
     """What of a resource is encrypted."""
-    return call.config.encrypted_attributes.get(str(kind.type.name), ())
+    return call.config.encrypted_attributes.get(kind.setting_prefix, ())
+
+
+def check_own(call: Call, kind: Kind, new: Template, *, old: Template) -> None:
+    """Refuse encrypted values that an ordinary user brings along, unless ``old`` has them.
+
+    A guest gets its context in clear text: it would decrypt any secret that its owner can see.
+    """
+    paths = _paths(call, kind)
+    added = set(encryption.values(new, paths)) - set(encryption.values(old, paths))
+    if added and not call.caller.is_admin:
+        cipher = call.reader.cipher
+        if cipher and any(cipher.open(value) is not None for value in added):
+            raise internal(f"Give {', '.join(paths)} in clear text, not encrypted")
 
 
 def seal(call: Call, kind: Kind, new: Template, *, old: Template) -> tuple[Statement, ...]:
@@ -62,14 +75,32 @@ def shown(call: Call, model: type[T], body: str, *, clear: bool = False) -> str:
     What was stored before there was a key is encrypted on the way out.
     """
     paths = _paths(call, model.KIND)
-    if not any(f"<{path.partition('/')[0]}>" in body for path in paths):
+    if not any(f"<{path.rpartition('/')[2]}>" in body for path in paths):
         return body
     cipher = call.reader.cipher
     if cipher is None or not _fits(cipher, attributes.read(call.reader, _MARK)):
         return body
     found = model.parse(body)
     change = encryption.unseal if clear and call.caller.is_admin else encryption.seal
-    return found.body() if change(found.template, paths, cipher) else body
+    values = [getattr(found, each.name, None) for each in model.KIND.elements]
+    changed = [change(value, paths, cipher) for value in values if isinstance(value, Template)]
+    return found.body() if any(changed) else body
+
+
+def unseal(call: Call, kind: Kind, template: Template) -> None:
+    """Decrypt attributes for their use.
+
+    Raises:
+        Failure: there are some, and this server does not have their key.
+    """
+    paths = _paths(call, kind)
+    if encryption.values(template, paths):
+        cipher = call.reader.cipher
+        if cipher is None or not _fits(cipher, attributes.read(call.reader, _MARK)):
+            raise internal(
+                "The leader lacks the zone's file one_key: run 'onezone serversync' there"
+            )
+        encryption.unseal(template, paths, cipher)
 
 
 def _fits(cipher: AttributeCipher, mark: str | None) -> bool:
@@ -83,7 +114,7 @@ def _is_unused(call: Call) -> bool:
         kind = model.KIND
         for path in _paths(call, kind):
             sql = f"SELECT oid FROM {kind.table} WHERE body LIKE ? LIMIT 1"  # noqa: S608
-            name = path.partition("/")[0]
+            name = path.rpartition("/")[2]
             if call.reader.rows(*rows.search(kind.table, sql)(f"%<{name}>%")):
                 return False
     return True

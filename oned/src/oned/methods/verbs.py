@@ -209,13 +209,36 @@ def _changed_restricted(
     call: Call, resource: Resource[T], old: Template, new: Template
 ) -> str | None:
     """What differs between two templates that the caller may not change; None if nothing does."""
-    if call.caller.is_admin:
-        return None
-    for path in call.config.restricted_attributes.get(resource.kind.type.name or "", ()):
+    for path in restricted(call, resource.kind):
         name, _, item = path.partition("/")
         if _part(new, name, item) != _part(old, name, item):
             return path
     return None
+
+
+def restricted(call: Call, kind: Kind) -> tuple[str, ...]:
+    """The attributes that the caller may not set."""
+    if call.caller.is_admin:
+        return ()
+    return call.config.restricted_attributes.get(kind.setting_prefix, ())
+
+
+def check_restricted_over(call: Call, kind: Kind, extra: Template, base: Template) -> None:
+    """Refuse restricted attributes in ``extra``, unless ``base`` has the same values."""
+    for path in restricted(call, kind):
+        name, _, item = path.partition("/")
+        if _part(extra, name, item) not in ([], _part(base, name, item)):
+            raise unauthorized(
+                call.caller.uid, f"User Template includes a restricted attribute {path}"
+            )
+
+
+def keep_restricted(call: Call, kind: Kind, new: Template, old: Template) -> None:
+    """Put back the restricted attributes that an update leaves out, except for items of vectors."""
+    for name in restricted(call, kind):
+        if name not in new:
+            for value in old.values(name):
+                new.add(name, value)
 
 
 def _part(template: Template, name: str, item: str) -> list[object]:

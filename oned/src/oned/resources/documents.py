@@ -2,24 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 from typing import ClassVar
 
-from oned.methods import lists, ownership, sealing, verbs
+from oned.methods import footprint, lists, ownership, sealing, verbs
 from oned.methods.access import Condition, create, needs
 from oned.methods.call import Call
-from oned.methods.failures import Code, Failure, internal
+from oned.methods.failures import internal
 from oned.methods.given import Given
 from oned.methods.lists import Listing
 from oned.methods.registry import Registry, integer, string, template
 from oned.methods.resource import Resource
-from oned.state import names, rows
+from oned.state import names
 from oned.state.acl import ObjectType
-from oned.state.callers import ONEADMIN
 from oned.state.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
-from oned.state.entry import Reader
 from oned.state.objects import NO_OID, Kind, PoolObject
 from oned.state.permissions import Right
 from oned.template import Template
@@ -29,13 +26,6 @@ KIND = Kind(
     root="DOCUMENT",
     elements=(ID, *OWNER, NAME, number("type", column=True), PERMISSIONS, LOCK, TEMPLATE),
     has_sizes=True,
-)
-
-_USAGE = rows.loose(
-    KIND.table,
-    "SELECT count(*), coalesce(sum(length(CAST(body AS BLOB))), 0),"
-    " sum(CASE WHEN oid = ? THEN length(CAST(body AS BLOB)) END)"
-    " FROM document_pool WHERE uid = ?",
 )
 
 
@@ -48,43 +38,9 @@ class Document(PoolObject):
     type: int
 
 
-def _usage(reader: Reader, uid: int, but: int) -> tuple[int, int, int | None]:
-    """Number and bytes of a user's documents without ``but``; and of ``but``, if it is one."""
-    ((count, size, own),) = reader.rows(*_USAGE(but, uid))
-    if own is None:
-        return int(count or 0), int(size or 0), None
-    return int(count or 0) - 1, int(size or 0) - int(own), int(own)
-
-
-def _quota(call: Call, uid: int, oid: int) -> Callable[[Document], None]:
-    """Refuses what exceeds DOCUMENT_QUOTA of a document's owner, by number or by size.
-
-    Calls in flight do not see each other, so that as many as are answered at a time may exceed it.
-    """
-    quota = call.config.document_quota
-    is_limited = quota.documents >= 0 or quota.size_mb >= 0
-    if not is_limited or call.caller.is_admin or uid == ONEADMIN:
-        return lambda _document: None
-    count, size, before = _usage(call.reader, uid, oid)
-
-    def check(document: Document) -> None:
-        now = len(document.body().encode())
-        if before is not None and now <= before:
-            return
-        for used, limit, name in (
-            (count + 1, quota.documents, "DOCUMENTS"),
-            ((size + now) / 2**20, quota.size_mb, "SIZE"),
-        ):
-            if 0 <= limit < used:
-                raise Failure(
-                    Code.AUTHORIZATION,
-                    f"user [{uid}] limit of {limit} reached for {name} quota in DOCUMENT",
-                )
-
-    return check
-
-
-RESOURCE: Resource[Document] = Resource(noun="document", model=Document, quota=_quota)
+RESOURCE: Resource[Document] = Resource(
+    noun="document", model=Document, quota=partial(footprint.limit, KIND)
+)
 
 
 def register(registry: Registry) -> None:
@@ -135,7 +91,7 @@ def _clone(call: Call, oid: int, name: str) -> int:
 def _insert(call: Call, name: str, kind: int, template: Template) -> int:
     caller = call.caller
     verbs.check_restricted(call, RESOURCE, template)
-    check_quota = _quota(call, caller.uid, NO_OID)
+    check_quota = RESOURCE.quota(call, caller.uid, NO_OID)
     sealed = sealing.seal(call, Document.KIND, template, old=Template())
     if fault := names.check_length(name):
         raise internal(fault)

@@ -46,6 +46,7 @@ class Kind:
         has_sizes: what an owner's objects hold can be summed up without reading them.
         called: how messages name it, unless that is its root.
         stored_in: its table, unless that is named after its root.
+        configured_as: what its settings in oned.conf begin with, unless that is its root.
     """
 
     type: ObjectType
@@ -60,6 +61,7 @@ class Kind:
     has_sizes: bool = False
     called: str = ""
     stored_in: str = ""
+    configured_as: str = ""
 
     @property
     def word(self) -> str:
@@ -69,6 +71,10 @@ class Kind:
     @property
     def table(self) -> str:
         return self.stored_in or f"{self.root.lower()}_pool"
+
+    @property
+    def setting_prefix(self) -> str:
+        return self.configured_as or self.root
 
     @property
     def pool_root(self) -> str:

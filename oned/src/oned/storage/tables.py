@@ -12,6 +12,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "host_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "cluster_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "vm_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u", "state"),
+    "network_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "image_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "datastore_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "acl": ("oid", "userset", "resource", "rights", "zone"),
@@ -29,6 +30,7 @@ LEVELS: dict[str, int] = {
     "host_pool": 2,
     "cluster_pool": 2,
     "vm_pool": 3,
+    "network_pool": 3,
     "image_pool": 3,
     "datastore_pool": 3,
     "group_vlans": 2,
@@ -160,6 +162,20 @@ CREATE: tuple[str, ...] = (
     checksum INTEGER NOT NULL,
     PRIMARY KEY (log_index)
 )""",
+    """CREATE TABLE IF NOT EXISTS network_pool (
+    oid INTEGER NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body TEXT NOT NULL,
+    uid INTEGER NOT NULL,
+    gid INTEGER NOT NULL,
+    owner_u INTEGER NOT NULL,
+    group_u INTEGER NOT NULL,
+    other_u INTEGER NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT vnet_name UNIQUE (name, uid)
+)""",
+    """CREATE INDEX IF NOT EXISTS network_pool_access
+    ON network_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
     """CREATE TABLE IF NOT EXISTS open_orders (
     name VARCHAR(128) NOT NULL,
     body TEXT NOT NULL,
@@ -314,6 +330,18 @@ MYSQL: tuple[str, ...] = (
     other_u BIGINT NOT NULL,
     state BIGINT NOT NULL,
     PRIMARY KEY (oid)
+)""",
+    """CREATE TABLE IF NOT EXISTS network_pool (
+    oid BIGINT NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body LONGTEXT NOT NULL,
+    uid BIGINT NOT NULL,
+    gid BIGINT NOT NULL,
+    owner_u BIGINT NOT NULL,
+    group_u BIGINT NOT NULL,
+    other_u BIGINT NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT vnet_name UNIQUE (name, uid)
 )""",
     """CREATE TABLE IF NOT EXISTS image_pool (
     oid BIGINT NOT NULL,

@@ -5,54 +5,24 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from oned.agent.protocol import Location
+from oned.methods import references
 from oned.methods.access import needs
 from oned.methods.call import Call
 from oned.methods.draft import Draft
 from oned.methods.failures import internal
 from oned.resources.datastores import Datastore
 from oned.resources.images.model import Image, State, Type, parse_size
-from oned.state import objects
-from oned.state.names import NAME_LENGTH_MAX
 from oned.state.objects import PoolObject
 from oned.state.permissions import Right
-from oned.state.users import User
 
 _INHERITED = ("DEV_PREFIX", "TARGET", "READONLY", "SERIAL")
 _FLAGS = ("PERSISTENT", "SHAREABLE", "CLONING")
 """Keys that only some disks get: what a user wrote there must not stay."""
 
-_ID_DIGITS_MAX = 10
-
 
 def find(call: Call, disk: Mapping[str, str], uid: int) -> Image:
     """The image that a DISK names, by default among those of user ``uid``. No right is checked."""
-    return call.load(Image, _find_id(call, disk, uid))
-
-
-def _find_id(call: Call, disk: Mapping[str, str], uid: int) -> int:
-    if disk.get("IMAGE_ID"):
-        return _id(disk, "IMAGE_ID")
-    if disk.get("IMAGE_UID"):
-        uid = _id(disk, "IMAGE_UID")
-    elif disk.get("IMAGE_UNAME"):
-        owner = objects.named(call.reader, User.KIND, disk["IMAGE_UNAME"])
-        if owner is None:
-            raise internal("User set in IMAGE_UNAME does not exist")
-        uid = owner
-    name = disk.get("IMAGE", "")
-    oid = objects.named(call.reader, Image.KIND, name, uid)
-    if oid is None:
-        raise internal(
-            f"User {uid} does not own an image with name: {name[:NAME_LENGTH_MAX]} ."
-            " Set IMAGE_UNAME or IMAGE_UID of owner in DISK."
-        )
-    return oid
-
-
-def _id(disk: Mapping[str, str], key: str) -> int:
-    if not disk[key].isdecimal() or len(disk[key]) > _ID_DIGITS_MAX:
-        raise internal(f"Wrong ID set in {key}")
-    return int(disk[key])
+    return call.load(Image, references.find_id(call, Image.KIND, disk, uid))
 
 
 def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, str]:
@@ -62,7 +32,7 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
         Failure: there is no such image, the caller may not use it, or its state or size forbid it.
     """
     call = draft.call
-    image = draft.edit(Image, _find_id(call, disk, vm.uid))
+    image = draft.edit(Image, references.find_id(call, Image.KIND, disk, vm.uid))
     call.authorize(needs(Right.USE, image, Image.KIND))
     if image.state in (State.USED_PERS, State.LOCKED_USED_PERS):
         raise internal(f"Cannot acquire image {image.oid}, it is persistent and already in use")

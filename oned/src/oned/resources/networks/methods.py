@@ -1,0 +1,130 @@
+"""``one.vn.*``, except for the methods on addresses."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from oned.methods import access, ownership, sealing, verbs
+from oned.methods.call import Call
+from oned.methods.draft import Draft
+from oned.methods.failures import action, internal
+from oned.methods.given import Given
+from oned.methods.registry import Parameter, Registry, Type, integer, template
+from oned.methods.resource import Resource
+from oned.resources import clusters
+from oned.resources.networks import addresses
+from oned.resources.networks.model import Network, check_link, check_size
+from oned.resources.networks.ranges import HELD
+from oned.state.acl import ObjectType
+from oned.state.objects import MODELS
+from oned.state.permissions import Right
+from oned.template import Template
+
+_RECOVERIES = ("failure", "success", "delete", "retry")
+
+
+def _normalize(network: Network) -> None:
+    given = network.template
+    network.vn_mad, network.phydev = given.get("VN_MAD"), given.get("PHYDEV")
+    if not network.vn_mad:
+        raise internal("No VN_MAD in template for Virtual Network.")
+    if "AR" in given:
+        raise internal("Change address ranges with onevnet addar, updatear and rmar")
+    check_link(given)
+    bridge = given.get("BRIDGE") or network.bridge
+    if not bridge and network.vn_mad == "dummy":
+        raise internal("BRIDGE is mandatory for driver dummy")
+    network.bridge = bridge or f"onebr{network.oid}"
+    given.set("BRIDGE", network.bridge)
+    given.set("BRIDGE_TYPE", "linux")
+    given.set("PHYDEV", network.phydev)
+    check_size(network)
+
+
+def _keep_restricted(call: Call, network: Network, new: Template) -> None:
+    verbs.keep_restricted(call, Network.KIND, new, network.template)
+
+
+def _delete_blocker(_call: Call, network: Network) -> str | None:
+    return "Can not remove a virtual network with leases in use" if network.used_leases else None
+
+
+def _with_leases(call: Call, _oid: int, body: str) -> str:
+    """The caller sees addresses on hold, and the leases of VMs that it may see."""
+    network, vms = Network.parse(body), MODELS[ObjectType.VM].KIND
+    may_see = access.visible(call.caller, vms, call.rules, call.reader)
+    if not may_see.sql:
+        return network.shown(lambda _vm: True)
+    oids = ", ".join(map(str, network.vms))
+    sql = f"SELECT oid FROM {vms.table} WHERE oid IN ({oids}) AND ({may_see.sql})"  # noqa: S608  # integers
+    visible = {oid for (oid,) in call.reader.rows(sql, may_see.parameters)}
+    return network.shown(lambda vm: vm == HELD or vm in visible)
+
+
+RESOURCE: Resource[Network] = Resource(
+    noun="vn",
+    model=Network,
+    delete_blocker=_delete_blocker,
+    cascade=clusters.leave_all,
+    keep=_keep_restricted,
+    normalize=_normalize,
+    show=lambda _call, _oid, body: Network.parse(body).shown(None),
+)
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods of virtual networks."""
+    registry.write(
+        "one.vn.allocate",
+        _allocate,
+        *(template("template", secret=True), Parameter("cluster_id", Type.INT, default=-1)),
+        rights=verbs.needed(Right.CREATE, Network.KIND),
+        summary="Create a virtual network with its address ranges",
+    )
+    registry.write(
+        "one.vn.recover",
+        _recover,
+        *(integer("id"), integer("operation")),
+        rights=verbs.needed(Right.MANAGE, Network.KIND),
+        summary="Always refused: a virtual network is READY from the start",
+    )
+    verbs.register_info(registry, replace(RESOURCE, show=_with_leases))
+    verbs.register_filtered_pool_info(registry, RESOURCE)
+    verbs.register_update(registry, RESOURCE)
+    verbs.register_rename(registry, RESOURCE)
+    verbs.register_delete(registry, RESOURCE)
+    ownership.register_chmod(registry, RESOURCE)
+    ownership.register_chown(registry, RESOURCE)
+    ownership.register_lock(registry, RESOURCE)
+    clusters.register_membership(registry, Network)
+    addresses.register(registry)
+
+
+def _allocate(call: Call, given: Given, cluster_id: int) -> int:
+    new = given.accept()
+    cluster_id = clusters.authorize_creation(call, Network.KIND, cluster_id)
+    verbs.check_restricted(call, RESOURCE, new)
+    name, ranges = new.get("NAME"), new.vectors("AR")
+    if not name:
+        raise internal("No NAME in template for Virtual Network.")
+    verbs.check_free_name(call, RESOURCE, name)
+    new.remove("NAME")
+    new.remove("AR")
+    new.set("SECURITY_GROUPS", new.get("SECURITY_GROUPS") or "0")
+    with Draft(call) as draft:
+        network = draft.insert(call.own(Network(name=name, template=new)))
+        clusters.join(draft, network, cluster_id)
+        for vector in ranges:
+            addresses.add_range(call, network, vector)
+        _normalize(network)
+        draft.add(*sealing.seal(call, Network.KIND, new, old=Template()))
+    return network.oid
+
+
+def _recover(call: Call, oid: int, operation: int) -> int:
+    call.load_authorized(Network, oid, Right.MANAGE)
+    if operation not in range(len(_RECOVERIES)):
+        raise action("Wrong recovery operation code")
+    raise internal(
+        f"Could not perform 'recover {_RECOVERIES[operation]}' on VN {oid}, wrong state READY."
+    )

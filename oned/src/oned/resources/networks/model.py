@@ -1,0 +1,125 @@
+"""A virtual network as it is stored, and as clients see it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import ClassVar
+
+from oned.config import restricted
+from oned.methods import checks
+from oned.methods.failures import internal, later
+from oned.resources.clusters import Member
+from oned.resources.networks.ranges import HELD, Range
+from oned.state import orders, xml
+from oned.state.acl import ObjectType
+from oned.state.elements import (
+    ID,
+    LOCK,
+    NAME,
+    OWNER,
+    PERMISSIONS,
+    TEMPLATE,
+    Element,
+    constant,
+    ids,
+    quoted,
+)
+from oned.state.objects import Kind
+
+_READY = "1"
+"""The only state: a bridge is created on a host when the first VM needs it there."""
+
+SIZE_MAX = 64 * 1024
+
+LATER = (
+    *("VLAN_ID", "AUTOMATIC_VLAN_ID", "OUTER_VLAN_ID", "AUTOMATIC_OUTER_VLAN_ID"),
+    *("VLAN_TAGGED_ID", "CVLANS", *restricted.FILTERS, *restricted.BANDWIDTH_LIMITS),
+    *("CONF", "BRIDGE_CONF", "OVS_BRIDGE_CONF", "IP_LINK_CONF", "EXTERNAL", "IP6"),
+)
+
+_RANGES = Element(
+    "ranges",
+    "AR_POOL",
+    lambda ranges: f"<AR_POOL>{''.join([each.stored() for each in ranges])}</AR_POOL>",
+    lambda body: [Range.read(each) for each in body.nested("AR_POOL")],
+)
+
+
+def check_link(values: checks.Values) -> None:
+    """Check what a network, an address range or a NIC says about the link to the guest."""
+    if values.get("VN_MAD", "") not in {"", "bridge", "dummy"}:
+        raise later("VN_MAD other than bridge and dummy")
+    checks.refuse_later(values, *LATER, SECURITY_GROUPS="0", BRIDGE_TYPE="linux", MTU="1500")
+    for key in ("BRIDGE", "PHYDEV"):
+        checks.match(values, key, r"\w[\w.-]{0,14}", "an interface name of up to 15 characters")
+
+
+@dataclass(slots=True, kw_only=True)
+class Network(Member):
+    """A virtual network; ``bridge``, ``vn_mad`` and ``phydev`` repeat what its template says."""
+
+    KIND: ClassVar[Kind] = Kind(
+        type=ObjectType.NET,
+        root="VNET",
+        elements=(
+            *(ID, *OWNER, NAME, LOCK, PERMISSIONS, ids("clusters"), quoted("bridge")),
+            *(constant("BRIDGE_TYPE", "linux"), constant("STATE", _READY)),
+            *(constant("PREV_STATE", _READY), constant("PARENT_NETWORK_ID")),
+            *(constant("TEMPLATE_ID", "-1"), quoted("vn_mad"), quoted("phydev")),
+            *(constant("VLAN_ID"), constant("OUTER_VLAN_ID"), constant("VLAN_ID_AUTOMATIC", "0")),
+            *(constant("OUTER_VLAN_ID_AUTOMATIC", "0"), constant("USED_LEASES")),
+            *(constant("VROUTERS"), constant("UPDATED_VMS"), constant("OUTDATED_VMS")),
+            *(constant("UPDATING_VMS"), constant("ERROR_VMS"), TEMPLATE, _RANGES),
+        ),
+        taken_by="NET",
+        per_owner=True,
+        called="virtual network",
+        stored_in="network_pool",
+        level=orders.LEVEL,
+    )
+
+    bridge: str = ""
+    vn_mad: str = ""
+    phydev: str = ""
+    ranges: list[Range] = field(default_factory=list)
+
+    @property
+    def used_leases(self) -> int:
+        return sum(len(each.leases) for each in self.ranges)
+
+    @property
+    def vms(self) -> set[int]:
+        """Those that have a lease."""
+        return {vm for each in self.ranges for vm in each.leases.values()} - {HELD}
+
+    def range(self, range_id: int) -> Range | None:
+        return next((each for each in self.ranges if each.id == range_id), None)
+
+    def attribute(self, range_id: int, name: str) -> str:
+        """The value in an address range, else that of the network."""
+        found = self.range(range_id)
+        return (found.values().get(name) if found else "") or self.template.get(name)
+
+    def shown(self, is_visible: Callable[[int], bool] | None) -> str:
+        """The body for a client, with the leases of the visible VMs; with no leases for None."""
+        ranges = "".join([each.shown(is_visible) for each in self.ranges])
+        computed = {
+            "USED_LEASES": f"<USED_LEASES>{self.used_leases}</USED_LEASES>",
+            "UPDATED_VMS": xml.ids(
+                "UPDATED_VMS", filter(is_visible, self.vms) if is_visible else ()
+            ),
+            "AR_POOL": f"<AR_POOL>{ranges}</AR_POOL>",
+        }
+        parts = [
+            computed.get(each.tag) or each.write(getattr(self, each.name, None))
+            for each in self.KIND.elements
+        ]
+        return f"<VNET>{''.join(parts)}</VNET>"
+
+
+def check_size(network: Network) -> None:
+    """Limit what users write into a network. Leases do not count: they have their own limit."""
+    texts = [key + value for each in network.ranges for key, value in each.attributes.items()]
+    if len(network.template.to_xml()) + sum(map(len, texts)) > SIZE_MAX:
+        raise internal(f"The attributes of a virtual network have {SIZE_MAX >> 10} KiB at most")

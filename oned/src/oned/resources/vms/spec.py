@@ -1,0 +1,148 @@
+"""From the template that a user wrote to what a VM is, and the images and leases that it holds."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+
+from oned.methods import checks, sealing
+from oned.methods.call import Call
+from oned.methods.draft import Draft
+from oned.methods.failures import internal
+from oned.resources import images
+from oned.resources.datastores import Datastore
+from oned.resources.vms import context, disks, hardware, nics
+from oned.resources.vms.model import Vm
+from oned.resources.vms.variables import Variables
+from oned.template import Template, Vector
+
+SIZE_MAX = 256 * 1024
+"""Of a new VM: each change of its state writes all of it to the log."""
+
+LATER = (
+    *("PCI", "NUMA_NODE", "NIC_ALIAS", "VMGROUP", "SCHED_ACTION", "SCHED_RANK", "SCHED_DS_RANK"),
+    *("RANK", "IOMMU", "TPM", "MEMORY_ENCRYPTION", "HYPERV_OPTIONS", "SPICE_OPTIONS", "DEPLOY_ID"),
+)
+
+_MOVED = (
+    *("TEMPLATE_ID", "EMULATOR", "TM_MAD_SYSTEM"),
+    *("MEMORY_RESIZE_MODE", "MEMORY_MAX", "MEMORY_SLOTS", "VCPU_MAX"),
+)
+_DROPPED = (
+    *("VMID", "SECURITY_GROUP_RULE", "AUTOMATIC_REQUIREMENTS"),
+    *("AUTOMATIC_DS_REQUIREMENTS", "AUTOMATIC_NIC_REQUIREMENTS"),
+)
+
+
+def resolve(draft: Draft, vm: Vm) -> None:
+    """Move what the server knows from ``vm.template`` to ``vm.spec``; take images and leases.
+
+    Raises:
+        Failure: the template is wrong, or the caller may not use what it names.
+    """
+    given = vm.template
+    _check_size(vm)
+    checks.refuse_later(given, *LATER, AS_UID=str(vm.uid), AS_GID=str(vm.gid), TM_MAD_SYSTEM="ssh")
+    checks.match(given, "EMULATOR", r"/[\w./+-]{1,255}", "an absolute path")
+    sealing.unseal(draft.call, Vm.KIND, given)  # a secret of a VM template may have variables
+    vm.spec.set("VMID", str(vm.oid))
+    for name in filter(given.get, _MOVED):
+        vm.spec.set(name, given.get(name))
+    for name in (*_MOVED, *_DROPPED):
+        given.remove(name)
+    hardware.resolve(vm, draft.call.fresh)
+
+    wanted_context = context.take(vm)
+    devices = {"NIC": nics.resolve(draft, vm), "DISK": disks.resolve(draft, vm, wanted_context)}
+    _set_boot_order(vm, devices)
+    for name, found in devices.items():
+        for device in found:
+            vm.spec.add(name, Vector(device))
+    _set_automatic_requirements(vm)
+
+    variables = Variables(draft, vm)
+    _expand_requirements(given, variables)
+    if wanted_context is not None:
+        vm.spec.set("CONTEXT", context.resolve(draft, vm, wanted_context, variables))
+    for template in (vm.spec, given):
+        sealing.check_own(draft.call, Vm.KIND, template, old=Template())
+        draft.add(*sealing.seal(draft.call, Vm.KIND, template, old=Template()))
+    _check_size(vm)
+
+
+def release(draft: Draft, vm: Vm, *, damaged: bool) -> None:
+    """Give images and leases back; ``damaged`` when persistent disks were not saved."""
+    nics.release(draft, vm)
+    for oid in _ids(vm, "IMAGE_ID"):
+        images.release(draft, oid, vm.oid, damaged=damaged)
+
+
+def clusters(call: Call, vm: Vm) -> frozenset[int] | None:
+    """The clusters that have all datastores and networks of a VM now; None when it needs none."""
+    found = [call.load(Datastore, oid).clusters for oid in _ids(vm, "DATASTORE_ID")]
+    found += [network.clusters for network in nics.networks(call, vm).values()]
+    return frozenset(set.intersection(*found)) if found else None
+
+
+def _ids(vm: Vm, key: str) -> list[int]:
+    """Of the images of a VM, or of their datastores."""
+    return sorted({int(disk[key]) for disk in vm.spec.vectors("DISK") if "IMAGE_ID" in disk})
+
+
+def _check_size(vm: Vm) -> None:
+    if len(vm.body()) > SIZE_MAX:
+        raise internal(f"The template of a new VM has {SIZE_MAX >> 10} KiB at most")
+
+
+def _set_boot_order(vm: Vm, devices: dict[str, list[dict[str, str]]]) -> None:
+    names = hardware.section(vm, "OS").get("BOOT", "").replace(",", " ").upper().split()
+    for order, name in enumerate(dict.fromkeys(names), 1):
+        found = re.fullmatch(r"(DISK|NIC)([0-9]{1,4})", name)
+        if not found:
+            raise internal("Wrong OS/BOOT value. It must be a list such as disk0,nic0")
+        kind, number = found[1], int(found[2])
+        if number >= len(devices[kind]):
+            raise internal(f"Wrong OS/BOOT value. Device with {kind}_ID {number} not found")
+        devices[kind][number]["ORDER"] = str(order)
+
+
+def _expand_requirements(given: Template, variables: Variables) -> None:
+    if len(given.values("SCHED_REQUIREMENTS")) > 1:
+        raise internal("Only one SCHED_REQUIREMENTS attribute can be defined.")
+    if text := given.get("SCHED_REQUIREMENTS") or given.get("REQUIREMENTS"):
+        given.set("SCHED_REQUIREMENTS", variables.expand(text))
+    given.remove("REQUIREMENTS")
+
+
+def _common_clusters(vm: Vm) -> list[int]:
+    """Those of a new VM; none when any will do."""
+    common: set[int] = set()
+    for name, holder in (("DISK", "Datastore"), ("NIC", "Network")):
+        for number, device in enumerate(vm.spec.vectors(name)):
+            if name == "DISK" and "IMAGE_ID" not in device:
+                continue
+            own = {int(oid) for oid in device.get("CLUSTER_ID", "").split(",") if oid}
+            subject = f"{holder} for {name} {number}"
+            if not own:
+                raise internal(f"Missing clusters. {subject} is not in any cluster")
+            if common and common.isdisjoint(own):
+                raise internal(
+                    f"Incompatible clusters in {name}. {subject} is not in the same cluster as the"
+                    f" one used by other VM elements (cluster {','.join(map(str, sorted(common)))})"
+                )
+            common = common & own if common else own
+    return sorted(common)
+
+
+def _any_of(test: str, oids: Iterable[int]) -> str:
+    return f"({' | '.join([f'{test} {oid}' for oid in oids])})"
+
+
+def _set_automatic_requirements(vm: Vm) -> None:
+    """For clients to show. The scheduler asks ``clusters``, which follows later changes."""
+    of_host = "!(PIN_POLICY = PINNED)"
+    if common := _common_clusters(vm):
+        of_host = f"{_any_of('CLUSTER_ID =', common)} & {of_host}"
+        for name in ("AUTOMATIC_DS_REQUIREMENTS", "AUTOMATIC_NIC_REQUIREMENTS"):
+            vm.spec.set(name, _any_of('"CLUSTERS/ID" @>', common))
+    vm.spec.set("AUTOMATIC_REQUIREMENTS", of_host)

@@ -1,0 +1,81 @@
+"""What a host is told to do for a VM that has a history record."""
+
+from __future__ import annotations
+
+from oned.agent.protocol import Boot, Bridge, Disk, Machine, Prepare, Save
+from oned.methods import checks
+from oned.methods.call import Call
+from oned.resources import images
+from oned.resources.datastores import Datastore
+from oned.resources.hosts import Host
+from oned.resources.images import Image
+from oned.resources.vms import disks, domain, hardware
+from oned.resources.vms.model import Vm
+from oned.template import Vector
+
+
+def machine(call: Call, vm: Vm) -> Machine:
+    assert vm.record is not None
+    return Machine(
+        directory=f"{call.load(Datastore, vm.record.ds_id).base_path}/{vm.oid}",
+        domain=f"one-{vm.oid}",
+        uuid=hardware.section(vm, "OS")["UUID"],
+    )
+
+
+def prepare(call: Call, vm: Vm) -> Prepare:
+    files = [_file(call, disk) for disk in vm.spec.vectors("DISK")]
+    return Prepare(action="prepare", machine=machine(call, vm), disks=files)
+
+
+def boot(call: Call, vm: Vm) -> Boot:
+    """Secrets of the context stay encrypted: an order is stored."""
+    assert vm.record is not None
+    where, context = machine(call, vm), hardware.section(vm, "CONTEXT")
+    bridges = {
+        nic["BRIDGE"]: Bridge(name=nic["BRIDGE"], phydev=nic.get("PHYDEV", ""))
+        for nic in vm.spec.vectors("NIC")
+        if nic["VN_MAD"] == "bridge"
+    }
+    drives = [_drive(call, disk) for disk in vm.spec.vectors("DISK")]
+    return Boot(
+        action="boot",
+        machine=where,
+        xml=domain.build_xml(vm, where, drives, call.load(Host, vm.record.hid).template),
+        bridges=list(bridges.values()),
+        context_disk=disks.file_name(context) if context else "",
+        context=dict(context),
+    )
+
+
+def save(call: Call, vm: Vm) -> Save | None:
+    """None when the VM has no persistent disk."""
+    targets = {
+        disks.file_name(disk): images.location(call, image)
+        for disk in vm.spec.vectors("DISK")
+        if checks.is_yes(disk, "SAVE") and (image := _image(call, disk))
+    }
+    return Save(action="save", machine=machine(call, vm), disks=targets) if targets else None
+
+
+def _image(call: Call, disk: Vector) -> Image | None:
+    """As it is now: one that was being imported when the VM was created had no format yet."""
+    return call.load(Image, int(disk["IMAGE_ID"])) if "IMAGE_ID" in disk else None
+
+
+def _file(call: Call, disk: Vector) -> Disk:
+    image = _image(call, disk)
+    filesystem = "swap" if disk["TYPE"].lower() == "swap" else disk.get("FS", "")
+    return Disk(
+        name=disks.file_name(disk),
+        source=images.location(call, image) if image else None,
+        format=image.format if image else disk["FORMAT"],
+        size_mb=int(disk["SIZE"]),
+        filesystem="" if image else filesystem,
+    )
+
+
+def _drive(call: Call, disk: Vector) -> domain.Drive:
+    if image := _image(call, disk):
+        return domain.Drive(disk, image.format, is_system=image.type == images.Type.OS)
+    return domain.Drive(disk, disk["FORMAT"])
