@@ -15,7 +15,7 @@ from prometheus_client import REGISTRY, CollectorRegistry
 
 import onezone_operator.cleaner.service  # what they define is in REGISTRY then
 import onezone_operator.handlers.metrics  # noqa: F401
-from oned import node
+from oned import controller, node
 from oned.telemetry.metrics import Metrics
 
 FILES = commands.ROOT / "charts" / "onezone-operator" / "files"
@@ -46,6 +46,7 @@ def registries() -> dict[str, CollectorRegistry]:
     """Program -> what it exports of its own accord, in order of definition."""
     server = Metrics("server", process=False).registry
     node.Metrics(server)
+    controller.Metrics(server)
     return {"oned": server, "onezone-operator": REGISTRY}
 
 

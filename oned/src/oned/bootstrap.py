@@ -13,7 +13,7 @@ from oned.resources.acls import FIRST_RULES, group_rules
 from oned.resources.catalogue import LATEST, MODELS
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.datastores.attributes import first_datastores
-from oned.state import counters, history, levels, orders, recognition, rules, services
+from oned.state import counters, history, levels, orders, recognition, rules, series, services
 from oned.state.callers import ONEADMIN, USERS_GROUP
 from oned.state.disclosure import TOKEN_PASSWORD
 from oned.state.entry import Change, Reader, Statement
@@ -135,7 +135,7 @@ def _gained(after: int, level: int, config: Config, content: _Content) -> tuple[
 
 def _for_vms(config: Config, content: _Content) -> Iterator[Statement]:
     """The counter of orders, the first datastores, and the rules that let groups run VMs."""
-    yield counters.start(orders.TABLE, 0)
+    yield from (counters.start(table, 0) for table in (orders.TABLE, series.LOG.table))
     cluster = content.default_cluster or Cluster.first()[0]
     for datastore in first_datastores(config, content.oneadmin, ONEADMIN_GROUP_NAME):
         cluster.datastores.add(datastore.oid)

@@ -16,10 +16,12 @@ from pathlib import Path
 import structlog
 import uvloop
 
-from oned import founding, identity, pki, private, services, tls
+from oned import controller, founding, identity, pki, private, services, tls
 from oned.api.server import ApiServer
 from oned.bootstrap import bootstrap_change
 from oned.config import Config, Environment
+from oned.controller import Controller
+from oned.drivers.builtin import drivers
 from oned.errors import (
     DatabaseDamaged,
     DatabaseFailed,
@@ -37,7 +39,7 @@ from oned.listener import raise_descriptor_limit
 from oned.node import Metrics, Node, Observers, Settings
 from oned.pki import ssh
 from oned.raft.timing import Options
-from oned.raft.types import Configuration, ServerId
+from oned.raft.types import Configuration, ServerId, Term
 from oned.storage.backends import open_store
 from oned.storage.store import Store
 from oned.telemetry import destinations, logs, systemd
@@ -245,6 +247,7 @@ class _Parts:
     api: ApiServer
     admin: AdminServer
     hooks: HookRunner
+    cloud: Controller
 
 
 def _settings(config: Config, environment: Environment) -> Settings:
@@ -280,9 +283,19 @@ def _build(config: Config, environment: Environment, store: Store) -> _Parts:
         server_id=lambda: int(node.core.server_id),
         report=metrics.hook,
     )
+
+    def leading(term: Term) -> None:
+        hooks.became_leader(term)
+        cloud.leading(term)
+
+    def following(term: Term) -> None:
+        hooks.became_follower(term)
+        cloud.following(term)
+
     observers = Observers(
-        leading=hooks.became_leader,
-        following=hooks.became_follower,
+        leading=leading,
+        following=following,
+        followed=controller.FOLLOWED,
         troubles=floating.troubles,
         installed=lambda: node.spawn(
             asyncio.to_thread(services.provide, environment.var, node.store)
@@ -337,7 +350,10 @@ def _build(config: Config, environment: Environment, store: Store) -> _Parts:
         certificates=api_certificates,
         keys=(environment.key_file, config.peer.directory / environment.key_file.name),
     )
-    return _Parts(store, node, peers, api, admin, hooks)
+    cloud = Controller(api.changes, drivers(environment.ssh_directory))
+    controller.Metrics(metrics.registry, cloud.ages)
+    observers.changed = cloud.changed
+    return _Parts(store, node, peers, api, admin, hooks, cloud)
 
 
 def _is_confirmed(node: Node) -> bool:
@@ -502,5 +518,6 @@ async def _stop(parts: _Parts) -> None:
     await parts.hooks.close()
     await parts.api.stop()
     await parts.node.stop()
+    await parts.cloud.close()
     await parts.admin.stop()
     parts.store.close()

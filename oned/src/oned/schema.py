@@ -20,7 +20,7 @@ from sqlalchemy import (
 )
 
 from oned.resources.catalogue import MODELS
-from oned.state import orders, vlans
+from oned.state import orders, series, vlans
 from oned.state.objects import Kind
 
 metadata = MetaData()
@@ -101,6 +101,16 @@ open_orders = Table(
     Column("body", Text, nullable=False),
 )
 
+vm_history, vm_log = (
+    Table(
+        each.table,
+        metadata,
+        Column("oid", Integer, primary_key=True, autoincrement=False),
+        Column("body", Text, nullable=False),
+    )
+    for each in (series.HISTORY, series.LOG)
+)
+
 pool_control = Table(
     "pool_control",
     metadata,
@@ -131,12 +141,16 @@ REPLICATED = (
     group_quotas,
     group_vlans,
     open_orders,
+    vm_history,
+    vm_log,
     pool_control,
     db_versioning,
     system_attributes,
 )
 
-LEVELS = {vlans.RULES.table: vlans.LEVEL, orders.TABLE: orders.LEVEL}
+LEVELS = {vlans.RULES.table: vlans.LEVEL} | {
+    str(table.name): orders.LEVEL for table in (open_orders, vm_history, vm_log)
+}
 """From which level on a zone has a table that is no pool, if that is not the first one."""
 
 logdb = Table(

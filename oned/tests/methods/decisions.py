@@ -9,6 +9,7 @@ from oned.methods.call import Call
 from oned.methods.draft import Draft
 from oned.resources.catalogue import all_methods
 from oned.state.callers import Caller
+from oned.state.observed import Observed
 from oned.state.rules import Rules
 from oned.storage import tables
 
@@ -26,6 +27,7 @@ class Known:
     """
 
     cipher = None
+    observed = Observed()
 
     def __init__(self) -> None:
         space = {"total_mb": 100_000, "used_mb": 0, "free_mb": 100_000}
@@ -76,6 +78,12 @@ class Known:
         """The answer of a call, whose changes are made."""
         answer, changes = decided(self, caller, method, *arguments)
         self.write(changes)
+        return answer
+
+    def decide(self, decision, *arguments):
+        """The same for a decision of the leader itself."""
+        answer = decision(call := new_call(self, ONEADMIN), *arguments)
+        self.write(call.changes)
         return answer
 
     @contextmanager

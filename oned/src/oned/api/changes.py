@@ -8,13 +8,14 @@ queued, so that what was read is still true when the change is made.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Concatenate, ParamSpec, TypeVar
 
+from oned.agent.protocol import Query, Result
 from oned.api import templates
 from oned.api.effects import Effects
-from oned.api.facts import Gathered, Unread
+from oned.api.facts import Current, Gathered, Unasked, Unread
 from oned.api.holds import CHANGE_MAX, Hold, Room
 from oned.api.pending import Pending
 from oned.api.services import Services
@@ -25,9 +26,13 @@ from oned.methods.failures import ZONE_DISABLED, Failure, internal
 from oned.methods.registry import Method
 from oned.raft.types import Role, Term
 from oned.state import rows, users, zones
-from oned.state.callers import Caller
+from oned.state.callers import SERVER, Caller
 from oned.state.entry import Change, Statement
+from oned.state.orders import Target
 from oned.state.rows import Key
+
+P = ParamSpec("P")
+T = TypeVar("T")
 
 ROUNDS_MAX = 100
 """How often a call is decided before it is refused as busy."""
@@ -48,16 +53,43 @@ class Decision:
     error: Exception | None = None
 
 
+async def _no_hosts(target: Target, _query: Query) -> Result:
+    return Result(outcome="failed", message=f"this server has no driver {target.driver}")
+
+
 class Changes:
-    """Carries out the calls that change something. One for each server."""
+    """Carries out the calls that change something, and the leader's own decisions.
+
+    Attributes:
+        ask: gets the answer of a host that a decision needs.
+    """
 
     def __init__(self, services: Services) -> None:
-        self._services = services
+        self.services = services
+        self.ask: Callable[[Target, Query], Awaitable[Result]] = _no_hosts
         self._effects = Effects(services.database)
         self._pending = Pending()
         self._room = Room()
         self._term = Term(-1)
         self._ids: dict[str, int] = {}
+
+    def read(self, look: Callable[Concatenate[Call, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """What a function finds in the tables as they are."""
+        call = self.services.call(look.__name__, SERVER, Current(self.services))
+        return look(call, *args, **kwargs)
+
+    async def decide(
+        self, decision: Callable[Concatenate[Call, P], None], *args: P.args, **kwargs: P.kwargs
+    ) -> None:
+        """Carry out a decision of the server itself, as a call is: see ``carry_out``."""
+
+        def handler(call: Call) -> str:
+            decision(call, *args, **kwargs)
+            return ""
+
+        await self.carry_out(
+            Method.internal(decision.__name__, handler), [], SERVER, lambda: SERVER
+        )
 
     async def carry_out(
         self,
@@ -79,11 +111,15 @@ class Changes:
         """
         if await templates.read(method, arguments):
             caller = authenticate()
+        replies: dict[str, Result] = {}
         with Hold(self._pending, self._room, caller.uid) as hold:
             for _ in range(ROUNDS_MAX):
-                decision = self._decide(method, arguments, caller, hold.row)
+                decision = self._decide(method, arguments, caller, hold.row, replies)
                 if isinstance(decision, Key):
                     await hold.wait_for(decision)
+                elif isinstance(decision, Unasked):
+                    hold.release()
+                    replies[decision.key] = await self.ask(decision.target, decision.query)
                 elif (size := _size(decision.call.changes)) > hold.size:
                     del decision  # who waits holds no more than the call itself
                     await hold.make_room(size)
@@ -103,10 +139,15 @@ class Changes:
         return decision.answer
 
     def _decide(
-        self, method: Method, arguments: list[Any], caller: Caller, mine: Key | None
-    ) -> Decision | Key:
-        """What a call comes to by what is true now, or what is about to change in it."""
-        services = self._services
+        self,
+        method: Method,
+        arguments: list[Any],
+        caller: Caller,
+        mine: Key | None,
+        replies: dict[str, Result],
+    ) -> Decision | Key | Unasked:
+        """What a call comes to by what is true now, or what it has to wait for."""
+        services = self.services
         status = services.database.status()
         if not status.serving or status.role not in (Role.LEADER, Role.SOLO):
             raise NotLeader("leadership was lost while the call waited")
@@ -118,7 +159,7 @@ class Changes:
             Key(users.KIND.table, "oid", caller.uid),
             Key(zones.KIND.table, "oid", services.config.federation.zone_id),
         }
-        facts = Gathered(services, self._ids, read)
+        facts = Gathered(services, self._ids, read, replies)
         call = services.call(method.name, caller, facts)
         decision = None
         while decision is None:
@@ -133,6 +174,8 @@ class Changes:
             except Unread as unread:
                 facts.gather(unread.question)
                 call = call.again()
+            except Unasked as unasked:
+                return unasked
             except (Failure, TemplateError, ProposalError) as error:
                 decision = Decision(call.again(), status.term, error=error)
             busy = self._pending.first(read, mine=mine)
@@ -151,7 +194,7 @@ class Changes:
         call = decision.call
         if not call.changes:
             return None
-        change = self._services.database.propose(
+        change = self.services.database.propose(
             Change(call.changes), term=decision.term, configuration=call.configuration
         )
         self._ids |= call.ids

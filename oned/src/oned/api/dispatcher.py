@@ -104,7 +104,7 @@ class Dispatcher:
         self._registry = registry
         self._forwarder = forwarder
         self._requests = requests
-        self._changes = Changes(services)
+        self.changes = Changes(services)
         self._long_answers = LongAnswers()
         self._heavy_seconds = services.config.raft.election_timeout_ms / 2000
         self.is_stopping = False
@@ -284,7 +284,7 @@ class Dispatcher:
         services.check_level(method)
         arguments = method.bind(parsed.parameters[1:])
         if method.writes:
-            return await self._changes.carry_out(
+            return await self.changes.carry_out(
                 method,
                 arguments,
                 caller,

@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Generator, Mapping
 from typing import Final
 
+from oned.agent.protocol import Query, Result
 from oned.api.services import Services
 from oned.state import rows
 from oned.state.encryption import AttributeCipher
 from oned.state.entry import Row, Statement, Value
+from oned.state.orders import Target
 from oned.state.rows import Key
 from oned.state.rules import TABLE as RULES
 from oned.state.rules import Rules
@@ -18,6 +20,7 @@ class Current:
     """The tables at the moment of each read, for a call that changes nothing."""
 
     def __init__(self, services: Services) -> None:
+        self.observed = services.observed
         self._services = services
 
     def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:
@@ -33,6 +36,9 @@ class Current:
     @property
     def cipher(self) -> AttributeCipher | None:
         return self._services.vault.cipher()
+
+    def ask(self, _target: Target, _query: Query) -> Result:
+        raise AssertionError("only a call that writes may ask a host")
 
     def last_id(self, _table: str) -> int | None:
         return None
@@ -53,6 +59,15 @@ class Unread(Exception):
         self.question = question
 
 
+class Unasked(Exception):
+    """A decision needs the answer of a host: wait for it, then read and decide again."""
+
+    def __init__(self, target: Target, query: Query) -> None:
+        super().__init__()
+        self.target, self.query = target, query
+        self.key = repr((target, query))
+
+
 class Gathered:
     """What was read for a decision. It reads nothing itself, and raises ``Unread`` instead.
 
@@ -60,12 +75,21 @@ class Gathered:
         services: where it is read.
         ids: the last ones that this leader gave, by table.
         keys: rows that the decision rests on from the start.
+        replies: what hosts have answered to this call, by ``Unasked.key``.
 
     Attributes:
         keys: all that it rests on.
     """
 
-    def __init__(self, services: Services, ids: Mapping[str, int], keys: set[Key]) -> None:
+    def __init__(
+        self,
+        services: Services,
+        ids: Mapping[str, int],
+        keys: set[Key],
+        replies: Mapping[str, Result],
+    ) -> None:
+        self.observed = services.observed
+        self._replies = replies
         self.keys = keys
         self._services = services
         self._rules = services.rules
@@ -102,6 +126,12 @@ class Gathered:
         if not self._has_cipher:
             raise Unread(_KEY)
         return self._cipher
+
+    def ask(self, target: Target, query: Query) -> Result:
+        unasked = Unasked(target, query)
+        if unasked.key not in self._replies:
+            raise unasked
+        return self._replies[unasked.key]
 
     def last_id(self, table: str) -> int | None:
         return self._ids.get(table)

@@ -87,8 +87,7 @@ class Hold:
         Raises:
             Busy: too many calls wait.
         """
-        self._leave_row()
-        self._give_room()
+        self.release()
         await self._room.take(self._uid, size)
         self.size = size
 
@@ -97,6 +96,11 @@ class Hold:
         uid, size, self.size = self._uid, self.size, LARGE_CHANGE
         if size > LARGE_CHANGE:
             change.add_done_callback(lambda _: self._room.give(uid, size))
+
+    def release(self) -> None:
+        """Hold nothing any more."""
+        self._leave_row()
+        self._give_room()
 
     def _leave_row(self) -> None:
         if self.row is not None:
@@ -112,5 +116,4 @@ class Hold:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self._leave_row()
-        self._give_room()
+        self.release()

@@ -114,6 +114,7 @@ class ApiServer:
         self._dispatcher = Dispatcher(
             services, registry or all_methods(), self._forwarder, requests
         )
+        self.changes = self._dispatcher.changes
         self._backups = backups.Backups(database, services.authenticator, backup)
         self._rejected = rejected or _ignore
         self._bodies = Bodies(

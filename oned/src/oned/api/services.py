@@ -19,6 +19,7 @@ from oned.methods.registry import Method
 from oned.state import attributes, levels, rules, zones
 from oned.state.callers import Caller
 from oned.state.entry import Reader
+from oned.state.observed import Observed
 from oned.state.rules import Rules
 
 T = TypeVar("T")
@@ -65,6 +66,7 @@ class Services:
     ) -> None:
         self.database = database
         self.config = config
+        self.observed = Observed()
         self.turns = Turns()
         self.vault = Vault(keys)
         self.authenticator = Authenticator(
@@ -109,6 +111,10 @@ class Services:
         )
         raise action(f"{method.name} works once all servers of the zone know it: {reason}")
 
+    def now(self) -> int:
+        """Seconds since the epoch."""
+        return int(self._clock())
+
     def call(self, method: str, caller: Caller, facts: Facts) -> Call:
         """A call that begins now."""
         return Call(
@@ -117,6 +123,6 @@ class Services:
             facts=facts,
             servers=self.database,
             config=self.config,
-            now=int(self._clock()),
+            now=self.now(),
             fresh=secrets.token_hex(32),
         )

@@ -291,6 +291,26 @@ class GroupRightsSettings:
     datastores: str = _single("DEFAULT_VDC_CLUSTER_DATASTORE_ACL", kinds.RIGHTS, "USE")
 
 
+@dataclass(frozen=True, slots=True)
+class VncPortSettings:
+    """VNC_PORTS.
+
+    Attributes:
+        start: a VM gets this port plus its ID, or the next one that is free on its host.
+    """
+
+    start: int = _single("START", kinds.Integer(1024, 64000), 5900)
+
+
+@dataclass(frozen=True, slots=True)
+class VmOperationSettings:
+    """Which right each operation on a VM needs; MANAGE where none is named."""
+
+    admin: str = _single("VM_ADMIN_OPERATIONS", kinds.Text(), "delete, recover, retry, deploy")
+    manage: str = _single("VM_MANAGE_OPERATIONS", kinds.Text(), "")
+    use: str = _single("VM_USE_OPERATIONS", kinds.Text(), "")
+
+
 VM_OPERATIONS = ("VM_USE_OPERATIONS", "VM_MANAGE_OPERATIONS", "VM_ADMIN_OPERATIONS")
 
 DEFAULT_RESTRICTED = {
@@ -347,6 +367,16 @@ class Config:
     )
     images: ImageSettings = _group(ImageSettings)
     group_rights: GroupRightsSettings = _group(GroupRightsSettings)
+    monitoring_interval_host_seconds: int = _single(
+        "MONITORING_INTERVAL_HOST", kinds.Integer(1), 30
+    )
+    monitoring_interval_datastore_seconds: int = _single(
+        "MONITORING_INTERVAL_DATASTORE", kinds.Integer(1), 300
+    )
+    shutdown_timeout_seconds: int = _single("SHUTDOWN_TIMEOUT", kinds.Integer(1), 180)
+    vm_submit_on_hold: bool = _single("VM_SUBMIT_ON_HOLD", kinds.YesNo(), False)
+    vm_operations: VmOperationSettings = _group(VmOperationSettings)
+    vnc_ports: VncPortSettings = _section("VNC_PORTS", VncPortSettings)
     log: LogSettings = _section("LOG", LogSettings)
     database: DatabaseSettings = _section("DB", DatabaseSettings)
     federation: FederationSettings = _section("FEDERATION", FederationSettings)

@@ -20,6 +20,7 @@ from oned.state.callers import ONEADMIN, Caller
 from oned.state.encryption import AttributeCipher
 from oned.state.entry import Reader, Statement
 from oned.state.objects import PoolObject
+from oned.state.observed import Observed
 from oned.state.orders import Target
 from oned.state.permissions import Permissions, Right
 from oned.state.rules import Rules
@@ -64,6 +65,11 @@ class Facts(Reader, Protocol):
     @property
     def cipher(self) -> AttributeCipher | None:
         """Of encrypted attributes; None while this server has no key."""
+        ...
+
+    @property
+    def observed(self) -> Observed:
+        """What this server sees of hosts while it leads; to show, not to decide by."""
         ...
 
     def ask(self, target: Target, query: Query) -> Result:

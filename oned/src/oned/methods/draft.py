@@ -57,7 +57,7 @@ class Draft:
 
     def insert(self, new: T) -> T:
         """Give a new object its id; it may still be changed."""
-        new.oid = self._new_id(new.KIND.table)
+        new.oid = self.new_id(new.KIND.table)
         return self.row((type(new), new.oid), lambda: new, lambda it: [it.insert()])
 
     def remove(self, found: PoolObject, *statements: Statement) -> None:
@@ -82,7 +82,7 @@ class Draft:
 
         ``created`` is when the object was: a restored database gives ids a second time.
         """
-        kind, sequence = subject.KIND.root, self._new_id(orders.TABLE)
+        kind, sequence = subject.KIND.root, self.new_id(orders.TABLE)
         order = Order(
             id=f"{sequence}-{self.call.fresh[-12:]}",
             subject=f"{orders.name(kind, subject.oid)}-{created}",
@@ -93,7 +93,7 @@ class Draft:
         row = OpenOrder(kind, subject.oid, target, self.call.now, order, purpose)
         self.add(orders.delete(kind, subject.oid), row.insert())
 
-    def _new_id(self, table: str) -> int:
+    def new_id(self, table: str) -> int:
         oid, counter = self.call.new_id(table)
         self.add(counter)
         return oid

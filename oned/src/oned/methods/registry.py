@@ -114,6 +114,22 @@ class Method:
     level: int
     help: str
 
+    @classmethod
+    def internal(cls, name: str, handler: Handler) -> Method:
+        """One that writes for the server itself, and is in no registry."""
+        return cls(
+            name,
+            handler,
+            (),
+            Where.LEADER,
+            writes=True,
+            linearizable=False,
+            when_disabled=True,
+            rights=(),
+            level=1,
+            help="",
+        )
+
     def bind(self, values: Sequence[Value]) -> list[Any]:
         """Typed and complete arguments from the parameters after the session.
 

@@ -99,7 +99,7 @@ class Resource(Generic[T]):
         self_id: of the caller's own object, that the id -1 means; None where it means nothing.
         delete_blocker: why an object cannot be deleted now; None when it can.
         cascade: what else changes when an object is deleted. What names it goes in any case.
-        renamed: what else changes with an object's name.
+        changed: what else changes with an object's name or template.
         keep: puts into a new template what the caller does not see of the old one.
         normalize: puts a model in order after its template was changed.
         updated: the same where that depends on the call or on the former template; it may refuse.
@@ -118,7 +118,7 @@ class Resource(Generic[T]):
     self_id: Callable[[Call], int] | None = None
     delete_blocker: Callable[[Call, T], str | None] = _no_delete_blocker
     cascade: Callable[[Call, T], tuple[Statement, ...]] = _nothing_else
-    renamed: Callable[[Call, T], tuple[Statement, ...]] = _nothing_else
+    changed: Callable[[Call, T], tuple[Statement, ...]] = _nothing_else
     keep: Callable[[Call, T, Template], None] = _no_action
     normalize: Callable[[T], None] = _unchanged
     updated: Callable[[Call, T, Template], None] = _no_action

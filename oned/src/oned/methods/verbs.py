@@ -179,7 +179,7 @@ def register_update(registry: Registry, resource: Resource[T]) -> None:
         resource.updated(call, found, old)
         sealed = sealing.seal(call, resource.kind, new, old=old)
         check_quota(found)
-        call.change(*sealed, found.update())
+        call.change(*sealed, *resource.changed(call, found), found.update())
         return oid
 
     registry.write(
@@ -198,11 +198,13 @@ def _last_ones(template: Template) -> Template:
     return Template.stored(template.attributes(name)[-1] for name in template.names())
 
 
-def check_restricted(call: Call, resource: Resource[T], new: Template) -> None:
+def check_restricted(
+    call: Call, resource: Resource[T], new: Template, *, called: str = "Template"
+) -> None:
     """Refuse a new object with attributes that only oneadmin's group may set."""
     path = _changed_restricted(call, resource, Template(), new)
     if path:
-        raise unauthorized(call.caller.uid, f"Template includes a restricted attribute {path}")
+        raise unauthorized(call.caller.uid, f"{called} includes a restricted attribute {path}")
 
 
 def _changed_restricted(
@@ -268,7 +270,7 @@ def register_rename(registry: Registry, resource: Resource[T]) -> None:
         if fault:
             raise action(fault)
         found.name = name
-        call.change(found.update(), *resource.renamed(call, found))
+        call.change(*resource.changed(call, found), found.update())
         return oid
 
     registry.write(

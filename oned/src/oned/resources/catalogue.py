@@ -37,6 +37,7 @@ def all_methods() -> Registry:
     registry = Registry()
     for module in _MODULES:
         kinds = [model.KIND for model in MODELS if _is_in(model, module.__name__)]
-        with registry.since(max((kind.level for kind in kinds), default=1)):
-            module.register(registry)
+        if hasattr(module, "register"):
+            with registry.since(max((kind.level for kind in kinds), default=1)):
+                module.register(registry)
     return registry

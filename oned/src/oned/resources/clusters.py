@@ -92,7 +92,6 @@ def register(registry: Registry) -> None:
     )
     verbs.register_info(registry, RESOURCE, where=Where.LEADER)
     verbs.register_pool_info(registry, RESOURCE)
-    verbs.register_update(registry, RESOURCE)
     verbs.register_delete(registry, RESOURCE)
 
 

@@ -23,4 +23,8 @@ def write(name: str, body: str, *, exists: bool) -> Statement:
 
 def put(name: str, body: str) -> tuple[Statement, ...]:
     """Let ``body`` stand under ``name``, whatever stood there."""
-    return rows.delete(TABLE, by="name")(name), write(name, body, exists=False)
+    return delete(name), write(name, body, exists=False)
+
+
+def delete(name: str) -> Statement:
+    return rows.delete(TABLE, by="name")(name)

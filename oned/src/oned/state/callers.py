@@ -38,3 +38,7 @@ class Caller:
     def is_admin(self) -> bool:
         """Whether permissions and rules do not matter (locks still do)."""
         return ONEADMIN in self.groups or (self.uid == ONEADMIN and not self.restricted)
+
+
+SERVER = Caller(ONEADMIN, ONEADMIN, "oneadmin", "oneadmin", frozenset({ONEADMIN}), umask=0o177)
+"""The leader, when it acts by itself."""

@@ -6,6 +6,7 @@ they are stored. Bodies, tables, counters and the statements of a change are mad
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import dataclass, field
 from typing import ClassVar, Self
 
@@ -177,6 +178,12 @@ class PoolObject:
     def load(cls, reader: Reader, oid: int) -> Self | None:
         found = reader.rows(*rows.select(cls.KIND.table, "body", by="oid")(oid))
         return cls.parse(str(found[0][0])) if found else None
+
+    @classmethod
+    def load_all(cls, reader: Reader, oids: Collection[int]) -> list[Self]:
+        """With one read, in the order of their ids: a decision starts again for each read."""
+        found = reader.rows(*rows.select_all(cls.KIND.table)(str(sorted(oids)))) if oids else []
+        return [cls.parse(str(body)) for _, body in found]
 
 
 def exists(reader: Reader, kind: Kind, oid: int) -> bool:

@@ -105,6 +105,13 @@ def select_owned(table: str) -> Form:
 
 
 @cache
+def select_all(table: str) -> Form:
+    """``SELECT`` of id and body of the objects in a JSON list of ids; they are known to exist."""
+    sql = f"SELECT oid, body FROM {table} WHERE oid IN (SELECT value FROM json_each(?)) ORDER BY 1"  # noqa: S608
+    return _known(Form(sql, table, found=_places(("oid",))))
+
+
+@cache
 def search(table: str, sql: str) -> Form:
     """A ``SELECT`` that looks at the whole table."""
     return _known(Form(sql, table, whole=True))

@@ -27,6 +27,28 @@ def cdata(text: str) -> str:
     return f"<![CDATA[{text.replace(']]>', ']]]]><![CDATA[>')}]]>"
 
 
+def printable(text: str, length: int = 4000) -> str:
+    """The beginning of a text from a host, as a template's value can hold it."""
+    kept = [char if char.isprintable() or char == "\n" else " " for char in text[:length]]
+    return "".join(kept).replace("]]>", "]] >")
+
+
+def leaves(body: str) -> dict[str, list[str]]:
+    """The texts in a body by their paths: absolute, and from each element above them.
+
+    Where two elements have the same short path, it stands for the first one.
+    """
+    found: dict[str, list[str]] = {}
+    for leaf in etree.fromstring(body, _PARSER).iter():
+        if not len(leaf):
+            path = [str(each.tag) for each in reversed([leaf, *leaf.iterancestors()])]
+            texts = found.setdefault("/" + "/".join(path), [])
+            texts.append(leaf.text or "")
+            for start in range(1, len(path)):
+                found.setdefault("/".join(path[start:]), texts)
+    return found
+
+
 def ids(name: str, numbers: Iterable[int]) -> str:
     """A set of ids, ascending: ``<USERS><ID>0</ID>…</USERS>``."""
     inner = "".join([f"<ID>{number}</ID>" for number in sorted(numbers)])

@@ -11,7 +11,18 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "zone_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "host_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "cluster_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
-    "vm_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u", "state"),
+    "vm_pool": (
+        "oid",
+        "name",
+        "body",
+        "uid",
+        "gid",
+        "owner_u",
+        "group_u",
+        "other_u",
+        "state",
+        "lcm_state",
+    ),
     "network_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "image_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "datastore_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
@@ -20,6 +31,8 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "group_quotas": ("group_oid", "body"),
     "group_vlans": ("group_oid", "body"),
     "open_orders": ("name", "body"),
+    "vm_history": ("oid", "body"),
+    "vm_log": ("oid", "body"),
     "pool_control": ("tablename", "last_oid"),
     "db_versioning": ("oid", "version", "timestamp", "comment"),
     "system_attributes": ("name", "body"),
@@ -35,6 +48,8 @@ LEVELS: dict[str, int] = {
     "datastore_pool": 3,
     "group_vlans": 2,
     "open_orders": 3,
+    "vm_history": 3,
+    "vm_log": 3,
 }
 """From which level on a zone has a table, if that is not the first one."""
 
@@ -215,6 +230,16 @@ CREATE: tuple[str, ...] = (
     body TEXT NOT NULL,
     PRIMARY KEY (user_oid)
 )""",
+    """CREATE TABLE IF NOT EXISTS vm_history (
+    oid INTEGER NOT NULL,
+    body TEXT NOT NULL,
+    PRIMARY KEY (oid)
+)""",
+    """CREATE TABLE IF NOT EXISTS vm_log (
+    oid INTEGER NOT NULL,
+    body TEXT NOT NULL,
+    PRIMARY KEY (oid)
+)""",
     """CREATE TABLE IF NOT EXISTS vm_pool (
     oid INTEGER NOT NULL,
     name VARCHAR(128) NOT NULL,
@@ -225,10 +250,11 @@ CREATE: tuple[str, ...] = (
     group_u INTEGER NOT NULL,
     other_u INTEGER NOT NULL,
     state INTEGER NOT NULL,
+    lcm_state INTEGER NOT NULL,
     PRIMARY KEY (oid)
 )""",
     """CREATE INDEX IF NOT EXISTS vm_pool_access
-    ON vm_pool (oid, uid, gid, group_u, other_u, state, length(CAST(body AS BLOB)))""",
+    ON vm_pool (oid, uid, gid, group_u, other_u, state, lcm_state, length(CAST(body AS BLOB)))""",
     """CREATE TABLE IF NOT EXISTS zone_pool (
     oid INTEGER NOT NULL,
     name VARCHAR(128) NOT NULL,
@@ -329,6 +355,7 @@ MYSQL: tuple[str, ...] = (
     group_u BIGINT NOT NULL,
     other_u BIGINT NOT NULL,
     state BIGINT NOT NULL,
+    lcm_state BIGINT NOT NULL,
     PRIMARY KEY (oid)
 )""",
     """CREATE TABLE IF NOT EXISTS network_pool (
@@ -395,6 +422,16 @@ MYSQL: tuple[str, ...] = (
     name VARCHAR(128) NOT NULL,
     body LONGTEXT NOT NULL,
     PRIMARY KEY (name)
+)""",
+    """CREATE TABLE IF NOT EXISTS vm_history (
+    oid BIGINT NOT NULL,
+    body LONGTEXT NOT NULL,
+    PRIMARY KEY (oid)
+)""",
+    """CREATE TABLE IF NOT EXISTS vm_log (
+    oid BIGINT NOT NULL,
+    body LONGTEXT NOT NULL,
+    PRIMARY KEY (oid)
 )""",
     """CREATE TABLE IF NOT EXISTS pool_control (
     tablename VARCHAR(32) NOT NULL,

@@ -9,7 +9,7 @@ from oned.methods.call import Call
 from oned.methods.draft import Draft
 from oned.methods.failures import action
 from oned.resources.datastores.model import Datastore
-from oned.resources.hosts import MONITORED, Host
+from oned.resources.hosts.model import MONITORED, Host
 from oned.state import rows
 from oned.state.orders import DUMMY, SSH, Target
 

@@ -56,7 +56,7 @@ def register(registry: Registry) -> None:
     verbs.register_filtered_pool_info(registry, RESOURCE)
     verbs.register_update(registry, RESOURCE)
     verbs.register_rename(registry, RESOURCE)
-    verbs.register_rename(registry, replace(datastores.RESOURCE, renamed=_rename_in_images))
+    verbs.register_rename(registry, replace(datastores.RESOURCE, changed=_rename_in_images))
     ownership.register_chmod(registry, RESOURCE)
     ownership.register_chown(registry, RESOURCE)
     ownership.register_lock(registry, RESOURCE)

@@ -38,8 +38,7 @@ class Drive(NamedTuple):
 
 def build_xml(vm: Vm, machine: Machine, drives: list[Drive], host: Template) -> str:
     """The domain on the host of the VM's record, whose template is ``host``."""
-    assert vm.record is not None
-    root = etree.Element("domain", type="kvm" if vm.record.vm_mad == "kvm" else "qemu")
+    root = etree.Element("domain", type="kvm" if vm.stay.vm_mad == "kvm" else "qemu")
     _add(root, "name", machine["domain"])
     _add(root, "uuid", machine["uuid"])
     _add(root, "title", " ".join(vm.name.split()))

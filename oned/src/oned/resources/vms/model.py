@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass, field, fields
 from typing import Any, ClassVar
 
+from oned.lifecycle.states import State
 from oned.state import orders, xml
 from oned.state.acl import ObjectType
 from oned.state.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, Element, constant, number, text
@@ -22,7 +23,7 @@ class Record:
     """
 
     oid: int
-    seq: int
+    seq: int = 0
     hostname: str
     hid: int
     cid: int
@@ -43,6 +44,17 @@ class Record:
     uid: int = -1
     gid: int = -1
     request_id: int = -1
+
+    def close(self, now: int) -> None:
+        """End the stay, and each of its phases that has begun."""
+        for phase in ("", "p", "r", "e"):
+            if getattr(self, f"{phase}stime") and not getattr(self, f"{phase}etime"):
+                setattr(self, f"{phase}etime", now)
+
+    def continued(self, now: int) -> Record:
+        """A new record in the same place."""
+        place = ("oid", "hostname", "hid", "cid", "vm_mad", "tm_mad", "ds_id")
+        return Record(stime=now, **{name: getattr(self, name) for name in place})
 
     def to_xml(self) -> str:
         return xml.record("HISTORY", asdict(self))
@@ -81,7 +93,7 @@ class Vm(PoolObject):
         root="VM",
         elements=(
             *(ID, *OWNER, NAME, PERMISSIONS, constant("LAST_POLL", "0")),
-            *(number("state", column=True), number("lcm_state")),
+            *(number("state", column=True), number("lcm_state", column=True)),
             *(number("state", "PREV_STATE"), number("lcm_state", "PREV_LCM_STATE")),
             *(constant("RESCHED", "0"), number("stime"), number("etime"), text("deploy_id"), LOCK),
             *(constant("MONITORING"), constant("SCHED_ACTIONS")),
@@ -100,3 +112,14 @@ class Vm(PoolObject):
     deploy_id: str = ""
     spec: Template = field(default_factory=Template)
     record: Record | None = None
+
+    @property
+    def phase(self) -> State:
+        """STATE and LCM_STATE as one."""
+        return State((self.state, self.lcm_state))
+
+    @property
+    def stay(self) -> Record:
+        """The history record of a VM that is on a host."""
+        assert self.record is not None, f"VM {self.oid} was never deployed"
+        return self.record

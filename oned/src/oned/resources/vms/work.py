@@ -15,9 +15,8 @@ from oned.template import Vector
 
 
 def machine(call: Call, vm: Vm) -> Machine:
-    assert vm.record is not None
     return Machine(
-        directory=f"{call.load(Datastore, vm.record.ds_id).base_path}/{vm.oid}",
+        directory=f"{call.load(Datastore, vm.stay.ds_id).base_path}/{vm.oid}",
         domain=f"one-{vm.oid}",
         uuid=hardware.section(vm, "OS")["UUID"],
     )
@@ -30,7 +29,6 @@ def prepare(call: Call, vm: Vm) -> Prepare:
 
 def boot(call: Call, vm: Vm) -> Boot:
     """Secrets of the context stay encrypted: an order is stored."""
-    assert vm.record is not None
     where, context = machine(call, vm), hardware.section(vm, "CONTEXT")
     bridges = {
         nic["BRIDGE"]: Bridge(name=nic["BRIDGE"], phydev=nic.get("PHYDEV", ""))
@@ -41,7 +39,7 @@ def boot(call: Call, vm: Vm) -> Boot:
     return Boot(
         action="boot",
         machine=where,
-        xml=domain.build_xml(vm, where, drives, call.load(Host, vm.record.hid).template),
+        xml=domain.build_xml(vm, where, drives, call.load(Host, vm.stay.hid).template),
         bridges=list(bridges.values()),
         context_disk=disks.file_name(context) if context else "",
         context=dict(context),

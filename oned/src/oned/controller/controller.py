@@ -1,0 +1,153 @@
+"""Starts the leader's work with each term, tells it what the log changes, and ends it."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping, Sequence
+
+from oned.agent.protocol import Query, Result, Token
+from oned.api.changes import Changes
+from oned.controller.links import Links
+from oned.controller.monitor import Monitor
+from oned.controller.scheduler import Scheduler
+from oned.controller.sender import Sender
+from oned.controller.tasks import Tasks
+from oned.drivers.interface import Driver
+from oned.errors import NotLeader
+from oned.raft.types import Term
+from oned.resources.datastores import Datastore
+from oned.resources.hosts.model import Host
+from oned.resources.vms import scheduling
+from oned.resources.vms.model import Vm
+from oned.state import history, levels, orders, rows
+from oned.state.entry import Value
+from oned.state.orders import OpenOrder, Target
+from oned.state.row_changes import RowChange
+
+_HOSTS, _DATASTORES, _VMS = Host.KIND.table, Datastore.KIND.table, Vm.KIND.table
+
+FOLLOWED = frozenset({orders.TABLE, _HOSTS, _DATASTORES, _VMS})
+"""The tables whose changes ``Controller.changed`` must get."""
+
+
+class _Leadership:
+    """The work of one term."""
+
+    def __init__(self, changes: Changes, links: Links, tasks: Tasks) -> None:
+        self._database = changes.services.database
+        self._tasks = tasks
+        self._offers = scheduling.Offers()
+        self._scheduler = Scheduler(changes, self._offers)
+        self._monitor = Monitor(changes, links, tasks)
+        self.links = links
+        self.sender = Sender(changes, links, tasks, self._monitor.order_closed)
+
+    async def load(self) -> None:
+        """Take up what is in the tables, orders first, a row at a time so that Raft goes on."""
+        for table, column in ((orders.TABLE, "name"), (_HOSTS, "oid"), (_DATASTORES, "oid")):
+            body_of = rows.select(table, "body", by=column)
+            for (key,) in self._database.reader.rows(f"SELECT {column} FROM {table}"):  # noqa: S608
+                for (body,) in self._database.reader.rows(*body_of(key)):
+                    self._follow(table, key, str(body))
+                await asyncio.sleep(0)
+        for oid, state in scheduling.waiting(self._database.reader):
+            self._scheduler.follow(oid, state)
+        self._tasks.start("new VMs", self._scheduler.place_new)
+        self._tasks.start("waiting VMs", self._scheduler.retry_waiting)
+
+    def changed(self, change: RowChange) -> None:
+        after = change.after or {}
+        if change.table == _VMS:
+            self._scheduler.follow(int(change.key or 0), after.get("state"))
+        else:
+            self._follow(change.table, change.key, str(after.get("body", "")))
+
+    def _follow(self, table: str, key: Value, body: str) -> None:
+        if table == orders.TABLE:
+            self.sender.follow(str(key), OpenOrder.parse(body) if body else None)
+        elif table == _HOSTS:
+            oid, host = int(key or 0), Host.parse(body) if body else None
+            self._monitor.follow_host(oid, host)
+            self._offers.put_host(oid, host)
+        else:
+            oid, datastore = int(key or 0), Datastore.parse(body) if body else None
+            self._monitor.follow_datastore(oid, datastore)
+            self._offers.put_datastore(oid, datastore)
+        self._scheduler.zone_changed()
+
+
+class Controller:
+    """One for each server; its node calls ``leading``, ``following`` and ``changed``."""
+
+    def __init__(self, changes: Changes, drivers: Mapping[str, Driver]) -> None:
+        self._changes = changes
+        self._services = changes.services
+        self._drivers = drivers
+        self._tasks = Tasks()
+        self._term: Term | None = None
+        self._leadership: _Leadership | None = None
+        self._are_drivers_ready = False
+        changes.ask = self._ask
+
+    def leading(self, term: Term) -> None:
+        """This server leads, and has applied all entries of former terms."""
+        self._end()
+        self._term = term
+        self._tasks.start("begin", self._begin)
+
+    def following(self, _term: Term) -> None:
+        self._end()
+        self._prepare_drivers()
+
+    def changed(self, changes: Sequence[RowChange]) -> None:
+        """Entries were applied that changed these rows."""
+        if self._leadership is not None:
+            for change in changes:
+                self._leadership.changed(change)
+        elif self._term is not None:
+            self._tasks.start("begin", self._begin)  # the zone's level may have been raised
+        else:
+            self._prepare_drivers()
+
+    def _prepare_drivers(self) -> None:
+        """Load the drivers if the zone has hosts, so that a failover does not wait for that."""
+        if not self._are_drivers_ready and "drivers" not in self._tasks:
+            self._tasks.start("drivers", self._prepare)
+
+    def ages(self) -> list[int]:
+        """For how many seconds each order has been open."""
+        found = self._leadership.sender.open.values() if self._leadership else ()
+        return [max(self._services.now() - row.since, 0) for row in found]
+
+    async def close(self) -> None:
+        """Stop; hosts go on with what they have."""
+        self._end()
+        await self._tasks.ended()
+
+    async def _begin(self) -> None:
+        reader = self._services.database.reader
+        if self._term is None or levels.of(reader) < orders.LEVEL:
+            return
+        token = Token(history=history.read(reader), term=self._term)
+        links = Links(self._drivers, token, self._tasks)
+        self._leadership = _Leadership(self._changes, links, self._tasks)
+        self._tasks.start("load", self._leadership.load)
+
+    def _end(self) -> None:
+        if self._leadership is not None:
+            self._leadership.links.close()
+        self._tasks.cancel_all()
+        self._term = self._leadership = None
+        self._services.observed.orders.clear()
+        self._services.observed.hosts.clear()
+
+    async def _prepare(self) -> None:
+        if self._services.database.reader.rows(f"SELECT oid FROM {_HOSTS} LIMIT 1"):  # noqa: S608
+            for driver in self._drivers.values():
+                await driver.prepare()
+            self._are_drivers_ready = True
+
+    async def _ask(self, target: Target, query: Query) -> Result:
+        if self._leadership is None:
+            raise NotLeader("this server does not lead")
+        return await self._leadership.links.ask(target, query)

@@ -1,0 +1,114 @@
+"""One connection to each host, shared by its orders, queries and reports."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Mapping
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field
+from functools import partial
+
+from oned.agent.protocol import Query, Result, Token
+from oned.controller.tasks import Tasks
+from oned.drivers.interface import Connection, Driver, Unreachable
+from oned.state.orders import Target
+
+RECONNECT_SECONDS = (0.1, 5.0)
+"""First and longest pause after a connection has failed."""
+
+IDLE_SECONDS = 600.0
+"""A connection that nobody has used for so long is closed."""
+
+QUERY_SECONDS = 60.0
+QUERIES_MAX = 32
+"""That wait for hosts at one time."""
+
+
+@dataclass(slots=True)
+class _Link:
+    """One attempt to connect, and its connection until that breaks."""
+
+    connection: Connection | None = None
+    error: str = "leadership was lost"
+    users: int = 0
+    tried: asyncio.Event = field(default_factory=asyncio.Event)
+
+    def close(self) -> None:
+        self.tried.set()
+        if self.connection is not None:
+            self.connection.close()
+
+
+class Links:
+    """The connections of one term. Each begins with the term's fencing token."""
+
+    def __init__(self, drivers: Mapping[str, Driver], token: Token, tasks: Tasks) -> None:
+        self._drivers = drivers
+        self._token = token
+        self._tasks = tasks
+        self._links: dict[Target, _Link] = {}
+        self._pauses: dict[Target, float] = {}
+        self._queries = asyncio.Semaphore(QUERIES_MAX)
+
+    @asynccontextmanager
+    async def to(self, target: Target) -> AsyncIterator[Connection]:
+        """The connection to a host; after ``Unreachable`` or a timeout inside, the next is new.
+
+        Raises:
+            Unreachable: callers may try again at once, since the pause between attempts is here.
+        """
+        link = self._links.get(target)
+        if link is None:
+            link = self._links[target] = _Link()
+            self._tasks.start(("connection", target), partial(self._keep, target, link))
+        link.users += 1
+        try:
+            await link.tried.wait()
+            if link.connection is None:
+                raise Unreachable(link.error)  # noqa: TRY301
+            yield link.connection
+        except (Unreachable, TimeoutError) as error:
+            self._drop(target, link)
+            raise Unreachable(str(error) or f"{target.host} does not answer in time") from error
+        finally:
+            link.users -= 1
+
+    async def ask(self, target: Target, query: Query) -> Result:
+        """A host's answer; ``failed`` when there is none."""
+        if self._queries.locked():
+            return Result(outcome="failed", message="too many calls wait for hosts, try again")
+        try:
+            # A user's slow URL is no reason to drop the connection: the timeout is outside.
+            async with self._queries, asyncio.timeout(QUERY_SECONDS), self.to(target) as connection:
+                return await connection.ask(query)
+        except (Unreachable, TimeoutError) as error:
+            return Result(outcome="failed", message=str(error) or f"no answer from {target.host}")
+
+    def close(self) -> None:
+        for target, link in list(self._links.items()):
+            self._drop(target, link)
+
+    async def _keep(self, target: Target, link: _Link) -> None:
+        """Connect, and close the connection when it is idle."""
+        first, longest = RECONNECT_SECONDS
+        pause = self._pauses.get(target, 0.0)
+        self._pauses[target] = min(max(2 * pause, first), longest)
+        await asyncio.sleep(pause)
+        try:
+            link.connection = await self._drivers[target.driver].connect(target.host, self._token)
+        except Unreachable as error:
+            link.error = str(error)
+        else:
+            link.tried.set()
+            await asyncio.sleep(longest)
+            del self._pauses[target]  # not before: a host may accept connections and drop them
+            await asyncio.sleep(IDLE_SECONDS)
+            while link.users:  # noqa: ASYNC110
+                await asyncio.sleep(IDLE_SECONDS)
+        self._drop(target, link)
+
+    def _drop(self, target: Target, link: _Link) -> None:
+        if self._links.get(target) is link:
+            del self._links[target]
+            self._tasks.cancel(("connection", target))
+            link.close()

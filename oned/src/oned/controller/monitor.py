@@ -1,0 +1,126 @@
+"""Listens to the reports of hosts, and measures datastores. Only changes reach the log."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+
+from oned.agent.protocol import Measure
+from oned.api.changes import Changes
+from oned.controller.links import Links
+from oned.controller.tasks import Tasks
+from oned.drivers.interface import Unreachable
+from oned.methods.failures import later
+from oned.resources import datastores, results
+from oned.resources.datastores import Datastore
+from oned.resources.hosts import reports
+from oned.resources.hosts.model import INIT, OFFLINE, Host
+from oned.resources.vms import monitoring
+from oned.state.orders import Target
+
+LATE_SECONDS = 10.0
+"""How late a report may be before its connection is given up."""
+
+SECOND_CHANCE_SECONDS = 4.0
+"""A host that reports again so soon after its connection broke was never lost."""
+
+SETTLE_SECONDS = 3.0
+"""So long after an order, its effect is in the host's report."""
+
+UNMEASURED_SECONDS = 10.0
+"""Between attempts to measure a datastore that could not be measured."""
+
+
+class Monitor:
+    """The hosts and datastores of one term."""
+
+    def __init__(self, changes: Changes, links: Links, tasks: Tasks) -> None:
+        self._changes = changes
+        self._links = links
+        self._tasks = tasks
+        self._config = changes.services.config
+        self._reports = changes.services.observed.hosts
+        self._watched: dict[int, tuple[str, str]] = {}
+        self._ids: dict[str, int] = {}
+        self._measured: dict[int, object] = {}
+
+    def follow_host(self, oid: int, host: Host | None) -> None:
+        """A host was written, or deleted. One in INIT is asked for a report at once."""
+        former = self._watched.get(oid)
+        if host and former == (host.name, host.vm_mad) and host.state not in (INIT, OFFLINE):
+            return
+        if former:
+            del self._watched[oid], self._ids[former[0]]
+            self._reports.pop(oid, None)
+            for task in ("host", "lost", "compare"):
+                self._tasks.cancel((task, oid))
+        if host and host.state != OFFLINE:
+            self._watched[oid], self._ids[host.name] = (host.name, host.vm_mad), oid
+            self._tasks.start(("host", oid), partial(self._watch, host))
+
+    def follow_datastore(self, oid: int, datastore: Datastore | None) -> None:
+        """A datastore was written, or deleted. It is measured when more than its space changed."""
+        if datastore is None or datastore.is_system:
+            self._measured.pop(oid, None)
+            self._tasks.cancel(("datastore", oid))
+        elif self._measured.get(oid) != (content := (datastore.template, datastore.images)):
+            self._measured[oid] = content
+            self._tasks.start(("datastore", oid), partial(self._measure, datastore))
+
+    def order_closed(self, target: Target) -> None:
+        """Reports are ignored for a VM with an open order, so the last one is looked at again."""
+        if (oid := self._ids.get(target.host)) is not None:
+            self._tasks.start(("compare", oid), partial(self._compare, oid, SETTLE_SECONDS))
+
+    async def _watch(self, host: Host) -> None:
+        oid, target = host.oid, host.target
+        if target is None:
+            reason = f"{later(f'VM_MAD {host.vm_mad}').text}: use kvm, qemu or dummy"
+            await self._lose(oid, reason, 0)
+            return
+        while True:
+            try:
+                await self._listen(host, target)
+            except Unreachable as error:
+                wait = SECOND_CHANCE_SECONDS if self._reports.pop(oid, None) else 0
+                if ("lost", oid) not in self._tasks:
+                    self._tasks.start(("lost", oid), partial(self._lose, oid, str(error), wait))
+
+    async def _listen(self, host: Host, target: Target) -> None:
+        interval = self._config.monitoring_interval_host_seconds
+        async with self._links.to(target) as connection:
+            stream = connection.reports(
+                hypervisor=host.vm_mad,
+                datastores=str(self._config.datastore_location),
+                interval_seconds=interval,
+            )
+            while True:
+                async with asyncio.timeout(interval + LATE_SECONDS):
+                    report = await anext(stream)
+                self._tasks.cancel(("lost", host.oid))
+                self._reports[host.oid] = self._changes.services.now(), report
+                await self._changes.decide(reports.record, host.oid, report)
+                await self._compare(host.oid, 0)
+
+    async def _lose(self, oid: int, reason: str, after_seconds: float) -> None:
+        await asyncio.sleep(after_seconds)
+        await self._changes.decide(reports.record_error, oid, reason)
+        for vm_id in self._changes.read(monitoring.suspects, oid, None):
+            await self._changes.decide(monitoring.compare, vm_id, oid, None)
+
+    async def _compare(self, oid: int, after_seconds: float) -> None:
+        await asyncio.sleep(after_seconds)
+        if oid in self._reports:
+            _, report = self._reports[oid]
+            for vm_id in self._changes.read(monitoring.suspects, oid, report):
+                await self._changes.decide(monitoring.compare, vm_id, oid, report)
+
+    async def _measure(self, datastore: Datastore) -> None:
+        query = Measure(query="measure", directory=datastore.base_path)
+        while True:
+            pause = UNMEASURED_SECONDS
+            target = self._changes.read(datastores.target, datastore)
+            if target and (space := (await self._links.ask(target, query)).get("space")):
+                await self._changes.decide(results.measured, datastore.oid, space)
+                pause = self._config.monitoring_interval_datastore_seconds
+            await asyncio.sleep(pause)

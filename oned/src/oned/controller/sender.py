@@ -1,0 +1,78 @@
+"""Sends each open order until its host gives a result, and puts that result into the log."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from functools import partial
+
+from oned.agent.protocol import Result
+from oned.api.changes import Changes
+from oned.controller.links import Links
+from oned.controller.tasks import Tasks
+from oned.drivers.interface import Unreachable
+from oned.methods.failures import Failure
+from oned.resources import results
+from oned.state.observed import Progress
+from oned.state.orders import OpenOrder, Target
+
+GRACE_SECONDS = 30
+"""After an order's own time and this, it is sent again over a new connection."""
+
+
+class Sender:
+    """The open orders of one term; ``closed`` is told the host of each that ends.
+
+    Attributes:
+        open: by the key of their row.
+    """
+
+    def __init__(
+        self, changes: Changes, links: Links, tasks: Tasks, closed: Callable[[Target], None]
+    ) -> None:
+        self.open: dict[str, OpenOrder] = {}
+        self._changes = changes
+        self._links = links
+        self._tasks = tasks
+        self._closed = closed
+        self._progress = changes.services.observed.orders
+
+    def follow(self, name: str, row: OpenOrder | None) -> None:
+        """An entry that is applied has written or deleted an order."""
+        if row == self.open.get(name):
+            return
+        if former := self.open.pop(name, None):
+            self._tasks.cancel(("order", name))
+            del self._progress[former.order["id"]]
+            self._closed(former.target)
+        if row is not None:
+            self.open[name] = row
+            progress = self._progress[row.order["id"]] = Progress()
+            self._tasks.start(("order", name), partial(self._complete, row, progress))
+
+    async def _complete(self, row: OpenOrder, progress: Progress) -> None:
+        try:
+            result = await self._result(row, progress)
+            await self._changes.decide(results.finish, row, result)
+        except Failure as failure:
+            progress.output = failure.text
+            raise
+
+    async def _result(self, row: OpenOrder, progress: Progress) -> Result:
+        """Silence is not failure: only the host can say what became of an order."""
+        order = self._changes.read(results.decrypted, row.order)
+
+        def note(line: str) -> None:
+            progress.output = line
+
+        while True:
+            progress.attempts += 1
+            try:
+                async with (
+                    self._links.to(row.target) as connection,
+                    asyncio.timeout(order["timeout_seconds"] + GRACE_SECONDS),
+                ):
+                    progress.output, progress.is_unreachable = "", False
+                    return await connection.run(order, note)
+            except Unreachable as error:
+                progress.output, progress.is_unreachable = str(error), True

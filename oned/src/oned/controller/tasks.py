@@ -1,0 +1,65 @@
+"""Background work that ends with a term."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Hashable
+
+import structlog
+
+from oned.errors import OnedError
+from oned.methods.failures import Failure
+
+RETRY_SECONDS = (0.2, 10.0)
+"""First and longest pause before work that failed starts again."""
+
+_log = structlog.get_logger()
+
+
+class Tasks:
+    """One task for each key. Each starts again until it returns or is cancelled."""
+
+    def __init__(self) -> None:
+        self._current: dict[Hashable, asyncio.Task[None]] = {}
+        self._unfinished: set[asyncio.Task[None]] = set()
+
+    def __contains__(self, key: Hashable) -> bool:
+        return key in self._current
+
+    def start(self, key: Hashable, work: Callable[[], Awaitable[None]]) -> None:
+        """Run ``work`` instead of what runs under this key."""
+        self.cancel(key)
+        task = self._current[key] = asyncio.create_task(_until_done(key, work))
+        self._unfinished.add(task)
+        task.add_done_callback(lambda _: self._forget(key, task))
+
+    def cancel(self, key: Hashable) -> None:
+        if task := self._current.pop(key, None):
+            task.cancel()
+
+    def cancel_all(self) -> None:
+        for key in list(self._current):
+            self.cancel(key)
+
+    async def ended(self) -> None:
+        """Wait for all, the cancelled ones included."""
+        if self._unfinished:
+            await asyncio.wait(self._unfinished)
+
+    def _forget(self, key: Hashable, task: asyncio.Task[None]) -> None:
+        self._unfinished.remove(task)
+        if self._current.get(key) is task:
+            del self._current[key]
+
+
+async def _until_done(key: Hashable, work: Callable[[], Awaitable[None]]) -> None:
+    pause, longest = RETRY_SECONDS
+    while True:
+        try:
+            return await work()
+        except (OnedError, Failure) as error:
+            _log.warning("a task of the leader is retried", task=key, error=str(error))
+        except Exception:  # noqa: BLE001  # the root of a task: one VM must not stop the others
+            _log.exception("a task of the leader failed unexpectedly", task=key)
+        await asyncio.sleep(pause)
+        pause = min(2 * pause, longest)

@@ -1,0 +1,120 @@
+"""The methods of hosts; ``oned.resources.topology`` has those that also change their VMs."""
+
+from __future__ import annotations
+
+import re
+
+from oned.methods import verbs
+from oned.methods.access import create, needs
+from oned.methods.call import Call
+from oned.methods.failures import internal
+from oned.methods.registry import Registry, integer, string
+from oned.methods.resource import Resource
+from oned.resources import clusters
+from oned.resources.clusters import DEFAULT, Cluster
+from oned.resources.hosts import reports
+from oned.resources.hosts.model import DISABLED, INIT, MONITORED, OFFLINE, Host
+from oned.state.entry import Statement
+from oned.state.permissions import Right
+from oned.template import Template
+
+_STATUS = {1: DISABLED, 2: OFFLINE}
+_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,61}[A-Za-z0-9]")
+
+
+def _delete_blocker(_call: Call, host: Host) -> str | None:
+    return "Can not remove a host with running VMs" if host.share["RUNNING_VMS"] else None
+
+
+def _cascade(call: Call, host: Host) -> tuple[Statement, ...]:
+    cluster = call.load(Cluster, host.cluster_id)
+    cluster.hosts.discard(host.oid)
+    return (cluster.update(),)
+
+
+def _reserve(call: Call, host: Host, _former: Template) -> None:
+    host.follow(call.load(Cluster, host.cluster_id))
+
+
+RESOURCE: Resource[Host] = Resource(
+    noun="host",
+    model=Host,
+    rename_right=Right.ADMIN,
+    update_right=Right.ADMIN,
+    delete_right=Right.ADMIN,
+    delete_blocker=_delete_blocker,
+    cascade=_cascade,
+    updated=_reserve,
+    show=reports.with_sample,
+    normalize=Host.normalize_template,
+)
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods of hosts."""
+    registry.write(
+        "one.host.allocate",
+        _allocate,
+        *(string("name"), string("im_mad"), string("vmm_mad"), integer("cluster_id")),
+        rights=verbs.needed(Right.CREATE, Host.KIND),
+        summary="Register a host",
+    )
+    registry.write(
+        "one.host.status",
+        _status,
+        *(integer("id"), integer("status")),
+        rights=verbs.needed(Right.ADMIN, Host.KIND),
+        summary="Enable (0) or disable (1) a host, or take it offline (2)",
+    )
+    verbs.register_info(registry, RESOURCE)
+    verbs.register_pool_info(registry, RESOURCE)
+    verbs.register_update(registry, RESOURCE)
+    verbs.register_delete(registry, RESOURCE)
+
+
+def _allocate(call: Call, name: str, im_mad: str, vm_mad: str, cluster_id: int) -> int:
+    wanted = [create(Host.KIND)]
+    cluster = call.load(Cluster, DEFAULT if cluster_id < 0 else cluster_id)
+    if cluster_id >= 0:
+        wanted.append(needs(Right.ADMIN, cluster, Cluster.KIND))
+    call.authorize(*wanted)
+    with verbs.creating(Host.KIND):
+        _check(name, im_mad, vm_mad)
+        verbs.check_free_name(call, RESOURCE, name)
+    oid, counter = call.new_id(Host.KIND.table)
+    host = Host(
+        oid=oid,
+        name=name,
+        im_mad=im_mad,
+        vm_mad=vm_mad,
+        cluster_id=cluster.oid,
+        cluster=cluster.name,
+        template=clusters.nothing_reserved(),
+    )
+    host.normalize_template()
+    cluster.hosts.add(oid)
+    call.change(host.insert(), counter, cluster.update())
+    return oid
+
+
+def _check(name: str, im_mad: str, vm_mad: str) -> None:
+    if not _NAME.fullmatch(name):
+        raise internal(
+            "Invalid HOSTNAME, it has 2 to 63 letters, digits, '-', '.' or '_', and begins and ends"
+            " with a letter or a digit"
+        )
+    for driver, value in (("IM_MAD_NAME", im_mad), ("VMM_MAD_NAME", vm_mad)):
+        if not value:
+            raise internal(f"{driver} cannot be empty.")
+
+
+def _status(call: Call, oid: int, status: int) -> int:
+    host = call.load_authorized(Host, oid, Right.ADMIN)
+    if status != 0 and status not in _STATUS:
+        raise internal("Wrong status code")
+    was_measured = host.state == DISABLED and host.share["TOTAL_CPU"] > 0
+    host.state = _STATUS.get(status, MONITORED if was_measured else INIT)
+    if host.state == OFFLINE:
+        host.share.update(dict.fromkeys(("TOTAL_MEM", "TOTAL_CPU", "MAX_MEM", "MAX_CPU"), 0))
+    call.change(host.update())
+    return oid

@@ -1,0 +1,105 @@
+"""A host as it is stored, with its capacity."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass, field
+from typing import ClassVar
+
+from oned.placement.choice import Capacity
+from oned.resources.clusters import Cluster
+from oned.state import xml
+from oned.state.acl import ObjectType
+from oned.state.elements import ID, NAME, TEMPLATE, Element, constant, ids, number, quoted, text
+from oned.state.objects import Kind, PoolObject
+from oned.state.orders import DUMMY, SSH, Target
+from oned.state.xml import Body
+
+INIT, MONITORED, ERROR, DISABLED, OFFLINE = 0, 2, 3, 4, 8
+
+DRIVERS = {"kvm": SSH, "qemu": SSH, "dummy": DUMMY}
+"""By VM_MAD."""
+
+_CAPACITY = ("MEM_USAGE", "CPU_USAGE", "TOTAL_MEM", "TOTAL_CPU", "MAX_MEM", "MAX_CPU")
+_SHARE = (*_CAPACITY, "RUNNING_VMS", "VMS_THREAD")
+_DISK = ("DISK_USAGE", "FREE_DISK", "MAX_DISK", "USED_DISK")
+_NO_CAPACITY = dict.fromkeys((*_SHARE, *_DISK), 0) | {"VMS_THREAD": 1}
+_RESERVED = re.compile(r"\s*(-?\d{1,15}(?:\.\d+)?)\s*(%?)\s*")
+
+
+def _write_share(share: dict[str, int]) -> str:
+    numbers = "".join([f"<{name}>{share[name]}</{name}>" for name in _SHARE])
+    disk = xml.record("DATASTORES", {name: share[name] for name in _DISK})
+    return f"<HOST_SHARE>{numbers}{disk}<PCI_DEVICES/><NUMA_NODES/></HOST_SHARE>"
+
+
+def _read_share(body: Body) -> dict[str, int]:
+    fields = body.fields("HOST_SHARE") or {}
+    for inner in body.nested("HOST_SHARE"):
+        fields |= inner
+    return {name: int(fields.get(name) or 0) for name in _NO_CAPACITY}
+
+
+@dataclass(slots=True, kw_only=True)
+class Host(PoolObject):
+    """A host, in exactly one cluster. Its ``share`` is in KB, MB of disk and 1/100 of a core."""
+
+    KIND: ClassVar[Kind] = Kind(
+        type=ObjectType.HOST,
+        root="HOST",
+        elements=(
+            *(ID, NAME, number("state"), number("state", "PREV_STATE")),
+            *(quoted("im_mad"), quoted("vm_mad"), number("cluster_id"), text("cluster")),
+            Element("share", "HOST_SHARE", _write_share, _read_share),
+            *(ids("vms"), TEMPLATE, constant("MONITORING")),
+        ),
+        taken_by="HOST",
+        level=2,
+    )
+
+    state: int = INIT
+    im_mad: str
+    vm_mad: str
+    cluster_id: int
+    cluster: str
+    share: dict[str, int] = field(default_factory=_NO_CAPACITY.copy)
+    vms: set[int] = field(default_factory=set)
+
+    @property
+    def cluster_ids(self) -> frozenset[int]:
+        return frozenset({self.cluster_id})
+
+    @property
+    def target(self) -> Target | None:
+        """None when this release has no driver for it."""
+        driver = DRIVERS.get(self.vm_mad)
+        return Target(driver, self.name) if driver else None
+
+    @property
+    def free(self) -> Capacity:
+        """Disks are sparse, so their free space is measured and not counted."""
+        cpu, memory = (self.share[f"MAX_{it}"] - self.share[f"{it}_USAGE"] for it in ("CPU", "MEM"))
+        return Capacity(cpu, memory, self.share["FREE_DISK"])
+
+    def book(self, vm_id: int, needs: Capacity, *, arrives: bool) -> None:
+        """Give capacity to a VM, or take it back."""
+        (self.vms.add if arrives else self.vms.remove)(vm_id)
+        self.share["RUNNING_VMS"] = len(self.vms)
+        for name, amount in zip(("CPU_USAGE", "MEM_USAGE", "DISK_USAGE"), needs, strict=True):
+            self.share[name] += amount if arrives else -amount
+
+    def follow(self, cluster: Cluster) -> None:
+        """Take its cluster's name, and compute MAX_* by RESERVED_*: its own, or the cluster's."""
+        self.cluster_id, self.cluster = cluster.oid, cluster.name
+        for kind in ("CPU", "MEM"):
+            name, total = f"RESERVED_{kind}", self.share[f"TOTAL_{kind}"]
+            given = _RESERVED.fullmatch(self.template.get(name) or cluster.template.get(name))
+            reserved = float(given[1]) * (total / 100 if given[2] else 1) if given and total else 0
+            self.share[f"MAX_{kind}"] = max(total - int(reserved), 0)
+
+    def normalize_template(self) -> None:
+        """Its drivers stand in the template, too: an update may name others, not remove them."""
+        self.im_mad = self.template.get("IM_MAD") or self.im_mad
+        self.vm_mad = self.template.get("VM_MAD") or self.vm_mad
+        self.template.set("IM_MAD", self.im_mad)
+        self.template.set("VM_MAD", self.vm_mad)

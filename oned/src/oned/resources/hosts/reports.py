@@ -1,0 +1,88 @@
+"""What a report, or its absence, changes of a host."""
+
+from __future__ import annotations
+
+import re
+
+from oned.agent.protocol import Report
+from oned.methods.call import Call
+from oned.resources.clusters import Cluster
+from oned.resources.hosts.model import DISABLED, ERROR, MONITORED, OFFLINE, Host
+from oned.state import xml
+
+DISK_CHANGE = 0.05
+"""Free space is written to the log when it has changed by this part."""
+
+ATTRIBUTES_MAX = 64
+_ATTRIBUTE = re.compile(r"(?!IM_MAD|VM_MAD|RESERVED_)[A-Z][A-Z0-9_]{0,63}")
+"""What a host may say of itself."""
+
+
+def record(call: Call, oid: int, report: Report) -> None:
+    """Take over capacity, attributes and problems."""
+    host = call.load(Host, oid)
+    before, space = host.body(), report["space"]
+    host.share.update(TOTAL_CPU=report["total_cpu"], TOTAL_MEM=report["total_memory_kb"])
+    if abs(space["free_mb"] - host.share["FREE_DISK"]) > DISK_CHANGE * space["free_mb"]:
+        host.share.update(
+            FREE_DISK=space["free_mb"], MAX_DISK=space["total_mb"], USED_DISK=space["used_mb"]
+        )
+    host.follow(call.load(Cluster, host.cluster_id))
+    for name, value in list(report["attributes"].items())[:ATTRIBUTES_MAX]:
+        if _ATTRIBUTE.fullmatch(name):
+            _put(host, name, value)
+    _put(host, "WARNING", "\n".join(report["warnings"]))
+    _list_strays(host, report)
+    _write(call, host, before, "\n".join(report["problems"]))
+
+
+def record_error(call: Call, oid: int, reason: str) -> None:
+    """The host cannot be reached."""
+    host = call.load(Host, oid)
+    _write(call, host, host.body(), reason)
+
+
+def with_sample(call: Call, oid: int, body: str) -> str:
+    """A host's body with its last report, which only the leader has."""
+    if oid not in call.reader.observed.hosts:
+        return body
+    time, report = call.reader.observed.hosts[oid]
+    capacity = {
+        "FREE_CPU": report["total_cpu"] - report["used_cpu"],
+        "FREE_MEMORY": report["total_memory_kb"] - report["used_memory_kb"],
+        "USED_CPU": report["used_cpu"],
+        "USED_MEMORY": report["used_memory_kb"],
+    }
+    sample = f"<TIMESTAMP>{time}</TIMESTAMP><ID>{oid}</ID>{xml.record('CAPACITY', capacity)}"
+    return f"<MONITORING>{sample}</MONITORING>".join(body.rsplit("<MONITORING/>", 1))
+
+
+def _list_strays(host: Host, report: Report) -> None:
+    """What the host has and the zone does not is listed for people, and never deleted."""
+    ids = {str(oid) for oid in host.vms}
+    domains = sorted(set(report["domains"] or ()) - {f"one-{oid}" for oid in ids})
+    strays = {
+        "ZOMBIES": [name for name in domains if name.startswith("one-")],
+        "WILDS": [name for name in domains if not name.startswith("one-")],
+        "ORPHANS": sorted(it for it in report["directories"] if it.partition("/")[2] not in ids),
+    }
+    for name, found in strays.items():
+        _put(host, name, ", ".join(found))
+        _put(host, f"TOTAL_{name}", str(len(found) or ""))
+
+
+def _write(call: Call, host: Host, before: str, error: str) -> None:
+    if host.state == OFFLINE:
+        return
+    _put(host, "ERROR", error)
+    if host.state != DISABLED:
+        host.state = ERROR if error else MONITORED
+    if host.body() != before:
+        call.change(host.update())
+
+
+def _put(host: Host, name: str, value: str) -> None:
+    if value:
+        host.template.set(name, xml.printable(value))
+    else:
+        host.template.remove(name)

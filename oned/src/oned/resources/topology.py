@@ -1,0 +1,92 @@
+"""Changes of clusters and hosts that reach what is in them: hosts, and their VMs."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from oned.methods import verbs
+from oned.methods.access import needs
+from oned.methods.call import Call
+from oned.methods.draft import Draft
+from oned.methods.registry import Registry, integer
+from oned.resources import clusters, hosts
+from oned.resources.clusters import DEFAULT, Cluster
+from oned.resources.hosts import Host
+from oned.resources.vms import holdings
+from oned.resources.vms.model import Vm
+from oned.state import orders
+from oned.state.entry import Statement
+from oned.state.permissions import Right
+
+
+def register(registry: Registry) -> None:
+    """Declare them."""
+    cluster = replace(clusters.RESOURCE, changed=_update_hosts)
+    with registry.since(Host.KIND.level):
+        verbs.register_update(registry, cluster)
+        verbs.register_rename(registry, cluster)
+        verbs.register_rename(registry, replace(hosts.RESOURCE, changed=_rename_in_vms))
+        for name, handler, summary in (
+            ("addhost", _add_host, "Move a host into a cluster"),
+            ("delhost", _delete_host, "Move a host from a cluster to the default one"),
+        ):
+            registry.write(
+                f"one.cluster.{name}",
+                handler,
+                *(integer("id"), integer("host_id")),
+                rights=("ADMIN CLUSTER", "ADMIN HOST"),
+                summary=summary,
+            )
+
+
+def _update_hosts(call: Call, cluster: Cluster) -> tuple[Statement, ...]:
+    statements = []
+    for host in Host.load_all(call.reader, cluster.hosts):
+        before = host.cluster, dict(host.share)
+        host.follow(cluster)
+        if (host.cluster, host.share) != before:
+            statements.append(host.update())
+    return tuple(statements)
+
+
+def _rename_in_vms(call: Call, host: Host) -> tuple[Statement, ...]:
+    statements: list[Statement] = []
+    for row in [orders.load(call.reader, Vm.KIND.root, oid) for oid in sorted(host.vms)]:
+        if row is not None:
+            moved = row._replace(target=row.target._replace(host=host.name))
+            statements += orders.delete(row.kind, row.oid), moved.insert()
+    for vm in Vm.load_all(call.reader, host.vms):
+        vm.stay.hostname = host.name
+        statements.append(vm.update())
+    return tuple(statements)
+
+
+def _administered(call: Call, oid: int, host_id: int) -> Host:
+    """A host, if the caller may administer it and the cluster."""
+    cluster, host = call.load(Cluster, oid), call.load(Host, host_id)
+    call.authorize(needs(Right.ADMIN, cluster, Cluster.KIND), needs(Right.ADMIN, host, Host.KIND))
+    return host
+
+
+def _add_host(call: Call, oid: int, host_id: int) -> int:
+    if _administered(call, oid, host_id).cluster_id != oid:
+        _move(call, host_id, oid)
+    return oid
+
+
+def _delete_host(call: Call, oid: int, host_id: int) -> int:
+    if _administered(call, oid, host_id).cluster_id == oid != DEFAULT:
+        _move(call, host_id, DEFAULT)
+    return oid
+
+
+def _move(call: Call, host_id: int, cluster_id: int) -> None:
+    with Draft(call) as draft:
+        host, cluster = draft.edit(Host, host_id), draft.edit(Cluster, cluster_id)
+        draft.edit(Cluster, host.cluster_id).hosts.discard(host_id)
+        cluster.hosts.add(host_id)
+        host.follow(cluster)
+        for vm in Vm.load_all(call.reader, host.vms):
+            with holdings.recounted(draft, vm, check=False):
+                vm.stay.cid = cluster_id
+            draft.add(vm.update())

@@ -1,0 +1,52 @@
+"""A new VM."""
+
+from __future__ import annotations
+
+from oned.lifecycle.table import Event
+from oned.methods.access import create
+from oned.methods.call import Call
+from oned.methods.draft import Draft
+from oned.methods.failures import internal
+from oned.methods.resource import Resource, at_most
+from oned.resources.images import Image
+from oned.resources.vms import holdings, spec, transitions
+from oned.resources.vms.model import Vm
+from oned.state import names
+from oned.template import Template
+
+RESOURCE: Resource[Vm] = Resource(
+    noun="vm", model=Vm, usage=holdings.usage, quota=at_most(spec.SIZE_MAX)
+)
+
+
+def allocate(draft: Draft, template: Template, *, hold: bool) -> Vm:
+    """Create a VM of the caller, with its images, leases and quota usage.
+
+    Restricted attributes are not checked here: a VM template may have them.
+    """
+    call = draft.call
+    call.authorize(create(Vm.KIND))
+    vm = draft.insert(call.own(Vm(name="", stime=call.now, template=template)))
+    vm.name = template.get("NAME") or f"{template.get('TEMPLATE_NAME')[:100] or 'one'}-{vm.oid}"
+    if fault := names.check_name(vm.name):
+        raise internal(fault)
+    hold = hold or call.config.vm_submit_on_hold or template.get("SUBMIT_ON_HOLD").upper() == "YES"
+    for name in ("NAME", "TEMPLATE_NAME", "SUBMIT_ON_HOLD"):
+        template.remove(name)
+    spec.resolve(draft, vm)
+    if hold:
+        vm.spec.set("SUBMIT_ON_HOLD", "YES")
+    transitions.fire(draft, vm, readiness(call, vm), cause=f"created by {call.caller.uname}")
+    return vm
+
+
+def readiness(call: Call, vm: Vm) -> Event:
+    """Whether a VM can be submitted, or waits for its images."""
+    ids = {int(disk["IMAGE_ID"]) for disk in vm.spec.vectors("DISK") if "IMAGE_ID" in disk}
+    images = Image.load_all(call.reader, ids)
+    if any(image.has_failed for image in images):
+        return Event.IMAGE_FAILED
+    # One that is not in the table yet is cloned by this very call.
+    if len(images) < len(ids) or any(image.is_locked for image in images):
+        return Event.IMAGE_LOCKED
+    return Event.SUBMITTED_ON_HOLD if vm.spec.get("SUBMIT_ON_HOLD") else Event.SUBMITTED

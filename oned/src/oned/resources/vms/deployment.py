@@ -1,0 +1,65 @@
+"""Puts a VM on a host, for an administrator or for the scheduler."""
+
+from __future__ import annotations
+
+from oned.lifecycle.table import Event
+from oned.methods.call import Call
+from oned.methods.draft import Draft
+from oned.methods.failures import action, later
+from oned.resources.clusters import Cluster
+from oned.resources.datastores import Datastore
+from oned.resources.hosts.model import OFFLINE, Host
+from oned.resources.vms import holdings, transitions
+from oned.resources.vms.model import Record, Vm
+
+
+def default_datastore(call: Call, host: Host) -> Datastore:
+    """The system datastore with the lowest id in a host's cluster."""
+    cluster = call.load(Cluster, host.cluster_id)
+    for datastore in Datastore.load_all(call.reader, cluster.datastores):
+        if datastore.is_system:
+            return datastore
+    raise action(
+        f"cluster [{cluster.oid}] does not have any datastore of type SYSTEM_DS. Add one with"
+        f" 'onecluster adddatastore {cluster.oid} 0'"
+    )
+
+
+def check_capacity(vm: Vm, host: Host) -> None:
+    needs, free = holdings.capacity(vm), host.free
+    for name, needed, left in zip(("CPU", "memory"), needs, free, strict=False):
+        if needed > left:
+            raise action(
+                f"virtual machine [{vm.oid}] does not fit in host [{host.oid}]."
+                f" Not enough {name}: {needed}/{left}"
+            )
+
+
+def deploy(draft: Draft, vm: Vm, host: Host, datastore: Datastore, *, by: str) -> None:
+    """Open the VM's history record on a host, and order its disks there."""
+    if not transitions.accepts(vm, Event.DEPLOY):
+        raise action(f"Deploy action is not available for state {vm.phase.name}")
+    if host.state == OFFLINE:
+        raise action("Host is offline, cannot use it to deploy VM")
+    if host.target is None:
+        raise later(f"VM_MAD {host.vm_mad}")
+    if not datastore.is_system:
+        raise action(f"datastore [{datastore.oid}] is not a system datastore.")
+    if host.cluster_id not in datastore.clusters:
+        raise action(
+            f"datastore [{datastore.oid}] and host [{host.oid}] are not in the same cluster"
+            f" [{host.cluster_id}]."
+        )
+    record = Record(
+        oid=vm.oid,
+        hostname=host.name,
+        hid=host.oid,
+        cid=host.cluster_id,
+        stime=draft.call.now,
+        vm_mad=host.vm_mad,
+        tm_mad=datastore.tm_mad,
+        ds_id=datastore.oid,
+    )
+    transitions.open_record(draft, vm, record)
+    vm.template.remove("SCHED_MESSAGE")
+    transitions.fire(draft, vm, Event.DEPLOY, cause=f"deploy by {by}")

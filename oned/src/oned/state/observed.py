@@ -1,0 +1,24 @@
+"""What a leader sees of its hosts. It changes too often for the log, and nothing depends on it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from oned.agent.protocol import Report
+
+
+@dataclass(slots=True)
+class Progress:
+    """Of an open order: how often this leader has tried it, and the last line that it got."""
+
+    attempts: int = 0
+    output: str = ""
+    is_unreachable: bool = False
+
+
+@dataclass(slots=True)
+class Observed:
+    """Progress by the id of an order; time and content of the last report by the id of a host."""
+
+    orders: dict[str, Progress] = field(default_factory=dict)
+    hosts: dict[int, tuple[int, Report]] = field(default_factory=dict)
