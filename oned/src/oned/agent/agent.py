@@ -8,14 +8,12 @@ from typing import Any, TypeVar, cast
 
 from oned.agent import directories, images, journal, machines
 from oned.agent.attempt import POLL_SECONDS, Attempt, clock
-from oned.agent.errors import AgentError, Failed, Stale, Superseded, Unavailable, Uncertain
+from oned.agent.errors import AgentError, Failed, Superseded, Unavailable, Uncertain
 from oned.agent.fence import Fence
 from oned.agent.journal import Journal
 from oned.agent.protocol import Machine, Order, Query, Report, Result, Token
 from oned.agent.system import Lock, System
 from oned.agent.watch import DomainWatch
-
-__all__ = ["Agent", "Stale"]
 
 _ACTIONS: dict[str, Callable[[Attempt, Any], Awaitable[Result]]] = {
     "prepare": machines.prepare,
@@ -31,6 +29,7 @@ _ACTIONS: dict[str, Callable[[Attempt, Any], Awaitable[Result]]] = {
     "create": images.create,
     "remove": images.remove,
 }
+_EXAMINATIONS_AT_ONCE = 8
 _RETRY_SECONDS = 1.0
 _WATCH_SECONDS = 0.5
 _RECHECK_SECONDS = 10
@@ -51,6 +50,7 @@ class Agent:
     def __init__(self, system: System, token: Token) -> None:
         self._system = system
         self._fence = Fence(system, journal.directory(system), token)
+        self._examinations = asyncio.Semaphore(_EXAMINATIONS_AT_ONCE)
 
     async def accept(self) -> None:
         """Store the leader's token. Call this first."""
@@ -104,7 +104,8 @@ class Agent:
         await self._fence.check()
         try:
             if query["query"] == "stat":
-                return await images.stat(self._system, query["origin"])
+                async with self._examinations:
+                    return await images.stat(self._system, query["origin"])
             return {"outcome": "done", "space": await self._system.space(query["directory"])}
         except (Failed, Unavailable) as error:
             return {"outcome": "failed", "message": str(error)}

@@ -37,7 +37,7 @@ async def publish(
             # Never the same name twice: the far end of a broken copy may still be writing.
             temporary = f"{path}{_PARTIAL}{attempt.unique_name()}"
             await attempt.interruptible(write(temporary))
-            await system.sync(temporary, host)
+            await attempt.interruptible(system.sync(temporary, host))
             await attempt.note(f"complete {path}", temporary)
         await attempt.check()
         await files.rename(system, temporary, path, host)

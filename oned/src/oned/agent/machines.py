@@ -8,7 +8,7 @@ from posixpath import join
 
 from oned.agent import context, directories, disks, files
 from oned.agent.attempt import POLL_SECONDS, Attempt, clock
-from oned.agent.errors import Failed, Uncertain
+from oned.agent.errors import Failed, Stale, Unavailable, Uncertain
 from oned.agent.protocol import Boot, Control, Location, Machine, Prepare, Result, Save
 from oned.agent.system import Signal, System
 from oned.agent.watch import DomainWatch
@@ -63,10 +63,10 @@ async def shutdown(attempt: Attempt, work: Control) -> Result:
         if attempt.is_overdue or system.now() >= attempt.noted("deadline"):
             await attempt.say(f"{machine['domain']} did not shut down in time: destroying it")
             return await destroy(attempt, work)
-        # A guest that is still booting misses the button, and a paused one refuses it.
+        # A guest that is still booting misses the button, and a paused or hung one refuses it.
         if clock() >= next_press:
             await attempt.check()
-            with suppress(Failed):
+            with suppress(Failed, Unavailable):
                 await system.signal_domain(machine["uuid"], "shutdown", attempt.lock)
             next_press = clock() + _POWER_BUTTON_SECONDS
         await attempt.pause(POLL_SECONDS)
@@ -136,5 +136,9 @@ def _require_not_issued(attempt: Attempt) -> None:
 
 
 async def _note_issued(attempt: Attempt) -> None:
-    await attempt.check()
     await attempt.note("issued", True)
+    try:
+        await attempt.check()  # Last, because the note waits for the disk.
+    except Stale:
+        await attempt.note("issued", False)
+        raise

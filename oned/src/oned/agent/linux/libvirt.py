@@ -12,7 +12,7 @@ from oned.agent.linux import programs
 from oned.agent.system import Lock, Signal
 
 _STATUS_FILES = "/run/libvirt/qemu"
-_QUERY_SECONDS = 10
+_ANSWER_SECONDS = 10
 _DISCONNECTED = re.compile(
     "failed to connect to the hypervisor|Disconnected from|End of file while reading data"
     "|Cannot (recv|write) data|client socket is closed"
@@ -41,26 +41,30 @@ async def domain_types() -> set[str]:
 
 
 async def start_domain(xml: str, lock: Lock) -> None:
-    await _change(lock, "create", "/dev/stdin", text=xml)
+    """Without a timeout: while libvirt may still start it, virsh has to keep the VM's lock."""
+    await _change("create", "/proc/self/fd/0", text=xml, lock=lock, outlives_agent=True)
 
 
 async def signal_domain(uuid: str, signal: Signal, lock: Lock) -> None:
-    await _change(lock, signal, "--domain", uuid)
+    if signal == "destroy":
+        await _change(signal, "--domain", uuid, lock=lock, outlives_agent=True)
+    else:
+        # These wait for QEMU. One that hangs must not hold up the order that destroys it.
+        await _change(signal, "--domain", uuid, lock=lock, seconds=_ANSWER_SECONDS)
 
 
 async def _query(*arguments: str) -> str:
     try:
-        return await _virsh(*arguments, seconds=_QUERY_SECONDS)
+        return await _virsh(*arguments, seconds=_ANSWER_SECONDS)
     except (programs.ProgramFailed, Unavailable) as error:
         raise _unavailable(error) from error
     except Failed as error:  # virsh is missing, which says nothing about domains.
         raise Unavailable(str(error)) from error
 
 
-async def _change(lock: Lock, *arguments: str, text: str = "") -> None:
-    """Without a timeout: while libvirt may still act, virsh has to keep the VM's lock."""
+async def _change(*arguments: str, **options: Any) -> None:
     try:
-        await _virsh(*arguments, text=text, lock=lock, outlives_agent=True)
+        await _virsh(*arguments, **options)
     except programs.ProgramFailed as error:
         if error.status < 0 or _DISCONNECTED.search(str(error)):
             raise _unavailable(error) from error
