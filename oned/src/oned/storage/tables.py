@@ -25,6 +25,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     ),
     "network_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "image_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
+    "template_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "datastore_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "acl": ("oid", "userset", "resource", "rights", "zone"),
     "user_quotas": ("user_oid", "body"),
@@ -45,6 +46,7 @@ LEVELS: dict[str, int] = {
     "vm_pool": 3,
     "network_pool": 3,
     "image_pool": 3,
+    "template_pool": 3,
     "datastore_pool": 3,
     "group_vlans": 2,
     "open_orders": 3,
@@ -211,6 +213,22 @@ CREATE: tuple[str, ...] = (
     body TEXT NOT NULL,
     PRIMARY KEY (name)
 )""",
+    """CREATE TABLE IF NOT EXISTS template_pool (
+    oid INTEGER NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body TEXT NOT NULL,
+    uid INTEGER NOT NULL,
+    gid INTEGER NOT NULL,
+    owner_u INTEGER NOT NULL,
+    group_u INTEGER NOT NULL,
+    other_u INTEGER NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT vmtemplate_name UNIQUE (name, uid)
+)""",
+    """CREATE INDEX IF NOT EXISTS template_pool_access
+    ON template_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
+    """CREATE INDEX IF NOT EXISTS template_pool_size
+    ON template_pool (uid, length(CAST(body AS BLOB)))""",
     """CREATE TABLE IF NOT EXISTS user_pool (
     oid INTEGER NOT NULL,
     name VARCHAR(128) NOT NULL,
@@ -381,6 +399,18 @@ MYSQL: tuple[str, ...] = (
     other_u BIGINT NOT NULL,
     PRIMARY KEY (oid),
     CONSTRAINT image_name UNIQUE (name, uid)
+)""",
+    """CREATE TABLE IF NOT EXISTS template_pool (
+    oid BIGINT NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body LONGTEXT NOT NULL,
+    uid BIGINT NOT NULL,
+    gid BIGINT NOT NULL,
+    owner_u BIGINT NOT NULL,
+    group_u BIGINT NOT NULL,
+    other_u BIGINT NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT vmtemplate_name UNIQUE (name, uid)
 )""",
     """CREATE TABLE IF NOT EXISTS datastore_pool (
     oid BIGINT NOT NULL,

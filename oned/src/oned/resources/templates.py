@@ -1,0 +1,259 @@
+"""VM templates: any attributes, which are checked when a VM is created from them."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from typing import ClassVar
+
+from oned.methods import checks, footprint, ownership, sealing, verbs
+from oned.methods.access import create, needs
+from oned.methods.call import Call
+from oned.methods.draft import Draft
+from oned.methods.failures import Code, Failure, action, internal
+from oned.methods.given import Given
+from oned.methods.registry import Parameter, Registry, Type, integer, string, template
+from oned.methods.resource import Resource
+from oned.resources import images
+from oned.resources.images import Image
+from oned.resources.vms import allocation, disks, spec
+from oned.state import orders
+from oned.state.acl import ObjectType
+from oned.state.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
+from oned.state.objects import NO_OID, Kind, PoolObject
+from oned.state.permissions import Right
+from oned.template import Template, Vector
+
+KIND = Kind(
+    type=ObjectType.TEMPLATE,
+    root="VMTEMPLATE",
+    elements=(ID, *OWNER, NAME, LOCK, PERMISSIONS, number("regtime"), TEMPLATE),
+    taken_by="TEMPLATE",
+    per_owner=True,
+    has_sizes=True,
+    called="virtual machine template",
+    stored_in="template_pool",
+    configured_as="VM",
+    level=orders.LEVEL,
+)
+
+_NAMING_IMAGE = ("IMAGE", "IMAGE_UNAME", "IMAGE_UID", "OPENNEBULA_MANAGED")
+
+
+@dataclass(slots=True, kw_only=True)
+class VmTemplate(PoolObject):
+    """A VM template."""
+
+    KIND: ClassVar[Kind] = KIND
+
+    regtime: int
+
+
+def _check_limits(given: Template) -> None:
+    if len(given.to_xml()) > spec.SIZE_MAX:
+        raise internal(f"A {KIND.word} has {spec.SIZE_MAX >> 10} KiB at most")
+    if len(given.vectors("DISK")) > disks.DISKS_MAX:
+        raise internal(f"Too many DISK attributes: a VM has {disks.DISKS_MAX} at most")
+
+
+def _updated(call: Call, found: VmTemplate, old: Template) -> None:
+    _check_limits(found.template)
+    sealing.check_own(call, KIND, found.template, old=old)
+
+
+RESOURCE: Resource[VmTemplate] = Resource(
+    noun="template",
+    model=VmTemplate,
+    keep=lambda call, found, new: verbs.keep_restricted(call, KIND, new, found.template),
+    updated=_updated,
+    quota=partial(footprint.limit, KIND),
+)
+
+
+def _flag(name: str) -> Parameter:
+    return Parameter(name, Type.BOOLEAN, default=False)
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods of VM templates."""
+    use, manage = verbs.needed(Right.USE, KIND), verbs.needed(Right.MANAGE, KIND)
+    extra = Parameter("extra", Type.STRING, default="", secret=True, is_template=True)
+    registry.write(
+        "one.template.allocate",
+        _allocate,
+        template("template", secret=True),
+        rights=verbs.needed(Right.CREATE, KIND),
+        summary="Create a VM template",
+    )
+    registry.write(
+        "one.template.instantiate",
+        _instantiate,
+        *(integer("id"), string("name"), _flag("hold"), extra, _flag("persistent")),
+        rights=use,
+        summary="Create a VM from a template, or from a persistent copy of it and its images",
+    )
+    registry.write(
+        "one.template.clone",
+        _clone,
+        *(integer("id"), string("name"), _flag("recursive")),
+        rights=(*use, *verbs.needed(Right.CREATE, KIND)),
+        summary="Copy a VM template; if recursive, its images too",
+    )
+    registry.write(
+        "one.template.delete",
+        _delete,
+        *(integer("id"), _flag("recursive")),
+        rights=manage,
+        summary="Delete a VM template; if recursive, also those of its images that can be deleted",
+    )
+    registry.write(
+        "one.template.chmod",
+        _chmod,
+        *(integer("id"), *ownership.BITS, _flag("recursive")),
+        rights=manage,
+        summary="Change the permissions of a VM template; if recursive, of its images too",
+    )
+    registry.read(
+        "one.template.info",
+        _info,
+        *(integer("id"), _flag("extended"), verbs.DECRYPT),
+        rights=use,
+        summary="One VM template as XML; if extended, disks have the size of their images",
+    )
+    verbs.register_filtered_pool_info(registry, RESOURCE)
+    verbs.register_update(registry, RESOURCE)
+    verbs.register_rename(registry, RESOURCE)
+    ownership.register_chown(registry, RESOURCE)
+    ownership.register_lock(registry, RESOURCE)
+
+
+def _allocate(call: Call, given: Given) -> int:
+    new = given.accept()
+    sealing.check_own(call, KIND, new, old=Template())
+    with Draft(call) as draft:
+        return _insert(draft, new.get("NAME"), new).oid
+
+
+def _insert(draft: Draft, name: str, new: Template) -> VmTemplate:
+    call = draft.call
+    call.authorize(create(KIND))
+    verbs.check_restricted(call, RESOURCE, new, called="VM Template")
+    verbs.check_free_name(call, RESOURCE, name)
+    check_quota = RESOURCE.quota(call, call.caller.uid, NO_OID)
+    new.remove("NAME")
+    _check_limits(new)
+    draft.add(*sealing.seal(call, KIND, new, old=Template()))
+    made = draft.insert(call.own(VmTemplate(name=name, regtime=call.now, template=new)))
+    check_quota(made)
+    return made
+
+
+def _clone(call: Call, oid: int, name: str, recursive: bool) -> int:
+    source = call.load(VmTemplate, oid)
+    call.authorize(needs(Right.USE, source, KIND), create(KIND))
+    with Draft(call) as draft:
+        made = _insert(draft, name, source.template)
+        if recursive:
+            _clone_images(draft, made, source.uid, persistent=False)
+    return made.oid
+
+
+def _clone_images(draft: Draft, made: VmTemplate, uid: int, *, persistent: bool) -> None:
+    """Give a template its own images; those that it names are by default of user ``uid``."""
+    given = made.template.vectors("DISK")
+    made.template.remove("DISK")
+    for position, disk in enumerate(given):
+        values = dict(disk)
+        if disks.has_image(disk):
+            original = images.find(draft.call, disk, uid)
+            wanted = original.type != images.Type.CDROM if persistent else None
+            clone = images.clone(
+                draft, original.oid, f"{made.name}-disk-{position}", persistent=wanted
+            )
+            values = checks.given(disk, without=_NAMING_IMAGE) | {"IMAGE_ID": str(clone.oid)}
+        made.template.add("DISK", Vector(values))
+
+
+def _instantiate(
+    call: Call, oid: int, name: str, hold: bool, given: Given, persistent: bool
+) -> int:
+    source = call.load_authorized(VmTemplate, oid, Right.USE)
+    new, extra = source.template, given.accept()
+    if checks.is_yes(new, "VROUTER"):
+        raise action("Virtual router templates cannot be instantiated")
+    verbs.check_restricted_over(call, KIND, extra, new)
+    sealing.check_own(call, KIND, extra, old=new)
+    new.merge(extra)
+    with Draft(call) as draft:
+        if persistent:
+            source = _insert(draft, name or f"{source.name}-copy", new)
+            _clone_images(draft, source, call.caller.uid, persistent=True)
+            new = source.template.copy()
+        new.set("NAME", name)
+        new.set("TEMPLATE_NAME", source.name)
+        new.set("TEMPLATE_ID", str(source.oid))
+        try:
+            return allocation.allocate(draft, new, hold=hold).oid
+        except Failure as failure:
+            if failure.code is not Code.INTERNAL:
+                raise
+            text = f"Error allocating a new {KIND.word}. {failure.text}"
+            raise Failure(Code.ALLOCATE, text) from None
+
+
+def _image_ids(call: Call, found: VmTemplate) -> list[int]:
+    """Those that exist, each once."""
+    oids = set()
+    for disk in filter(disks.has_image, found.template.vectors("DISK")):
+        with suppress(Failure):
+            oids.add(images.find(call, disk, found.uid).oid)
+    return sorted(oids)
+
+
+def _delete(call: Call, oid: int, recursive: bool) -> int:
+    found = call.load_authorized(VmTemplate, oid, Right.MANAGE)
+    with Draft(call) as draft:
+        draft.remove(found, *verbs.removal(call, RESOURCE, found))
+        for image_id in _image_ids(call, found) if recursive else ():
+            with suppress(Failure):  # one that is in use, or not the caller's, stays
+                images.delete(draft, image_id)
+    return oid
+
+
+def _chmod(call: Call, oid: int, *arguments: int) -> int:
+    *bits, recursive = arguments
+    with Draft(call) as draft:
+        found = draft.edit(VmTemplate, oid)
+        ownership.set_permissions(call, found, bits)
+        for image_id in _image_ids(call, found) if recursive else ():
+            ownership.set_permissions(call, draft.edit(Image, image_id), bits)
+    return oid
+
+
+def _info(call: Call, oid: int, extended: bool, decrypt: bool) -> str:
+    found = call.load_authorized(VmTemplate, oid, Right.USE, lock=False)
+    if extended:
+        given = found.template.vectors("DISK")
+        found.template.remove("DISK")
+        for disk in given:
+            found.template.add("DISK", _extended(call, disk, found.uid))
+    return sealing.shown(call, VmTemplate, found.body(), clear=decrypt)
+
+
+def _extended(call: Call, disk: Vector, uid: int) -> Vector:
+    try:
+        image = images.find(call, disk, uid)
+        call.authorize(needs(Right.USE, image, Image.KIND, lock=False))
+    except Failure:
+        return disk
+    of_image = {
+        "IMAGE": image.name,
+        "IMAGE_ID": str(image.oid),
+        "IMAGE_STATE": str(image.state),
+        "DATASTORE": image.datastore,
+        "DATASTORE_ID": str(image.datastore_id),
+        "PERSISTENT": "YES" if image.persistent else "NO",
+        "SIZE": disk.get("SIZE") or str(image.size),
+    }
+    return Vector({**disk, **of_image})
