@@ -104,6 +104,11 @@ def _open(source: str) -> Iterator[tuple[BinaryIO, int | None]]:
 
 
 def _open_file(path: str) -> tuple[Any, int | None]:
+    if not os.path.exists(path) and os.access(os.path.dirname(path), os.X_OK):
+        raise Failed(
+            f"No such file on {socket.gethostname()}: {path}. Copy it there, or to the same path"
+            " on the zone's leader, where it must be in SAFE_DIRS and readable by everybody"
+        )
     # O_PATH opens no device or FIFO. The path was checked, but a part may be a link by now.
     pinned = f"/proc/self/fd/{os.open(path, os.O_PATH)}"
     status = os.stat(pinned)

@@ -6,11 +6,12 @@ from posixpath import dirname
 
 from oned.agent import disks, formats
 from oned.agent.attempt import Attempt
-from oned.agent.errors import Failed, Uncertain
+from oned.agent.errors import AgentError, Failed, Uncertain
 from oned.agent.protocol import Create, Import, Origin, Remove, Result
 from oned.agent.system import ImageInfo, System
 
-_PRIVATE = ("/etc/one", "/var/lib/one", "/proc", "/sys")
+PRIVATE_DIRECTORIES = ("/etc/one", "/var/lib/one", "/proc", "/sys")
+_UPLOAD_RETRIES = 2
 
 
 async def stat(system: System, origin: Origin) -> Result:
@@ -26,7 +27,15 @@ async def import_file(attempt: Attempt, work: Import) -> Result:
     async def write(temporary: str) -> None:
         source = await _permitted_source(system, work["origin"], dirname(dirname(path)))
         await attempt.say(f"Importing {path}")  # Not the source: a URL may contain a password.
-        info = await system.fetch(source, temporary, limit_mb)
+        try:
+            info = await system.fetch(source, temporary, limit_mb)
+        except Failed as error:
+            retries = attempt.noted("upload retries") or 0
+            if source != work["origin"].get("fallback") or retries >= _UPLOAD_RETRIES:
+                raise
+            # No result: the leader may have died, and the next one may have the file too.
+            await attempt.note("upload retries", retries + 1)
+            raise AgentError(str(error)) from error
         _check(info)
         if info.size_mb > limit_mb:
             raise Failed(f"The image has {info.size_mb} MB, but only {limit_mb} MB are allowed")
@@ -82,7 +91,7 @@ async def _permitted_source(system: System, origin: Origin, datastores: str) -> 
     path = await system.real_path(given)
     # Each datastore may be a link to another file system.
     stores = [f"{datastores}/{name}" for name in await system.names(datastores) if name.isdigit()]
-    if await _is_within(system, path, [*_PRIVATE, system.home, *stores]):
+    if await _is_within(system, path, [*PRIVATE_DIRECTORIES, system.home, *stores]):
         raise Failed(
             f"Not allowed to copy image file {given}: it is in a directory of OpenNebula or of"
             " the system. Move it to one of the datastore's SAFE_DIRS"
@@ -94,6 +103,8 @@ async def _permitted_source(system: System, origin: Origin, datastores: str) -> 
                 " RESTRICTED_DIRS. Move it to one of its SAFE_DIRS, or add one with:"
                 " onedatastore update"
             )
+    if "fallback" in origin and not await system.exists(path):
+        return origin["fallback"]
     return path
 
 

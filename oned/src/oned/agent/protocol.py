@@ -97,8 +97,16 @@ class Save(TypedDict):
     disks: dict[str, Location]
 
 
-class Origin(TypedDict):
-    """A path or an HTTP URL that a user gave, and the datastore's limits for paths."""
+class _Fallback(TypedDict, total=False):
+    fallback: str
+
+
+class Origin(_Fallback):
+    """A path or an HTTP URL that a user gave, and the datastore's limits for paths.
+
+    A driver may add ``fallback`` for a host that lacks the file: the URL of the leader's copy,
+    which works only during this call.
+    """
 
     path: str
     safe_dirs: list[str]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 
 from oned.drivers.dummy import DummyDriver
@@ -9,6 +10,11 @@ from oned.drivers.interface import Driver
 from oned.drivers.ssh.driver import SshDriver
 
 
-def drivers(ssh_directory: Path) -> dict[str, Driver]:
-    """Drivers by the name that an order's target has."""
-    return {"dummy": DummyDriver(), "ssh": SshDriver(ssh_directory)}
+def drivers(ssh_directory: Path, private: Sequence[Path] = ()) -> dict[str, Driver]:
+    """Drivers by the name that an order's target has.
+
+    Args:
+        ssh_directory: has the key and the known hosts.
+        private: the server's other files and directories, which no user may import as an image.
+    """
+    return {"dummy": DummyDriver(), "ssh": SshDriver(ssh_directory, private)}

@@ -14,6 +14,7 @@ from oned.agent import wire
 from oned.agent.protocol import Order, Query, Report, Result, Token
 from oned.drivers.interface import Fenced, Unreachable
 from oned.drivers.ssh import replies
+from oned.drivers.ssh.uploads import Uploads
 
 PING_SECONDS = 3.0
 UNANSWERED_MAX = 2
@@ -43,9 +44,12 @@ class _Call:
 class AgentConnection:
     """See ``oned.drivers.interface.Connection``."""
 
-    def __init__(self, host: str, process: asyncssh.SSHClientProcess[bytes]) -> None:
+    def __init__(
+        self, host: str, process: asyncssh.SSHClientProcess[bytes], uploads: Uploads
+    ) -> None:
         self._host = host
         self._process = process
+        self._uploads = uploads
         self._ids = itertools.count(1)
         self._calls: dict[int, _Call] = {}
         self._unanswered = 0
@@ -63,10 +67,18 @@ class AgentConnection:
             raise
 
     async def run(self, order: Order, progress: Callable[[str], None]) -> Result:
-        return await self._result("run", progress, order=order)
+        work = order["work"]
+        if work["action"] != "import":
+            return await self._result("run", progress, order=order)
+        async with self._uploads.offer(work["origin"]) as origin:
+            offered = {**order, "work": {**work, "origin": origin}}
+            return await self._result("run", progress, order=offered)
 
     async def ask(self, query: Query) -> Result:
-        return await self._result("ask", query=query)
+        if query["query"] != "stat":
+            return await self._result("ask", query=query)
+        async with self._uploads.offer(query["origin"]) as origin:
+            return await self._result("ask", query={**query, "origin": origin})
 
     async def reports(
         self, *, hypervisor: str, datastores: str, interval_seconds: float

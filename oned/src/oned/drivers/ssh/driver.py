@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -14,8 +15,9 @@ if TYPE_CHECKING:
 
 
 class SshDriver:
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, private: Sequence[Path] = ()) -> None:
         self._directory = directory
+        self._private = private
         self._loading = asyncio.Lock()
         self._launcher: Launcher | None = None
 
@@ -32,4 +34,4 @@ class SshDriver:
     def _load(self) -> Launcher:
         from oned.drivers.ssh import launch  # noqa: PLC0415 (see the module's docstring)
 
-        return launch.Launcher(self._directory, launch.agent_sources())
+        return launch.Launcher(self._directory, launch.agent_sources(), self._private)

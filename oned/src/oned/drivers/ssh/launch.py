@@ -10,7 +10,7 @@ import asyncio
 import hashlib
 import json
 import shlex
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 import asyncssh
@@ -22,6 +22,7 @@ from oned.drivers.interface import Unreachable
 from oned.drivers.ssh.connection import AgentConnection, AgentEnded, last_line
 from oned.drivers.ssh.login import Login
 from oned.drivers.ssh.replies import one_line
+from oned.drivers.ssh.uploads import Uploads
 
 VERSIONS = ".oned/agents"
 """In the home directory on a host."""
@@ -40,8 +41,11 @@ def agent_sources() -> dict[str, str]:
 
 
 class Launcher:
-    def __init__(self, directory: Path, sources: Mapping[str, str]) -> None:
+    def __init__(
+        self, directory: Path, sources: Mapping[str, str], private: Sequence[Path] = ()
+    ) -> None:
         self._login = Login(directory)
+        self._private = (directory, *private)
         self._bundle = json.dumps(sources, sort_keys=True).encode()
         version = f"~/{VERSIONS}/{hashlib.sha256(self._bundle).hexdigest()[:16]}"
         installer = shlex.quote(sources["oned/agent/install.py"])
@@ -86,7 +90,7 @@ class Launcher:
             process = await ssh.create_process(
                 self._start_command, encoding=None, window=REPLY_BYTES_MAX
             )
-            connection = AgentConnection(host, process)
+            connection = AgentConnection(host, process, Uploads(ssh, self._private))
             await connection.accept(token)
             return connection
 

@@ -7,10 +7,10 @@ import os
 import re
 import socket
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from functools import lru_cache, partial
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import asyncssh
 
@@ -36,12 +36,35 @@ class _Settings(NamedTuple):
     is_known: bool
 
 
+class _Dialer:
+    """Opens TCP connections for the library, in the role of its tunnel.
+
+    It resolves names in threads of its own: slow DNS for hosts must not delay the lookup of a peer.
+    """
+
+    def __init__(self) -> None:
+        self._resolvers = ThreadPoolExecutor(_RESOLVERS, "resolve-host")
+
+    async def create_connection(self, factory: Any, host: str, port: int) -> Any:
+        loop = asyncio.get_running_loop()
+        resolve = partial(socket.getaddrinfo, host, port, type=socket.SOCK_STREAM)
+        try:
+            found = resolve(flags=socket.AI_NUMERICHOST)
+        except socket.gaierror:
+            found = await loop.run_in_executor(self._resolvers, resolve)
+        *others, last = (str(address[0]) for *_, address in found)
+        for address in others:
+            with suppress(OSError):
+                async with asyncio.timeout(LOGIN_SECONDS / len(found)):
+                    return await loop.create_connection(factory, address, port)
+        return await loop.create_connection(factory, last, port)
+
+
 class Login:
     def __init__(self, directory: Path) -> None:
         self._directory = directory
         self._turn = asyncio.Lock()
-        # Not the loop's own resolver: slow DNS for hosts must not delay the lookup of a peer.
-        self._resolvers = ThreadPoolExecutor(_RESOLVERS, "resolve-host")
+        self._dialer = _Dialer()
 
     async def connect(self, host: str) -> asyncssh.SSHClientConnection:
         """An authenticated connection to a host whose key is known; else ``Unreachable``."""
@@ -55,13 +78,8 @@ class Login:
         try:
             async with asyncio.timeout(LOGIN_SECONDS):
                 is_direct = not (options.tunnel or options.proxy_command)
-                sock = await self._dial(options.host, options.port) if is_direct else None
-                try:
-                    return await asyncssh.connect(host, sock=sock, config=None, options=options)
-                except BaseException:
-                    if sock:
-                        sock.close()
-                    raise
+                tunnel: Any = self._dialer if is_direct else ()
+                return await asyncssh.connect(host, tunnel=tunnel, config=None, options=options)
         except (socket.gaierror, UnicodeError):
             problem = advice.not_resolved()
         except asyncssh.HostKeyNotVerifiable:
@@ -73,28 +91,6 @@ class Login:
         except (asyncssh.Error, ValueError) as error:
             problem = advice.no_answer(one_line(str(error)))
         raise Unreachable(problem)
-
-    async def _dial(self, host: str, port: int) -> socket.socket:
-        loop = asyncio.get_running_loop()
-        resolve = partial(socket.getaddrinfo, host, port, type=socket.SOCK_STREAM)
-        try:
-            found = resolve(flags=socket.AI_NUMERICHOST)
-        except socket.gaierror:
-            found = await loop.run_in_executor(self._resolvers, resolve)
-        failure = OSError()
-        for family, _, _, _, address in found:
-            try:
-                with ExitStack() as on_failure:
-                    sock = on_failure.enter_context(socket.socket(family))
-                    sock.setblocking(False)
-                    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                    async with asyncio.timeout(LOGIN_SECONDS / len(found)):
-                        await loop.sock_connect(sock, address)
-                    on_failure.pop_all()
-                    return sock
-            except OSError as error:
-                failure = error
-        raise failure
 
     def _read_settings(self, host: str) -> _Settings:
         directory = self._directory

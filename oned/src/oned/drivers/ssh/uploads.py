@@ -1,0 +1,107 @@
+"""Lets a host import a file that is on the leader, where OpenNebula's users are used to put it.
+
+For the duration of one call, the file has a secret URL on the host's loopback address, which SSH
+forwards to the leader. So the agent checks, limits and decompresses it like any other download.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import secrets
+import stat
+from collections.abc import AsyncIterator, Iterable, Sequence
+from contextlib import ExitStack, asynccontextmanager, suppress
+from pathlib import Path
+from typing import BinaryIO
+
+import asyncssh
+
+from oned.agent.images import PRIVATE_DIRECTORIES
+from oned.agent.protocol import Origin
+
+_LOOPBACK = "127.0.0.1"
+_BLOCK_BYTES = 256 * 1024
+_CONNECTIONS_MAX = 8
+
+
+class Uploads:
+    """Offers files to one host, but none of ``private``: the server's own files and directories."""
+
+    def __init__(self, ssh: asyncssh.SSHClientConnection, private: Sequence[Path]) -> None:
+        self._ssh = ssh
+        self._private = private
+
+    @asynccontextmanager
+    async def offer(self, origin: Origin) -> AsyncIterator[Origin]:
+        """The origin, with a ``fallback`` if this server has the file and users may import it."""
+        with ExitStack() as stack:
+            if file := await asyncio.to_thread(open_permitted, origin, self._private):
+                upload = _Upload(stack.enter_context(file))
+                stack.callback(upload.stop)
+                # Where sshd forbids forwarding, the host can still import its own files.
+                with suppress(asyncssh.ChannelListenError, asyncssh.Error, OSError):
+                    listener = await self._ssh.start_server(lambda *_: upload.start, _LOOPBACK, 0)
+                    stack.callback(listener.close)
+                    origin = origin.copy()
+                    origin["fallback"] = f"http://{_LOOPBACK}:{listener.get_port()}/{upload.secret}"
+            yield origin
+
+
+def open_permitted(origin: Origin, private: Sequence[Path]) -> BinaryIO | None:
+    """Open a regular file in a safe directory, if every user of this machine may read it."""
+    if not origin["path"].startswith("/"):
+        return None
+    with suppress(OSError, ValueError), ExitStack() as stack:
+        # O_PATH opens no device or FIFO, and pins the file: no link can change after the checks.
+        descriptor = os.open(origin["path"], os.O_PATH)
+        stack.callback(os.close, descriptor)
+        pinned = Path(f"/proc/self/fd/{descriptor}")
+        path, mode = pinned.readlink(), pinned.stat().st_mode
+        if (
+            stat.S_ISREG(mode)
+            and mode & stat.S_IROTH
+            and _is_within(path, filter(os.path.isabs, origin["safe_dirs"]))
+            and not _is_within(path, [*PRIVATE_DIRECTORIES, *private])
+        ):
+            return pinned.open("rb")
+    return None
+
+
+def _is_within(path: Path, roots: Iterable[str | Path]) -> bool:
+    return any(path.is_relative_to(os.path.realpath(root)) for root in roots)
+
+
+class _Upload:
+    """Answers HTTP requests for one file. Other users of the host can reach the port, too."""
+
+    def __init__(self, file: BinaryIO) -> None:
+        self.secret = secrets.token_hex(16)
+        self._file = file
+        self._tasks: list[asyncio.Task[None]] = []
+
+    def start(self, reader: asyncssh.SSHReader[bytes], writer: asyncssh.SSHWriter[bytes]) -> None:
+        if self._file.closed or len(self._tasks) >= _CONNECTIONS_MAX:
+            writer.close()
+            return
+        self._tasks.append(asyncio.create_task(self._send(reader, writer)))
+        self._tasks[-1].add_done_callback(lambda _: writer.close())
+
+    def stop(self) -> None:
+        for task in self._tasks:
+            task.cancel()
+
+    async def _send(
+        self, reader: asyncssh.SSHReader[bytes], writer: asyncssh.SSHWriter[bytes]
+    ) -> None:
+        expected, descriptor, sent = f"GET /{self.secret} ".encode(), self._file.fileno(), 0
+        # The host notices a file that ends early by its length.
+        with suppress(OSError, EOFError, asyncssh.Error):
+            if not secrets.compare_digest(await reader.readexactly(len(expected)), expected):
+                return
+            size = os.fstat(descriptor).st_size
+            writer.write(f"HTTP/1.0 200 OK\r\nContent-Length: {size}\r\n\r\n".encode())
+            while block := await asyncio.to_thread(os.pread, descriptor, _BLOCK_BYTES, sent):
+                writer.write(block)
+                sent += len(block)
+                await writer.drain()
