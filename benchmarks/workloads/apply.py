@@ -41,7 +41,7 @@ def _new_store(path: Path) -> Store:
         "http://127.0.0.1:1/RPC2",
         "127.0.0.1:1",
         voter=True,
-        disk=store.facts.disk,
+        disk=store.state.disk,
     )
     rows = Change(tuple(Statement(_INSERT, (_key(n), "")) for n in range(max(CALLERS))))
     store.bootstrap(

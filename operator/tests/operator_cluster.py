@@ -361,7 +361,7 @@ class Cluster:
             "image": template["spec"]["containers"][0]["image"],
             # What a server reads once, when it starts.
             "bootstrap": config[naming.BOOTSTRAP_KEY],
-            "founding": config.get(naming.FOUNDING_KEY, ""),
+            "founding": config.get(naming.FORCED_BOOTSTRAP_KEY, ""),
             "config": config[naming.CONFIG_KEY],
         }
         self.put("Pod", name, pod)

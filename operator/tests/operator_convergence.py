@@ -161,7 +161,7 @@ def check_truth(world: World) -> None:
 
 async def check_end(world: World, operation: Operation | None = None) -> None:
     """Nothing is left over, nothing is missing, and nothing is written any more."""
-    assert operation is None or operation.is_done(world), f"{world.leader} {world.foundings}"
+    assert operation is None or operation.is_done(world), f"{world.leader} {world.rebuilds}"
     assert all(task.status.outcome.status == "True" for task in world.tasks())
     wanted = world.zone().spec.replicas
     names = {f"{ZONE}-{ordinal}" for ordinal in range(wanted)}

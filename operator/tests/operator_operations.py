@@ -92,7 +92,7 @@ def _founded(server: str, *, kept: int) -> Callable[[World], bool]:
 
     def is_so(world: World) -> bool:
         aside = [index for disk in world.disks.values() for index in disk.put_aside]
-        return world.foundings == [server] and len(aside) == kept
+        return world.rebuilds == [server] and len(aside) == kept
 
     return is_so
 
@@ -163,7 +163,7 @@ def _is_from_backup(world: World) -> bool:
     pods = [pod for (kind, _), pod in world.objects.items() if kind == "Pod"]
     founders = [json.loads(pod["founding"])["server"] for pod in pods]
     # The first one was replaced when the backup's storage was not needed any more.
-    return world.foundings == [f"{ZONE}-0"] and not any(founders)
+    return world.rebuilds == [f"{ZONE}-0"] and not any(founders)
 
 
 SCHEDULE = {"schedule": "0 0 * * *", "storage": {"volume": {"claimName": "backups"}}}

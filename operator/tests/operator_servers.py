@@ -60,7 +60,7 @@ class Servers(Cluster):
     loaded: dict[str, Certificates] = field(default_factory=dict)
     """By pod: certificates as its server has them."""
     hand_overs: int = 0
-    foundings: list[str] = field(default_factory=list)
+    rebuilds: list[str] = field(default_factory=list)
     """Which server the zone was rebuilt from."""
     replaced: set[str] = field(default_factory=set)
     """Servers whose volume was deleted by the operator."""
@@ -119,15 +119,15 @@ class Servers(Cluster):
             {uids[uid]: each for uid, each in self.loaded.items() if uids[uid] in members}
         )
 
-    def _prepare(self, name: str, disk: Disk, founding: dict[str, Any]) -> None:
+    def _prepare(self, name: str, disk: Disk, request: dict[str, Any]) -> None:
         """What ``onedb prepare`` does in front of a server."""
-        if disk.founded == founding["id"]:
+        if disk.founded == request["id"]:
             return
-        before, disk.founded = disk.commit, founding["id"]
+        before, disk.founded = disk.commit, request["id"]
         if disk.initialised:
             disk.put_aside.append(before)
-        source = founding["source"]
-        if name != founding["server"]:
+        source = request["source"]
+        if name != request["server"]:
             disk.initialised, disk.commit = False, 0
             return
         if source is None and not disk.initialised:
@@ -137,10 +137,10 @@ class Servers(Cluster):
             disk.zone_uuid = authority["metadata"]["annotations"][naming.UUID_ANNOTATION]
             disk.initialised, disk.commit = True, BACKUP_COMMIT
         others = {each for each in self.running() if each != name}
-        if any(self.disks[each].founded != founding["id"] for each in others):
+        if any(self.disks[each].founded != request["id"] for each in others):
             # They start in the order of their names, so that only later ones may be left.
             assert all(each > name for each in others if self.disks[each].founded != disk.founded)
-        self.foundings.append(name)
+        self.rebuilds.append(name)
         if not self.zones_made:
             # A new zone that begins with a backup.
             self.session = self._session_of_secret()

@@ -170,11 +170,11 @@ async def test_recover_shows_first_and_recovers_when_confirmed(run, server):
     first = "1. All servers are stopped. The zone is rebuilt from zone-1"
     assert answer.stdout.startswith(first)
     assert "add --confirm" in answer.stderr
-    assert world.foundings == []
+    assert world.rebuilds == []
     answer = await run("recover", "zone", "--confirm")
     assert answer.exit_code == 0, answer.output
     assert "The zone was rebuilt from zone-1; all servers are back" in answer.stdout
-    assert world.foundings == ["zone-1"]
+    assert world.rebuilds == ["zone-1"]
     assert len(tasks(server)) == 1
 
 
@@ -182,17 +182,17 @@ async def test_recover_of_a_healthy_zone_does_nothing(run, server):
     answer = await run("recover", "zone", "--confirm")
     assert answer.exit_code == 1
     assert "The zone is Healthy. A quorum can be recovered only when" in answer.stderr
-    assert server.world.foundings == []
+    assert server.world.rebuilds == []
 
 
 async def test_restore_in_place(run, server):
     answer = await run("restore", "zone", "--location", LOCATION)
     assert answer.exit_code == 0, answer.output
     assert f"from {LOCATION}" in answer.stdout
-    assert server.world.foundings == []
+    assert server.world.rebuilds == []
     answer = await run("restore", "zone", "--location", LOCATION, "--confirm")
     assert answer.exit_code == 0, answer.output
-    assert server.world.foundings == ["zone-0"]
+    assert server.world.rebuilds == ["zone-0"]
 
 
 async def test_restore_prints_a_new_zone(run, server):

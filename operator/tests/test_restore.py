@@ -9,7 +9,7 @@ import pytest
 from operator_facts import NOW, UUID, build_observed, build_zone
 from test_backups import S3, VOLUME, build_backup, build_taken
 
-from oned import founding
+from oned import forced_bootstrap
 from onezone_operator.models.observed import (
     ObservedAuthority,
     ObservedStatefulSet,
@@ -18,8 +18,8 @@ from onezone_operator.models.observed import (
 )
 from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.reconcile import plan
-from onezone_operator.reconcile.founding import Founding
-from onezone_operator.reconcile.restore import founding_text, restore_storage
+from onezone_operator.reconcile.forced_bootstrap import ForcedBootstrap
+from onezone_operator.reconcile.restore import forced_bootstrap_text, restore_storage
 from onezone_operator.reconcile.sources import source_of_task
 from onezone_operator.reconcile.steps import ApplyObjects, CreateAuthority, Wait
 
@@ -41,7 +41,7 @@ def build_begun(zone, **changes):
     )
 
 
-def with_founding(observed, text):
+def with_rebuild(observed, text):
     key = ("ConfigMap", "zone-config")
     data = {**observed.objects[key]["data"], "founding": text}
     return replace(
@@ -81,23 +81,23 @@ def test_keys_of_a_bucket_are_given_to_the_preparation_alone():
 
 def test_once_the_zone_exists_nobody_founds_it_and_the_storage_is_let_go():
     zone = build_new()
-    before = Founding(zone.metadata.uid, "zone-0", LOCATION)
-    observed = with_founding(build_begun(zone), before.text())
+    before = ForcedBootstrap(zone.metadata.uid, "zone-0", LOCATION)
+    observed = with_rebuild(build_begun(zone), before.text())
     made = replace(observed, authority=ObservedAuthority(UUID, True, "fingerprint"))
-    assert founding_text(zone, made) == replace(before, server="").text()
+    assert forced_bootstrap_text(zone, made) == replace(before, server="").text()
     assert restore_storage(zone, observed) is not None
     assert restore_storage(zone, made) is None
 
 
 def test_a_zone_that_exists_is_not_touched_by_its_bootstrap():
     zone = build_zone(bootstrap={"restore": {"location": LOCATION, "storage": VOLUME}})
-    assert founding_text(zone, build_observed(zone)) == ""
+    assert forced_bootstrap_text(zone, build_observed(zone)) == ""
 
 
 def test_what_a_task_wrote_stays():
     zone = build_zone()
-    text = Founding("task", "zone-1", None).text()
-    assert founding_text(zone, with_founding(build_observed(zone), text)) == text
+    text = ForcedBootstrap("task", "zone-1", None).text()
+    assert forced_bootstrap_text(zone, with_rebuild(build_observed(zone), text)) == text
 
 
 def test_a_backup_that_is_missing_is_waited_for_before_anything_is_made():
@@ -115,7 +115,7 @@ def test_a_backup_reference_brings_its_location_and_storage():
     zone = build_new(backupRef={"name": "one"})
     taken = build_taken("one", "2026-02-01T02:00:00Z", zoneRef={"name": "old"})
     observed = build_begun(zone, backups=(taken,))
-    assert json.loads(founding_text(zone, observed))["source"] == taken.status.location
+    assert json.loads(forced_bootstrap_text(zone, observed))["source"] == taken.status.location
     assert restore_storage(zone, observed) == taken.status.storage
 
 
@@ -129,12 +129,12 @@ def test_volumes_of_an_earlier_zone_are_not_replaced():
 @pytest.mark.parametrize("server", ["zone-0", "zone-1", ""])
 @pytest.mark.parametrize("source", [LOCATION, None])
 def test_the_daemon_reads_what_the_operator_writes(server, source):
-    found = founding.parse(Founding("7f0c-uid", server, source).text())
+    found = forced_bootstrap.parse(ForcedBootstrap("7f0c-uid", server, source).text())
     assert found is not None
     assert (found.id, found.server, found.source) == ("7f0c-uid", server, source)
     # Whoever is not named makes way, also when nobody is named any more.
-    task = founding.decide(found, done="", server="zone-2")
-    assert task is founding.Task.MAKE_WAY
+    task = forced_bootstrap.decide(found, done="", server="zone-2")
+    assert task is forced_bootstrap.Task.MAKE_WAY
 
 
 def build_task(**spec):

@@ -29,12 +29,12 @@ async def test_a_recovery_waits_for_its_confirmation_and_keeps_the_volumes():
     for _ in range(10):
         await world.run_pass()
         world.step()
-    assert world.foundings == []
+    assert world.rebuilds == []
     assert "The zone is rebuilt from zone-1" in world.task("rescue").status.preview[0]
     acknowledged = world.disks["zone-1"].commit
     world.confirm("rescue")
     await settle(world)
-    assert world.foundings == ["zone-1"]
+    assert world.rebuilds == ["zone-1"]
     assert world.disks["zone-1"].commit >= acknowledged
     assert world.task("rescue").status.outcome.status == "True"
     policy = world.objects[("StatefulSet", ZONE)]["spec"]["persistentVolumeClaimRetentionPolicy"]
@@ -47,19 +47,19 @@ async def test_a_server_that_loses_its_volume_after_a_restore_joins_and_founds_n
     world = await grown(3)
     world.ask("back", type="Restore", location="s3://b/zone.bck", confirm=True)
     await settle(world)
-    assert world.foundings == ["zone-0"]
+    assert world.rebuilds == ["zone-0"]
     world.lose_volume("zone-0")
     await settle(world)
-    assert world.foundings == ["zone-0"]
+    assert world.rebuilds == ["zone-0"]
 
 
 async def test_a_task_that_is_deleted_half_way_leaves_nobody_named():
     world = await grown(3)
     world.ask("back", type="Restore", location="s3://b/zone.bck", confirm=True)
-    await _until(world, lambda: bool(world.foundings))
+    await _until(world, lambda: bool(world.rebuilds))
     del world.objects[(naming.TASK_KIND, "back")]
     await settle(world)
-    assert world.foundings == ["zone-0"]
+    assert world.rebuilds == ["zone-0"]
     named = json.loads(world.objects[("ConfigMap", "zone-config")]["data"]["founding"])
     assert named["server"] == ""
 

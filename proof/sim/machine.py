@@ -23,7 +23,7 @@ from oned.raft.timing import Options
 from oned.raft.writes import Write
 from oned.resources.catalogue import LATEST, all_methods
 from oned.state import levels
-from oned.storage import export, mark, snapshot
+from oned.storage import durability_note, export, snapshot
 from oned.storage.store import Applied, Store
 from proof.sim.clock import Clock
 from proof.sim.disk import Disk
@@ -284,7 +284,7 @@ class Machine(Host):
 
     def snapshot(self) -> Callable[[], None]:
         """Take a snapshot of the disk; what is returned restores it, on a machine that is down."""
-        image, note = self.disk.durable, mark.place(self.directory / "one.db")
+        image, note = self.disk.durable, durability_note.path_of(self.directory / "one.db")
         noted = note.read_bytes() if note.exists() else None  # an empty database has none
 
         def restore() -> None:

@@ -304,11 +304,11 @@ class Rules:
             return
         ledger = self.ledger
         assert machine.node is not None
-        facts = machine.node.store.facts
-        if write.truncate_from is not None and write.truncate_from <= facts.applied:
+        state = machine.node.store.state
+        if write.truncate_from is not None and write.truncate_from <= state.applied:
             self.broken(
                 "no truncation of what is applied",
-                f"{machine.name} cuts from {write.truncate_from}, applied {facts.applied}",
+                f"{machine.name} cuts from {write.truncate_from}, applied {state.applied}",
             )
         if write.truncate_from is not None:
             first = write.truncate_from
@@ -341,9 +341,9 @@ class Rules:
         assert machine.node is not None
         connection = machine.disk.connection
         assert connection is not None
-        facts = machine.node.store.facts
-        applied = facts.applied
-        if not facts.initialised or machine.disk.foreign or machine.disk.altered:
+        state = machine.node.store.state
+        applied = state.applied
+        if not state.initialised or machine.disk.foreign or machine.disk.altered:
             return
         known_connection, before = self._checked.get(machine.name, (None, None))
         if known_connection is not connection:

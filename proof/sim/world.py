@@ -101,7 +101,7 @@ class World:
                 name,
                 self.machines[name].endpoint,
                 self.machines[name].peer_endpoint,
-                disk=store.facts.disk,
+                disk=store.state.disk,
                 voter=True,
             )
             for number, (name, store) in enumerate(stores.items())

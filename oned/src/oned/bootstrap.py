@@ -148,7 +148,7 @@ def _for_vms(config: Config, content: _Content) -> Iterator[Statement]:
     yield counters.raise_to(rules.TABLE, content.last_rule + len(missing))
 
 
-def refounded(
+def forced_bootstrap_change(
     reader: Reader,
     server: Member | None,
     *,

@@ -16,7 +16,7 @@ from pathlib import Path
 import structlog
 import uvloop
 
-from oned import controller, founding, identity, pki, private, services, tls
+from oned import controller, forced_bootstrap, identity, pki, private, services, tls
 from oned.api.server import ApiServer
 from oned.bootstrap import bootstrap_change
 from oned.config import Config, Environment
@@ -166,9 +166,9 @@ def _bootstrap(store: Store, config: Config, environment: Environment, *, zone_u
     solo = config.federation.solo
     server = None
     if not solo:
-        server = founding.member(store, environment, SEED)
+        server = forced_bootstrap.member(store, environment, SEED)
     change = bootstrap_change(
-        oneadmin=founding.read_credentials(environment.auth_file),
+        oneadmin=forced_bootstrap.read_credentials(environment.auth_file),
         serveradmin_password=secrets.token_hex(16),
         zone_endpoint=config.federation.master_oned or environment.zone_endpoint,
         server=server,
@@ -211,15 +211,15 @@ def _settle_identity(
 
     ``zone_uuid`` is the zone in this server's certificate; None for a solo server.
     """
-    facts = store.facts
-    if not facts.initialised and store.replaces:
+    state = store.state
+    if not state.initialised and store.replaces:
         identity.refuse_to_lose(store.path, solo=config.federation.solo)
         _log.warning("the database is new in place of another one: the zone has to send its copy")
         return
-    if not facts.initialised:
+    if not state.initialised:
         if config.federation.solo:
             _bootstrap(store, config, environment, zone_uuid="")
-        elif environment.may_bootstrap and founding.is_founded(environment):
+        elif environment.may_bootstrap and forced_bootstrap.has_run(environment):
             _log.warning("the zone was rebuilt on another server, which has to send its copy")
         elif environment.may_bootstrap and zone_uuid is not None:
             _bootstrap(store, config, environment, zone_uuid=zone_uuid)
@@ -231,9 +231,9 @@ def _settle_identity(
             )
         return
     server_id = identity.server_id(Owner.of(store), config.federation.server_id, zone_uuid)
-    if zone_uuid is not None and (facts.zone_uuid, facts.server_id) != (zone_uuid, server_id):
+    if zone_uuid is not None and (state.zone_uuid, state.server_id) != (zone_uuid, server_id):
         # Born solo, or a copy that no leader has adopted under its former id.
-        store.adopt(zone_uuid=zone_uuid, server_id=server_id, hard_state=facts.hard_state)
+        store.adopt(zone_uuid=zone_uuid, server_id=server_id, hard_state=state.hard_state)
 
 
 # --- life ------------------------------------------------------------------------
@@ -321,7 +321,7 @@ def _build(config: Config, environment: Environment, store: Store) -> _Parts:
     node.restart()
     logs.identify(
         lambda: {
-            "zone": node.store.facts.zone_uuid,
+            "zone": node.store.state.zone_uuid,
             "server": environment.server_name,
             "term": node.core.term,
         }

@@ -12,7 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Literal, NamedTuple, Self
 
-from oned import founding, pki, tls
+from oned import forced_bootstrap, pki, tls
 from oned.config import Config, Environment
 from oned.errors import (
     ConfigError,
@@ -23,10 +23,9 @@ from oned.errors import (
 )
 from oned.raft.types import Configuration, ServerId
 from oned.state.zones import LOCAL_ZONE, Zone
-from oned.storage import backends, mark
-from oned.storage import facts as facts_room
+from oned.storage import backends, durability_note, server_state
 from oned.storage.engine import DriverError, translated
-from oned.storage.facts import Facts
+from oned.storage.server_state import ServerState
 from oned.storage.store import Store
 
 
@@ -39,12 +38,12 @@ class Owner(NamedTuple):
     """
 
     path: Path
-    facts: Facts
+    state: ServerState
     configuration: Configuration
 
     @classmethod
     def of(cls, store: Store) -> Self:
-        return cls(store.path, store.facts, store.configurations()[-1][1])
+        return cls(store.path, store.state, store.configurations()[-1][1])
 
 
 def server_id(owner: Owner, wanted: int | Literal["AUTO"], zone_uuid: str | None) -> ServerId:
@@ -59,35 +58,35 @@ def server_id(owner: Owner, wanted: int | Literal["AUTO"], zone_uuid: str | None
         ForeignDatabase: it is not this server's.
         ConfigError: nobody knows the server's id.
     """
-    facts = owner.facts
+    state = owner.state
     if zone_uuid is None:
         _refuse_to_part(owner)
-        return facts.server_id
-    if facts.zone_uuid not in ("", zone_uuid):
+        return state.server_id
+    if state.zone_uuid not in ("", zone_uuid):
         raise ForeignDatabase(
-            f"the database is of zone {facts.zone_uuid}, the certificate of zone {zone_uuid}: "
+            f"the database is of zone {state.zone_uuid}, the certificate of zone {zone_uuid}: "
             f"give this server the right volume, or an empty one"
         )
     if wanted == "AUTO":
-        if facts.server_id < 0 and not facts.zone_uuid:
+        if state.server_id < 0 and not state.zone_uuid:
             raise ConfigError(
                 "SERVER_ID = AUTO needs a zone that knows this server: set its number"
             )
-        return facts.server_id
-    member = owner.configuration.get(facts.server_id)
-    is_granted = member is not None and member.disk == facts.disk
-    if facts.zone_uuid and is_granted and facts.server_id != wanted:
+        return state.server_id
+    member = owner.configuration.get(state.server_id)
+    is_granted = member is not None and member.disk == state.disk
+    if state.zone_uuid and is_granted and state.server_id != wanted:
         raise ForeignDatabase(
-            f"the database is of server {facts.server_id}, oned.conf says {wanted}"
+            f"the database is of server {state.server_id}, oned.conf says {wanted}"
         )
     return ServerId(wanted)
 
 
 def _refuse_to_part(owner: Owner) -> None:
     """A server of a zone must not go on alone while the zone does: both would write as one."""
-    facts = owner.facts
-    others = [m.name for m in owner.configuration.members if m.server_id != facts.server_id]
-    if facts.zone_uuid and others:
+    state = owner.state
+    others = [m.name for m in owner.configuration.members if m.server_id != state.server_id]
+    if state.zone_uuid and others:
         raise ForeignDatabase(
             f"the database {owner.path} is of a zone with other servers ({', '.join(others)}), and"
             " SERVER_ID = -1 in oned.conf is for a server without a zone. To be a server of that"
@@ -152,10 +151,10 @@ def check(config: Config, environment: Environment) -> None:
         return  # the server tries again until the disk gives it
     if owner is not None:
         server_id(owner, config.federation.server_id, zone_uuid)
-    elif mark.read(path) is not None:
+    elif durability_note.read(path) is not None:
         refuse_to_lose(path, solo=solo)
     elif solo or environment.may_bootstrap:
-        founding.read_credentials(environment.auth_file)
+        forced_bootstrap.read_credentials(environment.auth_file)
 
 
 def refuse_to_lose(path: Path, *, solo: bool) -> None:
@@ -199,18 +198,18 @@ def read(path: Path) -> Owner | None:
                 return None
             if connection.execute("SELECT 1 FROM raft_state").fetchone() is None:
                 return None
-            facts = facts_room.load(connection)
+            state = server_state.load(connection)
             newest = connection.execute(
                 "SELECT members FROM logdb WHERE members<>'' ORDER BY log_index DESC LIMIT 1"
             ).fetchone()
     except DriverError as error:
         raise translated(error, f"read the database {path}") from error
-    if not facts.initialised:
+    if not state.initialised:
         return None
     configuration = (
-        facts.base_configuration if newest is None else facts_room.decode_configuration(newest[0])
+        state.base_configuration if newest is None else server_state.decode_configuration(newest[0])
     )
-    return Owner(path, facts, configuration)
+    return Owner(path, state, configuration)
 
 
 def zone_endpoint(path: Path) -> str:

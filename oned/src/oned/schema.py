@@ -180,4 +180,4 @@ raft_state = Table(
     Column("name", String(32), primary_key=True),
     Column("value", Text, nullable=False),
 )
-"""This server's own Raft state, one row a fact: see ``oned.storage.facts``."""
+"""This server's own Raft state, one row for each field: see ``oned.storage.server_state``."""

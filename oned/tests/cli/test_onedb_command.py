@@ -98,7 +98,7 @@ def test_a_first_server_keeps_its_id_or_gets_one_that_none_had(
     zone = Zone.load(restored, LOCAL_ZONE)
     assert zone is not None
     assert [(i, server["NAME"]) for i, server in zone.servers.items()] == [(server_id, name)]
-    facts = restored.facts
+    facts = restored.state
     assert (facts.zone_uuid, facts.server_id) == (authority.zone_uuid, server_id)
     (member,) = restored.configurations()[-1][1].members
     assert (member.server_id, member.disk, member.voter) == (server_id, facts.disk, True)

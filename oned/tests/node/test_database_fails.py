@@ -58,7 +58,7 @@ async def test_leader_whose_sync_fails_resigns_tells_the_truth_and_comes_back(tm
     async with running_zone(tmp_path, election_timeout=2.0) as zone:
         await zone.write("before")
         old = await zone.leader()
-        disk, core = old.store.facts.disk, old.core
+        disk, core = old.store.state.disk, old.core
         fail_sync(old)
         started = time.monotonic()
         with pytest.raises(OutcomeUnknown):
@@ -76,7 +76,7 @@ async def test_leader_whose_sync_fails_resigns_tells_the_truth_and_comes_back(tm
         assert time.monotonic() - started < old.settings.options.election_timeout
         await is_whole_again(zone, old)
         assert old.core is not core
-        assert old.store.facts.disk == disk
+        assert old.store.state.disk == disk
         assert "refused" not in attributes(old)
 
 
@@ -181,7 +181,7 @@ async def test_a_copy_that_is_not_to_be_believed_is_replaced_by_the_leaders(tmp_
         await zone.write("before")
         leader = await zone.leader()
         follower = next(n for n in zone.nodes.values() if n is not leader)
-        server_id, disk, core = follower.core.server_id, follower.store.facts.disk, follower.core
+        server_id, disk, core = follower.core.server_id, follower.store.state.disk, follower.core
 
         def refused(_write) -> None:
             del follower.store.write
@@ -191,7 +191,7 @@ async def test_a_copy_that_is_not_to_be_believed_is_replaced_by_the_leaders(tmp_
         await zone.write("meanwhile")
         # The core of before is initialised, too, and is there until the new database is open.
         await until(lambda: follower.core is not core and follower.core.initialised)
-        assert follower.store.facts.disk != disk
+        assert follower.store.state.disk != disk
         await zone.until_voter(server_id)
         await is_whole_again(zone, follower)
         votes = [
@@ -207,7 +207,7 @@ async def test_a_server_stops_at_what_a_newer_release_wrote(tmp_path):
         await zone.write("before")
         leader = await zone.leader()
         follower = next(n for n in zone.nodes.values() if n is not leader)
-        disk, begin = follower.store.facts.disk, follower.store.write
+        disk, begin = follower.store.state.disk, follower.store.write
 
         def refused(_write) -> None:
             raise NewerRelease("the log holds a table of tomorrow")
@@ -218,7 +218,7 @@ async def test_a_server_stops_at_what_a_newer_release_wrote(tmp_path):
         with pytest.raises(NewerRelease, match="table of tomorrow"):
             follower.failed.result()
         follower.store.write = begin
-        assert follower.store.facts.disk == disk
+        assert follower.store.state.disk == disk
         assert not list(follower.store.path.parent.glob("one.db.*-*"))
 
 
@@ -226,13 +226,13 @@ async def test_damage_that_a_read_comes_upon_is_seen_too(tmp_path):
     async with running_zone(tmp_path) as zone:
         leader = await zone.leader()
         follower = next(n for n in zone.nodes.values() if n is not leader)
-        disk = follower.store.facts.disk
+        disk = follower.store.state.disk
         await zone.write("before")
         await until(lambda: "before" in attributes(follower))
         follower.store._writer.execute("UPDATE system_attributes SET body=CAST(X'FF' AS TEXT)")
         with pytest.raises(DatabaseDamaged):
             follower.reader.rows("SELECT body FROM system_attributes")
-        await until(lambda: follower.store.facts.disk != disk and follower.database == "ok")
+        await until(lambda: follower.store.state.disk != disk and follower.database == "ok")
         await is_whole_again(zone, follower)
 
 

@@ -29,7 +29,7 @@ async def test_the_level_is_raised_when_the_last_server_knows_it(tmp_path):
                 await until(lambda now=leader: set(now.lagging(LATEST)) == zone.former)
         for node in zone.nodes.values():
             await until(lambda node=node: levels.of(node.store) == LATEST)
-            assert node.store.facts.level == LATEST
+            assert node.store.state.level == LATEST
             assert clusters(node) == [("default",)]
 
 

@@ -24,7 +24,7 @@ class Content:
 
     def __init__(self, *beginnings: str) -> None:
         self.beginnings = [(1, text) for text in beginnings]
-        self.facts = SimpleNamespace(disk=OWN)
+        self.state = SimpleNamespace(disk=OWN)
 
     def rows(self, _sql, _parameters=()):
         return self.beginnings
@@ -175,7 +175,7 @@ def test_what_may_be_cut_off_is_not_promised():
     assert own.holdings().promised == (2, 2)
 
 
-def test_a_history_grows_with_each_founding():
+def test_a_history_grows_with_each_forced_bootstrap():
     content = Content("a")
     assert not history.was_founded_anew(named("a"))
     assert history.was_founded_anew(named("a", "b"))

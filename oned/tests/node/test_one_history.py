@@ -8,7 +8,7 @@ import time
 import pytest
 from zone_of_nodes import Zone, attributes, running_zone, until
 
-from oned.bootstrap import bootstrap_change, refounded
+from oned.bootstrap import bootstrap_change, forced_bootstrap_change
 from oned.errors import StorageError
 from oned.node import Node
 from oned.raft.types import Configuration, Entry, Index, ServerId
@@ -81,7 +81,7 @@ async def test_a_disk_that_was_rolled_back_counts_as_lost(tmp_path):
         await zone.stop("server-2")
         shutil.copytree(home, copy)
         node = await zone.start("server-2")
-        disk = node.store.facts.disk
+        disk = node.store.state.disk
         await zone.write("acknowledged")
         leader = await zone.leader()
         progress = leader.core.leadership.progress[ServerId(2)]
@@ -90,7 +90,7 @@ async def test_a_disk_that_was_rolled_back_counts_as_lost(tmp_path):
         shutil.rmtree(home)
         shutil.copytree(copy, home)  # with the note of what was synced, as a machine's snapshot has
         node = await zone.start("server-2")
-        await until(lambda: node.store.facts.disk != disk)
+        await until(lambda: node.store.state.disk != disk)
         await until_equal(zone, {"before", "acknowledged"})
         assert kept(zone, "server-2") == 1
 
@@ -141,7 +141,7 @@ async def test_a_server_that_began_alone_joins_without_its_data(tmp_path):
         assert kept(zone, "server-1") == 1
 
 
-async def test_servers_that_a_founding_left_out_serve_nothing_until_they_are_added(tmp_path):
+async def test_servers_that_a_rebuild_left_out_serve_nothing_until_they_are_added(tmp_path):
     async with running_zone(tmp_path, retention=RETENTION) as zone:
         await zone.write("common")
         await until_equal(zone, {"common"})
@@ -150,9 +150,9 @@ async def test_servers_that_a_founding_left_out_serve_nothing_until_they_are_add
         store = Store(tmp_path / "server-0" / "one.db")
         store.apply_all()
         founder = zone.member("server-0", 0, voter=True, disk="founded")
-        store.refound(
-            refounded(store, founder, now=1),
-            zone_uuid=store.facts.zone_uuid,
+        store.force_bootstrap(
+            forced_bootstrap_change(store, founder, now=1),
+            zone_uuid=store.state.zone_uuid,
             server_id=ServerId(0),
             configuration=Configuration((founder,)),
         )

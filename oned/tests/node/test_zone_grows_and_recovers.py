@@ -39,12 +39,12 @@ async def test_server_that_lost_its_disk_returns_as_learner_then_voter(tmp_path)
         await zone.write("before")
         leader = await zone.leader()
         lost = next(n for n in zone.nodes.values() if n is not leader)
-        name, server_id, disk = lost.settings.name, lost.core.server_id, lost.store.facts.disk
+        name, server_id, disk = lost.settings.name, lost.core.server_id, lost.store.state.disk
         await zone.stop(name, wipe=True)
         node = await zone.start(name)
-        assert node.store.facts.disk != disk
+        assert node.store.state.disk != disk
         await until(lambda: server_id in leader.core.voters and node.core.initialised)
-        await until(lambda: leader.configuration().get(server_id).disk == node.store.facts.disk)
+        await until(lambda: leader.configuration().get(server_id).disk == node.store.state.disk)
         await until(lambda: "before" in attributes(node))
 
 
@@ -58,7 +58,7 @@ async def test_leader_whose_disk_was_replaced_is_heard_by_who_was_away_meanwhile
         await zone.stop(away_name)
         await zone.stop(name, wipe=True)
         replaced = await zone.start(name)
-        disk = replaced.store.facts.disk
+        disk = replaced.store.state.disk
         await until(lambda: leader.configuration().get(server_id).disk == disk)
         await until(lambda: server_id in leader.core.voters and not leader.core.change_pending)
         assert await leader.transfer_leadership(server_id)

@@ -63,8 +63,8 @@ class Zone:
         pki.issue_server(self.authority, name, hosts=["127.0.0.1"], directory=home / "tls")
         # As the daemon does it: megabytes are written and synced, and the others go on meanwhile.
         store = await asyncio.to_thread(Store, home / "one.db")
-        if seed and not store.facts.initialised:
-            member = self.member(name, 0, voter=True, disk=store.facts.disk)
+        if seed and not store.state.initialised:
+            member = self.member(name, 0, voter=True, disk=store.state.disk)
             store.bootstrap(
                 bootstrap_change(
                     oneadmin=("oneadmin", "secret"),

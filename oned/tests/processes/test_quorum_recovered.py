@@ -29,20 +29,20 @@ class Course:
             if self.inside.servers[name].is_running(server["pid"]):
                 self.zone.kill(server)
 
-    def prepare(self, name: str, founding: dict) -> str:
+    def prepare(self, name: str, request: dict) -> str:
         """What a pod's init container does; what it says."""
         environment = self.inside.servers[name].environment(
             auth_file=self.inside.auth_file,
             zone_endpoint=self.servers[name]["endpoint"],
             bootstrap="",
         )
-        environment["ONED_FOUNDING"] = json.dumps(founding, separators=(",", ":"))
+        environment["ONED_FOUNDING"] = json.dumps(request, separators=(",", ":"))
         configuration = self.zone.directory / name / "oned.conf"
         return onedb("prepare", "-c", configuration, environment=environment)
 
-    def start(self, name: str, founding: dict) -> None:
+    def start(self, name: str, request: dict) -> None:
         """As a pod does."""
-        self.prepare(name, founding)
+        self.prepare(name, request)
         self.inside.start(name)
         self.inside.save()  # or nobody could stop it
 
@@ -75,15 +75,15 @@ def test_a_zone_goes_on_with_one_of_three_databases(tmp_path):
         course.stop()
         # One volume is lost; the other comes back late, with its database: it must make way.
         lose(zone, first["name"])
-        founding = {"id": "task-1", "server": second["name"], "source": None}
-        course.start(second["name"], founding)
+        request = {"id": "task-1", "server": second["name"], "source": None}
+        course.start(second["name"], request)
         until(lambda: zone.leader()["name"] == second["name"], "the founder leads")
         assert course.members(second) == {second["name"]: ids[second["name"]]}
         assert documents(zone, second) == kept
         allocate(zone, second, "new")
-        founding["server"] = ""
+        request["server"] = ""
         for server in (first, third):
-            course.start(server["name"], founding)
+            course.start(server["name"], request)
             course.join(server["name"])
         now = course.members(zone.leader())
         assert set(now) == set(ids)
@@ -98,7 +98,7 @@ def test_a_zone_goes_on_with_one_of_three_databases(tmp_path):
     finally:
         zone.down()
     for server in (first, second, third):
-        assert course.prepare(server["name"], founding) == "Nothing to prepare.\n"
+        assert course.prepare(server["name"], request) == "Nothing to prepare.\n"
 
 
 def test_a_founder_that_lost_its_volume_afterwards_makes_no_second_zone(tmp_path):

@@ -12,7 +12,7 @@ from oned.errors import StorageError
 from oned.raft.types import Configuration, Entry, HardState, Index, Member, ServerId, Term
 from oned.raft.writes import Write
 from oned.state.entry import Change, Statement, encode
-from oned.storage import backup, mark
+from oned.storage import backup, durability_note
 from oned.storage.store import Store
 
 INSERT = "INSERT INTO system_attributes (name, body) VALUES (?, ?)"
@@ -62,10 +62,10 @@ def test_a_backup_of_a_running_server_holds_what_is_applied(made, tmp_path):
 def test_a_restored_database_is_nobodys_yet(store, made, tmp_path):
     backup.restore(made, tmp_path / "new" / "one.db")
     restored = Store(tmp_path / "new" / "one.db")
-    facts = restored.facts
-    assert (facts.server_id, facts.initialised, facts.hard_state) == (-1, True, HardState())
-    assert facts.disk != store.facts.disk
-    assert facts.base_configuration == Configuration((MEMBER,))
+    state = restored.state
+    assert (state.server_id, state.initialised, state.hard_state) == (-1, True, HardState())
+    assert state.disk != store.state.disk
+    assert state.base_configuration == Configuration((MEMBER,))
     restored.close()
 
 
@@ -128,8 +128,8 @@ ACL = '{"table":"acl","columns":["oid","userset","resource","rights","zone"]}'
 )
 def test_a_hostile_file_is_refused_in_a_sentence(tmp_path, head, row):
     """Numbers that no column holds and deep nesting ended in a traceback."""
-    facts = {"format": 1, "zone_uuid": "z", "index": 5, "term": 1, "configuration": {"members": []}}
-    lines = (json.dumps(facts | head), ACL, row, '{"rows":1}', "")
+    state = {"format": 1, "zone_uuid": "z", "index": 5, "term": 1, "configuration": {"members": []}}
+    lines = (json.dumps(state | head), ACL, row, '{"rows":1}', "")
     hostile = tmp_path / "hostile.bck"
     hostile.write_bytes(gzip.compress("\n".join(lines).encode("latin-1")))
     with pytest.raises(StorageError) as error:
@@ -155,23 +155,23 @@ def test_a_database_that_is_there_is_put_aside_when_told_so(store, made):
         found = Store(path)
         assert names(found) == expected
         found.close()
-    note = mark.read(store.path)
+    note = durability_note.read(store.path)
     assert note is not None
-    assert note.disk != store.facts.disk
+    assert note.disk != store.state.disk
 
 
-def test_a_zone_is_founded_anew_with_one_server(made, tmp_path):
+def test_a_zone_is_rebuilt_with_one_server(made, tmp_path):
     alone = Configuration((MEMBER,))
 
     def found(store: Store) -> None:
         change = Change((Statement(INSERT, ("founded", "")),))
-        store.refound(change, zone_uuid="other", server_id=ServerId(7), configuration=alone)
+        store.force_bootstrap(change, zone_uuid="other", server_id=ServerId(7), configuration=alone)
 
     backup.restore(made, tmp_path / "new" / "one.db", finish=found)
     restored = Store(tmp_path / "new" / "one.db")
     assert names(restored) == ["a", "b", "founded"]
-    assert (restored.facts.zone_uuid, restored.facts.server_id) == ("other", 7)
-    assert restored.facts.hard_state == HardState(Term(2), ServerId(7))
+    assert (restored.state.zone_uuid, restored.state.server_id) == ("other", 7)
+    assert restored.state.hard_state == HardState(Term(2), ServerId(7))
     assert restored.configurations()[-1][1] == alone
     restored.close()
 

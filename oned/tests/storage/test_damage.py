@@ -80,11 +80,11 @@ def log_bytes(path: Path) -> int:
 
 def test_a_killed_process_leaves_a_whole_database(tmp_path):
     store = filled(tmp_path / "one.db")
-    facts = store.facts
+    state = store.state
     killed(store)
     again = Store(tmp_path / "one.db")
     assert again.last() == (ENTRIES + 1, 1)
-    assert again.facts.hard_state == facts.hard_state
+    assert again.state.hard_state == state.hard_state
     again.close()
 
 
@@ -185,15 +185,15 @@ def test_pages_of_rubbish_are_seen(tmp_path):
 def test_an_empty_file_in_place_of_a_database_is_a_new_one_that_knows_it(tmp_path, left):
     path = tmp_path / "one.db"
     store = filled(path)
-    disk = store.facts.disk
+    disk = store.state.disk
     assert not store.replaces
     store.close()
     path.write_bytes(left)
     for _ in range(2):
         new = Store(path)
         assert new.replaces
-        assert new.facts.disk != disk
-        assert not new.facts.initialised
+        assert new.state.disk != disk
+        assert not new.state.initialised
         new.close()
 
 
@@ -250,8 +250,8 @@ def test_no_flipped_bit_of_the_log_in_the_file_goes_unseen(tmp_path):
 
 def _what_raft_reads(store: Store):
     entries = list(store.entries(Index(2), Index(ENTRIES + 1), 1 << 20))
-    facts = store.facts
-    return entries, store.last(), facts.hard_state, facts.applied, store.configurations()
+    state = store.state
+    return entries, store.last(), state.hard_state, state.applied, store.configurations()
 
 
 def _pages(path: Path, names: tuple[str, ...]) -> list[int]:
@@ -292,10 +292,10 @@ def test_a_full_disk_is_said_to_be_full_and_nothing_is_written(tmp_path):
     store = filled(tmp_path / "one.db")
     (pages,) = store._writer.execute("PRAGMA page_count").fetchone()
     store._writer.execute(f"PRAGMA max_page_count={pages}")
-    before = store.facts
+    before = store.state
     with pytest.raises(DatabaseFull):
         store.write(write(*[entry(i) for i in range(ENTRIES + 2, 1000)], apply_to=1))
-    assert store.facts == before
+    assert store.state == before
     assert store.last() == (ENTRIES + 1, 1)
     store.close()
 
@@ -398,14 +398,14 @@ def _refused(_descriptor: int, number: int = 5) -> None:
 def test_a_database_put_aside_makes_room_for_a_new_one_and_few_are_kept(tmp_path, monkeypatch):
     path = tmp_path / "one.db"
     store = filled(path)
-    disks = [store.facts.disk]
+    disks = [store.state.disk]
     for second in range(engine.COPIES_KEPT + 2):
         monkeypatch.setattr(engine.time, "time", lambda second=second: 1000 + second)
         store.abandon()
         store.reopen(put_aside=True)
-        assert not store.facts.initialised
+        assert not store.state.initialised
         assert store.replaces
-        disks.append(store.facts.disk)
+        disks.append(store.state.disk)
     store.close()
     assert len(set(disks)) == len(disks)
     kept = {p.name for p in tmp_path.glob("one.db.damaged-*") if p.name[-1].isdigit()}

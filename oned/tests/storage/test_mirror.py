@@ -8,23 +8,23 @@ import pytest
 
 from oned.errors import StorageError
 from oned.raft.types import Configuration, Index, Term
-from oned.storage.facts import Facts
 from oned.storage.mirror import Replica, Task, decide
+from oned.storage.server_state import ServerState
 
-MINE = Facts("mine", zone_uuid="zone", initialised=True, applied=Index(9))
-EMPTY = Facts("mine")
+MINE = ServerState("mine", zone_uuid="zone", initialised=True, applied=Index(9))
+EMPTY = ServerState("mine")
 OWN = Replica("server-0", "mine", "zone", Index(9), Term(1), Configuration())
 OTHERS = replace(OWN, server="server-1", disk="other")
 DUMP = replace(OTHERS, was_restored=True)
 
 
-def task(found, facts, **more) -> Task:
+def task(found, state, **more) -> Task:
     given = {"others": True, "fresh": False, "solo": False, "is_in_log": True} | more
-    return decide(found, facts, server="server-0", name="opennebula", **given)
+    return decide(found, state, server="server-0", name="opennebula", **given)
 
 
 @pytest.mark.parametrize(
-    ("found", "facts", "more", "expected"),
+    ("found", "state", "more", "expected"),
     [
         (None, MINE, {}, Task.FILL),
         (None, EMPTY, {"fresh": True}, Task.NOTHING),
@@ -49,12 +49,12 @@ def task(found, facts, **more) -> Task:
         (OWN, EMPTY, {"fresh": True, "solo": True}, Task.TAKE),
     ],
 )
-def test_task(found, facts, more, expected):
-    assert task(found, facts, **more) is expected
+def test_task(found, state, more, expected):
+    assert task(found, state, **more) is expected
 
 
 @pytest.mark.parametrize(
-    ("found", "facts", "more", "said"),
+    ("found", "state", "more", "said"),
     [
         (OTHERS, MINE, {}, "holds the tables of server-1, and this is server-0"),
         (OTHERS, EMPTY, {"fresh": True}, "holds the tables of server-1, and this is server-0"),
@@ -68,6 +68,6 @@ def test_task(found, facts, more, expected):
         ),
     ],
 )
-def test_refused(found, facts, more, said):
+def test_refused(found, state, more, said):
     with pytest.raises(StorageError, match=said):
-        task(found, facts, **more)
+        task(found, state, **more)

@@ -77,7 +77,7 @@ def schema(server):
 
 def found(store: Store, name: str = "server-0") -> Store:
     """A zone of one server."""
-    member = Member(ServerId(0), name, "http://a:2633", "a:2635", store.facts.disk, voter=True)
+    member = Member(ServerId(0), name, "http://a:2633", "a:2635", store.state.disk, voter=True)
     store.bootstrap(
         Change(), zone_uuid="zone", server_id=ServerId(0), configuration=Configuration((member,))
     )
@@ -103,8 +103,8 @@ def assert_equal(store: Store, schema: Schema) -> None:
         here = store.rows(f"SELECT {', '.join(columns)} FROM {table}")
         assert schema.rows(table) == sorted(here), table
     assert schema.run("SELECT log_index, disk FROM replica").split() == [
-        str(store.facts.applied),
-        store.facts.disk,
+        str(store.state.applied),
+        store.state.disk,
     ]
 
 
@@ -171,7 +171,7 @@ def test_commit_whose_answer_is_lost_counts_once(schema, monkeypatch, is_made):
     with pytest.raises(DatabaseFailed, match="Lost connection"):
         store.sync()
     at = int(schema.run("SELECT log_index FROM replica"))
-    assert at == store.facts.applied - (not is_made)
+    assert at == store.state.applied - (not is_made)
     store.abandon()
     store.reopen()
     add(store, "c")
@@ -223,10 +223,10 @@ def test_dump_becomes_the_content_of_a_server_that_has_none(server, schema):
     other = Schema(server)
     other.load(dump)
     copy = other.open("server-1")
-    assert copy.facts.initialised
-    assert copy.facts.zone_uuid == "zone"
-    assert copy.facts.disk != store.facts.disk
-    assert (copy.facts.applied, copy.facts.server_id) == (3, -1)
+    assert copy.state.initialised
+    assert copy.state.zone_uuid == "zone"
+    assert copy.state.disk != store.state.disk
+    assert (copy.state.applied, copy.state.server_id) == (3, -1)
     assert [each.name for each in copy.configurations()[-1][1].members] == ["server-0"]
     assert_equal(copy, other)
     # Over what a server has already it is one content too many: somebody must choose.

@@ -51,7 +51,7 @@ def test_who_replays_the_changes_has_the_tables(store, changes):
 
     store.followed = frozenset({TABLE, "pool_control"})
     replayed = {TABLE: table(TABLE, "name"), "pool_control": table("pool_control", "tablename")}
-    index = store.facts.applied
+    index = store.state.applied
     for number, statements in enumerate(changes, index + 1):
         data = encode(Change(tuple(statements))) if statements else b""
         entry = Entry(Index(number), Term(1), data)

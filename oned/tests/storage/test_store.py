@@ -45,7 +45,7 @@ def store(tmp_path):
 def test_what_is_committed_is_applied_with_the_applied_index(store):
     store.write(write(entry(2, "a"), entry(3, "b"), apply_to=2))
     assert names(store) == ["a"]
-    assert store.facts.applied == 2
+    assert store.state.applied == 2
     store.write(write(apply_to=3))
     assert names(store) == ["a", "b"]
 
@@ -56,11 +56,11 @@ def test_reopened_store_goes_on_where_it_was(store, tmp_path):
     store.write(Write(HardState(Term(2), ServerId(0)), None, (entry(2, "a"), change), Index(2), ()))
     store.close()
     again = Store(tmp_path / "one.db")
-    assert again.facts.hard_state == HardState(Term(2), ServerId(0))
+    assert again.state.hard_state == HardState(Term(2), ServerId(0))
     assert again.last() == (3, 2)
     assert again.configurations()[-1] == (3, configuration)
     again.write(write(apply_to=3))
-    assert again.facts.applied == 3
+    assert again.state.applied == 3
     again.close()
 
 
@@ -88,7 +88,7 @@ def test_statement_that_writes_no_replicated_table_stops_the_server(store, sql):
     with pytest.raises(NewerRelease):
         store.write(write(entry(2, "a"), entry(3, "b", sql=sql), apply_to=3))
     assert names(store) == []
-    assert store.facts.applied == 1
+    assert store.state.applied == 1
 
 
 def test_truncated_entries_are_not_applied(store):
@@ -122,8 +122,8 @@ def test_snapshot_carries_tables_and_place_in_the_log(store, tmp_path):
     other = Store(tmp_path / "other.db")
     other.install(tmp_path / "snapshot.gz")
     assert names(other) == ["a"]
-    assert other.facts.initialised
-    assert (other.last(), other.facts.applied) == ((2, 1), 2)
+    assert other.state.initialised
+    assert (other.last(), other.state.applied) == ((2, 1), 2)
     assert other.configurations() == [(2, Configuration((MEMBER,)))]
     other.close()
 
@@ -184,8 +184,8 @@ def test_adoption_never_forgets_a_newer_term(store):
     store.write(Write(HardState(Term(7), ServerId(2)), None, (), Index(1), ()))
     old = HardState(Term(3), ServerId(0))
     store.adopt(zone_uuid="zone", server_id=ServerId(9), hard_state=old)
-    assert store.facts.hard_state == HardState(Term(7), ServerId(2))
-    assert store.facts.server_id == 9
+    assert store.state.hard_state == HardState(Term(7), ServerId(2))
+    assert store.state.server_id == 9
 
 
 def test_change_reads_back_from_the_log_as_it_was():
@@ -208,14 +208,14 @@ def test_a_change_of_a_newer_format_names_the_remedy(data):
 @pytest.mark.parametrize(
     "sql",
     [
-        "INSERT INTO vm_pool (name, body) VALUES (?, ?)",
+        "INSERT INTO future_pool (name, body) VALUES (?, ?)",
         "INSERT INTO system_attributes (name, colour) VALUES (?, ?)",
     ],
 )
 def test_an_entry_for_newer_tables_changes_nothing(store, sql):
     with pytest.raises(NewerRelease):
         store.write(write(entry(2, "a"), entry(3, "b", sql=sql), apply_to=3))
-    assert (names(store), store.facts.applied, store.last()[0]) == ([], 1, 1)
+    assert (names(store), store.state.applied, store.last()[0]) == ([], 1, 1)
 
 
 def test_a_database_with_newer_facts_is_not_opened(store):
@@ -281,7 +281,7 @@ async def test_snapshot_of_no_database_says_why(tmp_path):
 def test_large_records_do_not_fill_the_disk(store, monkeypatch):
     """A user who writes a large object again and again leaves a record of it each time."""
     monkeypatch.setattr("oned.storage.store.LARGE_RECORDS", 1_000_000)
-    first = store.facts.applied + 1
+    first = store.state.applied + 1
     for number in range(first, first + 40):
         store.write(write(entry(number, "x" * 100_000), apply_to=number))
     assert store.wants_purge

@@ -104,7 +104,7 @@ BACKUP_CONTAINER: Final = "onedb"
 DATA_VOLUME: Final = "data"
 CONFIG_KEY: Final = "oned.conf"
 BOOTSTRAP_KEY: Final = "bootstrap"
-FOUNDING_KEY: Final = "founding"
+FORCED_BOOTSTRAP_KEY: Final = "founding"
 AUTH_KEY: Final = "one_auth"
 ONE_KEY: Final = "one_key"
 """Key of the attributes that servers store encrypted: beside the credentials, which stay as long as

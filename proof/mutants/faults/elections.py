@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from proof.mutants.faults import (
     ELECTIONS,
-    FACTS,
     FOLLOWING,
     GROUP_COMMIT,
     LOG,
     MACHINE,
     QUORUM,
     REPLICATION,
+    SERVER_STATE,
     STATE,
     WRITES,
 )
@@ -50,7 +50,7 @@ MUTANTS = (
         "A server that restarts knows whom it voted for.",
         (
             Edit(
-                FACTS,
+                SERVER_STATE,
                 "self._replace(term=hard_state.term, voted_for=hard_state.voted_for)",
                 "self._replace(term=hard_state.term, voted_for=NO_SERVER)",
             ),
@@ -61,7 +61,7 @@ MUTANTS = (
         "A server that restarts knows which terms there have been.",
         (
             Edit(
-                FACTS,
+                SERVER_STATE,
                 "self._replace(term=hard_state.term, voted_for=hard_state.voted_for)",
                 "self._replace(voted_for=hard_state.voted_for)",
             ),

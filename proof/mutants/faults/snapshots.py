@@ -58,7 +58,7 @@ MUTANTS = (
         (
             Edit(
                 SNAPSHOT,
-                "            configuration = facts_room.decode_configuration(row[1])\n",
+                "            configuration = server_state.decode_configuration(row[1])\n",
                 "            pass\n",
             ),
         ),

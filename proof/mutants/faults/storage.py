@@ -13,11 +13,11 @@ MUTANTS = (
             Edit(
                 STORE,
                 "            after = self._save(after)\n"
-                "        self.facts, self._unapplied = after, pending\n",
-                "            behind = self._save(replace(after, applied=before.applied))\n"
+                "        self.state, self._unapplied = after, pending\n",
+                "            behind = self._save(after._replace(applied=before.applied))\n"
                 "        with self._transaction(sync=False):\n"
-                "            after = facts_room.save(self._writer, behind, after)\n"
-                "        self.facts, self._unapplied = after, pending\n",
+                "            after = server_state.save(self._writer, behind, after)\n"
+                "        self.state, self._unapplied = after, pending\n",
             ),
         ),
         defect="N4",
@@ -48,10 +48,10 @@ MUTANTS = (
         (
             Edit(
                 STORE,
-                'ORDER BY log_index", (facts.applied,))\n'
-                "        self._unapplied = deque(records.look_through(rows, facts.applied))\n",
-                'ORDER BY log_index", (facts.applied - 1,))\n'
-                "        self._unapplied = deque(records.look_through(rows, facts.applied - 1))\n",
+                'ORDER BY log_index", (state.applied,))\n'
+                "        self._unapplied = deque(records.look_through(rows, state.applied))\n",
+                'ORDER BY log_index", (state.applied - 1,))\n'
+                "        self._unapplied = deque(records.look_through(rows, state.applied - 1))\n",
             ),
         ),
     ),
@@ -102,8 +102,8 @@ MUTANTS = (
         (
             Edit(
                 STORE,
-                "min(self.facts.applied - retention, self.facts.base_index + limit)",
-                "min(self.last()[0], self.facts.base_index + limit)",
+                "min(self.state.applied - retention, self.state.base_index + limit)",
+                "min(self.last()[0], self.state.base_index + limit)",
             ),
         ),
     ),

@@ -13,7 +13,7 @@ import click
 
 from oned.cli.client import Client, ClientError
 from oned.config import AdminSettings, Config, Environment
-from oned.founding import read_credentials
+from oned.forced_bootstrap import read_credentials
 from oned.state.zones import LOCAL_ZONE
 
 BEST_SERVER = -1

@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 
 import click
 
-from oned import founding, private
+from oned import forced_bootstrap, private
 from oned.cli.client import client_from_environment
 from oned.cli.command import ResourceGroup, argument, run
 from oned.cli.credentials import find_session
@@ -24,6 +24,7 @@ from oned.cli.main import config_option, settings
 from oned.cli.mysql import mysql_options, refuse_dump
 from oned.cli.scratch import ends_in_order, examine
 from oned.errors import ConfigError, OnedError, StorageError
+from oned.forced_bootstrap import Task
 from oned.state.entry import Value, decode
 from oned.storage import backup, locations
 from oned.storage.literals import literal, written_out
@@ -275,21 +276,21 @@ def prepare(config_path: Path, *, preview: bool) -> None:
     to one.db.replaced-<id>. Each id is carried out once, and again if it was interrupted.
     """
     config, environment = settings(config_path)
-    asked = founding.parse(founding.requested(os.environ))
+    asked = forced_bootstrap.parse(forced_bootstrap.requested(os.environ))
     if preview:
-        found = founding.held(environment.var / "one.db")
+        found = forced_bootstrap.held(environment.var / "one.db")
         click.echo(json.dumps(asdict(found) if found else None))
         return
     try:
-        done = founding.prepare(asked, config, environment)
+        done = forced_bootstrap.prepare(asked, config, environment)
     finally:
-        for name in ("one.db", founding.NOTE):
+        for name in ("one.db", forced_bootstrap.NOTE):
             private.give_back(environment.var / name)
     said = {
-        founding.Task.NOTHING: "Nothing to prepare.",
-        founding.Task.BEGIN_WITH_OWN: "The zone was rebuilt from the database of this server.",
-        founding.Task.BEGIN_WITH_BACKUP: "The zone was rebuilt from the backup.",
-        founding.Task.MAKE_WAY: "This server starts with an empty database.",
+        Task.NOTHING: "Nothing to prepare.",
+        Task.BEGIN_WITH_OWN: "The zone was rebuilt from the database of this server.",
+        Task.BEGIN_WITH_BACKUP: "The zone was rebuilt from the backup.",
+        Task.MAKE_WAY: "This server starts with an empty database.",
     }
     click.echo(said[done])
 
@@ -324,8 +325,8 @@ def restore_backup(
         if first_server:
             config, environment = settings(config_path)
             known = environment.auth_file.exists()
-            oneadmin = founding.read_credentials(environment.auth_file) if known else None
-            founding.begin_anew(store, config, environment, oneadmin=oneadmin)
+            oneadmin = forced_bootstrap.read_credentials(environment.auth_file) if known else None
+            forced_bootstrap.rebuild(store, config, environment, oneadmin=oneadmin)
 
     with tempfile.TemporaryDirectory(prefix=".restore-", dir=_parent(place)) as made:
         path = _fetch(location, made)

@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from types import FrameType
 
-from oned import founding
+from oned import forced_bootstrap
 from oned.cli.client import ApiError, Client, ClientError
 from oned.cli.local_server import ADDRESS, choose_ports, read_status
 from oned.cli.session import Session
@@ -116,7 +116,7 @@ def _restore(path: Path, home: Path) -> Examined:
             raise BackupUnusable("there is no administrator in the backup")
         oneadmin = (administrator.name, secrets.token_urlsafe(24))
         environment.auth_file.write_text(":".join(oneadmin) + "\n", encoding="utf-8")
-        founding.begin_anew(store, config, environment, oneadmin=oneadmin)
+        forced_bootstrap.rebuild(store, config, environment, oneadmin=oneadmin)
         users.append(len(store.rows("SELECT oid FROM user_pool")))
 
     header = backup.restore(path, environment.var / "one.db", finish=finish)

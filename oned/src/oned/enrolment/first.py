@@ -17,12 +17,12 @@ from pathlib import Path
 from typing import Literal
 from urllib.parse import urlsplit
 
-from oned import founding, identity, pki
+from oned import forced_bootstrap, identity, pki
 from oned.config import AUTO, SOLO, Config, Environment
 from oned.errors import JoinError
 from oned.pki.files import PRIVATE, write
 from oned.raft.types import ServerId
-from oned.storage import mark
+from oned.storage import durability_note
 
 BEGUN = ".first-server"
 """File beside oned.conf while the first server is being made: an interrupted start goes on."""
@@ -90,14 +90,14 @@ def look(
     path = environment.var / "one.db"
     wanted = config.federation.server_id
     owner = identity.read(path)
-    database = Database.NONE if mark.read(path) is None else Database.OTHER
+    database = Database.NONE if durability_note.read(path) is None else Database.OTHER
     if owner is not None:
         known = wanted != AUTO and owner.configuration.get(ServerId(wanted)) is not None
-        is_alone = not owner.facts.zone_uuid and known
+        is_alone = not owner.state.zone_uuid and known
         database = Database.ALONE if is_alone else Database.OTHER
     return Found(
         server_id=wanted,
-        managed=bool(environ.get("ONED_BOOTSTRAP") or founding.requested(environ)),
+        managed=bool(environ.get("ONED_BOOTSTRAP") or forced_bootstrap.requested(environ)),
         credentials=environment.auth_file.exists(),
         certificate=(authority / pki.AUTHORITY_KEY).exists()
         or any(config.peer.directory.glob("*.crt")),

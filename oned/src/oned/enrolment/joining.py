@@ -22,7 +22,7 @@ from oned.enrolment.tokens import Token
 from oned.errors import JoinError
 from oned.pki import ssh
 from oned.pki.files import PRIVATE, PUBLIC, key_pem, load_key, write
-from oned.storage import backup, mark
+from oned.storage import backup, durability_note
 from oned.storage.store import Store
 
 PENDING_KEY = ".join.key"
@@ -103,13 +103,13 @@ def join(
 
 def _has_other_zone(database: Path, zone_uuid: str) -> bool:
     owner = identity.read(database)
-    return owner is not None and owner.facts.zone_uuid != zone_uuid
+    return owner is not None and owner.state.zone_uuid != zone_uuid
 
 
 def _own_name(database: Path) -> str:
     """The server that this machine is by its database, or nothing."""
     owner = identity.read(database)
-    member = None if owner is None else owner.configuration.get(owner.facts.server_id)
+    member = None if owner is None else owner.configuration.get(owner.state.server_id)
     return "" if member is None else member.name
 
 
@@ -122,7 +122,7 @@ def _let_begin(database: Path) -> None:
     """An administrator says that the zone has the data: what a lost database noted is void."""
     if not database.exists():
         with suppress(FileNotFoundError):
-            mark.place(database).unlink()
+            durability_note.path_of(database).unlink()
 
 
 def _place(

@@ -50,7 +50,7 @@ class Adoption:
 
     async def received(self, link: Link, adopt: Adopt) -> None:
         """The leader says who this server is."""
-        facts, fixed = self._replica.store.facts, self._fixed_id
+        state, fixed = self._replica.store.state, self._fixed_id
         if link.hello is None or link.hello.server_id != adopt.leader:
             return
         if adopt.discard:
@@ -58,7 +58,7 @@ class Adoption:
             return
         if self._status.trouble is not None:
             return
-        if adopt.term < self._replica.core.term or facts.server_id == adopt.server_id:
+        if adopt.term < self._replica.core.term or state.server_id == adopt.server_id:
             return
         if fixed is not None and fixed != adopt.server_id:
             _log.error(
@@ -81,8 +81,8 @@ class Adoption:
             ForeignDatabase: this database belongs to another zone.
         """
         store = self._replica.store
-        if store.facts.zone_uuid not in ("", adopt.zone_uuid):
-            raise ForeignDatabase(f"this database is of zone {store.facts.zone_uuid}")
+        if store.state.zone_uuid not in ("", adopt.zone_uuid):
+            raise ForeignDatabase(f"this database is of zone {store.state.zone_uuid}")
 
         def work() -> None:
             store.adopt(
@@ -101,7 +101,7 @@ class Adoption:
         The leader counts on nothing that is here, so that the zone loses nothing by it.
         """
         own = self._lineage.history
-        if adopt.discard != self._replica.store.facts.disk:
+        if adopt.discard != self._replica.store.state.disk:
             return  # it is done already
         if own == adopt.history and adopt.term < self._replica.core.term:
             return

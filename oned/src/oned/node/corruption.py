@@ -119,7 +119,7 @@ class CorruptionCheck:
         """Make a write, with a stop at each index that somebody waits for."""
         store, applied = self._replica.store, Applied()
         for index in sorted({each.request.index for each in self._awaited}):
-            if store.facts.applied < index < write.apply_to:
+            if store.state.applied < index < write.apply_to:
                 applied.add(store.write(replace(write, apply_to=index)))
                 self._reached()
                 write = Write(None, None, (), write.apply_to, ())
@@ -154,7 +154,7 @@ class CorruptionCheck:
         """Answer those whose index this is, and those whose index has gone by."""
         if not self._awaited:
             return
-        now, applied = self._now(), self._replica.store.facts.applied
+        now, applied = self._now(), self._replica.store.state.applied
         due = [each for each in self._awaited if each.request.index <= applied]
         self._awaited = [
             each for each in self._awaited if each.request.index > applied and now < each.expires

@@ -220,5 +220,5 @@ class GroupCommit:
                 partial(store.purge, retention=retention, limit=count), seconds=STUCK_SECONDS
             )
             if base is not None:
-                replica.core.log.compact(base, store.facts.base_term)
+                replica.core.log.compact(base, store.state.base_term)
                 _log.info("log purged", up_to=base)

@@ -46,7 +46,7 @@ class Levels:
     def reconcile(self) -> None:
         """As the leader: raise the level, unless something is in the way."""
         store, latest = self._replica.store, self._settings.latest_level
-        if store.facts.level >= latest or self._replica.core.change_pending:
+        if store.state.level >= latest or self._replica.core.change_pending:
             return
         is_raising = self._raise is not None and not self._raise.done()
         if not (self._held() or is_raising or self.lagging(latest)):
@@ -55,7 +55,7 @@ class Levels:
     def report(self, *, serves: bool) -> dict[str, Any]:
         """What ``/status`` shows: see ARCHITECTURE.md."""
         return {
-            "zone": self._replica.store.facts.level,
+            "zone": self._replica.store.state.level,
             "known": self._settings.latest_level,
             "held": self._held() if serves else None,
         }

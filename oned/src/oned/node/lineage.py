@@ -143,10 +143,10 @@ class Lineage:
         """
         hello = link.hello
         assert hello is not None
-        facts = self._replica.store.facts
+        state = self._replica.store.state
         known = hello.remembers
         held = self._held if known is not None and known.run == self.run else self._opened
-        if is_rolled_back(facts.disk, held, known):
+        if is_rolled_back(state.disk, held, known):
             raise ForeignDatabase(
                 f"the database is an older copy: {link.name} has seen more of this disk than it"
                 " holds, so that votes and acknowledgements are lost"

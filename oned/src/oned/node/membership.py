@@ -134,7 +134,7 @@ class Membership:
         self._told[member.name] = (link, now)
         link.send(
             Adopt(
-                zone_uuid=self._replica.store.facts.zone_uuid,
+                zone_uuid=self._replica.store.state.zone_uuid,
                 server_id=member.server_id,
                 term=core.term,
                 leader=core.server_id,

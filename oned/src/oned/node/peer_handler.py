@@ -75,13 +75,13 @@ class PeerHandler:
     # --- what the peers' port tells ------------------------------------------------
 
     def hello(self, name: str) -> Hello:
-        facts, lineage = self._replica.store.facts, self._lineage
+        state, lineage = self._replica.store.state, self._lineage
         return Hello(
             protocol=codec.PROTOCOL,
-            zone_uuid=facts.zone_uuid,
-            server_id=facts.server_id,
-            disk=facts.disk,
-            initialised=facts.initialised,
+            zone_uuid=state.zone_uuid,
+            server_id=state.server_id,
+            disk=state.disk,
+            initialised=state.initialised,
             supports=(*codec.SUPPORTS, *levels.supports(self._settings.latest_level)),
             history=lineage.history,
             holds=lineage.holdings(),

@@ -169,7 +169,7 @@ class Recovery:
                 _log.warning("the database does not work yet", error=str(error))
             status.database_failed(error)
             return self._is_hopeless(error)
-        _log.info("the database works again", disk=self._replica.store.facts.disk)
+        _log.info("the database works again", disk=self._replica.store.state.disk)
         self._steps.schedule()
         return True
 

@@ -26,22 +26,22 @@ class Replica:
 
     def restart(self) -> None:
         """Begin with a core that knows what the disk does, and nothing else."""
-        store, facts = self.store, self.store.facts
+        store, state = self.store, self.store.state
         last_index, last_term = store.last()
         log = Log(
             store,
-            base_index=facts.base_index,
-            base_term=facts.base_term,
+            base_index=state.base_index,
+            base_term=state.base_term,
             last_index=last_index,
             last_term=last_term,
             configurations=store.configurations(),
         )
         self.core = Raft(
-            server_id=NO_SERVER if self._settings.solo else facts.server_id,
-            hard_state=facts.hard_state,
+            server_id=NO_SERVER if self._settings.solo else state.server_id,
+            hard_state=state.hard_state,
             log=log,
-            applied=facts.applied,
-            initialised=facts.initialised,
+            applied=state.applied,
+            initialised=state.initialised,
             solo=self._settings.solo,
             options=self._settings.options,
             random=self._runtime.random,

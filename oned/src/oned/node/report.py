@@ -84,15 +84,15 @@ class Report:
 
     def of_all(self) -> dict[str, Any]:
         """What ``/status`` shows: see ARCHITECTURE.md."""
-        core, facts, now = self._replica.core, self._replica.store.facts, self._now()
+        core, state, now = self._replica.core, self._replica.store.state, self._now()
         database, staleness = self._status.database, core.staleness(now)
         serves = core.serving and database == "ok"
         return {
             "version": __version__,
-            "zone_uuid": facts.zone_uuid,
+            "zone_uuid": state.zone_uuid,
             "server_id": core.server_id,
             "name": self._name,
-            "disk": facts.disk,
+            "disk": state.disk,
             "state": core.role.name.lower(),
             "term": core.term,
             "voted_for": core.voted_for,

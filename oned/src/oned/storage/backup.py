@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from oned.errors import StorageError
-from oned.storage import export, mark
+from oned.storage import durability_note, export
 from oned.storage.engine import FILES, lock, sync_path, translated
 from oned.storage.snapshot import Header
 from oned.storage.store import Store
@@ -101,7 +101,7 @@ def restore(
                 header = _restored(backup, made, finish)
                 make_way(database, name or str(int(time.time())))
                 made.rename(database)
-                mark.place(made).rename(mark.place(database))
+                durability_note.path_of(made).rename(durability_note.path_of(database))
                 sync_path(database.parent)
         except OSError as error:
             raise translated(error, f"put the database {database} in place") from error
@@ -145,7 +145,7 @@ def make_way(database: Path, name: str) -> None:
                     file.unlink()
                 else:
                     file.rename(database.with_name(aside + suffix))
-        mark.place(database).unlink(missing_ok=True)
+        durability_note.path_of(database).unlink(missing_ok=True)
         if database.parent.is_dir():
             sync_path(database.parent)
     except OSError as error:

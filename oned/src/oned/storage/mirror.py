@@ -36,11 +36,10 @@ import structlog
 from oned.errors import StorageError
 from oned.raft.types import Configuration, Entry, Index, Term
 from oned.state.entry import Row, Statement, decode
-from oned.storage import facts as facts_room
-from oned.storage import records, snapshot, tables
+from oned.storage import records, server_state, snapshot, tables
 from oned.storage.engine import Connection
-from oned.storage.facts import Facts
 from oned.storage.levels import Source
+from oned.storage.server_state import ServerState
 
 SHARE = 0.02
 """Of the time, at most, for comparing the tables on both sides."""
@@ -153,7 +152,7 @@ class Task(Enum):
 
 def decide(
     found: Replica | None,
-    facts: Facts,
+    state: ServerState,
     *,
     server: str,
     name: str,
@@ -166,7 +165,7 @@ def decide(
 
     Args:
         found: what it holds; None: nothing.
-        facts: of this server's own database.
+        state: of this server's own database.
         server: this server's name.
         name: the schema's, for messages.
         others: whether other servers vote in the zone.
@@ -183,21 +182,21 @@ def decide(
             " server needs a schema of its own (DB_NAME in oned.conf)"
         )
     if found is None or found.index < 0:
-        return Task.FILL if facts.initialised else Task.NOTHING
-    if not facts.initialised:
+        return Task.FILL if state.initialised else Task.NOTHING
+    if not state.initialised:
         return Task.TAKE if fresh and (found.was_restored or solo) else Task.NOTHING
-    same = found.disk == facts.disk
-    if found.was_restored and not (same and (others or found.index == facts.applied)):
+    same = found.disk == state.disk
+    if found.was_restored and not (same and (others or found.index == state.applied)):
         raise StorageError(
             f"a dump was restored into the schema {name} (entry {found.index} of {found.server}),"
-            f" and this server has content of its own (entry {facts.applied}). To go on with the"
+            f" and this server has content of its own (entry {state.applied}). To go on with the"
             " dump, move one.db and one.db.synced out of the state directory; to go on with what"
             f" the server has, drop all tables of {name}. Then start oned again"
         )
     if not same or not is_in_log:
         return Task.FILL
     # It may be ahead after a power cut: what was applied here, and not synced, is applied again.
-    return Task.CATCH_UP if found.index < facts.applied else Task.NOTHING
+    return Task.CATCH_UP if found.index < state.applied else Task.NOTHING
 
 
 class Mirror:
@@ -231,13 +230,13 @@ class Mirror:
         self._trouble = None
 
     def settle(
-        self, connect: Callable[[], Connection], facts: Facts, *, others: bool, fresh: bool
+        self, connect: Callable[[], Connection], state: ServerState, *, others: bool, fresh: bool
     ) -> bool:
         """Bring the schema to where this server's database is, or say that it has to be taken.
 
         Args:
             connect: a connection to the server's own tables.
-            facts: see ``decide``.
+            state: see ``decide``.
             others: the same.
             fresh: the same.
 
@@ -245,9 +244,9 @@ class Mirror:
             StorageError: the schema is another server's, or the database cannot be used.
         """
         with self._lock:
-            self._connect, self._disk = connect, facts.disk
+            self._connect, self._disk = connect, state.disk
             try:
-                found = self._schema.claim(facts.disk)
+                found = self._schema.claim(state.disk)
             except InUse as error:
                 raise StorageError(
                     f"the schema {self._schema.name} is used by {error.owner}, and this is"
@@ -255,23 +254,23 @@ class Mirror:
                 ) from None
             task = decide(
                 found,
-                facts,
+                state,
                 server=self._server,
                 name=self._schema.name,
                 others=others,
                 fresh=fresh,
                 solo=self._solo,
-                is_in_log=found is not None and self._has(found.index, found.term, facts),
+                is_in_log=found is not None and self._has(found.index, found.term, state),
             )
             self._index = self._held = found.index if found else Index(0)
             if task is Task.CATCH_UP:
-                self._catch_up(facts)
+                self._catch_up(state)
             elif task is Task.FILL:
                 self._fill()
-            if facts.initialised and task in (Task.CATCH_UP, Task.NOTHING):
-                self._label(facts, is_complete=True)
+            if state.initialised and task in (Task.CATCH_UP, Task.NOTHING):
+                self._label(state, is_complete=True)
             elif self._held <= 0 and task is Task.NOTHING:
-                self._label(facts, is_complete=False)  # so that others see whose it is
+                self._label(state, is_complete=False)  # so that others see whose it is
         return task is Task.TAKE
 
     def export(self, path: Path) -> None:
@@ -303,7 +302,7 @@ class Mirror:
                 " server is to make a new one: give it an empty schema, or drop all tables there"
             )
 
-    def fill(self, facts: Facts) -> None:
+    def fill(self, state: ServerState) -> None:
         """Copy all tables of this server, whose content is another one now.
 
         Raises:
@@ -311,21 +310,21 @@ class Mirror:
         """
         with self._lock:
             # First: it may be interrupted, and what is there is not to be taken for anything.
-            self._label(facts, is_complete=False)
-            self._disk = facts.disk
+            self._label(state, is_complete=False)
+            self._disk = state.disk
             self._fill()
 
-    def rename(self, facts: Facts) -> None:
+    def rename(self, state: ServerState) -> None:
         """Note the zone that this server belongs to now.
 
         Raises:
             StorageError: the database does not take it.
         """
         with self._lock:
-            self._label(facts, is_complete=True)
+            self._label(state, is_complete=True)
 
-    def _label(self, facts: Facts, *, is_complete: bool) -> None:
-        self._schema.label(self._server, facts.disk, facts.zone_uuid, is_complete=is_complete)
+    def _label(self, state: ServerState, *, is_complete: bool) -> None:
+        self._schema.label(self._server, state.disk, state.zone_uuid, is_complete=is_complete)
 
     def add(self, steps: Iterable[Step]) -> None:
         """Queue what was applied."""
@@ -404,10 +403,10 @@ class Mirror:
             _log.warning("the tables in MySQL are filled again", why=str(error))
             self._fill()
 
-    def _has(self, index: Index, term: Term, facts: Facts) -> bool:
+    def _has(self, index: Index, term: Term, state: ServerState) -> bool:
         """Whether this server's log goes back to an entry, and has no other one there."""
-        if index == facts.base_index:
-            return term == facts.base_term
+        if index == state.base_index:
+            return term == state.base_term
         assert self._connect is not None
         connection = self._connect()
         try:
@@ -416,7 +415,7 @@ class Mirror:
         finally:
             connection.close()
 
-    def _catch_up(self, facts: Facts) -> None:
+    def _catch_up(self, state: ServerState) -> None:
         """Apply what the log has beyond the schema.
 
         An entry that this server's tables refused does not fit those in MySQL either: then nobody
@@ -428,7 +427,7 @@ class Mirror:
             rows = connection.execute(
                 f"SELECT {records.COLUMNS} FROM logdb"  # noqa: S608
                 " WHERE log_index>? AND log_index<=? ORDER BY log_index",
-                (self._index, facts.applied),
+                (self._index, state.applied),
             )
             for steps in _batches(records.look_through(rows, self._index)):
                 if steps[-1].index > self._index:
@@ -442,10 +441,10 @@ class Mirror:
         connection = self._connect()
         try:
             connection.execute("BEGIN")
-            facts = facts_room.load(connection)  # newer than what was asked for, if so
-            term, configuration = snapshot.position(connection, facts)
+            state = server_state.load(connection)  # newer than what was asked for, if so
+            term, configuration = snapshot.position(connection, state)
             replica = Replica(
-                self._server, facts.disk, facts.zone_uuid, facts.applied, term, configuration
+                self._server, state.disk, state.zone_uuid, state.applied, term, configuration
             )
             self._schema.fill(replica, _content(connection))
             self._index = self._held = replica.index

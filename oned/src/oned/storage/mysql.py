@@ -21,9 +21,9 @@ from oned.errors import DatabaseFailed, DatabaseFull, StorageError
 from oned.raft.types import Index, Term
 from oned.state.entry import Row, Value
 from oned.storage import tables
-from oned.storage.facts import decode_configuration, encode_configuration
 from oned.storage.literals import literal, written_out
 from oned.storage.mirror import InUse, Misfit, Replica, Step
+from oned.storage.server_state import decode_configuration, encode_configuration
 
 PORT = 3306
 SOCKET = Path("/run/mysqld/mysqld.sock")

@@ -13,18 +13,18 @@ from oned.raft.types import Configuration, Entry, Index, Term
 from oned.state.entry import Row, Value
 from oned.storage import records
 from oned.storage.engine import Connection, DriverError, SQLiteEngine, translated
-from oned.storage.facts import Facts
+from oned.storage.server_state import ServerState
 
 
 class Reading:
     """The reading half of a store.
 
     Attributes:
-        facts: what the server knows of itself.
+        state: what the server knows of itself.
         trouble: called for an error that a read came upon, by the thread that read.
     """
 
-    facts: Facts
+    state: ServerState
     trouble: Callable[[StorageError], object]
     _reader: Connection
     _engine: SQLiteEngine
@@ -116,7 +116,7 @@ class Reading:
         """Index and term of the last entry, or of the base when the log is empty."""
         entry = self._entry("ORDER BY log_index DESC LIMIT 1")
         if entry is None:
-            return self.facts.base_index, self.facts.base_term
+            return self.state.base_index, self.state.base_term
         return entry.index, entry.term
 
     def configurations(self) -> list[tuple[Index, Configuration]]:
@@ -126,7 +126,7 @@ class Reading:
         )
         entries = [records.entry(row) for row in found]
         logged = [(e.index, e.configuration) for e in entries if e.configuration is not None]
-        return [(self.facts.base_index, self.facts.base_configuration), *logged]
+        return [(self.state.base_index, self.state.base_configuration), *logged]
 
 
 _LOG_SHOWN = 20

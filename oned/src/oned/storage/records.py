@@ -12,7 +12,7 @@ from typing import Any
 
 from oned.errors import DatabaseDamaged
 from oned.raft.types import Entry, Index, Term
-from oned.storage.facts import decode_configuration, encode_configuration
+from oned.storage.server_state import decode_configuration, encode_configuration
 
 COLUMNS = "log_index, term, CAST(sqlcmd AS BLOB), CAST(members AS BLOB), checksum"
 """What ``entry`` reads. Bytes, since a text that is none any more cannot be read as one."""

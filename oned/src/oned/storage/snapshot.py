@@ -19,11 +19,10 @@ import msgspec
 
 from oned.errors import NewerRelease, StorageError
 from oned.raft.types import Configuration, Index, Term
-from oned.storage import facts as facts_room
-from oned.storage import levels, tables
+from oned.storage import levels, server_state, tables
 from oned.storage.engine import Connection
-from oned.storage.facts import Facts
 from oned.storage.levels import Source
+from oned.storage.server_state import ServerState
 
 FORMAT = 1
 ROWS_AT_ONCE = 1000
@@ -79,25 +78,25 @@ def checksum(path: Path) -> str:
 def export(connection: Connection, path: Path) -> Header:
     """Write the tables as they stand at the applied index, in one read transaction."""
     connection.execute("BEGIN")
-    facts = facts_room.load(connection)
-    term, configuration = position(connection, facts)
-    header = Header(FORMAT, facts.zone_uuid, facts.applied, term, configuration)
+    state = server_state.load(connection)
+    term, configuration = position(connection, state)
+    header = Header(FORMAT, state.zone_uuid, state.applied, term, configuration)
     write(connection, header, path)
     connection.execute("ROLLBACK")
     return header
 
 
-def position(connection: Connection, facts: Facts) -> tuple[Term, Configuration]:
+def position(connection: Connection, state: ServerState) -> tuple[Term, Configuration]:
     """The term of the applied entry, and the configuration in force there."""
-    term, configuration = facts.base_term, facts.base_configuration
+    term, configuration = state.base_term, state.base_configuration
     for row in connection.execute(
         "SELECT term, members FROM logdb WHERE log_index<=? AND (members<>'' OR log_index=?)"
         " ORDER BY log_index",
-        (facts.applied, facts.applied),
+        (state.applied, state.applied),
     ):
         term = Term(row[0])
         if row[1]:
-            configuration = facts_room.decode_configuration(row[1])
+            configuration = server_state.decode_configuration(row[1])
     return term, configuration
 
 

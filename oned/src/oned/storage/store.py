@@ -30,9 +30,9 @@ from oned.raft.types import Configuration, Entry, HardState, Index, ServerId
 from oned.raft.writes import Write
 from oned.state.entry import Change, Statement, Value, decode
 from oned.state.row_changes import RowChange, Subject, subject
-from oned.storage import facts as facts_room
-from oned.storage import levels, mark, records, snapshot, tables
+from oned.storage import durability_note, levels, records, server_state, snapshot, tables
 from oned.storage.digests import ReadBack
+from oned.storage.durability_note import Note, NoteFile
 from oned.storage.engine import (
     CHECKPOINT_BYTES,
     DriverError,
@@ -42,10 +42,9 @@ from oned.storage.engine import (
     is_by_statement,
     translated,
 )
-from oned.storage.facts import Facts
-from oned.storage.mark import Mark, Note
 from oned.storage.mirror import Mirror, Step
 from oned.storage.reading import Reading
+from oned.storage.server_state import ServerState
 
 BOOTSTRAP_INDEX = Index(1)
 """A new zone counts as a snapshot that ends here: it is in no log, so others must be sent it."""
@@ -121,18 +120,18 @@ class Store(Reading):
         self._ahead = 0
         self._must_sync = True
         self._engine = SQLiteEngine(self.path)
-        self._mark = Mark(self.path)
+        self._note_file = NoteFile(self.path)
         try:
             if self._mirror is not None:
                 self._mirror.connect()  # first: it may be tried many times
             self._writer = self._engine.open()
             self._reader = self._engine.connect()
             self._spare = []
-            self.facts = facts_room.load(self._writer)
-            self._look_through(self._mark.left)
+            self.state = server_state.load(self._writer)
+            self._look_through(self._note_file.previous)
             # What cannot be written is not open. And what was read is on the disk from here on.
             with self._transaction():
-                self.facts = self._save(self.facts)
+                self.state = self._save(self.state)
             self.checkpoint()  # nor is what can be written ahead, but has no place to go
             self._settle_mirror()
         except BaseException as error:
@@ -141,15 +140,15 @@ class Store(Reading):
                 raise translated(error, f"open the database {self.path}") from error
             raise
         self._note()
-        self._mark.sync()
+        self._note_file.sync()
 
     def _settle_mirror(self) -> None:
         """Have the tables outside be those that are here; or the other way round, once."""
         if self._mirror is None:
             return
-        is_fresh = self._mark.left is None
+        is_fresh = self._note_file.previous is None
         if self._mirror.settle(
-            self._engine.connect, self.facts, others=self._others, fresh=is_fresh
+            self._engine.connect, self.state, others=self._others, fresh=is_fresh
         ):
             with TemporaryDirectory(prefix=".restore-", dir=self.path.parent) as directory:
                 path = Path(directory) / "content"
@@ -157,30 +156,30 @@ class Store(Reading):
                 header = self.install(path)
             _log.info("a dump in MySQL is taken for this server's content", up_to=header.index)
 
-    def _content_replaced(self, after: Facts) -> None:
-        """Other content than before is committed, with these facts."""
-        self.facts = after
+    def _content_replaced(self, after: ServerState) -> None:
+        """Other content than before is committed, with this state."""
+        self.state = after
         self._others = self._others_vote()
         self.table_versions.update(_REPLICATED)
         if self._mirror is not None:
-            self._mirror.fill(self.facts)
+            self._mirror.fill(self.state)
 
-    def _look_through(self, left: Note | None) -> None:
+    def _look_through(self, previous: Note | None) -> None:
         """Make sure that the log is whole, and that nothing is missing at its end."""
-        facts = self.facts
-        self.replaces = left is not None and left.disk != facts.disk
-        if left is not None and left.disk == facts.disk and left.writes > facts.writes:
+        state = self.state
+        self.replaces = previous is not None and previous.disk != state.disk
+        if previous is not None and previous.disk == state.disk and previous.writes > state.writes:
             raise DatabaseDamaged(
                 f"the database {self.path} has lost what was written to it: it ends at write"
-                f" {facts.writes}, and {left.writes} was on the disk. If it is an older copy that"
-                f" was put here on purpose, remove {self.path}.synced"
+                f" {state.writes}, and {previous.writes} was on the disk. If it is an older copy"
+                f" that was put here on purpose, remove {self.path}.synced"
             )
         execute, select = self._writer.execute, f"SELECT {records.COLUMNS} FROM logdb"  # noqa: S608
-        last = records.check(execute(f"{select} ORDER BY log_index"), facts.base_index)
-        rows = execute(f"{select} WHERE log_index>? ORDER BY log_index", (facts.applied,))
-        self._unapplied = deque(records.look_through(rows, facts.applied))
-        if last < facts.applied:
-            raise DatabaseDamaged(f"log entry {facts.applied} is applied, and is missing")
+        last = records.check(execute(f"{select} ORDER BY log_index"), state.base_index)
+        rows = execute(f"{select} WHERE log_index>? ORDER BY log_index", (state.applied,))
+        self._unapplied = deque(records.look_through(rows, state.applied))
+        if last < state.applied:
+            raise DatabaseDamaged(f"log entry {state.applied} is applied, and is missing")
         self._others = self._others_vote()
         found = execute(
             "SELECT log_index, length(sqlcmd) FROM logdb WHERE length(sqlcmd)>? ORDER BY log_index",
@@ -190,14 +189,14 @@ class Store(Reading):
 
     def _others_vote(self) -> bool:
         configuration = self.configurations()[-1][1]
-        return bool(configuration.voters - {self.facts.server_id})
+        return bool(configuration.voters - {self.state.server_id})
 
     def close(self) -> None:
         """Close it; harmless when it was done before."""
         if self._mirror is not None:
             self._mirror.close()
         self._engine.close()
-        self._mark.close()
+        self._note_file.close()
 
     def abandon(self) -> None:
         """Close a database that has failed: it is left as it is."""
@@ -224,8 +223,8 @@ class Store(Reading):
         """Give a closed database that is not to be used any more another name, and tell it."""
         if foreign:
             # A server that ends before it was sent a copy must not begin a zone of its own.
-            note = Mark(path)
-            note.note(Note("", 0, others=True))
+            note = NoteFile(path)
+            note.write(Note("", 0, others=True))
             note.sync()
             note.close()
         return SQLiteEngine.put_aside(path, foreign=foreign)
@@ -236,7 +235,7 @@ class Store(Reading):
 
         They have what it held then, so that it can be replaced. When nobody knows: no.
         """
-        note = mark.read(path)
+        note = durability_note.read(path)
         return note is not None and note.others
 
     # --- writing -------------------------------------------------------------------
@@ -270,7 +269,7 @@ class Store(Reading):
         """
         applied = Applied()
         steps: list[Step] = []
-        before = self.facts
+        before = self.state
         after = before if write.hard_state is None else before.with_hard_state(write.hard_state)
         pending = deque(self._unapplied)
         with self._transaction(sync=False):
@@ -295,7 +294,7 @@ class Store(Reading):
                 if ATTRIBUTES in applied.tables:
                     after = self._levelled(after)
             after = self._save(after)
-        self.facts, self._unapplied = after, pending
+        self.state, self._unapplied = after, pending
         if self._mirror is not None:
             self._must_sync |= write.must_sync
             self._mirror.add(steps)
@@ -332,25 +331,25 @@ class Store(Reading):
         return self._mirror is not None
 
     def _note(self) -> None:
-        facts = self.facts
-        if facts.initialised:
+        state = self.state
+        if state.initialised:
             # Before that, the note of a former database shows that there was one.
-            self._mark.note(Note(facts.disk, facts.writes, self._others))
+            self._note_file.write(Note(state.disk, state.writes, self._others))
 
-    def _levelled(self, after: Facts) -> Facts:
-        """The facts with the content's level, which the transaction may have changed."""
+    def _levelled(self, after: ServerState) -> ServerState:
+        """The state with the content's level, which the transaction may have changed."""
         return after._replace(level=levels.level(self._writer))
 
-    def _begun(self, after: Facts) -> Facts:
+    def _begun(self, after: ServerState) -> ServerState:
         """The same, for a log that begins with what is here."""
         after = self._levelled(after)
         configuration = replace(after.base_configuration, level=after.level)
         return after._replace(base_configuration=configuration)
 
-    def _save(self, after: Facts) -> Facts:
-        """Write the facts that differ, inside the transaction that this counts."""
-        after = after._replace(writes=self.facts.writes + 1)
-        return facts_room.save(self._writer, self.facts, after)
+    def _save(self, after: ServerState) -> ServerState:
+        """Write the fields that differ, inside the transaction that this counts."""
+        after = after._replace(writes=self.state.writes + 1)
+        return server_state.save(self._writer, self.state, after)
 
     @property
     def wants_checkpoint(self) -> bool:
@@ -368,7 +367,7 @@ class Store(Reading):
             whole = self._engine.checkpoint()
         except DriverError as error:
             raise _failure(error) from error
-        self._mark.sync()
+        self._note_file.sync()
         return whole
 
     def read_back(self) -> ReadBack:
@@ -448,11 +447,11 @@ class Store(Reading):
         Raises:
             StorageError: the database holds a zone already.
         """
-        if self.facts.initialised:
+        if self.state.initialised:
             raise StorageError(f"the database {self._engine.path} holds a zone already")
         if self._mirror is not None:
             self._mirror.refuse_to_lose()
-        after = self.facts._replace(
+        after = self.state._replace(
             zone_uuid=zone_uuid,
             server_id=server_id,
             initialised=True,
@@ -469,10 +468,10 @@ class Store(Reading):
     def apply_all(self) -> None:
         """Apply every entry of the log, committed or not: nothing but this server is left."""
         last, _ = self.last()
-        if last > self.facts.applied:
+        if last > self.state.applied:
             self.write(Write(None, None, (), last, ()))
 
-    def refound(
+    def force_bootstrap(
         self, change: Change, *, zone_uuid: str, server_id: ServerId, configuration: Configuration
     ) -> None:
         """Make a zone of its own of the content that is here, with these servers alone.
@@ -483,8 +482,8 @@ class Store(Reading):
         identity is the one that the configuration has for this server.
         """
         last, term = self.last()
-        assert last == self.facts.applied, f"entry {last} is not applied, {self.facts.applied}"
-        before = self.facts
+        assert last == self.state.applied, f"entry {last} is not applied, {self.state.applied}"
+        before = self.state
         if term > before.term:
             before = before.with_hard_state(HardState(term, server_id))
         server = configuration.get(server_id)
@@ -510,14 +509,14 @@ class Store(Reading):
         The leader's term is kept as one in which this server has voted for it: whatever
         this server promised under its former identity, it will not promise again.
         """
-        newer = hard_state.term >= self.facts.term
-        after = (self.facts.with_hard_state(hard_state) if newer else self.facts)._replace(
+        newer = hard_state.term >= self.state.term
+        after = (self.state.with_hard_state(hard_state) if newer else self.state)._replace(
             zone_uuid=zone_uuid,
             server_id=server_id,
         )
         with self._transaction():
             after = self._save(after)
-        self.facts = after
+        self.state = after
         if self._mirror is not None:
             self._mirror.rename(after)
 
@@ -527,7 +526,7 @@ class Store(Reading):
         for index, length in reversed(self._large):
             size += length
             if size > LARGE_RECORDS:
-                return min(retention, max(self.facts.applied - index, 1))
+                return min(retention, max(self.state.applied - index, 1))
         return retention
 
     @property
@@ -537,7 +536,7 @@ class Store(Reading):
 
     def has_records_beyond(self, retention: int) -> bool:
         """Whether ``purge`` would find anything to delete."""
-        return self.facts.applied - retention > self.facts.base_index
+        return self.state.applied - retention > self.state.base_index
 
     def purge(self, *, retention: int, limit: int) -> Index | None:
         """Delete up to ``limit`` of the oldest applied records beyond ``retention`` of them.
@@ -545,22 +544,22 @@ class Store(Reading):
         Returns:
             The new base index, or None when there was nothing to delete.
         """
-        target = Index(min(self.facts.applied - retention, self.facts.base_index + limit))
-        if target <= self.facts.base_index:
+        target = Index(min(self.state.applied - retention, self.state.base_index + limit))
+        if target <= self.state.base_index:
             return None
         term = self.term_at(target)
         # Looked for in what goes, not in the whole log, which can be many times as long.
         change = self._entry(
             "WHERE members<>'' AND log_index<=? ORDER BY log_index DESC LIMIT 1", target
         )
-        configuration = (change and change.configuration) or self.facts.base_configuration
-        after = self.facts._replace(
+        configuration = (change and change.configuration) or self.state.base_configuration
+        after = self.state._replace(
             base_index=target, base_term=term, base_configuration=configuration
         )
         with self._transaction(sync=False):
             self._writer.execute("DELETE FROM logdb WHERE log_index<=?", (target,))
             after = self._save(after)
-        self.facts = after
+        self.state = after
         while self._large and self._large[0][0] <= target:
             self._large.popleft()
         return target
@@ -573,7 +572,7 @@ class Store(Reading):
         Raises:
             StorageError: it is damaged, or of another zone; nothing has changed.
         """
-        before = self.facts
+        before = self.state
         with self._transaction():
             header = snapshot.restore(self._writer, path)
             if before.zone_uuid and header.zone_uuid != before.zone_uuid:

@@ -27,7 +27,7 @@ from prometheus_client import start_http_server
 from onezone_operator import naming
 from onezone_operator.config import Settings
 from onezone_operator.errors import KubeError, NotFound
-from onezone_operator.handlers.leadership import Leadership
+from onezone_operator.handlers.lease_holder import LeaseHolder
 from onezone_operator.handlers.metrics import CACHED, note_api_call
 from onezone_operator.handlers.reconciler import Reconciler
 from onezone_operator.handlers.wakeups import Wakeups
@@ -110,16 +110,16 @@ async def start(*, settings: kopf.OperatorSettings, memo: Runtime, **_: Any) -> 
         KubeClient(request_seconds=own.request_seconds, note_call=note_api_call)
     )
     await _require_crd(client, own)
-    leadership = Leadership(_lease(client, own))
+    holder = LeaseHolder(_lease(client, own))
     zone_api = await memo.resources.enter_async_context(
         ZoneClient(
             status_seconds=own.status_seconds,
             call_seconds=own.zone_seconds,
-            may_write=leadership.check,
+            may_write=holder.check,
         )
     )
-    work = functools.partial(look_after, memo, client, zone_api, leadership)
-    memo.task = asyncio.create_task(leadership.run(work), name="leadership")
+    work = functools.partial(look_after, memo, client, zone_api, holder)
+    memo.task = asyncio.create_task(holder.run(work), name="leadership")
     memo.task.add_done_callback(_end_with)
     log.info("operator started", namespaces=own.namespaces or "all", image=own.oned_image)
 
@@ -154,7 +154,7 @@ def _end_with(task: asyncio.Task[None]) -> None:
 
 @contextlib.asynccontextmanager
 async def look_after(
-    memo: Runtime, client: KubeClient, zone_api: ZoneApi, leadership: Leadership
+    memo: Runtime, client: KubeClient, zone_api: ZoneApi, holder: LeaseHolder
 ) -> AsyncIterator[None]:
     """Passes over all zones, from a cache that is listed now and not before."""
     own = memo.settings
@@ -167,7 +167,7 @@ async def look_after(
                 store,
                 is_fresh=informers.is_fresh,
                 doubt=informers.doubt,
-                may_write=leadership.check,
+                may_write=holder.check,
             )
             wakeups = Wakeups(
                 Reconciler(kube, zone_api, own).run_pass,

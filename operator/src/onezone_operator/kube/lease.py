@@ -1,4 +1,4 @@
-"""The operator's Lease: read, taken, renewed, given back. ``reconcile.leadership`` decides."""
+"""The operator's Lease: read, taken, renewed, given back. ``reconcile.leader_election`` decides."""
 
 from __future__ import annotations
 

@@ -21,7 +21,11 @@ from onezone_operator.reconcile.certificates import (
 )
 from onezone_operator.reconcile.diagnosis import explain
 from onezone_operator.reconcile.fencing import explain_fences, fenced_servers, plan_fence
-from onezone_operator.reconcile.founding import keeps_volumes, plan_founding, plan_previews
+from onezone_operator.reconcile.forced_bootstrap import (
+    keeps_volumes,
+    plan_forced_bootstrap,
+    plan_previews,
+)
 from onezone_operator.reconcile.hibernation import plan_hibernation
 from onezone_operator.reconcile.level import plan_level
 from onezone_operator.reconcile.membership import (
@@ -33,7 +37,7 @@ from onezone_operator.reconcile.membership import (
 from onezone_operator.reconcile.policies import backup_storages, plan_spare_policy
 from onezone_operator.reconcile.quorum import Diagnosis, Health, diagnose
 from onezone_operator.reconcile.restore import (
-    founding_text,
+    forced_bootstrap_text,
     is_restored,
     plan_missing_backup,
     restore_storage,
@@ -119,7 +123,7 @@ def plan(
         or plan_bootstrap(zone, observed, shape)
         or plan_finished_tasks(observed, now)
         or plan_previews(zone, observed, diagnosis, now)
-        or plan_founding(zone, observed, diagnosis, shape, now)
+        or plan_forced_bootstrap(zone, observed, diagnosis, shape, now)
         or plan_waiting_backup(zone, observed, diagnosis, now)
         or plan_hibernation(zone, observed, shape)
         or plan_fence(zone, observed, diagnosis)
@@ -212,7 +216,7 @@ def _shape(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, address_
         bootstrap="" if bootstrapped or is_restored(zone) else naming.server_name(zone.name, 0),
         address_type=address_type,
         live_stateful_set=observed.objects.get(("StatefulSet", zone.name)),
-        founding=founding_text(zone, observed),
+        forced_bootstrap=forced_bootstrap_text(zone, observed),
         restore_storage=restore_storage(zone, observed),
         backup_storages=backup_storages(zone, observed),
         keeps_volumes=(

@@ -1,7 +1,7 @@
 """spec.bootstrap.restore: a new zone begins with a backup.
 
 The first server founds the zone before it starts, as for a task that restores one in place
-(``reconcile.founding``). Once the zone exists, nobody founds it again: a server that loses its
+(``reconcile.forced_bootstrap``). That happens only once: a server that loses its
 volume joins like any other.
 """
 
@@ -13,13 +13,13 @@ from onezone_operator import naming
 from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.reconcile.founding import Founding
+from onezone_operator.reconcile.forced_bootstrap import ForcedBootstrap
 from onezone_operator.reconcile.seed import is_bootstrapped
 from onezone_operator.reconcile.sources import source_of_task, source_of_zone
 from onezone_operator.reconcile.steps import Step, Wait
 from onezone_operator.reconcile.tasks import active_task
 
-__all__ = ["founding_text", "is_restored", "plan_missing_backup", "restore_storage"]
+__all__ = ["forced_bootstrap_text", "is_restored", "plan_missing_backup", "restore_storage"]
 
 
 def is_restored(zone: OneZone) -> bool:
@@ -47,13 +47,13 @@ def plan_missing_backup(zone: OneZone, observed: ObservedZone) -> Step | None:
     return Wait("BackupMissing", text, is_trouble=True)
 
 
-def founding_text(zone: OneZone, observed: ObservedZone) -> str:
+def forced_bootstrap_text(zone: OneZone, observed: ObservedZone) -> str:
     """What the ConfigMap says of who founds the zone.
 
     What a task has written stays: a volume that comes back late must still read it.
     """
     live = observed.objects.get(("ConfigMap", naming.config_map_name(zone.name)), {})
-    text = str((live.get("data") or {}).get(naming.FOUNDING_KEY, ""))
+    text = str((live.get("data") or {}).get(naming.FORCED_BOOTSTRAP_KEY, ""))
     if is_bootstrapped(zone, observed):
         try:
             found = json.loads(text or "{}")
@@ -61,13 +61,13 @@ def founding_text(zone: OneZone, observed: ObservedZone) -> str:
             return text
         if found.get("id") == zone.metadata.uid and found.get("server"):
             # The zone exists, founded by this: whoever has not read it yet has no part in it.
-            return Founding(zone.metadata.uid, "", found.get("source")).text()
+            return ForcedBootstrap(zone.metadata.uid, "", found.get("source")).text()
         return text
     source = source_of_zone(zone, observed)
     if source is None:
         return text
     first = naming.server_name(zone.name, 0)
-    return Founding(zone.metadata.uid, first, source.location).text()
+    return ForcedBootstrap(zone.metadata.uid, first, source.location).text()
 
 
 def restore_storage(zone: OneZone, observed: ObservedZone) -> BackupStorage | None:
@@ -79,8 +79,8 @@ def restore_storage(zone: OneZone, observed: ObservedZone) -> BackupStorage | No
     if task is None or not task.is_started or task.spec.type != "Restore":
         return None
     live = observed.objects.get(("ConfigMap", naming.config_map_name(zone.name)), {})
-    text = str((live.get("data") or {}).get(naming.FOUNDING_KEY, ""))
-    if text == Founding(task.uid, "", task.status.location).text():
+    text = str((live.get("data") or {}).get(naming.FORCED_BOOTSTRAP_KEY, ""))
+    if text == ForcedBootstrap(task.uid, "", task.status.location).text():
         return None
     source = source_of_task(zone, observed, task)
     return source.storage if source is not None else None

@@ -37,7 +37,7 @@ class Shape:
         bootstrap: the server that may make the zone's database, or empty.
         address_type: IPv4 or IPv6.
         live_stateful_set: the StatefulSet as it is.
-        founding: the ConfigMap's word on who rebuilds the zone, or empty.
+        forced_bootstrap: the ConfigMap's word on who rebuilds the zone, or empty.
         restore_storage: where the backup is that a server begins with before it starts.
         keeps_volumes: members have no pods for a while: their volumes stay, whatever the policy is
             for those of servers that are removed.
@@ -51,7 +51,7 @@ class Shape:
     bootstrap: str
     address_type: str = "IPv4"
     live_stateful_set: Manifest | None = None
-    founding: str = ""
+    forced_bootstrap: str = ""
     restore_storage: BackupStorage | None = None
     keeps_volumes: bool = False
     backup_storages: tuple[BackupStorage, ...] = ()
@@ -66,7 +66,7 @@ def build_children(zone: OneZone, shape: Shape) -> tuple[Manifest, ...]:
     """Everything but Secrets. The StatefulSet is last: its pods need all the rest."""
     children = (
         *build_access(zone),
-        build_config_map(zone, bootstrap=shape.bootstrap, founding=shape.founding),
+        build_config_map(zone, bootstrap=shape.bootstrap, forced_bootstrap=shape.forced_bootstrap),
         build_leader_service(zone),
         build_any_service(zone),
         build_servers_service(zone),
@@ -83,7 +83,9 @@ def build_children(zone: OneZone, shape: Shape) -> tuple[Manifest, ...]:
 
 def build_found_config_map(zone: OneZone, shape: Shape) -> Manifest:
     """The ConfigMap alone, with its hash."""
-    return with_digest(build_config_map(zone, bootstrap=shape.bootstrap, founding=shape.founding))
+    return with_digest(
+        build_config_map(zone, bootstrap=shape.bootstrap, forced_bootstrap=shape.forced_bootstrap)
+    )
 
 
 def build_forgotten_route(

@@ -128,13 +128,16 @@ def _container(zone: OneZone) -> dict[str, Any]:
 
 def _preparation(zone: OneZone, access: Access) -> dict[str, Any]:
     """What is done with the database before the server starts, if a rebuild is under way."""
-    founding = {"name": "ONED_FOUNDING", "valueFrom": _key(zone, naming.FOUNDING_KEY)}
+    forced_bootstrap = {
+        "name": "ONED_FOUNDING",
+        "valueFrom": _key(zone, naming.FORCED_BOOTSTRAP_KEY),
+    }
     return {
         "name": naming.PREPARATION,
         "image": zone.spec.image,
         "imagePullPolicy": zone.spec.image_pull_policy,
         "command": ["onedb", "prepare", "--config", f"/etc/one/{naming.CONFIG_KEY}"],
-        "env": [*_environment(zone), founding, *access.environment],
+        "env": [*_environment(zone), forced_bootstrap, *access.environment],
         "resources": _resources(zone),
         "securityContext": _confined(),
         "terminationMessagePolicy": "FallbackToLogsOnError",

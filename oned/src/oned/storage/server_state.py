@@ -1,4 +1,4 @@
-"""What a server knows of itself: one row a fact in ``raft_state``, and the log's two ends."""
+"""A server's persistent state: identity, vote and log position, one row each in ``raft_state``."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def decode_configuration(text: str) -> Configuration:
     return Configuration(_MEMBERS.decode(text)) if text else Configuration()
 
 
-class Facts(NamedTuple):
+class ServerState(NamedTuple):
     """The rows of ``raft_state``.
 
     Attributes:
@@ -49,9 +49,9 @@ class Facts(NamedTuple):
         base_index: the log begins after this index; ``base_term`` and
             ``base_configuration`` are those in force there.
         level: of the content (``oned.state.levels``). Its row is there only above the first one: a
-            former release refuses a fact that it does not know, and starts where it lacks nothing.
+            former release refuses a field that it does not know, and starts where it lacks nothing.
         writes: how many transactions there were: a copy that has seen fewer is older.
-        checksum: over all facts, kept in one row with ``writes``. These three stand last.
+        checksum: over all fields, kept in one row with ``writes``. These three stand last.
     """
 
     disk: str
@@ -72,7 +72,7 @@ class Facts(NamedTuple):
     def hard_state(self) -> HardState:
         return HardState(self.term, self.voted_for)
 
-    def with_hard_state(self, hard_state: HardState) -> Facts:
+    def with_hard_state(self, hard_state: HardState) -> ServerState:
         return self._replace(term=hard_state.term, voted_for=hard_state.voted_for)
 
 
@@ -102,43 +102,43 @@ _SEAL = "seal"
 """The row that changes with every transaction: how many there were, and the checksum."""
 
 _LEVEL = "level"
-_NAMES = tuple(name for name in Facts._fields if name not in (_LEVEL, "writes", "checksum"))
+_NAMES = tuple(name for name in ServerState._fields if name not in (_LEVEL, "writes", "checksum"))
 _SET = "UPDATE raft_state SET value=? WHERE name=?"
 
 
 def _checksum(name: str, text: str) -> int:
-    """Of one fact; those of several are combined by exclusive or, so that one can be replaced."""
+    """Of one field; those of several are combined by exclusive or, so that one can be replaced."""
     return zlib.crc32(f"{name}={text}".encode())
 
 
-def _rows(facts: Facts) -> dict[str, str]:
-    names = (*_NAMES, _LEVEL) if facts.level > FIRST else _NAMES
-    return {name: _to_text(getattr(facts, name)) for name in names}
+def _rows(state: ServerState) -> dict[str, str]:
+    names = (*_NAMES, _LEVEL) if state.level > FIRST else _NAMES
+    return {name: _to_text(getattr(state, name)) for name in names}
 
 
-def _sealed(facts: Facts, whole: int) -> str:
-    return f"{facts.writes} {whole ^ _checksum(_SEAL, str(facts.writes))}"
+def _sealed(state: ServerState, whole: int) -> str:
+    return f"{state.writes} {whole ^ _checksum(_SEAL, str(state.writes))}"
 
 
-def load(connection: Connection) -> Facts:
-    """The facts of a database; a new one gets its disk identity now.
+def load(connection: Connection) -> ServerState:
+    """The state of a database; a new one gets its disk identity now.
 
     Raises:
-        NewerRelease: there are facts that this release does not know.
-        StorageError: a fact is missing.
+        NewerRelease: there are fields that this release does not know.
+        StorageError: a field is missing.
         DatabaseDamaged: a row is not what was written.
     """
     rows = dict(connection.execute("SELECT name, value FROM raft_state").fetchall())
     if not rows:
-        facts = Facts(disk=str(uuid.uuid4()))
-        facts = facts._replace(checksum=_checksum_of(_rows(facts)))
-        rows = {**_rows(facts), _SEAL: _sealed(facts, facts.checksum)}
+        state = ServerState(disk=str(uuid.uuid4()))
+        state = state._replace(checksum=_checksum_of(_rows(state)))
+        rows = {**_rows(state), _SEAL: _sealed(state, state.checksum)}
         connection.execute("BEGIN IMMEDIATE")
         connection.executemany(
             "INSERT INTO raft_state (name, value) VALUES (?, ?)", list(rows.items())
         )
         connection.execute("COMMIT")
-        return facts
+        return state
     if unknown := rows.keys() - {*_NAMES, _LEVEL, _SEAL}:
         raise NewerRelease(f"table raft_state holds {', '.join(sorted(unknown))}")
     if rows.get(_LEVEL, "").isdecimal() and int(rows[_LEVEL]) > LATEST:
@@ -147,13 +147,13 @@ def load(connection: Connection) -> Facts:
         raise StorageError("table raft_state is not of this release")
     seal = rows.pop(_SEAL)
     try:
-        facts = Facts(**{name: _from_text(name, text) for name, text in rows.items()})
-        facts = facts._replace(writes=int(seal.partition(" ")[0]), checksum=_checksum_of(rows))
+        state = ServerState(**{name: _from_text(name, text) for name, text in rows.items()})
+        state = state._replace(writes=int(seal.partition(" ")[0]), checksum=_checksum_of(rows))
     except (TypeError, ValueError, msgspec.MsgspecError) as error:
         raise DatabaseDamaged(f"table raft_state is not what was written: {error}") from error
-    if seal != _sealed(facts, facts.checksum):
+    if seal != _sealed(state, state.checksum):
         raise DatabaseDamaged("table raft_state is not what was written")
-    return facts
+    return state
 
 
 def _checksum_of(rows: dict[str, str]) -> int:
@@ -163,8 +163,8 @@ def _checksum_of(rows: dict[str, str]) -> int:
     return whole
 
 
-def save(connection: Connection, before: Facts, after: Facts) -> Facts:
-    """Write the facts that differ, inside the caller's transaction; they, with their checksum."""
+def save(connection: Connection, before: ServerState, after: ServerState) -> ServerState:
+    """Write the fields that differ, in the caller's transaction; returns the state as saved."""
     whole = before.checksum
     rows = []
     for name, old, new in zip(_NAMES, before, after, strict=False):

@@ -22,7 +22,7 @@ from pathlib import Path
 import msgspec
 
 from oned import pki
-from oned.bootstrap import refounded, server_id_for
+from oned.bootstrap import forced_bootstrap_change, server_id_for
 from oned.config import Config, Environment
 from oned.endpoint import located
 from oned.errors import ConfigError, StorageError
@@ -36,7 +36,7 @@ NOTE = "founding"
 _ID_MAX = 128
 
 
-class Founding(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class Request(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """What ``ONED_REBUILD`` asks for, as JSON.
 
     Attributes:
@@ -82,7 +82,7 @@ def requested(environ: Mapping[str, str]) -> str:
     return environ.get("ONED_REBUILD") or environ.get("ONED_FOUNDING", "")
 
 
-def parse(text: str) -> Founding | None:
+def parse(text: str) -> Request | None:
     """What the variable asks for; None when it is empty.
 
     Raises:
@@ -91,34 +91,34 @@ def parse(text: str) -> Founding | None:
     if not text.strip():
         return None
     try:
-        founding = msgspec.json.decode(text, type=Founding)
+        request = msgspec.json.decode(text, type=Request)
     except msgspec.MsgspecError as error:
         raise ConfigError(f"ONED_REBUILD: {error}") from None
-    if not (founding.id.replace("-", "").isalnum() and len(founding.id) <= _ID_MAX):
+    if not (request.id.replace("-", "").isalnum() and len(request.id) <= _ID_MAX):
         raise ConfigError("ONED_REBUILD: id must be letters, digits and -")
-    if founding.drop:
+    if request.drop:
         raise ConfigError("ONED_REBUILD: drop must be false, databases are kept under another name")
-    return founding
+    return request
 
 
-def decide(founding: Founding | None, *, done: str, server: str) -> Task:
+def decide(request: Request | None, *, done: str, server: str) -> Task:
     """What the server called ``server`` has to do, after the rebuild ``done``."""
-    if founding is None or founding.id == done:
+    if request is None or request.id == done:
         return Task.NOTHING
-    if founding.server != server:
+    if request.server != server:
         return Task.MAKE_WAY
-    return Task.BEGIN_WITH_OWN if founding.source is None else Task.BEGIN_WITH_BACKUP
+    return Task.BEGIN_WITH_OWN if request.source is None else Task.BEGIN_WITH_BACKUP
 
 
-def prepare(founding: Founding | None, config: Config, environment: Environment) -> Task:
+def prepare(request: Request | None, config: Config, environment: Environment) -> Task:
     """Carry it out; the server must not run.
 
     Raises:
         OnedError: it could not be done; it is as it was, or can be done again.
     """
     note = environment.var / NOTE
-    task = decide(founding, done=_done(note), server=environment.server_name)
-    if founding is None or task is Task.NOTHING:
+    task = decide(request, done=_done(note), server=environment.server_name)
+    if request is None or task is Task.NOTHING:
         return Task.NOTHING
     database = environment.var / "one.db"
     _clear(environment.var)
@@ -126,12 +126,12 @@ def prepare(founding: Founding | None, config: Config, environment: Environment)
         case Task.BEGIN_WITH_OWN:
             _begin_with_own(database, config, environment)
         case Task.BEGIN_WITH_BACKUP:
-            assert founding.source is not None
-            _begin_with_backup(database, founding.source, founding.id, config, environment)
+            assert request.source is not None
+            _begin_with_backup(database, request.source, request.id, config, environment)
         case Task.MAKE_WAY:
             with backup.claimed(database):
-                backup.make_way(database, founding.id)
-    backup.write_whole(note, founding.id.encode())
+                backup.make_way(database, request.id)
+    backup.write_whole(note, request.id.encode())
     return task
 
 
@@ -159,7 +159,7 @@ def held(database: Path) -> Held | None:
     return Held(rows["zone_uuid"], int(rows["server_id"]), int(term), int(index))
 
 
-def begin_anew(
+def rebuild(
     store: Store,
     config: Config,
     environment: Environment,
@@ -180,8 +180,8 @@ def begin_anew(
     store.apply_all()
     now = int(time.time())
     if config.federation.solo:
-        store.refound(
-            refounded(store, None, now=now, oneadmin=oneadmin),
+        store.force_bootstrap(
+            forced_bootstrap_change(store, None, now=now, oneadmin=oneadmin),
             zone_uuid="",
             server_id=ServerId(-1),
             configuration=Configuration(()),
@@ -195,8 +195,8 @@ def begin_anew(
     server = member(store, environment, known if wanted == "AUTO" else ServerId(wanted))
     # Servers that were left out have a vote of the former disk in their log.
     server = replace(server, disk=str(uuid.uuid4()))
-    store.refound(
-        refounded(store, server, now=now, oneadmin=oneadmin),
+    store.force_bootstrap(
+        forced_bootstrap_change(store, server, now=now, oneadmin=oneadmin),
         zone_uuid=pki.identity(certificate).zone_uuid,
         server_id=server.server_id,
         configuration=Configuration((server,)),
@@ -212,7 +212,7 @@ def member(store: Store, environment: Environment, server_id: ServerId) -> Membe
         environment.server_name,
         environment.server_endpoint,
         environment.server_peer,
-        disk=store.facts.disk,
+        disk=store.state.disk,
         voter=True,
     )
 
@@ -243,7 +243,7 @@ def _begin_with_own(database: Path, config: Config, environment: Environment) ->
     oneadmin = read_credentials(environment.auth_file)
     store = Store(database)
     try:
-        begin_anew(store, config, environment, oneadmin=oneadmin)
+        rebuild(store, config, environment, oneadmin=oneadmin)
         store.sync()
     finally:
         store.close()
@@ -260,14 +260,14 @@ def _begin_with_backup(
         backup.restore(
             path,
             database,
-            finish=lambda store: begin_anew(store, config, environment, oneadmin=oneadmin),
+            finish=lambda store: rebuild(store, config, environment, oneadmin=oneadmin),
             replace=True,
             name=name,
         )
 
 
-def is_founded(environment: Environment) -> bool:
-    """Whether a zone was founded that this server is to be in: it must never make another."""
+def has_run(environment: Environment) -> bool:
+    """Whether this server took part in a rebuild: then it must never create another zone."""
     return bool(_done(environment.var / NOTE))
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from oned import founding, pki
+from oned import forced_bootstrap, pki
 from oned.bootstrap import bootstrap_change
 from oned.config import Config, Environment, load_config, load_environment
 from oned.raft.types import Configuration, Entry, HardState, Index, Member, ServerId, Term
@@ -85,10 +85,10 @@ class Server:
     def certificate(self) -> Path:
         return self.config.peer.directory / f"{self.environment.server_name}.crt"
 
-    def prepare(self, asked: founding.Founding) -> founding.Task:
-        return founding.prepare(asked, self.config, self.environment)
+    def prepare(self, asked: forced_bootstrap.Request) -> forced_bootstrap.Task:
+        return forced_bootstrap.prepare(asked, self.config, self.environment)
 
-    def prepare_until(self, asked: founding.Founding, step: int) -> int | None:
+    def prepare_until(self, asked: forced_bootstrap.Request, step: int) -> int | None:
         """Run it in a process that is gone before durable step ``step``; None if it was, else the
         number of its steps.
         """
@@ -106,7 +106,7 @@ class Server:
         return int(said) if code == 0 else None
 
 
-def _child(server: Server, asked: founding.Founding, step: int, report: int) -> None:
+def _child(server: Server, asked: forced_bootstrap.Request, step: int, report: int) -> None:
     count = 0
     is_counting = True
 

@@ -11,10 +11,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from onezone_operator.errors import Conflict, NotLeading, Unavailable
-from onezone_operator.handlers import leadership
-from onezone_operator.handlers.leadership import Leadership
+from onezone_operator.handlers import lease_holder
+from onezone_operator.handlers.lease_holder import LeaseHolder
 from onezone_operator.models.lease import LEASE_SECONDS, LeaseFacts
-from onezone_operator.reconcile.leadership import (
+from onezone_operator.reconcile.leader_election import (
     RENEW_DEADLINE_SECONDS,
     RENEW_SECONDS,
     RETRY_SECONDS,
@@ -175,12 +175,12 @@ class Work:
 def hasty(monkeypatch):
     """A hundredth of all times."""
     for name in ("RENEW_SECONDS", "RENEW_DEADLINE_SECONDS", "RETRY_SECONDS"):
-        monkeypatch.setattr(leadership, name, getattr(leadership, name) / 100)
+        monkeypatch.setattr(lease_holder, name, getattr(lease_holder, name) / 100)
 
 
 async def test_planned_hand_over_is_immediate(hasty):
     shared, works = {}, (Work(), Work())
-    first, second = (Leadership(Lease(shared, name)) for name in "ab")
+    first, second = (LeaseHolder(Lease(shared, name)) for name in "ab")
     tasks = [asyncio.create_task(first.run(works[0]))]
     async with asyncio.timeout(5):
         await works[0].began.wait()
@@ -202,7 +202,7 @@ async def test_planned_hand_over_is_immediate(hasty):
 
 async def test_a_holder_that_cannot_renew_stops(hasty):
     lease, work = Lease({}, "a"), Work()
-    holder = Leadership(lease)
+    holder = LeaseHolder(lease)
     task = asyncio.create_task(holder.run(work))
     async with asyncio.timeout(5):
         await work.began.wait()
@@ -218,7 +218,7 @@ async def test_a_process_that_was_stopped_for_long_writes_nothing_when_it_goes_o
     """Before its own task has noticed anything."""
     now = [0.0]
     work = Work()
-    holder = Leadership(Lease({}, "a"), clock=lambda: now[0])
+    holder = LeaseHolder(Lease({}, "a"), clock=lambda: now[0])
     task = asyncio.create_task(holder.run(work))
     async with asyncio.timeout(5):
         await work.began.wait()
@@ -232,7 +232,7 @@ async def test_a_process_that_was_stopped_for_long_writes_nothing_when_it_goes_o
 
 async def test_without_a_lease_the_only_operator_works():
     work = Work()
-    only = Leadership(None)
+    only = LeaseHolder(None)
     task = asyncio.create_task(only.run(work))
     async with asyncio.timeout(5):
         await work.began.wait()

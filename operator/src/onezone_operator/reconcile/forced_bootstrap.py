@@ -29,7 +29,7 @@ from onezone_operator.resources.children import (
     build_sized_stateful_set,
 )
 
-__all__ = ["Founding", "keeps_volumes", "plan_founding", "plan_previews"]
+__all__ = ["ForcedBootstrap", "keeps_volumes", "plan_forced_bootstrap", "plan_previews"]
 
 _TYPES = frozenset({"RecoverQuorum", "Restore"})
 _NEVER_OVER = frozenset({Health.SPLIT, Health.UNCERTAIN})
@@ -39,7 +39,7 @@ CONFIRM = "Set spec.confirm to true to do this"
 
 
 @dataclass(frozen=True, slots=True)
-class Founding:
+class ForcedBootstrap:
     """What servers read when they start, see ``onedb prepare``.
 
     Attributes:
@@ -79,7 +79,7 @@ def plan_previews(
     return None
 
 
-def plan_founding(
+def plan_forced_bootstrap(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape, now: datetime
 ) -> Step | None:
     """The next step of the active task, if it is of this kind. None to let the plan go on."""
@@ -88,13 +88,13 @@ def plan_founding(
         return _plan_left_over(zone, observed, diagnosis, shape)
     if not task.is_started:
         return _begin(zone, observed, diagnosis, task, now)
-    founding = Founding(task.uid, str(task.status.server), task.status.location)
-    live = _live_founding(zone, observed)
-    if live == replace(founding, server="").text():
+    request = ForcedBootstrap(task.uid, str(task.status.server), task.status.location)
+    live = _live_request(zone, observed)
+    if live == replace(request, server="").text():
         return _plan_rest(zone, observed, diagnosis, task, now)
-    if live != founding.text():
-        return _plan_stop(zone, observed, founding, shape)
-    return _plan_start(zone, observed, diagnosis, founding, shape)
+    if live != request.text():
+        return _plan_stop(zone, observed, request, shape)
+    return _plan_start(zone, observed, diagnosis, request, shape)
 
 
 # --- deciding ------------------------------------------------------------------------------
@@ -242,12 +242,14 @@ def _backup_name(task: OneZoneTask) -> str:
 # --- doing ---------------------------------------------------------------------------------
 
 
-def _live_founding(zone: OneZone, observed: ObservedZone) -> str:
+def _live_request(zone: OneZone, observed: ObservedZone) -> str:
     live = observed.objects.get(("ConfigMap", naming.config_map_name(zone.name)), {})
-    return str((live.get("data") or {}).get(naming.FOUNDING_KEY, ""))
+    return str((live.get("data") or {}).get(naming.FORCED_BOOTSTRAP_KEY, ""))
 
 
-def _plan_stop(zone: OneZone, observed: ObservedZone, founding: Founding, shape: Shape) -> Step:
+def _plan_stop(
+    zone: OneZone, observed: ObservedZone, request: ForcedBootstrap, shape: Shape
+) -> Step:
     """Stop every server, then say who founds: none may read it late or not at all."""
     assert observed.statefulset is not None
     if observed.statefulset.replicas:
@@ -262,28 +264,32 @@ def _plan_stop(zone: OneZone, observed: ObservedZone, founding: Founding, shape:
         manifest = build_forgotten_route(zone, shape, observed.objects)
         name = f"{manifest['kind']}/{manifest['metadata']['name']}"
         return ApplyObjects((manifest,), (f"{name}: no former leader is left",))
-    return _name(zone, founding, shape, f"the zone is rebuilt from {founding.server}")
+    return _name(zone, request, shape, f"the zone is rebuilt from {request.server}")
 
 
 def _plan_start(
-    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, founding: Founding, shape: Shape
+    zone: OneZone,
+    observed: ObservedZone,
+    diagnosis: Diagnosis,
+    request: ForcedBootstrap,
+    shape: Shape,
 ) -> Step:
     """Start the server that founds, and those whose pods come before its own."""
     assert observed.statefulset is not None
-    ordinal = naming.server_ordinal(zone.name, founding.server)
+    ordinal = naming.server_ordinal(zone.name, request.server)
     assert ordinal is not None
     pods = observed.statefulset.replicas
     if pods <= ordinal:
         manifest = build_sized_stateful_set(zone, replace(shape, replicas=ordinal + 1))
         return SetReplicas(manifest, pods, ordinal + 1)
     if not diagnosis.is_quorate:
-        pod = observed.pod(founding.server)
+        pod = observed.pod(request.server)
         trouble = f": {pod.trouble}" if pod is not None and pod.trouble else ""
-        message = f"Waiting for {founding.server} to rebuild the zone{trouble}"
+        message = f"Waiting for {request.server} to rebuild the zone{trouble}"
         return Wait("Founding", message, is_trouble=bool(trouble))
     # All servers were stopped before this was named, so that whoever leads is of the new zone. One
     # that loses its volume from now on must join the zone, not found it again.
-    return _name(zone, replace(founding, server=""), shape, f"{founding.server} has rebuilt it")
+    return _name(zone, replace(request, server=""), shape, f"{request.server} has rebuilt it")
 
 
 def _plan_rest(
@@ -310,8 +316,8 @@ def _plan_left_over(
 ) -> Step | None:
     """Somebody deleted the task half-way: what it named must not be founded once more."""
     try:
-        found = json.loads(_live_founding(zone, observed) or "{}")
-        left = Founding(found["id"], found["server"], found["source"])
+        found = json.loads(_live_request(zone, observed) or "{}")
+        left = ForcedBootstrap(found["id"], found["server"], found["source"])
     except (ValueError, KeyError, TypeError):
         return None
     if not left.server or not diagnosis.is_quorate:
@@ -319,6 +325,6 @@ def _plan_left_over(
     return _name(zone, replace(left, server=""), shape, f"{left.server} has rebuilt it")
 
 
-def _name(zone: OneZone, founding: Founding, shape: Shape, reason: str) -> ApplyObjects:
-    manifest = build_found_config_map(zone, replace(shape, founding=founding.text()))
+def _name(zone: OneZone, request: ForcedBootstrap, shape: Shape, reason: str) -> ApplyObjects:
+    manifest = build_found_config_map(zone, replace(shape, forced_bootstrap=request.text()))
     return ApplyObjects((manifest,), (f"ConfigMap/{manifest['metadata']['name']}: {reason}",))

@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 from oned.errors import ConfigError, OnedError, StorageError
-from oned.founding import NOTE, Founding, Task, decide, held, is_founded, parse, requested
+from oned.forced_bootstrap import NOTE, Request, Task, decide, has_run, held, parse, requested
 from oned.state.callers import ONEADMIN
 from oned.state.users import User, stored_password
 from oned.state.zones import LOCAL_ZONE, Zone
-from oned.storage import backup, mark
+from oned.storage import backup, durability_note
 from oned.storage.store import Store
 
 ALL = ["a", "b", "not known to be committed"]
@@ -21,8 +21,8 @@ STEPS_MIN = 8
 """Fewer steps than this, and the test does not see them."""
 
 
-def asked(server: str = "zone-1", source: str | None = None) -> Founding:
-    return Founding("first", server, source)
+def asked(server: str = "zone-1", source: str | None = None) -> Request:
+    return Request("first", server, source)
 
 
 def names(store: Store) -> list[str]:
@@ -64,7 +64,7 @@ def test_the_variable_has_a_former_name():
 
 def test_the_operators_words_are_understood():
     text = json.dumps({"id": "a-1", "server": "zone-0", "source": None, "drop": False})
-    assert parse(text) == Founding("a-1", "zone-0")
+    assert parse(text) == Request("a-1", "zone-0")
     assert parse("") is None
     assert parse(" \n") is None
 
@@ -100,14 +100,14 @@ def check_founded(server, *, rows: list[str]) -> None:
         assert registered == [(number, "zone-1")]
         assert oneadmin.password == stored_password("core", "present")
         (last,) = store.configurations()[-1][1].members
-        assert (last.server_id, last.disk, last.voter) == (number, store.facts.disk, True)
+        assert (last.server_id, last.disk, last.voter) == (number, store.state.disk, True)
         assert last.endpoint == zone.servers[number]["ENDPOINT"] == "http://127.0.0.2:2633/RPC2"
         assert last.peer_endpoint == "127.0.0.2:2635"
-        assert store.facts.server_id == number
+        assert store.state.server_id == number
         assert names(store) == rows
-        assert store.last()[0] == store.facts.applied
+        assert store.last()[0] == store.state.applied
         # Else a voter without the new zone's entries would seem to have a newer log than one with.
-        assert store.facts.term >= store.last()[1] == 2
+        assert store.state.term >= store.last()[1] == 2
     finally:
         store.close()
 
@@ -129,7 +129,7 @@ def test_all_of_the_log_counts_when_a_server_begins_with_its_own(servers):
     after = held(server.database)
     assert after == before  # whoever asks again is told of as long a log
     assert server.prepare(asked()) is Task.NOTHING
-    assert is_founded(server.environment)
+    assert has_run(server.environment)
 
 
 def test_a_server_that_makes_way_is_empty_and_keeps_its_copy(servers):
@@ -137,7 +137,7 @@ def test_a_server_that_makes_way_is_empty_and_keeps_its_copy(servers):
     server.fill()
     assert server.prepare(asked()) is Task.MAKE_WAY
     assert not server.database.exists()
-    assert not mark.place(server.database).exists()
+    assert not durability_note.path_of(server.database).exists()
     assert content(server.environment.var / "one.db.replaced-first") == ["a", "b"]
     assert server.prepare(asked("")) is Task.NOTHING
 
@@ -153,10 +153,10 @@ def test_a_copy_that_was_put_aside_can_be_kept_as_a_backup(servers, tmp_path):
     assert content(server.database) == ["a", "b"]
 
 
-def test_nothing_is_founded_on_an_empty_volume(servers):
+def test_nothing_is_rebuilt_on_an_empty_volume(servers):
     with pytest.raises(StorageError, match=r"no zone in .* to begin with: name another server"):
         servers[1].prepare(asked())
-    assert not is_founded(servers[1].environment)
+    assert not has_run(servers[1].environment)
 
 
 def test_nothing_is_done_beside_a_running_server(servers, tmp_path):
@@ -174,7 +174,7 @@ def test_nothing_is_done_beside_a_running_server(servers, tmp_path):
             server.prepare(task)
         running.close()
         assert content(server.database) == ["a", "b"]
-        assert not is_founded(server.environment)
+        assert not has_run(server.environment)
 
 
 @pytest.mark.parametrize("kept", [0, 100, -5])
@@ -186,7 +186,7 @@ def test_half_a_source_changes_nothing(servers, tmp_path, kept):
     with pytest.raises(OnedError):
         server.prepare(asked(source=source.as_uri()))
     assert content(server.database) == ["a", "b"]
-    assert not is_founded(server.environment)
+    assert not has_run(server.environment)
 
 
 def test_no_credentials_no_zone(servers):
@@ -200,7 +200,7 @@ def test_no_credentials_no_zone(servers):
 # --- killed at every step --------------------------------------------------------
 
 
-def kill_everywhere(server, task: Founding, tmp_path: Path, check) -> int:
+def kill_everywhere(server, task: Request, tmp_path: Path, check) -> int:
     """Kill it before each of its steps, once and again, then let it run; all its steps."""
     template = server.environment.var
     template.mkdir(exist_ok=True)

@@ -35,25 +35,25 @@ class Note:
     others: bool
 
 
-class Mark:
+class NoteFile:
     """The note of one database. Trouble with it is passed over: it only ever adds knowledge.
 
     Attributes:
-        left: what a former process noted.
+        previous: what a former process noted.
     """
 
     def __init__(self, path: Path) -> None:
-        self.left = read(path)
+        self.previous = read(path)
         self._path = path
         self._file = -1
 
-    def note(self, note: Note) -> None:
+    def write(self, note: Note) -> None:
         """Write it down; cheap, and not synced."""
         text = msgspec.json.encode(note)
         line = b"%08x %s" % (zlib.crc32(text), text)
         with contextlib.suppress(OSError):
             if self._file < 0:
-                self._file = os.open(place(self._path), os.O_RDWR | os.O_CREAT, 0o600)
+                self._file = os.open(path_of(self._path), os.O_RDWR | os.O_CREAT, 0o600)
             os.pwrite(self._file, line.ljust(_BYTES), 0)
 
     def sync(self) -> None:
@@ -71,12 +71,12 @@ class Mark:
 def read(path: Path) -> Note | None:
     """The note beside the database ``path``; None when there is none, or none that is whole."""
     with contextlib.suppress(OSError, ValueError, msgspec.MsgspecError):
-        checksum, _, text = place(path).read_bytes().rstrip().partition(b" ")
+        checksum, _, text = path_of(path).read_bytes().rstrip().partition(b" ")
         if int(checksum, 16) == zlib.crc32(text):
             return msgspec.json.decode(text, type=Note)
     return None
 
 
-def place(path: Path) -> Path:
+def path_of(path: Path) -> Path:
     """Where the note of the database ``path`` stands."""
     return path.with_name(f"{path.name}.synced")

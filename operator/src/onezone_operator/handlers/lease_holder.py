@@ -19,7 +19,7 @@ from onezone_operator.errors import Conflict, KubeError, NotLeading
 from onezone_operator.handlers.metrics import LEADING
 from onezone_operator.kube import LeaseClient
 from onezone_operator.models.lease import LeaseFacts
-from onezone_operator.reconcile.leadership import (
+from onezone_operator.reconcile.leader_election import (
     RENEW_DEADLINE_SECONDS,
     RENEW_SECONDS,
     RETRY_SECONDS,
@@ -30,7 +30,7 @@ from onezone_operator.reconcile.leadership import (
     may_write,
 )
 
-__all__ = ["Leadership"]
+__all__ = ["LeaseHolder"]
 
 RELEASE_SECONDS = 2.0
 """What giving the Lease back may take at the end. If it fails the others wait for its time."""
@@ -38,7 +38,7 @@ RELEASE_SECONDS = 2.0
 log = structlog.get_logger()
 
 
-class Leadership:
+class LeaseHolder:
     """Run with ``run``, which ends only by being cancelled.
 
     Args:

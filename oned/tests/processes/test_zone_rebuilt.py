@@ -36,14 +36,14 @@ def managed(zone: LocalZone) -> shipped.LocalZone:
     return found
 
 
-def prepare(zone: LocalZone, name: str, founding: dict | None, *options: str) -> str:
+def prepare(zone: LocalZone, name: str, request: dict | None, *options: str) -> str:
     """``onedb prepare`` as the init container of this server runs it."""
     server = managed(zone).servers[name]
     environment = server.environment(
         auth_file=zone.directory / "one_auth", zone_endpoint=server.endpoint, bootstrap=""
     )
-    if founding is not None:
-        environment["ONED_FOUNDING"] = json.dumps(founding)
+    if request is not None:
+        environment["ONED_FOUNDING"] = json.dumps(request)
     done = subprocess.run(
         [
             *(sys.executable, "-c", "from oned.cli.onedb import main; main()", "prepare"),
@@ -111,13 +111,13 @@ def test_a_lost_quorum_goes_on_with_the_longest_log(tmp_path):
 
         before = zone.session
         (zone.directory / "one_auth").write_text("oneadmin:another-password\n")
-        founding = {"id": "recover-1", "server": longest, "source": None, "drop": False}
+        request = {"id": "recover-1", "server": longest, "source": None, "drop": False}
         for server in zone.listed():
-            said = prepare(zone, server["name"], founding)
+            said = prepare(zone, server["name"], request)
             is_founder = server["name"] == longest
             assert ("was rebuilt" in said) == is_founder, said
             assert ("empty database" in said) == (not is_founder), said
-            assert "Nothing to prepare" in prepare(zone, server["name"], founding)
+            assert "Nothing to prepare" in prepare(zone, server["name"], request)
 
         # Even the one that was once told to make the zone waits for it now.
         inside = managed(zone)
