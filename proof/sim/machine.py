@@ -24,7 +24,8 @@ from oned.raft.writes import Write
 from oned.resources.catalogue import LATEST, all_methods
 from oned.state import levels
 from oned.storage import durability_note, export, snapshot
-from oned.storage.store import Applied, Store
+from oned.storage.applying import Applied
+from oned.storage.store import Store
 from proof.sim.clock import Clock
 from proof.sim.disk import Disk
 from proof.sim.loop import Loop

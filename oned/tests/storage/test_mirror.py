@@ -8,7 +8,8 @@ import pytest
 
 from oned.errors import StorageError
 from oned.raft.types import Configuration, Index, Term
-from oned.storage.mirror import Replica, Task, decide
+from oned.storage.mirror_plan import Task, decide
+from oned.storage.mirror_schema import Replica
 from oned.storage.server_state import ServerState
 
 MINE = ServerState("mine", zone_uuid="zone", initialised=True, applied=Index(9))

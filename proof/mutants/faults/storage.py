@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from proof.mutants.faults import RECORDS, STORE
+from proof.mutants.faults import APPLYING, RECORDS, STORE
 from proof.mutants.mutant import Edit, Mutant
 
 MUTANTS = (
@@ -27,12 +27,12 @@ MUTANTS = (
         "A statement that fails fails its call; it is not skipped and the rest called a success.",
         (
             Edit(
-                STORE,
-                "                    execute(statement.sql, statement.parameters)\n",
-                "                    try:\n"
-                "                        execute(statement.sql, statement.parameters)\n"
-                "                    except DriverError:\n"
-                "                        continue\n",
+                APPLYING,
+                "                execute(statement.sql, statement.parameters)\n",
+                "                try:\n"
+                "                    execute(statement.sql, statement.parameters)\n"
+                "                except DriverError:\n"
+                "                    continue\n",
             ),
         ),
         defect="N5",
@@ -40,7 +40,7 @@ MUTANTS = (
     Mutant(
         "rejected-entry-half-applied",
         "An entry's statements are applied all or not at all.",
-        (Edit(STORE, '            execute("ROLLBACK TO entry")\n', ""),),
+        (Edit(APPLYING, '        execute("ROLLBACK TO entry")\n', ""),),
     ),
     Mutant(
         "applied-again-after-a-restart",

@@ -29,8 +29,8 @@ from oned.node.steps import Steps
 from oned.raft.types import NO_SERVER, Index, ServerId
 from oned.raft.writes import Write
 from oned.storage import tables
+from oned.storage.applying import Applied
 from oned.storage.digests import Range, ReadBack
-from oned.storage.store import Applied
 from oned.transport.codec import DIGESTS, DigestReply, DigestRequest, DigestVerdict
 from oned.transport.links import Link
 

@@ -19,7 +19,7 @@ from oned.node.snapshots import Snapshots
 from oned.node.steps import Steps
 from oned.raft.types import Index
 from oned.raft.writes import Write
-from oned.storage.store import Applied
+from oned.storage.applying import Applied
 
 
 class Driver:

@@ -23,7 +23,7 @@ from oned.node.settings import Settings
 from oned.node.steps import Steps
 from oned.raft.timing import NEVER
 from oned.raft.writes import Write
-from oned.storage.store import Applied
+from oned.storage.applying import Applied
 
 STUCK_SECONDS = 0.8
 """A sync that takes longer is stuck: a leader gives way to a server whose disk answers.

@@ -42,8 +42,9 @@ from oned.raft.machine import Raft
 from oned.raft.types import Configuration, Follower, RaftStatus, ServerId, Term
 from oned.raft.writes import Write
 from oned.state.entry import Change, Reader, encode
+from oned.storage.applying import Applied
 from oned.storage.export import Export
-from oned.storage.store import Applied, Store
+from oned.storage.store import Store
 from oned.transport.peers import PeerEvents, Peers
 
 READ_SECONDS = 5.0

@@ -5,7 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from oned.config.settings import DatabaseSettings
-from oned.storage.mirror import Mirror, Schema
+from oned.storage.mirror import Mirror
+from oned.storage.mirror_schema import Schema
 from oned.storage.store import Store
 
 

@@ -26,177 +26,24 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
-from enum import Enum, auto
 from pathlib import Path
-from typing import Protocol
 
 import structlog
 
 from oned.errors import StorageError
-from oned.raft.types import Configuration, Entry, Index, Term
-from oned.state.entry import Row, Statement, decode
+from oned.raft.types import Entry, Index, Term
+from oned.state.entry import Row, decode
 from oned.storage import records, server_state, snapshot, tables
 from oned.storage.engine import Connection
 from oned.storage.levels import Source
+from oned.storage.mirror_plan import Task, decide
+from oned.storage.mirror_schema import InUse, Misfit, Replica, Schema, Step
 from oned.storage.server_state import ServerState
 
 SHARE = 0.02
 """Of the time, at most, for comparing the tables on both sides."""
 
 _log = structlog.get_logger()
-
-
-@dataclass(frozen=True, slots=True)
-class Step:
-    """What one entry of the log did to the tables."""
-
-    index: Index
-    term: Term
-    configuration: Configuration | None
-    statements: tuple[Statement, ...]
-
-
-@dataclass(frozen=True, slots=True)
-class Replica:
-    """The one row of the table ``replica``: whose tables these are, and how far they are.
-
-    Attributes:
-        index: -1 while there are none, or not all of them.
-        server: name of the server that writes them.
-        disk: identity of that server's database.
-        term: of the entry at ``index``; ``configuration`` is the one in force there.
-        was_restored: the schema was made from a dump of this.
-    """
-
-    server: str
-    disk: str
-    zone_uuid: str
-    index: Index
-    term: Term
-    configuration: Configuration
-    was_restored: bool = False
-
-
-class Misfit(Exception):
-    """A statement does not fit the tables in MySQL: they are not what they should be."""
-
-
-class Reading(Source, Protocol):
-    """The tables in MySQL at one index; the rows of a SELECT end with the next one."""
-
-    def close(self) -> None: ...
-
-
-class Schema(Protocol):
-    """The driver's side: one schema, and a session that has it to itself.
-
-    Everything raises ``StorageError`` when the database does not do it.
-    """
-
-    name: str
-
-    def connect(self) -> None:
-        """Reach the database, and see that it can hold a zone."""
-        ...
-
-    def claim(self, disk: str) -> Replica | None:
-        """Have the schema, and what it holds; ``disk`` may have left a session behind.
-
-        Raises:
-            InUse: another server has it.
-        """
-        ...
-
-    def apply(self, disk: str, expected: Index, steps: Sequence[Step]) -> None:
-        """Make the steps in one transaction, which moves the index on from ``expected``.
-
-        Raises:
-            Misfit: nothing was changed.
-        """
-        ...
-
-    def fill(self, replica: Replica, content: Iterable[tuple[str, Iterable[Row]]]) -> None:
-        """Replace all rows, in one transaction."""
-        ...
-
-    def read(self, *, as_bytes: bool) -> Reading:
-        """The tables as they are now, whatever is written meanwhile."""
-        ...
-
-    def label(self, server: str, disk: str, zone_uuid: str, *, is_complete: bool) -> None:
-        """Record whose schema it is, and whether what it says of its index counts."""
-        ...
-
-    def close(self) -> None: ...
-
-
-class InUse(StorageError):
-    """Another server writes the schema now."""
-
-    def __init__(self, owner: str) -> None:
-        super().__init__(owner)
-        self.owner = owner
-
-
-class Task(Enum):
-    """What the schema needs when it is opened."""
-
-    NOTHING = auto()
-    CATCH_UP = auto()
-    """Apply what the log has beyond it, or fill it."""
-    FILL = auto()
-    TAKE = auto()
-    """The server has no content: the schema's becomes its own."""
-
-
-def decide(
-    found: Replica | None,
-    state: ServerState,
-    *,
-    server: str,
-    name: str,
-    others: bool,
-    fresh: bool,
-    solo: bool,
-    is_in_log: bool,
-) -> Task:
-    """What is to be done with a schema that holds ``found``.
-
-    Args:
-        found: what it holds; None: nothing.
-        state: of this server's own database.
-        server: this server's name.
-        name: the schema's, for messages.
-        others: whether other servers vote in the zone.
-        fresh: this server never had a database.
-        solo: it belongs to no zone whose leader could send it the content.
-        is_in_log: this server's log has the entry that was applied last in the schema.
-
-    Raises:
-        StorageError: it is another server's, or somebody must say which content counts.
-    """
-    if found is not None and found.server != server and not found.was_restored:
-        raise StorageError(
-            f"the schema {name} holds the tables of {found.server}, and this is {server}: each"
-            " server needs a schema of its own (DB_NAME in oned.conf)"
-        )
-    if found is None or found.index < 0:
-        return Task.FILL if state.initialised else Task.NOTHING
-    if not state.initialised:
-        return Task.TAKE if fresh and (found.was_restored or solo) else Task.NOTHING
-    same = found.disk == state.disk
-    if found.was_restored and not (same and (others or found.index == state.applied)):
-        raise StorageError(
-            f"a dump was restored into the schema {name} (entry {found.index} of {found.server}),"
-            f" and this server has content of its own (entry {state.applied}). To go on with the"
-            " dump, move one.db and one.db.synced out of the state directory; to go on with what"
-            f" the server has, drop all tables of {name}. Then start oned again"
-        )
-    if not same or not is_in_log:
-        return Task.FILL
-    # It may be ahead after a power cut: what was applied here, and not synced, is applied again.
-    return Task.CATCH_UP if found.index < state.applied else Task.NOTHING
 
 
 class Mirror:

@@ -22,7 +22,7 @@ from oned.raft.types import Index, Term
 from oned.state.entry import Row, Value
 from oned.storage import tables
 from oned.storage.literals import literal, written_out
-from oned.storage.mirror import InUse, Misfit, Replica, Step
+from oned.storage.mirror_schema import InUse, Misfit, Replica, Step
 from oned.storage.server_state import decode_configuration, encode_configuration
 
 PORT = 3306
@@ -109,7 +109,7 @@ def translated(error: BaseException, doing: str) -> StorageError:
 
 
 class MySQL:
-    """One schema: see ``oned.storage.mirror.Schema``."""
+    """One schema: see ``oned.storage.mirror_schema.Schema``."""
 
     def __init__(self, settings: DatabaseSettings) -> None:
         self.name = f"{settings.schema} at {settings.server}"

@@ -11,7 +11,7 @@ import time
 from collections import Counter, deque
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -21,28 +21,23 @@ import structlog
 from oned.errors import (
     DatabaseDamaged,
     DatabaseFailed,
-    NewerRelease,
-    Nondeterminism,
-    Rejected,
     StorageError,
 )
-from oned.raft.types import Configuration, Entry, HardState, Index, ServerId
+from oned.raft.types import Configuration, HardState, Index, ServerId
 from oned.raft.writes import Write
-from oned.state.entry import Change, Statement, Value, decode
-from oned.state.row_changes import RowChange, Subject, subject
+from oned.state.entry import Change
 from oned.storage import durability_note, levels, records, server_state, snapshot, tables
+from oned.storage.applying import Applied, apply_entry
 from oned.storage.digests import ReadBack
 from oned.storage.durability_note import Note, NoteFile
 from oned.storage.engine import (
     CHECKPOINT_BYTES,
     DriverError,
-    RejectedByTables,
     SQLiteEngine,
-    is_by_schema,
-    is_by_statement,
     translated,
 )
-from oned.storage.mirror import Mirror, Step
+from oned.storage.mirror import Mirror
+from oned.storage.mirror_schema import Step
 from oned.storage.reading import Reading
 from oned.storage.server_state import ServerState
 
@@ -66,21 +61,6 @@ ATTRIBUTES = "system_attributes"
 _log = structlog.get_logger()
 
 _REPLICATED = frozenset(tables.REPLICATED)
-
-
-@dataclass(slots=True)
-class Applied:
-    """What a write applied: refusals by log index, tables it touched, and rows somebody follows."""
-
-    rejected: dict[Index, Rejected] = field(default_factory=dict)
-    tables: set[str] = field(default_factory=set)
-    rows: list[RowChange] = field(default_factory=list)
-
-    def add(self, later: Applied) -> None:
-        """Take in what the next part of the same write applied."""
-        self.rejected |= later.rejected
-        self.tables |= later.tables
-        self.rows += later.rows
 
 
 def _failure(error: BaseException) -> StorageError:
@@ -283,7 +263,7 @@ class Store(Reading):
             if write.apply_to > before.applied:
                 while pending and pending[0].index <= write.apply_to:
                     entry = pending.popleft()
-                    statements = self._apply(entry, applied)
+                    statements = apply_entry(self._writer, entry, self.followed, applied)
                     if self._mirror is not None:
                         steps.append(Step(entry.index, entry.term, entry.configuration, statements))
                 self._writer.execute(
@@ -383,61 +363,6 @@ class Store(Reading):
             return ReadBack(self._engine.read_back(), self._engine.forget_cache, compare)
         except DriverError as error:
             raise translated(error, "read the database back") from error
-
-    def _apply(self, entry: Entry, applied: Applied) -> tuple[Statement, ...]:
-        """Run one entry's statements, or none when the tables refuse one; those that ran."""
-        if not entry.data:
-            return ()
-        execute = self._writer.execute
-        tables, rows = set(), []
-        execute("SAVEPOINT entry")
-        try:
-            statements = decode(entry.data).statements
-            for statement in statements:
-                row = subject(statement.sql)
-                if row is None or row.table not in _REPLICATED:
-                    raise NewerRelease(
-                        f"log entry {entry.index} writes a table that this release does not have"
-                    )
-                if row.table in self.followed:
-                    rows.append(self._followed(row, statement))
-                else:
-                    execute(statement.sql, statement.parameters)
-                tables.add(row.table)
-        except RejectedByTables as error:
-            execute("ROLLBACK TO entry")
-            applied.rejected[entry.index] = Rejected(str(error))
-            statements = ()
-        except (DriverError, ValueError) as error:
-            if not is_by_statement(error):
-                raise
-            if is_by_schema(error):
-                raise NewerRelease(
-                    f"log entry {entry.index} does not fit the tables of this release ({error})"
-                ) from error
-            raise Nondeterminism(
-                f"log entry {entry.index} cannot be applied here: {error}"
-            ) from error
-        else:
-            applied.tables |= tables
-            applied.rows += rows
-        execute("RELEASE entry")
-        return statements
-
-    def _followed(self, row: Subject, statement: Statement) -> RowChange:
-        """Run a statement, and say what it did to its row."""
-        key = statement.parameters[row.parameter]
-
-        def columns() -> dict[str, Value] | None:
-            sql = f"SELECT * FROM {row.table} WHERE {row.column} = ?"  # noqa: S608  # checked
-            found = self._writer.execute(sql, (key,))
-            values = found.fetchone()
-            names = [column[0] for column in found.description]
-            return None if values is None else dict(zip(names, values, strict=True))
-
-        before = columns()
-        self._writer.execute(statement.sql, statement.parameters)
-        return RowChange(row.table, key, before, columns())
 
     def bootstrap(
         self, change: Change, *, zone_uuid: str, server_id: ServerId, configuration: Configuration

@@ -1,0 +1,101 @@
+"""Applies a committed log entry to the tables, inside the store's transaction."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from oned.errors import (
+    NewerRelease,
+    Nondeterminism,
+    Rejected,
+)
+from oned.raft.types import Entry, Index
+from oned.state.entry import Statement, Value, decode
+from oned.state.row_changes import RowChange, Subject, subject
+from oned.storage.engine import (
+    Connection,
+    DriverError,
+    RejectedByTables,
+    is_by_schema,
+    is_by_statement,
+)
+from oned.storage.tables import REPLICATED
+
+
+@dataclass(slots=True)
+class Applied:
+    """What a write applied: refusals by log index, tables it touched, and rows somebody follows."""
+
+    rejected: dict[Index, Rejected] = field(default_factory=dict)
+    tables: set[str] = field(default_factory=set)
+    rows: list[RowChange] = field(default_factory=list)
+
+    def add(self, later: Applied) -> None:
+        """Take in what the next part of the same write applied."""
+        self.rejected |= later.rejected
+        self.tables |= later.tables
+        self.rows += later.rows
+
+
+def apply_entry(
+    writer: Connection, entry: Entry, followed: frozenset[str], applied: Applied
+) -> tuple[Statement, ...]:
+    """Run one entry's statements, or none if the tables refuse one, and return those that ran.
+
+    The outcome is added to ``applied``, with each changed row of the ``followed`` tables.
+
+    Raises:
+        NewerRelease: a statement is not for the tables of this release.
+        Nondeterminism: a statement fails here, by no fault of its tables.
+    """
+    if not entry.data:
+        return ()
+    execute = writer.execute
+    tables, rows = set(), []
+    execute("SAVEPOINT entry")
+    try:
+        statements = decode(entry.data).statements
+        for statement in statements:
+            row = subject(statement.sql)
+            if row is None or row.table not in REPLICATED:
+                raise NewerRelease(
+                    f"log entry {entry.index} writes a table that this release does not have"
+                )
+            if row.table in followed:
+                rows.append(_execute_followed(writer, row, statement))
+            else:
+                execute(statement.sql, statement.parameters)
+            tables.add(row.table)
+    except RejectedByTables as error:
+        execute("ROLLBACK TO entry")
+        applied.rejected[entry.index] = Rejected(str(error))
+        statements = ()
+    except (DriverError, ValueError) as error:
+        if not is_by_statement(error):
+            raise
+        if is_by_schema(error):
+            raise NewerRelease(
+                f"log entry {entry.index} does not fit the tables of this release ({error})"
+            ) from error
+        raise Nondeterminism(f"log entry {entry.index} cannot be applied here: {error}") from error
+    else:
+        applied.tables |= tables
+        applied.rows += rows
+    execute("RELEASE entry")
+    return statements
+
+
+def _execute_followed(writer: Connection, row: Subject, statement: Statement) -> RowChange:
+    """Run a statement, and say what it did to its row."""
+    key = statement.parameters[row.parameter]
+
+    def columns() -> dict[str, Value] | None:
+        sql = f"SELECT * FROM {row.table} WHERE {row.column} = ?"  # noqa: S608  # checked
+        found = writer.execute(sql, (key,))
+        values = found.fetchone()
+        names = [column[0] for column in found.description]
+        return None if values is None else dict(zip(names, values, strict=True))
+
+    before = columns()
+    writer.execute(statement.sql, statement.parameters)
+    return RowChange(row.table, key, before, columns())
