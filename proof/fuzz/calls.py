@@ -47,6 +47,8 @@ _OTHERS = (
     "SELECT * FROM acl ORDER BY oid",
     "SELECT * FROM system_attributes ORDER BY name",
     "SELECT * FROM document_pool WHERE uid = 0 ORDER BY oid",
+    "SELECT * FROM cluster_pool ORDER BY oid",
+    "SELECT * FROM datastore_pool ORDER BY oid",
 )
 _STRINGS = ("", "a", 'NAME="a" B=[C="1", D=2]', "<T><NAME>a</NAME><B><C>1</C></B></T>", "0x1")
 _WORDS = (

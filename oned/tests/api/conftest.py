@@ -133,6 +133,9 @@ class Database:
     def follower(self, server_id):
         return self.followers.get(server_id)
 
+    def level_change(self):
+        return None
+
     def lagging(self, level):
         return ()
 

@@ -6,28 +6,31 @@ import pytest
 pytestmark = pytest.mark.integration
 
 
-async def test_a_new_zone_has_three_rules(one):
+async def test_a_new_zone_has_six_rules(one):
     pool = await one("acl.info")
     assert [(rule.ID, rule.STRING) for rule in pool.ACL] == [
         (0, "@1 VM+IMAGE+TEMPLATE+DOCUMENT+SECGROUP+VMGROUP+BACKUPJOB/* CREATE *"),
+        (3, "@1 HOST/* MANAGE #0"),
+        (4, "@1 NET/* USE #0"),
+        (5, "@1 DATASTORE/* USE #0"),
         (1, "* ZONE/* USE *"),
         (2, "* MARKETPLACE+MARKETPLACEAPP/* USE *"),
     ]
-    assert pool.ACL[1].RESOURCE == "800400000000"
+    assert pool.ACL[4].RESOURCE == "800400000000"
 
 
 async def test_add_and_delete(one):
-    assert await one("acl.addrule", "100000000", "2400000000", "1") == 3
+    assert await one("acl.addrule", "100000000", "2400000000", "1") == 6
     rule = (await one("acl.info")).ACL[0]
     assert rule.STRING == "#0 HOST/* USE #0"
     assert (rule.USER, rule.RIGHTS, rule.ZONE) == ("100000000", "1", "100000000")
     with pytest.raises(pyone.OneInternalException) as error:
         await one("acl.addrule", "100000000", "2400000000", "1", "100000000")
     assert str(error.value) == "[one.acl.addrule] Rule #0 HOST/* USE #0 already exists"
-    assert await one("acl.delrule", 3) == 3
-    with pytest.raises(pyone.OneInternalException, match="Rule 3 does not exist"):
-        await one("acl.delrule", 3)
-    assert await one("acl.addrule", "100000000", "2400000000", "1", "400000000") == 4
+    assert await one("acl.delrule", 6) == 6
+    with pytest.raises(pyone.OneInternalException, match="Rule 6 does not exist"):
+        await one("acl.delrule", 6)
+    assert await one("acl.addrule", "100000000", "2400000000", "1", "400000000") == 7
 
 
 @pytest.mark.parametrize(
@@ -49,7 +52,7 @@ async def test_add_and_delete(one):
 )
 async def test_malformed_rules(one, database, rule, text):
     if text is None:
-        assert await one("acl.addrule", *rule) == 3
+        assert await one("acl.addrule", *rule) == 6
         return
     with pytest.raises(pyone.OneInternalException) as error:
         await one("acl.addrule", *rule)

@@ -230,9 +230,9 @@ async def test_a_rule_shows_documents_to_a_user(one, alice):
 async def test_deleting_a_document_deletes_the_rules_about_it(one):
     await one("document.allocate", 'NAME="a"', TYPE)
     await one("acl.addrule", "100000001", "400100000000", "1")
-    assert len((await one("acl.info")).ACL) == 4
+    assert len((await one("acl.info")).ACL) == 7
     await one("document.delete", 0)
-    assert len((await one("acl.info")).ACL) == 3
+    assert len((await one("acl.info")).ACL) == 6
 
 
 async def test_one_change_a_call(one, database):

@@ -232,11 +232,11 @@ async def test_delete_leaves_no_trace(one, as_user, database):
     await one("user.allocate", "alice", "secret", "core")
     await one("user.quota", 2, 'VM=[VMS="5"]')
     await one("group.addadmin", 1, 2)
-    assert len((await one("acl.info")).ACL) == 7
+    assert len((await one("acl.info")).ACL) == 13
     assert await one("user.delete", 2) == 2
     group = await one("group.info", 1)
     assert (group.USERS.ID, group.ADMINS.ID) == ([], [])
-    assert len((await one("acl.info")).ACL) == 3
+    assert len((await one("acl.info")).ACL) == 9
     assert database.rows("SELECT * FROM user_quotas") == []
     with pytest.raises(pyone.OneAuthenticationException):
         await as_user("alice:secret")("user.info", -1)
@@ -322,7 +322,7 @@ async def test_a_group_administrator_manages_the_groups_users(one, as_user):
     with pytest.raises(pyone.OneInternalException, match="is not part of Group"):
         await one("group.addadmin", 100, 0)
     await one("group.deladmin", 100, 2)
-    assert len((await one("acl.info")).ACL) == 3
+    assert len((await one("acl.info")).ACL) == 9
     with pytest.raises(pyone.OneAuthorizationException):
         await boss("user.info", 3)
 
@@ -338,7 +338,7 @@ async def test_an_administrator_of_two_groups_keeps_what_both_give(one):
     assert "#2 VROUTER/* CREATE *" in strings
     assert not any("100" in text for text in strings)
     await one("group.deladmin", 101, 2)
-    assert len((await one("acl.info")).ACL) == 3
+    assert len((await one("acl.info")).ACL) == 12
 
 
 async def test_quotas_are_kept_and_checked(one, as_user):

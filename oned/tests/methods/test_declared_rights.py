@@ -46,7 +46,13 @@ def filled(known):
     known(ONEADMIN, "one.host.allocate", "node-1", "kvm", "kvm", -1)
     known(ONEADMIN, "one.cluster.allocate", "rack")
     known(ONEADMIN, "one.document.allocate", Given.parse("NAME=a"), 7)
-    known(ONEADMIN, "one.acl.delrule", 1)  # by which everybody sees zones
+    known(ONEADMIN, "one.datastore.update", 1, Given.parse("DS_MAD=dummy"), 1)
+    known(ONEADMIN, "one.image.allocate", Given.parse("NAME=a\nSIZE=1"), 1, False)
+    known(ONEADMIN, "one.vn.allocate", Given.parse("NAME=a\nVN_MAD=bridge"), -1)
+    known(ONEADMIN, "one.template.allocate", Given.parse("NAME=a\nCPU=1\nMEMORY=1"))
+    known(ONEADMIN, "one.vm.allocate", Given.parse("CPU=1\nMEMORY=1"), False)
+    for rule in known.rules.rules:  # by which groups see zones, hosts, networks and datastores
+        known(ONEADMIN, "one.acl.delrule", rule.oid)
     return known
 
 

@@ -1,11 +1,17 @@
 """A running zone gets what a new release brings, once all of its servers know it."""
 
+import asyncio
+
+import aiohttp
 from zone_of_nodes import running_zone, until
+from zone_with_api import Client, ZoneWithApi
 
 from oned.node.levels import Levels
 from oned.resources.catalogue import LATEST
+from oned.resources.clusters import Cluster
 from oned.state import levels
 from oned.state.entry import Change
+from oned.state.rules import Rules
 
 SERVERS = ("server-0", "server-1", "server-2")
 
@@ -55,3 +61,37 @@ async def test_a_level_that_is_held_stays(tmp_path, monkeypatch):
         await leader.propose(Change(levels.hold(leader.store, held=False)), term=leader.core.term)
         await until(lambda: levels.of(leader.store) == LATEST)
         assert leader.report()["level"] == {"zone": LATEST, "known": LATEST, "held": False}
+
+
+async def test_calls_in_flight_and_the_new_level_do_not_overwrite_each_other(tmp_path):
+    """Both write the default cluster, and both number access rules."""
+    zone = ZoneWithApi(tmp_path)
+    zone.former, zone.former_level = {"server-0"}, 2
+    node = await zone.start("server-0", seed=True)
+
+    async def repeat(client, method, arguments):
+        made = set()
+        for number in range(20):
+            if number == 5:
+                node.settings.latest_level = LATEST
+            outcome, oid = await client.call(method, *arguments(number))
+            assert outcome == "ok", oid
+            made.add(oid)
+        return made
+
+    try:
+        await zone.leader()
+        async with aiohttp.ClientSession() as http:
+            client = Client(http, zone.url("server-0"))
+            hosts, more_hosts, groups, _ = await asyncio.gather(
+                repeat(client, "one.host.allocate", lambda n: (f"a{n}", "kvm", "kvm", -1)),
+                repeat(client, "one.host.allocate", lambda n: (f"b{n}", "kvm", "kvm", -1)),
+                repeat(client, "one.group.allocate", lambda n: (f"g{n}",)),
+                repeat(client, "one.acl.addrule", lambda n: (f"1{n:08x}", "4400000000", "1")),
+            )
+        cluster = Cluster.load(node.reader, 0)
+        assert (cluster.hosts, cluster.datastores) == (hosts | more_hosts, {0, 1, 2})
+        rules = {str(rule) for rule in Rules.read(node.reader, zone_id=0).rules}
+        assert {f"@{gid} DATASTORE/* USE #0" for gid in (1, *groups)} <= rules
+    finally:
+        await zone.stop("server-0")

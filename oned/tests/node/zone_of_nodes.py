@@ -30,7 +30,7 @@ class Zone:
     ``metrics`` has what was measured of each since it was started.
 
     They share one loop: what holds it up for an election timeout, here the shipped one, costs the
-    zone its leader. Those in ``former`` know no more than the first level.
+    zone its leader. Those in ``former`` know no more than ``former_level``.
     """
 
     def __init__(
@@ -45,6 +45,7 @@ class Zone:
         self.election_timeout = election_timeout
         self.retention = retention
         self.former = set(former)
+        self.former_level = FIRST
         self.observers = observers
         self.authority = pki.create_authority(directory / "ca")
         self.nodes: dict[str, Node] = {}
@@ -108,7 +109,7 @@ class Zone:
         return node
 
     def _latest_level(self, name: str) -> int:
-        return FIRST if name in self.former else LATEST
+        return self.former_level if name in self.former else LATEST
 
     async def stop(self, name: str, *, wipe: bool = False) -> None:
         node = self.nodes.pop(name)

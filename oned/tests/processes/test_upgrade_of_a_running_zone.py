@@ -20,6 +20,8 @@ from local_zone import LocalZone, Writer
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 
+WITHOUT_VMS = "982e504"
+"""The last commit with level 2."""
 FORMER = "9ca5bcc"
 """The commit before the zone had levels."""
 OLDER = "451b6f1"
@@ -151,6 +153,31 @@ def test_upgrade_in_any_order_while_the_leader_is_killed(tmp_path, source_of, le
         cluster = zone.call("one.cluster.allocate", "rack")
         assert cluster == 100
         assert zone.call("one.host.allocate", "host-1", "kvm", "kvm", cluster) == 0
+
+
+def test_a_zone_with_hosts_and_groups_gets_datastores(tmp_path, source_of):
+    zone = MixedZone(tmp_path / "zone")
+    zone.start_missing(source_of(WITHOUT_VMS))
+    with written_to(zone):
+        zone.call("one.host.allocate", "host-1", "dummy", "dummy", -1)
+        zone.call("one.cluster.rename", 0, "main")
+        for name in zone.order(0):
+            assert zone.call("one.zone.level") == 2
+            zone.call("one.group.allocate", f"before-{name}")
+            zone.replace(name, PRESENT)
+        zone.until(lambda: zone.call("one.zone.level") > 2, "the level is raised")
+        assert (
+            "<NAME>main</NAME><HOSTS><ID>0</ID></HOSTS><DATASTORES><ID>0</ID><ID>1</ID><ID>2</ID>"
+        ) in zone.call("one.cluster.info", 0)
+        assert zone.call("one.acl.info").count("DATASTORE/* USE") == 4
+        zone.call("one.datastore.update", 1, "DS_MAD=dummy", 1)
+        image = zone.call("one.image.allocate", "NAME=disk\nSIZE=1", 1)
+        for noun, oid, expected in (
+            ("image", image, "<STATE>1</STATE>"),
+            ("host", 0, "<STATE>2</STATE>"),
+        ):
+            info = functools.partial(zone.call, f"one.{noun}.info", oid)
+            zone.until(lambda info=info, text=expected: text in info(), f"the {noun} is ready")
 
 
 @pytest.mark.parametrize("commit", [FORMER, OLDER])

@@ -228,12 +228,13 @@ def test_bootstrap_makes_a_complete_zone(connection, seed):
     zone = Zone.load(tables, 0)
     assert zone.template.get("ENDPOINT") == "http://vip:2633/RPC2"
     assert list(zone.servers) == ([0] if seed else [])
-    assert len(rules.Rules.read(tables, zone_id=0).rules) == 3
+    assert len(rules.Rules.read(tables, zone_id=0).rules) == 6
     given = {
         "user_pool": 1,
         "group_pool": 99,
         "zone_pool": 99,
-        "acl": 2,
+        "acl": 5,
+        "datastore_pool": 99,
         "document_pool": -1,
         "zone_server": 0 if seed else -1,
     }

@@ -116,6 +116,17 @@ async def test_random_calls_leave_equal_tables_and_so_does_their_log(schema, tmp
         await target.ask_admin("one.group.allocate", name)
     odd = "'\\%s? 😀\n\";--"
     await target.ask_admin("one.document.allocate", f"<T><NAME>a </NAME><X>{odd}</X></T>", 7)
+    await target.ask_admin(
+        "one.datastore.update", 1, "DS_MAD=dummy\nDATASTORE_CAPACITY_CHECK=NO", 1
+    )
+    for name in ("a", "A"):
+        await target.ask_admin("one.image.allocate", f"NAME={name}\nSIZE=1", 1)
+        await target.ask_admin("one.vn.allocate", f"NAME={name}\nVN_MAD=bridge", -1)
+        await target.ask_admin("one.template.allocate", f"NAME={name}\nCPU=1\nMEMORY=1")
+    await target.ask_admin("one.host.allocate", "host", "dummy", "dummy", -1)
+    await target.ask_admin("one.template.instantiate", 0, "vm", False, "", False)
+    await target.ask_admin("one.vm.deploy", 0, 0, False, -1, "")
+    await target.ask_admin("one.vm.recover", 0, 3)
     target._before = target._others()
     for number in range(300):
         await target.fuzz(1, number)
@@ -123,6 +134,7 @@ async def test_random_calls_leave_equal_tables_and_so_does_their_log(schema, tmp
     store = schema.open()
     assert_equal(store, schema)
     assert len(schema.rows("group_pool")) >= 7
+    assert len(schema.rows("open_orders")) >= 2
     store.close()
     schema.run("; ".join(f"DELETE FROM {table}" for table in ("replica", *tables.REPLICATED)))
     schema.load(beginning)

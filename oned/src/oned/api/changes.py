@@ -70,7 +70,7 @@ class Changes:
         self._effects = Effects(services.database)
         self._pending = Pending()
         self._room = Room()
-        self._term = Term(-1)
+        self._ids_valid_in = (Term(-1), 0)
         self._ids: dict[str, int] = {}
 
     def read(self, look: Callable[Concatenate[Call, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
@@ -151,14 +151,15 @@ class Changes:
         status = services.database.status()
         if not status.serving or status.role not in (Role.LEADER, Role.SOLO):
             raise NotLeader("leadership was lost while the call waited")
-        if status.term != self._term:
-            # What was given in former terms is in the tables, or never will be.
-            self._term, self._ids = status.term, {}
+        zone = Key(zones.KIND.table, "oid", services.config.federation.zone_id)
+        if (level_change := services.database.level_change()) is not None:
+            self._pending.touch([zone], level_change)  # every decision rests on this row
+            return zone
+        if (current := (status.term, services.level)) != self._ids_valid_in:
+            # What was given before is in the tables, or never will be. A new level gives ids too.
+            self._ids_valid_in, self._ids = current, {}
         is_refused = services.zone_disabled and not method.when_disabled
-        read = {
-            Key(users.KIND.table, "oid", caller.uid),
-            Key(zones.KIND.table, "oid", services.config.federation.zone_id),
-        }
+        read = {Key(users.KIND.table, "oid", caller.uid), zone}
         facts = Gathered(services, self._ids, read, replies)
         call = services.call(method.name, caller, facts)
         decision = None

@@ -82,6 +82,10 @@ class ReplicatedDatabase(Protocol):
         """The servers, by name, that keep the zone from this level: see ``oned.state.levels``."""
         ...
 
+    def level_change(self) -> asyncio.Future[None] | None:
+        """While this leader raises the zone's level: what to wait for before deciding a change."""
+        ...
+
     def troubles(self) -> list[str]:
         """What keeps this server or a member out of the zone; each goes on from a server's name."""
         ...

@@ -95,13 +95,17 @@ class Services:
         """Whether this zone refuses changes."""
         return self._disabled.value
 
+    @property
+    def level(self) -> int:
+        return self._level.value
+
     def check_level(self, method: Method) -> None:
         """Refuse a call that not all servers of the zone could carry out yet.
 
         Raises:
             Failure: it names those that have to be upgraded.
         """
-        if method.level <= self._level.value:
+        if method.level <= self.level:
             return
         lagging = ", ".join(self.database.lagging(method.level))
         reason = (

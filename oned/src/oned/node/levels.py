@@ -11,10 +11,14 @@ import structlog
 from oned.bootstrap import raised
 from oned.errors import ProposalError
 from oned.node.connections import Connections
-from oned.node.pending_proposals import Propose
+from oned.node.pending_proposals import PendingProposals, Propose
 from oned.node.replica import Replica
 from oned.node.settings import Settings
+from oned.raft.types import Term
 from oned.state import levels
+
+_RETRY_SECONDS = 1.0
+"""Writes wait during an attempt: attempts that fail must leave them time."""
 
 _log = structlog.get_logger()
 
@@ -23,12 +27,19 @@ class Levels:
     """What one server knows of its own level and the others'."""
 
     def __init__(
-        self, replica: Replica, connections: Connections, settings: Settings, propose: Propose
+        self,
+        replica: Replica,
+        connections: Connections,
+        settings: Settings,
+        proposals: PendingProposals,
+        propose: Propose,
     ) -> None:
         self._replica = replica
         self._connections = connections
         self._settings = settings
+        self._proposals = proposals
         self._propose = propose
+        self._retry_at = 0.0
         self._version = -1
         self._is_held = False
         self._raise: asyncio.Task[None] | None = None
@@ -43,8 +54,17 @@ class Levels:
                 known[member.name] = 0 if hello is None else levels.supported(hello.supports)
         return levels.lagging(known, wanted)
 
+    @property
+    def change(self) -> asyncio.Task[None] | None:
+        """The attempt to raise the level, while there is one."""
+        return None if self._raise is None or self._raise.done() else self._raise
+
     def reconcile(self) -> None:
         """As the leader: raise the level, unless something is in the way."""
+        if self.change is None and self._may_raise():
+            self._raise = asyncio.create_task(self._raise_in(self._replica.core.term))
+
+    def _may_raise(self) -> bool:
         store, latest = self._replica.store, self._settings.latest_level
         if store.state.level >= latest or self._replica.core.change_pending:
             return
@@ -67,8 +87,13 @@ class Levels:
             self._version, self._is_held = version, levels.is_held(store)
         return self._is_held
 
-    async def _raise_to(self, latest: int) -> None:
-        core = self._replica.core
+    async def _raise_in(self, term: Term) -> None:
+        # The change rewrites rows that calls write too, such as the default cluster. New calls wait
+        # for this task, and it waits for the changes that are in flight.
+        await self._proposals.wait_until_decided()
+        core, latest = self._replica.core, self._settings.latest_level
+        if not (core.serving and self._may_raise()):
+            return
         before, change = (
             core.configuration,
             raised(self._replica.store, latest, self._settings.config),
@@ -76,8 +101,9 @@ class Levels:
         # With the members, so that a leader knows whom it may send its log before it is applied.
         configuration = replace(before, level=latest) if before.members else None
         try:
-            await self._propose(change, term=core.term, configuration=configuration)
+            await self._propose(change, term=term, configuration=configuration)
         except ProposalError as error:
-            _log.info("the zone's level is not raised yet", error=str(error))  # the next look does
+            self._retry_at = asyncio.get_running_loop().time() + _RETRY_SECONDS
+            _log.info("the zone's level is not raised yet", error=str(error))
         else:
             _log.info("the zone's level is raised", level=latest)

@@ -108,7 +108,7 @@ class Node:
         replica, connections, settings = self._replica, self._connections, self.settings
         self.lineage = Lineage(replica, runtime.token)
         self._admission = Admission(replica, self.propose, settings.name, runtime.token)
-        self._levels = Levels(replica, connections, settings, self.propose)
+        self._levels = Levels(replica, connections, settings, self._proposals, self.propose)
         self._membership = Membership(
             replica,
             connections,
@@ -355,6 +355,10 @@ class Node:
     def lagging(self, level: int) -> tuple[str, ...]:
         """See ``oned.api.ports.ReplicatedDatabase.lagging``."""
         return self._levels.lagging(level)
+
+    def level_change(self) -> asyncio.Future[None] | None:
+        """See ``oned.api.ports.ReplicatedDatabase.level_change``."""
+        return self._levels.change
 
     def follower(self, server_id: ServerId) -> Follower | None:
         """See ``oned.api.ports.ReplicatedDatabase.follower``."""

@@ -90,6 +90,11 @@ class PendingProposals:
         self._queue.append(Proposal(data, configuration, term, done, self._now()))
         return done
 
+    async def wait_until_decided(self) -> None:
+        """Return when each change that is queued or in flight now has an outcome."""
+        if waiting := [each.done for each in (*self._queue, *self._in_flight.values())]:
+            await asyncio.wait(waiting)
+
     def append_to(self, core: Raft) -> None:
         """Put all that queued up into the log of this server, if it leads."""
         for batch in self._batches(core.term):

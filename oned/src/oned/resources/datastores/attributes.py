@@ -27,13 +27,19 @@ _OF_OTHERS = dict.fromkeys(("LN_TARGET", "CLONE_TARGET"), "SYSTEM")
 _DIRECTORIES = r"\s*/\S*(\s+/\S*)*\s*", "absolute paths, separated by spaces"
 _FORMS = {
     "LIMIT_MB": (r"-1|[0-9]{1,15}", "a number of megabytes"),
-    "COMPATIBLE_SYS_DS": (r" *[0-9]{1,9}( *, *[0-9]{1,9})* *", "ids, separated by commas"),
     "DATASTORE_CAPACITY_CHECK": ("(?i)yes|no", "YES or NO"),
     "DRIVER": ("raw|qcow2", "raw or qcow2"),
     "SAFE_DIRS": _DIRECTORIES,
     "RESTRICTED_DIRS": _DIRECTORIES,
 }
 _LENGTH_MAX = 4096
+_LATER = (
+    "CACHE_ENABLE",
+    "COMPATIBLE_SYS_DS",
+    "LIMIT_TRANSFER_BW",
+    "NFS_AUTO_ENABLE",
+    "REPLICA_HOST",
+)
 
 
 def first_datastores(config: Config, uname: str, gname: str) -> list[Datastore]:
@@ -115,7 +121,7 @@ def _check(datastore: Datastore) -> None:
             raise internal(f"{name} must be {meaning}.")
     if template.get("DISK_TYPE").upper() not in ("", "FILE"):
         raise later("A DISK_TYPE other than FILE")
-    for name in ("NFS_AUTO_ENABLE", "LIMIT_TRANSFER_BW", "CACHE_ENABLE", "REPLICA_HOST"):
+    for name in _LATER:
         if template.get(name).upper() not in ("", "NO"):
             raise later(name)
     if " " in bridge:

@@ -45,7 +45,7 @@ def allocate(draft: Draft, template: Template, datastore_id: int, *, check_space
     with verbs.creating(Image.KIND):
         image = _from_template(call, template, datastore)
         target = datastores.required_target(call, datastore)
-    origin = _origin(call, datastore, image.path)
+    origin = _origin(datastore, image.path)
     if image.path:
         result = call.reader.ask(target, Stat(query="stat", origin=origin))
         if result["outcome"] != "done":
@@ -189,12 +189,11 @@ def _default(call: Call, name: str) -> str:
     return ""
 
 
-def _origin(call: Call, datastore: Datastore, path: str) -> Origin:
-    others_disks = str(call.config.datastore_location)
+def _origin(datastore: Datastore, path: str) -> Origin:
     return Origin(
         path=path,
         safe_dirs=datastore.template.get("SAFE_DIRS").split(),
-        restricted_dirs=[*datastore.template.get("RESTRICTED_DIRS").split(), others_disks],
+        restricted_dirs=datastore.template.get("RESTRICTED_DIRS").split(),
     )
 
 

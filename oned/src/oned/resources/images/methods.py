@@ -14,11 +14,8 @@ from oned.resources import datastores
 from oned.resources.datastores import Datastore
 from oned.resources.images import creation, files
 from oned.resources.images.model import RESOURCE, Image, State, Type, parse_type
-from oned.state import rows
 from oned.state.entry import Statement
 from oned.state.permissions import Right
-
-_IMAGES_LIKE = rows.search(Image.KIND.table, "SELECT oid, body FROM image_pool WHERE body LIKE ?")
 
 
 def register(registry: Registry) -> None:
@@ -63,8 +60,7 @@ def register(registry: Registry) -> None:
 
 
 def _rename_in_images(call: Call, datastore: Datastore) -> tuple[Statement, ...]:
-    found = call.reader.rows(*_IMAGES_LIKE(f"%<DATASTORE_ID>{datastore.oid}</DATASTORE_ID>%"))
-    images = [Image.parse(str(body)) for oid, body in found if oid in datastore.images]
+    images = Image.load_all(call.reader, datastore.images)
     return tuple(replace(image, datastore=datastore.name).update() for image in images)
 
 
