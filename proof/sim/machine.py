@@ -135,6 +135,7 @@ class Machine(Host):
         super().__init__(world, name)
         self.directory = directory
         self.listening = False
+        self.release: type[Options] | None = None  # of its next start; else chance decides
         self.node: Node | None = None
         self.peers: SimPeers | None = None
         self._dispatcher: Dispatcher | None = None
@@ -190,7 +191,7 @@ class Machine(Host):
         )
 
     def _settings(self) -> Settings:
-        release = self._release()
+        release = self.release or self._release()
         return Settings(
             options=release(election_timeout=ELECTION_TIMEOUT, heartbeat=HEARTBEAT),
             log_retention=LOG_RETENTION,

@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from oned.state import levels
 from proof.linearizability import Outcome
 from proof.sim import faults, liveness
 from proof.sim.faults import Fault
@@ -19,6 +20,7 @@ from proof.sim.limits import set_limits
 from proof.sim.patches import apply_patches
 from proof.sim.rules import Broken, Violation
 from proof.sim.scenarios import SCENARIOS as OTHERS
+from proof.sim.scenarios.upgrades import downgrade_at_the_last_moment
 from proof.sim.trial import CONVERGE_SECONDS, HOSTILE_SECONDS, Trial
 from proof.sim.world import World
 
@@ -131,5 +133,8 @@ def _live(trial: Trial, plan: Sequence[Fault], drawn: Sequence[str]) -> None:
     for name in drawn:
         trial.world.note(f"scenario {name}")
         SCENARIOS[name](trial)
+        trial.converge()
+    if trial.world.level() == levels.FIRST:
+        downgrade_at_the_last_moment(trial)
         trial.converge()
     trial.judge()

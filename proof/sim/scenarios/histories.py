@@ -37,7 +37,8 @@ def _come_back(trial: Trial, victim: Machine, *, told_by_logs: bool = False) -> 
     else:
         leader.crash(power_lost=True)
         victim.start()
-        trial.world.run(4 * TIMEOUT)
+        # A leader that the victim has elected would not last: it takes the victim's data away.
+        trial.world.run(4 * TIMEOUT, lambda: trial.world.leader() is not None)
         is_compacted = any(each.disk.durable.base >= last for each in others(trial, victim))
         if told_by_logs and is_compacted:
             disk = ""
