@@ -19,6 +19,8 @@ situations  what several scenarios need: who is cut from whom, who leads after w
 world       all of it wired together
 trial       what faults and scenarios can do with a world, and ask of it
 run         one seed, from the first event to the verdict
+cloud       the same with hosts and virtual machines
+suites      the two kinds of seeds
 shrink      the smallest plan that still breaks a rule
 table       what many seeds came to
 """

@@ -8,7 +8,7 @@ its own, so that leaving one out changes nothing about the others but what the w
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypeAlias
 
@@ -42,12 +42,12 @@ class Fault:
         return f"{self.number}: {self.kind} at {self.at:.2f} for {self.seconds:.2f} s"
 
 
-def plan(seed: int, seconds: float) -> list[Fault]:
-    """The faults of a seed, in the order of their times."""
+def plan(seed: int, seconds: float, among: Iterable[str] = (), speed: float = 1) -> list[Fault]:
+    """The faults of a seed, in the order of their times; ``among`` these kinds, or ``KINDS``."""
     chance = random.Random(f"{seed} plan")
-    kinds = sorted(chance.sample(sorted(KINDS), chance.randint(2, 7)))
+    kinds = sorted(chance.sample(sorted(among or KINDS), chance.randint(2, 7)))
     faults: list[Fault] = []
-    at, pace = chance.uniform(0.5, 2.0), chance.choice((0.4, 0.8, 1.6))
+    at, pace = chance.uniform(0.5, 2.0) / speed, chance.choice((0.4, 0.8, 1.6)) / speed
     while at < seconds:
         faults.append(
             Fault(len(faults), chance.choice(kinds), at, chance.choice((0.1, 0.5, 1.3, 2.5, 4.0)))

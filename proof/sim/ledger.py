@@ -11,7 +11,7 @@ import re
 import sqlite3
 import zlib
 from bisect import bisect_right
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from dataclasses import dataclass, field
 from operator import itemgetter
 
@@ -106,6 +106,7 @@ class Ledger:
     committed: dict[int, tuple[int, int]] = field(default_factory=dict)
     acknowledged: list[tuple[float, int]] = field(default_factory=list)
     data: list[bytes] = field(default_factory=list)
+    on_commit: Callable[[bytes], None] = lambda _data: None
 
     def acknowledge(self, at: float, index: int) -> None:
         """A leader has applied everything up to ``index``, and may tell its callers from now on."""
@@ -127,3 +128,4 @@ class Ledger:
         self.committed[entry.index] = (entry.term, zlib.crc32(entry.data))
         self.data.append(entry.data)
         self.reference.apply(entry.data)
+        self.on_commit(entry.data)

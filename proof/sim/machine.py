@@ -18,7 +18,7 @@ from oned import daemon
 from oned.api.dispatcher import Dispatcher, Envelope
 from oned.api.services import Services
 from oned.config import default_text, parse_config
-from oned.node import Node, Runtime, Settings
+from oned.node import Node, Observers, Runtime, Settings
 from oned.raft.timing import Options
 from oned.raft.writes import Write
 from oned.resources.catalogue import LATEST, all_methods
@@ -125,11 +125,15 @@ class WatchedStore(Store):
         rules.before_write(machine, write)
         applied = super().write(write)
         rules.after_write(machine)
+        if write.entries:
+            machine.appended()
         return applied
 
 
 class Machine(Host):
     """A server's machine. ``node`` is the running process's, None while it is down."""
+
+    config = CONFIG
 
     def __init__(self, world: World, name: str, directory: Path) -> None:
         super().__init__(world, name)
@@ -168,18 +172,30 @@ class Machine(Host):
         environment: Any = SimpleNamespace(
             var=self.directory, may_bootstrap=False, server_name=self.name
         )
-        store = await daemon._open(CONFIG, environment, WatchedStore)
-        daemon._settle_identity(store, CONFIG, environment, self.world.zone_uuid)
+        store = await daemon._open(self.config, environment, WatchedStore)
+        daemon._settle_identity(store, self.config, environment, self.world.zone_uuid)
         snapshots = self.directory / "snapshots"
-        node = Node(store, self._settings(), snapshots, runtime=self._runtime())
+        node = Node(
+            store, self._settings(), snapshots, observers=self._observers(), runtime=self._runtime()
+        )
         node.failed.add_done_callback(self._failed)
         self.node = node
         self.peers = SimPeers(self, node.peer_events, self.world.zone_uuid)
         wall = lambda: self.clock.wall(self.world.agenda.now)  # noqa: E731
         self._dispatcher = Dispatcher(
-            Services(node, CONFIG, clock=wall), REGISTRY, SimForwarder(self)
+            Services(node, self.config, clock=wall), REGISTRY, SimForwarder(self)
         )
+        self._wire(node, self._dispatcher)
         await node.start(self.peers)
+
+    def _observers(self) -> Observers:
+        return Observers()
+
+    def _wire(self, node: Node, dispatcher: Dispatcher) -> None:
+        """Add more parts to a process before it starts."""
+
+    def appended(self) -> None:
+        """The process has written entries to its log."""
 
     def _runtime(self) -> Runtime:
         chance = partial(self.world.chance, "process")

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import gc
+import multiprocessing
 import random
 import shutil
 import tempfile
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import TypeVar
 
 from oned.state import levels
 from proof.linearizability import Outcome
@@ -31,6 +33,10 @@ FIVE_SERVERS_EVERY = 4
 
 WORK = ("register", "set", "allocation", "register")
 
+A = TypeVar("A")
+R = TypeVar("R")
+T = TypeVar("T", bound=Trial)
+
 
 @dataclass(frozen=True, slots=True)
 class Result:
@@ -41,6 +47,7 @@ class Result:
         simulated_seconds: how long the world lived.
         calls: answers to clients, by outcome.
         faults: faults that came, by kind.
+        scenarios: those that it went through; with VMs, each operation that was accepted.
     """
 
     seed: int
@@ -85,32 +92,47 @@ def simulate(
         notes: keep a line for each thing worth telling.
         verbose: print the servers' logs, too; only in a process's first run.
     """
+    servers = 5 if seed % FIVE_SERVERS_EVERY == 0 else 3
+    kept = [fault for fault in plan(seed) if keep is None or fault.number in keep]
+    # The mutants' table tells after how many seeds each is found: another word draws others.
+    drawn = random.Random(f"{seed} exams").sample(sorted(SCENARIOS), SCENARIOS_A_SEED)
+    _, result = run_world(
+        seed,
+        lambda directory: Trial(World(seed, servers, directory, tells=notes or verbose)),
+        lambda trial: _live(trial, kept, drawn),
+        verbose=verbose,
+    )
+    return replace(result, scenarios=tuple(drawn))
+
+
+def plan(seed: int) -> list[Fault]:
+    return faults.plan(seed, HOSTILE_SECONDS)
+
+
+def run_world(
+    seed: int, build: Callable[[Path], T], live: Callable[[T], None], *, verbose: bool
+) -> tuple[T, Result]:
+    """Build a trial in a directory, and have it ``live`` to its end or its first violation."""
     global _opened  # noqa: PLW0603 (once a process)
     if not _opened:
         apply_patches(verbose=verbose)
         _opened = True
         gc.freeze()  # modules stay: looking through them took one part in thirty of the time
     set_limits(seed)
-    servers = 5 if seed % FIVE_SERVERS_EVERY == 0 else 3
-    plan = faults.plan(seed, HOSTILE_SECONDS)
-    if keep is not None:
-        plan = [fault for fault in plan if fault.number in keep]
-    # The mutants' table tells after how many seeds each is found: another word draws others.
-    drawn = random.Random(f"{seed} exams").sample(sorted(SCENARIOS), SCENARIOS_A_SEED)
     violation = None
     with _directory() as directory:
-        world = World(seed, servers, directory, tells=notes or verbose)
-        trial = Trial(world)
+        trial = build(directory)
+        world = trial.world
         try:
-            _live(trial, plan, drawn)
+            live(trial)
         except Broken as broken:
             violation = broken.violation
             world.note(str(violation))
         finally:
             world.end()
-    return Result(
+    return trial, Result(
         seed,
-        servers,
+        len(world.machines),
         violation,
         hash((world.trace, world.network.digest, world.agenda.steps)) & 0xFFFFFFFF,
         world.agenda.now,
@@ -118,9 +140,18 @@ def simulate(
         world.rules.ledger.last_committed,
         Counter(operation.outcome for operation in trial.crowd.records.all()),
         trial.faults,
-        tuple(drawn),
+        (),
         world.notes,
     )
+
+
+def in_parallel(work: Callable[[A], R], items: Iterable[A], jobs: int) -> Iterator[R]:
+    """The results as they come, from so many processes."""
+    if jobs == 1:
+        yield from map(work, items)
+        return
+    with multiprocessing.get_context("spawn").Pool(jobs) as pool:
+        yield from pool.imap_unordered(work, items)
 
 
 def _live(trial: Trial, plan: Sequence[Fault], drawn: Sequence[str]) -> None:

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from proof.sim import faults
-from proof.sim.run import Result, simulate
-from proof.sim.trial import HOSTILE_SECONDS
+from proof.sim.run import Result
+from proof.sim.suites import Suite
 
 RUNS_MAX = 200
 """A bound on the search; what has been left out by then stays out."""
 
 
-def shrink(result: Result) -> tuple[Result, list[int]]:
+def shrink(suite: Suite, result: Result) -> tuple[Result, list[int]]:
     """A run with as few faults as can be found, and their numbers.
 
     Args:
+        suite: of the seed.
         result: of the whole plan; it broke a rule.
 
     Returns:
@@ -23,14 +23,14 @@ def shrink(result: Result) -> tuple[Result, list[int]]:
         ever smaller parts are left out, and stay out when the rule breaks without them.)
     """
     assert result.violation is not None
-    kept = [fault.number for fault in faults.plan(result.seed, HOSTILE_SECONDS)]
+    kept = [fault.number for fault in suite.plan(result.seed)]
     best, runs = result, 0
     size = max(1, len(kept) // 2)
     while runs < RUNS_MAX:
         smaller = False
         for start in range(0, len(kept), size):
             tried = kept[:start] + kept[start + size :]
-            found = simulate(result.seed, keep=tried)
+            found = suite.simulate(result.seed, keep=tried)
             runs += 1
             if found.violation is not None and found.violation.rule == result.violation.rule:
                 best, kept, smaller = found, tried, True
@@ -41,5 +41,5 @@ def shrink(result: Result) -> tuple[Result, list[int]]:
             if size == 1:
                 break
             size = max(1, size // 2)
-    told = simulate(result.seed, keep=kept, notes=True)
+    told = suite.simulate(result.seed, keep=kept, notes=True)
     return replace(best, notes=told.notes), kept

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass, field
+from pathlib import Path
 
 from proof.linearizability import Outcome
 from proof.sim.run import Result
-from proof.table import DEVELOPMENT, today, write_between_marks
+from proof.table import today, write_between_marks
 
-PAGE = DEVELOPMENT / "simulator.md"
 HOUR = 3600.0
 COVERED_FROM = 400
 """From so many seeds on, every fault and every scenario must have come."""
@@ -40,12 +40,12 @@ class Totals:
         if result.violation is not None:
             self.violations.append(result)
 
-    def lacking(self, faults: set[str], scenarios: set[str]) -> list[str]:
+    def lacking(self, expected: set[str]) -> list[str]:
         """Faults and scenarios that never came, where there were seeds enough for all."""
         if self.seeds < COVERED_FROM:
             return []
         came = set(self.faults) | set(self.scenarios)
-        return [f"never came: {name}" for name in sorted((faults | scenarios) - came)]
+        return [f"never came: {name}" for name in sorted(expected - came)]
 
     def progress(self, of: int, seconds: float) -> str:
         """A line while it runs."""
@@ -67,7 +67,7 @@ class Totals:
         )
 
 
-def write_table(commit: str, totals: Totals, seeds: range, seconds: float) -> None:
+def write_table(page: Path, commit: str, totals: Totals, seeds: range, seconds: float) -> None:
     """Put this run in place of the last one's."""
     rows = [
         ("date", today()),
@@ -83,4 +83,4 @@ def write_table(commit: str, totals: Totals, seeds: range, seconds: float) -> No
         ("violations", str(len(totals.violations))),
     ]
     lines = ["| what | how much |", "|---|---|", *(f"| {what} | {much} |" for what, much in rows)]
-    write_between_marks(PAGE, "\n".join(lines))
+    write_between_marks(page, "\n".join(lines))

@@ -35,11 +35,13 @@ def _position(core: Raft) -> tuple[int, ...]:
 class Trial:
     """What faults and scenarios can do with a world."""
 
+    kinds = faults.KINDS
+
     def __init__(self, world: World) -> None:
         self.world = world
         self.crowd = Crowd(world, SESSION)
         self.faults: Counter[str] = Counter()
-        self._spared_until = 0.0
+        self._spared_until = self._hostile_until = 0.0
 
     # --- what can be asked -----------------------------------------------------------------
 
@@ -190,11 +192,12 @@ class Trial:
 
     # --- phases ----------------------------------------------------------------------------
 
-    def suffer(self, plan: Sequence[Fault]) -> None:
+    def suffer(self, plan: Sequence[Fault], seconds: float = HOSTILE_SECONDS) -> None:
         """The hostile phase."""
+        self._hostile_until = self.world.agenda.now + seconds
         for fault in plan:
             self.world.later(fault.at, lambda fault=fault: self._begin(fault))  # type: ignore[misc]
-        self.world.run(HOSTILE_SECONDS)
+        self.world.run(seconds)
 
     def spare(self, seconds: float) -> None:
         """Let no fault begin for some time."""
@@ -206,12 +209,12 @@ class Trial:
         chance = random.Random(f"{self.world.seed} fault {fault.number}")
         self.world.note(f"fault {fault}")
         self.faults[fault.kind] += 1
-        stop = faults.KINDS[fault.kind](self, chance)
+        stop = self.kinds[fault.kind](self, chance)
         if stop is not None:
             self.world.later(fault.seconds, lambda: self._end(fault, stop))
 
     def _end(self, fault: Fault, stop: Callable[[], object]) -> None:
-        if self.world.agenda.now < HOSTILE_SECONDS:
+        if self.world.agenda.now < self._hostile_until:
             self.world.note(f"fault {fault.number} ends")
             stop()
 

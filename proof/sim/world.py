@@ -45,6 +45,8 @@ class World:
         tells: whether ``note`` keeps what happens.
     """
 
+    machine_type = Machine
+
     def __init__(self, seed: int, servers: int, directory: Path, *, tells: bool = False) -> None:
         self.seed = seed
         self.agenda = Agenda()
@@ -74,7 +76,7 @@ class World:
     def add_machine(self, name: str, directory: Path) -> Machine:
         home = directory / name
         home.mkdir(parents=True)
-        self.machines[name] = Machine(self, name, home)
+        self.machines[name] = self.machine_type(self, name, home)
         return self.machines[name]
 
     def chance(self, purpose: str) -> random.Random:
@@ -106,7 +108,7 @@ class World:
             )
             for number, (name, store) in enumerate(stores.items())
         )
-        change = _first_change(members)
+        change = self._first_change(members)
         for each in members:
             self.agenda.running = self.machines[each.name].loop
             stores[each.name].bootstrap(
@@ -119,6 +121,30 @@ class World:
         self.agenda.running = None
         content = self.machines[members[0].name].disk.durable.content
         return Rules(self, Ledger(Reference(content, BOOTSTRAP_INDEX)))
+
+    def _first_change(self, members: tuple[Member, ...]) -> Change:
+        """What is in a zone's database when it has just grown to these members."""
+        name, password = SESSION.split(":")
+        change = bootstrap_change(
+            oneadmin=(name, password),
+            serveradmin_password="serveradmin",
+            zone_endpoint=ENDPOINT,
+            server=members[0],
+            now=1,
+            level=levels.FIRST,  # that it is raised is part of every run
+        )
+        scratch = Reference(b"", 0)
+        for statement in change.statements:
+            scratch.rows(statement.sql, statement.parameters)
+        zone = Zone.load(scratch, LOCAL_ZONE)
+        assert zone is not None
+        for each in members[1:]:
+            zone.add_server(
+                each.server_id,
+                {"NAME": each.name, "ENDPOINT": each.endpoint, "ENDPOINT_PEER": each.peer_endpoint},
+            )
+        last_id = counters.raise_to(counters.ZONE_SERVER, len(members) - 1)
+        return change + Change((zone.update(), last_id))
 
     # --- what can be asked ---------------------------------------------------------------
 
@@ -210,28 +236,3 @@ class World:
         for loop in self.loops:
             loop.bury()
         CURRENT.world = None
-
-
-def _first_change(members: tuple[Member, ...]) -> Change:
-    """What is in a zone's database when it has just grown to these members."""
-    name, password = SESSION.split(":")
-    change = bootstrap_change(
-        oneadmin=(name, password),
-        serveradmin_password="serveradmin",
-        zone_endpoint=ENDPOINT,
-        server=members[0],
-        now=1,
-        level=levels.FIRST,  # that it is raised is part of every run
-    )
-    scratch = Reference(b"", 0)
-    for statement in change.statements:
-        scratch.rows(statement.sql, statement.parameters)
-    zone = Zone.load(scratch, LOCAL_ZONE)
-    assert zone is not None
-    for each in members[1:]:
-        zone.add_server(
-            each.server_id,
-            {"NAME": each.name, "ENDPOINT": each.endpoint, "ENDPOINT_PEER": each.peer_endpoint},
-        )
-    last_id = counters.raise_to(counters.ZONE_SERVER, len(members) - 1)
-    return change + Change((zone.update(), last_id))

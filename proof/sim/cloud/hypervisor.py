@@ -17,6 +17,8 @@ HOME = "/var/lib/one"
 DATASTORES = f"{HOME}/datastores"
 CORES = 4
 MEMORY_KB = 4 << 20
+USED_MEMORY_KB = 3_141_592
+"""A sample in each report, which can be recognized wherever it ends up."""
 
 T = TypeVar("T")
 

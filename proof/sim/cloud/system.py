@@ -12,7 +12,7 @@ from oned.agent.protocol import Bridge, Location, Report, Space
 from oned.agent.system import ImageInfo, Lock, Signal
 from proof.sim.clock import WALL_START
 from proof.sim.cloud.files import DiskImage
-from proof.sim.cloud.hypervisor import CORES, HOME, MEMORY_KB, Hypervisor
+from proof.sim.cloud.hypervisor import CORES, HOME, MEMORY_KB, USED_MEMORY_KB, Hypervisor
 
 STEP_SECONDS = 0.002
 """The longest that a sync, a rename or a removal takes."""
@@ -194,7 +194,7 @@ class SimSystem:
             total_cpu=100 * CORES,
             used_cpu=self.host.chance.randrange(100 * CORES),
             total_memory_kb=MEMORY_KB,
-            used_memory_kb=self.host.chance.randrange(MEMORY_KB),
+            used_memory_kb=USED_MEMORY_KB,
             space=await self.space(datastores),
             attributes={"ARCH": "x86_64", "HOSTNAME": self.host.name, "HYPERVISOR": hypervisor},
             domains=None,

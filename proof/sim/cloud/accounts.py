@@ -1,0 +1,108 @@
+"""What the tables must say after each entry: every total is counted again from the VMs."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+
+from proof.sim.cloud.hypervisor import CORES, MEMORY_KB
+from proof.sim.cloud.tables import Tables, Vm, ids, image_state, number
+
+Findings = Iterator[tuple[str, str]]
+"""Each rule that does not hold, with what was seen."""
+
+_AT_REST = ("RUNNING", "UNKNOWN", "POWEROFF", "PROLOG_FAILURE", "BOOT_FAILURE", "EPILOG_FAILURE")
+
+
+def check(tables: Tables) -> Findings:
+    for rule in (_orders, _quotas, _capacity, _leases, _references):
+        yield from rule(tables)
+
+
+def fits(tables: Tables, host: str, *more: Vm) -> bool:
+    """Whether a host has the capacity for its VMs, and for these."""
+    vms = [*(vm for vm in tables.live_vms if vm.host == host), *more]
+    cpu, memory_mb = sum(vm.cpu for vm in vms), sum(vm.memory_mb for vm in vms)
+    return cpu <= 100 * CORES and memory_mb * 1024 <= MEMORY_KB
+
+
+def _orders(tables: Tables) -> Findings:
+    for vm in tables.vms.values():
+        host, _ = tables.orders.get(f"vm-{vm.oid}", ("", None))
+        if host != vm.host and (host or vm.state not in _AT_REST):
+            yield "a VM that waits has an order", f"{vm} has one for: {host or 'no host'}"
+
+
+def _usage(tables: Tables, owner: str, oid: int) -> Counter[str]:
+    """In hundredths, by section, id and metric."""
+    used: Counter[str] = Counter()
+    for vm in (vm for vm in tables.live_vms if number(vm.xml, owner) == oid):
+        for prefix in ("VM//",) if vm.state == "POWEROFF" else ("VM//", "VM//RUNNING_"):
+            used[f"{prefix}VMS"] += 100
+            used[f"{prefix}CPU"] += vm.cpu
+            used[f"{prefix}MEMORY"] += 100 * vm.memory_mb
+        for disk in vm.disks:
+            used["VM//SYSTEM_DISK_SIZE"] += 100 * int(disk["SIZE"])
+            if "IMAGE_ID" in disk:
+                used[f"IMAGE/{disk['IMAGE_ID']}/RVMS"] += 100
+        for nic in vm.nics:
+            used[f"NETWORK/{nic['NETWORK_ID']}/LEASES"] += 100
+    for image in (image for image in tables.images.values() if number(image, owner) == oid):
+        datastore = f"DATASTORE/{number(image, 'DATASTORE_ID')}"
+        used[f"{datastore}/IMAGES"] += 100
+        used[f"{datastore}/SIZE"] += 100 * number(image, "SIZE")
+    return used
+
+
+def _quotas(tables: Tables) -> Findings:
+    for owner, rows in tables.quotas.items():
+        for oid, quotas in rows.items():
+            shown: Counter[str] = Counter()
+            for item in quotas.iterfind("*/*"):
+                for used in (each for each in item if each.tag.endswith("_USED")):
+                    metric, amount = used.tag.removesuffix("_USED"), float(used.text or "")
+                    shown[f"{item.tag}/{item.findtext('ID', '')}/{metric}"] = round(100 * amount)
+                    # A VM that is terminated while it is off counts as running again.
+                    if 0 <= float(item.findtext(metric, "")) < amount and "RUNNING" not in metric:
+                        yield "quotas are enforced", f"{owner} {oid} uses {amount:g} {metric}"
+            if oid != 0 and shown != (counted := _usage(tables, owner, oid)):
+                wrong = sorted((shown - counted) + (counted - shown))
+                yield "quota usage is the sum over VMs", f"{owner} {oid}: {', '.join(wrong)}"
+
+
+def _capacity(tables: Tables) -> Findings:
+    for host in tables.hosts.values():
+        name = host.findtext("NAME", "")
+        vms = [vm for vm in tables.live_vms if vm.host == name]
+        shown = [number(host, f"HOST_SHARE/{it}") for it in ("CPU_USAGE", "MEM_USAGE")]
+        counted = [sum(vm.cpu for vm in vms), sum(vm.memory_mb for vm in vms) * 1024]
+        if shown != counted or ids(host, "VMS") != {vm.oid for vm in vms}:
+            yield "host usage is the sum over VMs", f"{name} shows {shown}, and has {counted}"
+        if not fits(tables, name):
+            yield "no host is overcommitted", f"{name} has {counted}"
+
+
+def _leases(tables: Tables) -> Findings:
+    nics = [nic for vm in tables.live_vms for nic in vm.nics]
+    for address, count in Counter(nic[key] for nic in nics for key in ("IP", "MAC")).items():
+        if count > 1:
+            yield "leases are unique", f"{count} NICs have {address}"
+    for oid, network in tables.networks.items():
+        pairs = network.findtext("AR_POOL/AR/ALLOCATED", "").split()  # of an index and a VM
+        holders = sorted(map(int, pairs[1::2]))
+        vms = [vm.oid for vm in tables.live_vms for it in vm.nics if it["NETWORK_ID"] == str(oid)]
+        if holders != vms:
+            yield "each lease has its NIC", f"network {oid} has leases of {holders}, not of {vms}"
+
+
+def _references(tables: Tables) -> Findings:
+    users: dict[int, set[int]] = {}
+    for vm in tables.live_vms:
+        for disk in (disk for disk in vm.disks if "IMAGE_ID" in disk):
+            users.setdefault(int(disk["IMAGE_ID"]), set()).add(vm.oid)
+    for oid in sorted(users.keys() | tables.images.keys()):
+        image, vms = tables.images.get(oid), users.get(oid, set())
+        if image is None or ids(image, "VMS") != vms or (vms and image_state(image) == "DELETE"):
+            yield "an image knows its VMs", f"image {oid} is used by {sorted(vms)}"
+        elif number(image, "PERSISTENT") and len(vms) > 1:
+            yield "a persistent image has one VM", f"image {oid} is used by {sorted(vms)}"

@@ -1,0 +1,210 @@
+"""In place of ssh: each connection starts an agent process, which outlives it and its server."""
+
+from __future__ import annotations
+
+import asyncio
+import copy
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from contextvars import Context
+from dataclasses import dataclass
+from typing import Any, TypeVar
+
+from oned.agent.agent import Agent
+from oned.agent.errors import AgentError, Stale
+from oned.agent.protocol import Order, Query, Report, Result, Token
+from oned.drivers.interface import Fenced, Unreachable
+from proof.sim.cloud.hypervisor import Hypervisor
+from proof.sim.cloud.judge import JOB, Job, Judge
+from proof.sim.cloud.system import SimSystem
+from proof.sim.loop import Callback, Loop
+from proof.sim.world import World
+
+SILENT_SECONDS = 10.0
+"""After which a connection is given up, as ``oned.drivers.interface`` says."""
+
+T = TypeVar("T")
+_Reply = Callable[[object], None]
+
+
+@dataclass(slots=True)
+class Route:
+    """The way to a host: the longest delay, and the chances of each message.
+
+    A message that is lost breaks its connection, as it does with TCP.
+    """
+
+    delay_seconds: float = 0.002
+    double: float = 0.0
+    loss: float = 0.0
+    is_cut: bool = False
+
+
+class SimDriver:
+    """The ``Driver`` of all servers; ``connections`` are those whose agent was not killed."""
+
+    def __init__(self, world: World, hosts: Mapping[str, Hypervisor], judge: Judge) -> None:
+        self.world = world
+        self.judge = judge
+        self.routes = {name: Route() for name in hosts}
+        self.connections: list[SimConnection] = []
+        self._hosts = hosts
+
+    async def prepare(self) -> None:
+        pass
+
+    async def connect(self, host: str, token: Token) -> SimConnection:
+        if host not in self._hosts or not self._hosts[host].is_up or self.routes[host].is_cut:
+            await asyncio.sleep(0.1)
+            raise Unreachable(f"ssh: connect to host {host}: No route to host")
+        connection = SimConnection(self, self._hosts[host], token)
+        self.connections.append(connection)
+        await connection.open()
+        return connection
+
+    def heal(self) -> None:
+        self.routes = {name: Route() for name in self._hosts}
+        for connection in self.connections:
+            connection.agent_loop.resume()
+
+    def to(self, host: Hypervisor) -> list[SimConnection]:
+        return [connection for connection in self.connections if connection.host is host]
+
+
+class SimConnection:
+    """A ``Connection`` of the running server, and the agent at its other end on ``agent_loop``."""
+
+    def __init__(self, driver: SimDriver, host: Hypervisor, token: Token) -> None:
+        server_loop = asyncio.get_running_loop()
+        assert isinstance(server_loop, Loop)
+        self.host = host
+        self.agent_loop = driver.world.clients.new_loop()
+        self._server_loop = server_loop
+        self._driver = driver
+        self._agenda = driver.world.agenda
+        self._chance = driver.world.chance("connections")
+        self._token = token
+        self._system = SimSystem(host)
+        self._agent = Agent(self._system, token)
+        self._inboxes: list[asyncio.Queue[Any]] = []
+        self._is_silent = self._is_closed = False
+
+    @property
+    def _route(self) -> Route:
+        return self._driver.routes[self.host.name]
+
+    # --- what can happen to it ---------------------------------------------------------
+
+    def fall_silent(self, noticed_seconds: float = SILENT_SECONDS) -> None:
+        """Nothing passes any more, and the server notices that after some time."""
+        self._is_silent = True
+        self._server_loop.call_later(noticed_seconds, self.close)
+
+    def kill_agent(self, noticed_seconds: float = 0.001) -> None:
+        self._driver.connections.remove(self)
+        self.agent_loop.kill()
+        self.host.release_locks(self._system)
+        self.fall_silent(noticed_seconds)
+
+    # --- what a server calls -----------------------------------------------------------
+
+    async def open(self) -> None:
+        async def accept() -> None:
+            await self._agent.accept()
+            self._driver.judge.accepted(self.host, self._token)
+
+        await self._call(accept)
+
+    async def run(self, order: Order, progress: Callable[[str], None]) -> Result:
+        judge, order = self._driver.judge, copy.deepcopy(order)
+
+        def show(line: str) -> None:
+            self._send(self._server_loop, lambda: progress(line))
+
+        async def work() -> Result:
+            JOB.set(Job(order, self._token))
+            result = await self._agent.run(order, show)
+            judge.answered(self.host, order, result)
+            return result.copy()
+
+        judge.sent(order)
+        return await self._call(work)
+
+    async def ask(self, query: Query) -> Result:
+        return await self._call(lambda: self._agent.ask(query))
+
+    async def reports(
+        self, *, hypervisor: str, datastores: str, interval_seconds: float
+    ) -> AsyncIterator[Report]:
+        async def watch(reply: _Reply) -> None:
+            async for report in self._agent.reports(
+                hypervisor=hypervisor, datastores=datastores, interval_seconds=interval_seconds
+            ):
+                if self._is_silent or self._server_loop.dead:
+                    return
+                reply(report)
+
+        inbox = self._request(watch, copies=1)
+        while True:
+            yield await _receive(inbox)
+
+    def close(self) -> None:
+        self._is_silent = self._is_closed = True
+        while self._inboxes:
+            self._inboxes.pop().put_nowait(Unreachable(f"Connection to {self.host.name} closed"))
+
+    # --- messages ----------------------------------------------------------------------
+
+    async def _call(self, work: Callable[[], Awaitable[T]]) -> T:
+        async def serve(reply: _Reply) -> None:
+            reply(await work())
+
+        copies = 2 if self._chance.random() < self._route.double else 1
+        answer: T = await _receive(self._request(serve, copies))
+        return answer
+
+    def _request(
+        self, serve: Callable[[_Reply], Awaitable[None]], copies: int
+    ) -> asyncio.Queue[Any]:
+        """Have the agent run ``serve``. Its replies keep their order, and may overtake others."""
+        inbox: asyncio.Queue[Any] = asyncio.Queue()
+        self._inboxes.append(inbox)
+        if self._is_closed:
+            self.close()
+        last_arrival = 0.0
+
+        def reply(value: object) -> None:
+            nonlocal last_arrival
+            last_arrival = self._send(
+                self._server_loop, lambda: inbox.put_nowait(value), last_arrival
+            )
+
+        async def answer() -> None:
+            try:
+                await serve(reply)
+            except AgentError as error:
+                reply((Fenced if isinstance(error, Stale) else Unreachable)(str(error)))
+
+        def begin() -> None:
+            # Any other exception reaches the loop, where it breaks a rule.
+            self.agent_loop.create_task(answer()).add_done_callback(asyncio.Task.result)
+
+        for _ in range(copies):
+            self._send(self.agent_loop, begin)
+        return inbox
+
+    def _send(self, to: Loop, arrive: Callable[[], None], not_before: float = 0.0) -> float:
+        """When it arrives, even if the connection is closed by then."""
+        delay = self._route.delay_seconds * self._chance.random() ** 2
+        at = max(self._agenda.now + delay, not_before)
+        if self._chance.random() < self._route.loss:
+            self.fall_silent(delay)
+        if not self._is_silent:
+            self._agenda.at(at, to, Callback(arrive, context=Context()))
+        return at
+
+
+async def _receive(inbox: asyncio.Queue[Any]) -> Any:
+    value = await inbox.get()
+    if isinstance(value, Unreachable):
+        raise value
+    return value

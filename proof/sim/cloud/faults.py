@@ -1,0 +1,160 @@
+"""What happens to hosts, guests and connections. Each fault excuses only what it explains."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from proof.sim import faults
+from proof.sim.cloud.hypervisor import HOME, Domain, Hypervisor
+from proof.sim.cloud.storage import STORAGE_HOST
+from proof.sim.cloud.world import CloudWorld
+from proof.sim.faults import Begin, Stop
+
+if TYPE_CHECKING:
+    from proof.sim.trial import Trial
+
+HostFault = Callable[[CloudWorld, Hypervisor], Stop | None]
+
+RESET_SECONDS = 1.0
+"""After a power failure, until servers notice that their connections are gone."""
+
+_AT_MOST_ONCE = ("boot", "reboot", "reset")
+"""These may leave no trace, so one that is interrupted on its host is not repeated."""
+
+
+def _excuse_open(world: CloudWorld, host: Hypervisor, *actions: str) -> None:
+    for name, order in world.judge.tables.orders.values():
+        if name == host.name and order["work"]["action"] in actions:
+            world.judge.excuse(order)
+
+
+def _stop_guest(world: CloudWorld, host: Hypervisor, domain: Domain) -> None:
+    world.judge.requests[world.judge.vm_in(domain).name].excused.add("POWEROFF")
+    host.stop(domain)
+
+
+def kill_agents(world: CloudWorld, host: Hypervisor, noticed_seconds: float = 0.001) -> None:
+    _excuse_open(world, host, *_AT_MOST_ONCE)
+    for connection in world.driver.to(host):
+        connection.kill_agent(noticed_seconds)
+
+
+def stall_agents(world: CloudWorld, host: Hypervisor) -> Stop:
+    """Those that run now stand still, with their locks."""
+    loops = [connection.agent_loop for connection in world.driver.to(host)]
+    for loop in loops:
+        loop.pause()
+
+    def resume() -> None:
+        for loop in loops:
+            loop.resume()
+
+    return resume
+
+
+def lose_power(world: CloudWorld, host: Hypervisor) -> Stop:
+    kill_agents(world, host, RESET_SECONDS)
+    for domain in list(host.domains.values()):
+        _stop_guest(world, host, domain)
+    host.lose_power()
+    return lambda: setattr(host, "is_up", True)
+
+
+def lose_journal(world: CloudWorld, host: Hypervisor) -> Stop:
+    """The host is installed again, and keeps only its datastores."""
+    judge, start = world.judge, lose_power(world, host)
+    host.files.remove(f"{HOME}/journal")
+    host.files.sync(HOME)
+    world.reinstalled.add(host.name)
+    judge.tokens.pop(host.name, None)
+    judge.results[host.name].clear()
+    _excuse_open(world, host, "import")
+    for vm in judge.tables.live_vms:
+        if vm.host == host.name:
+            judge.requests[vm.name].excused.update(("BOOT_FAILURE", "POWEROFF"))
+    return start
+
+
+def guest_stops(world: CloudWorld, host: Hypervisor) -> None:
+    if host.domains:
+        _stop_guest(world, host, host.chance.choice(list(host.domains.values())))
+
+
+def _libvirt_down(world: CloudWorld, host: Hypervisor) -> Stop | None:
+    _excuse_open(world, host, *_AT_MOST_ONCE)
+    return _health("libvirt_is_down", True)(world, host)
+
+
+def foreign_directory(world: CloudWorld, host: Hypervisor) -> None:
+    """It has the id that the next VM gets."""
+    if host.name != STORAGE_HOST:
+        world.judge.storage.add_foreign_directory(host, len(world.judge.tables.vms))
+
+
+def _hang(world: CloudWorld, host: Hypervisor) -> None:
+    for connection in world.driver.to(host):
+        connection.fall_silent()
+
+
+def _cut(world: CloudWorld, host: Hypervisor) -> Stop | None:
+    for connection in world.driver.to(host):
+        connection.fall_silent(0.001)
+    return _route("is_cut", True)(world, host)
+
+
+def _set(settings: object, name: str, value: float) -> Stop:
+    setattr(settings, name, value)
+    return lambda: setattr(settings, name, getattr(type(settings)(), name))
+
+
+def _health(name: str, value: float) -> HostFault:
+    return lambda _world, host: _set(host.health, name, value)
+
+
+def _route(name: str, value: float) -> HostFault:
+    return lambda world, host: _set(world.driver.routes[host.name], name, value)
+
+
+def _on_some_host(fault: HostFault) -> Begin:
+    """Mostly on one that has an open order."""
+
+    def begin(trial: Trial, chance: random.Random) -> Stop | None:
+        world = trial.world
+        assert isinstance(world, CloudWorld)
+        busy = [host for host, _ in world.judge.tables.orders.values()]
+        name = chance.choice([*world.hosts, *busy, *busy])
+        world.note(f"on {name}")
+        return fault(world, world.hosts[name])
+
+    return begin
+
+
+_OF_HOSTS: dict[str, HostFault] = {
+    "agent-killed": kill_agents,
+    "agent-stalled": stall_agents,
+    "power-lost": lose_power,
+    "journal-lost": lose_journal,
+    "libvirt-down": _libvirt_down,
+    "guest-stops": guest_stops,
+    "guest-ignores-shutdown": _health("shutdown_seconds", 1000.0),
+    "foreign-directory": foreign_directory,
+    "slow-copies": _health("copy_seconds", 3.0),
+    "slow-starts": _health("start_seconds", 2.0),
+    "failing-copies": _health("copies_fail", True),
+    "failing-starts": _health("starts_fail", True),
+    "host-cut-off": _cut,
+    "hanging-connection": _hang,
+    "late-messages": _route("delay_seconds", 2.0),
+    "doubled-messages": _route("double", 0.7),
+    "lost-messages": _route("loss", 0.3),
+}
+_OF_SERVERS = (
+    *("crash", "kill", "stop", "pause", "power-cut"),
+    *("isolate", "one-way", "transfer", "slow-disk", "full-disk", "clock-step"),
+)
+KINDS: dict[str, Begin] = {
+    **{name: faults.KINDS[name] for name in _OF_SERVERS},
+    **{name: _on_some_host(fault) for name, fault in _OF_HOSTS.items()},
+}

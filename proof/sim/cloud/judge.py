@@ -1,0 +1,260 @@
+"""Applies the rules of VMs after each committed entry and each change on a host.
+
+It reads the reference tables, the hosts' files and libvirt, and never a server or a journal.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Mapping
+from contextvars import ContextVar
+from dataclasses import dataclass
+
+from typing_extensions import override
+
+from oned.agent.protocol import Order, Result, Token
+from proof.sim.cloud import accounts
+from proof.sim.cloud.accounts import Findings
+from proof.sim.cloud.hypervisor import DATASTORES, USED_MEMORY_KB, Domain, Hypervisor, Observer
+from proof.sim.cloud.requests import REBOOTS, STARTS, Requests
+from proof.sim.cloud.storage import FINAL_NAME, Storage
+from proof.sim.cloud.tables import Tables, Vm, image_state
+from proof.sim.world import World
+
+STEPS_AFTER_CHECK = 4
+"""An agent checks its token, notes what it will do (three steps), and does it. A later token that
+arrives in between does not stop it: the new leader's agent waits for the VM's lock instead."""
+
+_SAMPLE = re.compile(rb"\b%d\b" % USED_MEMORY_KB)
+_FAILURE_STATES = {
+    "prepare": ("PROLOG_FAILURE",),
+    "boot": ("BOOT_FAILURE", "POWEROFF"),
+    "shutdown": ("RUNNING",),
+    "save": ("EPILOG_FAILURE",),
+}
+
+
+@dataclass(slots=True)
+class Job:
+    """One agent's work on an order; ``stale_steps`` were taken after its token was replaced."""
+
+    order: Order
+    token: Token
+    stale_steps: int = 0
+
+
+JOB: ContextVar[Job] = ContextVar("job")
+
+
+def _rank(token: Token) -> tuple[int, int]:
+    return token["history"].count("."), token["term"]
+
+
+class Judge(Observer):
+    """The judge of one world's VMs.
+
+    Attributes:
+        requests: by the name of the VM.
+        orders: all that were ever committed, by id: the key of its row, its host, and itself.
+        tokens: the highest that each host has confirmed.
+        results: what each host has answered, by the id of the order.
+        boundaries: each moment so far between two steps of an operation.
+    """
+
+    def __init__(self, world: World, hosts: Mapping[str, Hypervisor]) -> None:
+        self._world = world
+        self._hosts = hosts
+        self._broken = world.rules.broken
+        self.tables = Tables(world.rules.ledger.reference)
+        self.requests: dict[str, Requests] = defaultdict(Requests)
+        self.storage = Storage(hosts, self.requests)
+        self.orders: dict[str, tuple[str, str, Order]] = {}
+        self.tokens: dict[str, Token] = {}
+        self.results: dict[str, dict[str, Result]] = defaultdict(dict)
+        self.boundaries: list[str] = []
+        self._failed_images: set[str] = set()
+        self._starts: Counter[int] = Counter()
+        self._reboots: Counter[int] = Counter()
+
+    def require(self, findings: Findings) -> None:
+        for rule, text in findings:
+            self._broken(rule, text)
+
+    def vm_of(self, order: Order) -> Vm | None:
+        kind, _, oid = self.orders[order["id"]][0].partition("-")
+        return self.tables.vms[int(oid)] if kind == "vm" else None
+
+    def vm_in(self, domain: Domain) -> Vm:
+        return self.tables.vms[int(domain.name.removeprefix("one-"))]
+
+    def excuse(self, order: Order) -> None:
+        """Its host has really failed, so it may end in its failure state."""
+        if vm := self.vm_of(order):
+            self.requests[vm.name].excused.update(_FAILURE_STATES.get(order["work"]["action"], ()))
+            self.requests[vm.name].is_reboot_due = False
+        else:
+            self._failed_images.add(self.orders[order["id"]][0])
+
+    # --- what servers and agents say ---------------------------------------------------
+
+    def committed(self, entry: bytes) -> None:
+        if _SAMPLE.search(entry):
+            self._broken("samples stay out of the log", "an entry has a host's used memory")
+        before, self.tables = self.tables, Tables(self._world.rules.ledger.reference)
+        self.boundaries.append("an entry is committed")
+        for oid, vm in self.tables.vms.items():
+            if oid not in before.vms or before.vms[oid].state != vm.state:
+                self._world.note(str(vm))
+        for name, (host, order) in self.tables.orders.items():
+            if host not in self._hosts:
+                self._broken("files are on hosts", f"{name} has an order for {host}")
+            if self.orders.setdefault(order["id"], (name, host, order)) != (name, host, order):
+                self._broken("each order has its own id", order["id"])
+        self.require(accounts.check(self.tables))
+        self.require(self._domains())
+        self.require(self.storage.check(self.tables))
+
+    def sent(self, order: Order) -> None:
+        self.boundaries.append(f"{order['work']['action']} is sent")
+        if order["id"] not in self.orders:
+            self._broken("an order is committed before it is sent", order["id"])
+
+    def accepted(self, host: Hypervisor, token: Token) -> None:
+        if self._is_stale(host, token):
+            self._broken("a host rejects lower tokens", f"{host.name} accepts {token}")
+        self.tokens[host.name] = token
+
+    def answered(self, host: Hypervisor, order: Order, result: Result) -> None:
+        self.boundaries.append(f"{order['work']['action']} is answered")
+        self._world.note(f"{host.name}: {order['work']['action']} {order['subject']}: {result}")
+        first = self.results[host.name].setdefault(order["id"], result)
+        # A journal keeps only the latest orders of each subject.
+        if result != first and result["outcome"] != "cancelled":
+            self._broken("a repeated order gets the first result", f"{first}, then {result}")
+
+    def _is_stale(self, host: Hypervisor, token: Token) -> bool:
+        return _rank(token) < _rank(self.tokens.get(host.name, token))
+
+    # --- what happens on hosts ---------------------------------------------------------
+
+    @override
+    def step(self, host: Hypervisor, what: str) -> None:
+        if job := JOB.get(None):
+            job.stale_steps += self._is_stale(host, job.token)
+            self.boundaries.append(f"{host.name} is about to {what}")
+
+    @override
+    def acts(self, host: Hypervisor, verb: str, target: str) -> None:
+        if target and not FINAL_NAME.fullmatch(target):
+            return
+        job = JOB.get()
+        action, vm = job.order["work"]["action"], self.vm_of(job.order)
+        what = f"{host.name}: {verb} {target} for {action} of {job.order['subject']}"
+        is_context = target and action == "boot"  # each boot writes that CD again
+        if job.stale_steps > STEPS_AFTER_CHECK and not is_context:
+            self._broken("no effect under a stale token", what)
+        if self._is_over(host, job.order):
+            self._broken("no effect after an order has ended", what)
+        if vm and verb in ("reboot", "reset"):
+            self.requests[vm.name].is_reboot_due = False
+            self._reboots[vm.oid] += 1
+            if self._reboots[vm.oid] > self.requests[vm.name].count(*REBOOTS):
+                self._broken("no VM reboots more often than requested", str(vm))
+
+    def _is_over(self, host: Hypervisor, order: Order) -> bool:
+        """Whether the host has answered it or a later one, or the zone waits for neither."""
+        name, vm = self.orders[order["id"]][0], self.vm_of(order)
+        if name not in self.tables.orders and not (vm and self.requests[vm.name].is_forgotten):
+            return True
+        later = list(self.orders)[list(self.orders).index(order["id"]) :]
+        return any(self.orders[it][0] == name and it in self.results[host.name] for it in later)
+
+    @override
+    def changed(self, path: str) -> None:
+        if path.startswith(DATASTORES):
+            self.require(self.storage.check(self.tables))
+
+    @override
+    def started(self, host: Hypervisor, domain: Domain) -> None:
+        vm = self.vm_in(domain)
+        self._world.note(f"{domain.name} starts on {host.name}")
+        self._starts[vm.oid] += 1
+        if self._starts[vm.oid] > self.requests[vm.name].count(*STARTS):
+            self._broken("no VM starts more often than requested", str(vm))
+        self.require(self._domains())
+        self._guest_writes(domain)
+
+    @override
+    def stopped(self, domain: Domain) -> None:
+        self._world.note(f"{domain.name} stops")
+        self._guest_writes(domain)
+
+    @override
+    def failed(self) -> None:
+        self.excuse(JOB.get().order)
+
+    def _guest_writes(self, domain: Domain) -> None:
+        self.storage.guest_writes(self.vm_in(domain), domain)
+        self.require(self.storage.check(self.tables))
+
+    def _running(self) -> list[tuple[Vm, str]]:
+        hosts = self._hosts.values()
+        return [(self.vm_in(it), host.name) for host in hosts for it in host.domains.values()]
+
+    def _domains(self) -> Findings:
+        running = self._running()
+        for vm, host in running:
+            if sum(other is vm for other, _ in running) > 1:
+                yield "no VM runs twice", str(vm)
+            is_off = vm.host != host or vm.state in ("POWEROFF", "BOOT_FAILURE")
+            if is_off and not self.requests[vm.name].is_forgotten:
+                yield "a VM runs only where the tables say", f"{vm} runs on {host}"
+
+    # --- what must be true when the faults have ended ------------------------------------
+
+    def unfinished(self) -> Findings:
+        """What is still to happen."""
+        tables = self.tables
+        for name, (host, order) in tables.orders.items():
+            yield "every order finishes", f"{order['work']['action']} of {name} on {host}"
+        names = [host.findtext("NAME", "") for host in tables.hosts.values()]
+        for name, row in zip(names, tables.hosts.values(), strict=True):
+            if row.findtext("STATE") != "2":
+                yield "a healthy host is monitored", f"{name}: {row.findtext('TEMPLATE/ERROR')}"
+        running = {vm.oid for vm, _ in self._running()}
+        for vm in tables.live_vms:
+            if vm.state == "UNKNOWN" or (vm.state == "RUNNING" and vm.oid not in running):
+                yield "monitoring finds the true state", str(vm)
+            elif vm.state == "CLONING":
+                yield "a VM that fits is placed", str(vm)
+            elif vm.state == "PENDING":
+                if any(accounts.fits(tables, name, vm) for name in names):
+                    yield "a VM that fits is placed", str(vm)
+                if not vm.xml.findtext("USER_TEMPLATE/SCHED_MESSAGE"):
+                    yield "a pending VM says why", str(vm)
+
+    def outcome(self, vm: Vm) -> Findings:
+        """Of a VM without an open order, while no call for it is under way."""
+        requests = self.requests[vm.name]
+        if vm.state == "CLONING_FAILURE":
+            is_right = any(image_state(it) == "ERROR" for it in self.tables.images_of(vm))
+        else:
+            is_waiting = vm.state in ("PENDING", "UNKNOWN")
+            is_right = vm.state == "CLONING" or requests.allows(
+                "RUNNING" if is_waiting else vm.state
+            )
+        if not is_right or (requests.is_reboot_due and not requests.excused):
+            error = vm.xml.findtext("USER_TEMPLATE/ERROR", "")
+            yield "a VM reaches its desired state", f"{vm} after {requests.calls} {error}"
+
+    def outcomes(self) -> Findings:
+        for name, requests in self.requests.items():
+            if vm := self.tables.vm_named(name):
+                yield from self.outcome(vm)
+            elif requests.goal:
+                yield "a VM reaches its desired state", f"{name} does not exist"
+        for oid, image in self.tables.images.items():
+            is_created = image.findtext("FORMAT") or f"image-{oid}" in self._failed_images
+            if not is_created or image_state(image).startswith(("LOCKED", "DELETE", "CLONE")):
+                yield "an image reaches its desired state", f"image {oid}: {image_state(image)}"

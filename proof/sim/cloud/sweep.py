@@ -1,0 +1,150 @@
+"""``python -m proof.sim.cloud.sweep``: each fault at each boundary of each operation.
+
+A boundary is the moment after a leader has written or committed an entry, after an order or its
+result was sent, and before each step of an agent. They are counted as the operation runs.
+"""
+
+from __future__ import annotations
+
+import argparse
+import itertools
+import os
+import sys
+import time
+import zlib
+from collections import Counter
+from collections.abc import Callable
+from functools import partial
+
+from proof.linearizability import Outcome
+from proof.sim.cloud import faults
+from proof.sim.cloud.operations import OPERATIONS, perform
+from proof.sim.cloud.trial import FINISH_SECONDS, CloudTrial, run_cloud
+from proof.sim.liveness import ELECTED
+from proof.sim.run import Result, in_parallel
+from proof.table import DEVELOPMENT, current_commit, today, write_between_marks
+
+PAGE = DEVELOPMENT / "simulator-sweep.md"
+COMMAND = "python -m proof.sim.cloud.sweep"
+TAKEOVER_SECONDS = 0.1
+"""For a new leader to connect to hosts, and to send their orders."""
+
+_Fault = Callable[[CloudTrial], None]
+
+
+def _of_leader(fault: _Fault) -> _Fault:
+    """Agents wait at the boundary, so that the next leader finds them there and not finished."""
+
+    def begin(trial: CloudTrial) -> None:
+        world, former = trial.world, trial.leader()
+        for host in world.hosts.values():
+            faults.stall_agents(world, host)
+        fault(trial)
+        trial.wait(
+            2 * ELECTED,
+            lambda: trial.has_leader() and trial.leader() is not former,
+            "a leader is elected",
+        )
+        world.run(TAKEOVER_SECONDS)
+
+    return begin
+
+
+def _of_hosts(fault: faults.HostFault) -> _Fault:
+    def begin(trial: CloudTrial) -> None:
+        for host in trial.world.hosts.values():
+            fault(trial.world, host)
+
+    return begin
+
+
+FAULTS = {
+    "leader-killed": _of_leader(lambda trial: trial.leader().crash(power_lost=True)),
+    "leader-cut-off": _of_leader(lambda trial: trial.isolate(trial.leader())),
+    "leader-paused": _of_leader(lambda trial: trial.leader().pause()),
+    "agent-killed": _of_hosts(faults.kill_agents),
+    "power-lost": _of_hosts(faults.lose_power),
+    "journal-lost": _of_hosts(faults.lose_journal),
+}
+SERIES = tuple(f"{operation}/{fault}" for operation in OPERATIONS for fault in FAULTS)
+
+
+def simulate(series: str, boundary: int, *, verbose: bool = False) -> Result:
+    """One run of one of ``SERIES``. It has no fault if the operation ends before that boundary."""
+    name, fault = series.split("/")
+
+    def live(trial: CloudTrial) -> None:
+        world, operation = trial.world, OPERATIONS[name]
+        for word in operation.before.split():
+            trial.begin(perform(trial, word))
+            trial.come_to_rest()
+        passed = world.judge.boundaries
+        passed.clear()
+        trial.begin(perform(trial, operation.calls))
+        world.run(FINISH_SECONDS, lambda: len(passed) > boundary or trial.is_at_rest())
+        if trial.users.outcomes[Outcome.FAILED]:
+            world.rules.broken("a healed zone takes writes", f"a call of {name} was refused")
+        if len(passed) > boundary:
+            world.note(f"{fault} when {passed[boundary]}")
+            trial.faults[fault] += 1
+            FAULTS[fault](trial)
+
+    # One seed for a series: its runs are the same up to their faults, so no boundary is skipped.
+    return run_cloud(zlib.crc32(series.encode()), live, verbose=verbose)
+
+
+def _sweep(every: int, series: str) -> tuple[str, int, str]:
+    """The series, how many runs had the fault, and the first violation."""
+    for runs in itertools.count():
+        boundary = zlib.crc32(series.encode()) % every + runs * every
+        result = simulate(series, boundary)
+        if result.violation is not None:
+            return series, runs, f"{result.violation}\nagain: {COMMAND} {series} --at {boundary}"
+        if not result.faults:
+            break
+    return series, runs, ""
+
+
+def main() -> int:
+    """Run the command; 1 when a rule was broken."""
+    parser = argparse.ArgumentParser(prog=COMMAND, description=__doc__)
+    parser.add_argument("only", nargs="*", help="OPERATION, FAULT or OPERATION/FAULT; default: all")
+    parser.add_argument("--every", type=int, default=1, help="a sample: one boundary in so many")
+    parser.add_argument("--at", type=int, help="with OPERATION/FAULT: trace this boundary's run")
+    parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="processes")
+    parser.add_argument("--write-table", action="store_true", help="into docs/development")
+    given = parser.parse_args()
+    chosen = [it for it in SERIES if not given.only or {it, *it.split("/")} & set(given.only)]
+    if not chosen or (given.at is not None and len(chosen) > 1):
+        parser.error(f"name OPERATION/FAULT of: {', '.join(OPERATIONS)} / {', '.join(FAULTS)}")
+    if given.write_table and (given.only or given.every > 1):
+        parser.error("--write-table takes the whole sweep")
+    if given.at is not None:
+        result = simulate(chosen[0], given.at, verbose=True)
+        print("\n".join([*result.notes, str(result.violation or "pass")]))
+        return 1 if result.violation else 0
+    commit, started, violations = current_commit(), time.monotonic(), 0
+    runs: Counter[str] = Counter()
+    for series, count, violation in in_parallel(partial(_sweep, given.every), chosen, given.jobs):
+        runs[series] = count
+        violations += bool(violation)
+        print(f"{series}: {violation or f'{count} boundaries'}", flush=True)
+    summary = (
+        f"sweep: {runs.total():,} runs with a fault in {time.monotonic() - started:.0f} s,"
+        f" {violations} violations: {'FAIL' if violations else 'pass'}"
+    )
+    print(summary)
+    if given.write_table:
+        _write_table(f"{today()}, commit {commit}. {summary}", runs)
+    return 1 if violations else 0
+
+
+def _write_table(summary: str, runs: Counter[str]) -> None:
+    rows = [["operation", *FAULTS], ["---"] * (len(FAULTS) + 1)]
+    rows += [[name, *(str(runs[f"{name}/{fault}"]) for fault in FAULTS)] for name in OPERATIONS]
+    lines = [f"| {' | '.join(row)} |" for row in rows]
+    write_between_marks(PAGE, "\n".join([summary, "", *lines]))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

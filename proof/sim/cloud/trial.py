@@ -1,0 +1,123 @@
+"""How each run with VMs begins and ends."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Callable, Coroutine
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any
+
+from typing_extensions import override
+
+from oned.agent.protocol import Token
+from oned.drivers.interface import Fenced
+from proof.sim.cloud import faults
+from proof.sim.cloud.hypervisor import Health, Hypervisor
+from proof.sim.cloud.users import Users
+from proof.sim.cloud.world import CloudWorld
+from proof.sim.run import Result, run_world
+from proof.sim.trial import CONVERGE_SECONDS, Trial
+
+FINISH_SECONDS = 25.0
+"""For a hanging connection, the pause before the next one, and the work. Less than the default
+interval of reports, so that the next report does not hide a change that was missed."""
+
+LOOK_SECONDS = 0.1
+
+
+class CloudTrial(Trial):
+    """A trial with hosts and users."""
+
+    world: CloudWorld
+    kinds = faults.KINDS
+
+    def __init__(self, world: CloudWorld) -> None:
+        super().__init__(world)
+        self.users = Users(world)
+        self._tasks: list[asyncio.Task[Any]] = []
+
+    def begin(self, work: Coroutine[Any, Any, object]) -> None:
+        self._tasks.append(self.world.outside.create_task(work))
+        self._tasks[-1].add_done_callback(asyncio.Task.result)  # an exception breaks a rule
+
+    def complete(self, work: Coroutine[Any, Any, object]) -> None:
+        self.begin(work)
+        self.wait(FINISH_SECONDS, self._tasks[-1].done, "a call is answered")
+        self._tasks[-1].result()
+
+    def set_up(self) -> None:
+        """The hosts have served this zone before it was restored, in a higher term."""
+        for name in self.world.hosts:
+            self.complete(self.world.driver.connect(name, self.world.former_token))
+        self.wait(CONVERGE_SECONDS, lambda: self.world.is_upgraded, "a leader is elected")
+        self.complete(self.users.set_up())
+        self.come_to_rest()
+
+    def is_at_rest(self) -> bool:
+        return all(task.done() for task in self._tasks) and not any(self.world.judge.unfinished())
+
+    def come_to_rest(self) -> None:
+        """All calls and orders finish, and each VM is where it was asked to be."""
+        world, end = self.world, self.world.agenda.now + FINISH_SECONDS
+        while not (self.is_at_rest() and self._has_committed_all()):
+            if world.agenda.now > end:
+                world.judge.require(world.judge.unfinished())
+                world.rules.broken("a healed zone comes to rest", self.describe())
+            world.run(LOOK_SECONDS)
+        world.judge.require(world.judge.outcomes())
+
+    def _has_committed_all(self) -> bool:
+        node = self.leader().node if self.has_leader() else None
+        return node is not None and node.core.applied == node.core.log.last_index
+
+    @override
+    def heal(self) -> None:
+        super().heal()
+        self.world.driver.heal()
+        for host in self.world.hosts.values():
+            host.is_up, host.health = True, Health()
+
+    def finish(self) -> None:
+        self.heal()
+        self.come_to_rest()
+        for machine in self.world.machines.values():
+            machine.pause()
+        for host in self.world.hosts.values():
+            if host.name not in self.world.reinstalled:
+                faults.lose_power(self.world, host)()
+                self.complete(self._repeat_everything(host))
+
+    async def _repeat_everything(self, host: Hypervisor) -> None:
+        """After a power failure, former leaders and all former orders arrive once more."""
+        world, judge = self.world, self.world.judge
+        token = judge.tokens[host.name]
+        for former in (world.former_token, Token(history=token["history"], term=token["term"] - 1)):
+            with suppress(Fenced):
+                await world.driver.connect(host.name, former)
+        connection = await world.driver.connect(host.name, token)
+        for _, name, order in list(judge.orders.values()):
+            vm = judge.vm_of(order)
+            if name == host.name and not (vm and judge.requests[vm.name].is_forgotten):
+                await connection.run(order, lambda _line: None)
+
+
+def run_cloud(
+    seed: int, live: Callable[[CloudTrial], None], *, notes: bool = False, verbose: bool = False
+) -> Result:
+    """Set a zone up, have it go through ``live``, heal it, and judge it."""
+
+    def whole(trial: CloudTrial) -> None:
+        trial.set_up()
+        live(trial)
+        trial.finish()
+
+    trial, result = run_world(
+        seed,
+        lambda directory: CloudTrial(CloudWorld(seed, directory, tells=notes or verbose)),
+        whole,
+        verbose=verbose,
+    )
+    accepted = tuple(trial.users.accepted.elements())
+    return replace(result, calls=Counter(trial.users.outcomes), scenarios=accepted)

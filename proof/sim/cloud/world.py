@@ -1,0 +1,97 @@
+"""Three servers with the shipped controller, two hypervisors and a storage host."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+from typing_extensions import override
+
+from oned.agent.protocol import Token
+from oned.api.dispatcher import Dispatcher
+from oned.controller import FOLLOWED, Controller
+from oned.node import Node, Observers, Settings
+from oned.raft.timing import Options
+from oned.raft.types import Member
+from oned.resources.catalogue import LATEST
+from oned.state import history, orders
+from oned.state.entry import Change
+from proof.sim.cloud.driver import SimDriver
+from proof.sim.cloud.files import DiskImage
+from proof.sim.cloud.hypervisor import Hypervisor
+from proof.sim.cloud.judge import Judge
+from proof.sim.cloud.storage import STORAGE_HOST
+from proof.sim.ledger import Reference
+from proof.sim.machine import CONFIG, Machine
+from proof.sim.world import World
+
+SERVERS = 3
+HYPERVISORS = ("kvm-0", "kvm-1")
+UPLOAD = "/var/tmp/linux.qcow2"
+"""A user's file on the storage host."""
+
+
+class FrontEnd(Machine):
+    """A server whose controller is wired as in ``oned.daemon``."""
+
+    world: CloudWorld
+    config = replace(CONFIG, shutdown_timeout_seconds=5)
+
+    @override
+    def _release(self) -> type[Options]:
+        return Options
+
+    @override
+    def _settings(self) -> Settings:
+        """The other seeds test purges and digests; here they would only take time."""
+        return replace(super()._settings(), purge_interval=5.0, digest_pass_seconds=3600.0)
+
+    @override
+    def _observers(self) -> Observers:
+        return Observers(followed=FOLLOWED)
+
+    @override
+    def _wire(self, node: Node, dispatcher: Dispatcher) -> None:
+        controller = Controller(dispatcher.changes, {orders.SSH: self.world.driver})
+        node.observers.leading = controller.leading
+        node.observers.following = controller.following
+        node.observers.changed = controller.changed
+
+    @override
+    def appended(self) -> None:
+        if self.world.leader() is self:
+            self.world.judge.boundaries.append("the leader has written an entry")
+
+
+class CloudWorld(World):
+    """A zone that was restored from a backup, so that its hosts have seen another history.
+
+    Attributes:
+        former_token: of its last leader before that.
+        reinstalled: the hosts that have lost their journal.
+    """
+
+    machine_type = FrontEnd
+
+    def __init__(self, seed: int, directory: Path, *, tells: bool = False) -> None:
+        super().__init__(seed, SERVERS, directory, tells=tells)
+        names, ledger = (*HYPERVISORS, STORAGE_HOST), self.rules.ledger
+        self.hosts = {name: Hypervisor(name, self.outside, seed) for name in names}
+        self.judge = Judge(self, self.hosts)
+        self.driver = SimDriver(self, self.hosts, self.judge)
+        self.former_token = Token(history=history.read(ledger.reference).split(".")[0], term=1000)
+        self.reinstalled: set[str] = set()
+        ledger.on_commit = self.judge.committed
+        for host in self.hosts.values():
+            host.peers, host.observer = self.hosts, self.judge
+        self.hosts[STORAGE_HOST].files.put(UPLOAD, DiskImage("qcow2", size_mb=16))
+
+    @override
+    def _first_change(self, members: tuple[Member, ...]) -> Change:
+        change = super()._first_change(members)
+        return change + Change((history.founded_anew(Reference(b"", 0), now=2),))
+
+    @property
+    def is_upgraded(self) -> bool:
+        """Whether all servers have the tables of VMs."""
+        return [node.store.facts.level for _, node in self.nodes()] == [LATEST] * SERVERS

@@ -1,0 +1,38 @@
+"""The two kinds of seeds: of a zone alone, and of a zone with hosts and VMs."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import NamedTuple
+
+from proof.sim import faults, liveness, run
+from proof.sim.cloud import faults as cloud_faults
+from proof.sim.cloud import run as cloud_run
+from proof.table import DEVELOPMENT
+
+
+class Suite(NamedTuple):
+    """``expected`` has the faults and scenarios that a long run must reach, ``page`` its table."""
+
+    command: str
+    simulate: Callable[..., run.Result]
+    plan: Callable[[int], list[faults.Fault]]
+    expected: set[str]
+    page: Path
+
+
+ZONE = Suite(
+    "python -m proof.sim",
+    run.simulate,
+    run.plan,
+    {*faults.KINDS, *liveness.SCENARIOS},
+    DEVELOPMENT / "simulator.md",
+)
+CLOUD = Suite(
+    "python -m proof.sim --cloud",
+    cloud_run.simulate,
+    cloud_run.plan,
+    {*cloud_faults.KINDS, *cloud_run.OPERATIONS},
+    DEVELOPMENT / "simulator-vms.md",
+)
