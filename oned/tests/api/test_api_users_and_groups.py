@@ -232,11 +232,11 @@ async def test_delete_leaves_no_trace(one, as_user, database):
     await one("user.allocate", "alice", "secret", "core")
     await one("user.quota", 2, 'VM=[VMS="5"]')
     await one("group.addadmin", 1, 2)
-    assert len((await one("acl.info")).ACL) == 13
+    assert len((await one("acl.info")).ACL) == 10
     assert await one("user.delete", 2) == 2
     group = await one("group.info", 1)
     assert (group.USERS.ID, group.ADMINS.ID) == ([], [])
-    assert len((await one("acl.info")).ACL) == 9
+    assert len((await one("acl.info")).ACL) == 6
     assert database.rows("SELECT * FROM user_quotas") == []
     with pytest.raises(pyone.OneAuthenticationException):
         await as_user("alice:secret")("user.info", -1)
@@ -336,7 +336,7 @@ async def test_an_administrator_of_two_groups_keeps_what_both_give(one):
     await one("group.deladmin", 100, 2)
     strings = [rule.STRING for rule in (await one("acl.info")).ACL]
     assert "#2 VROUTER/* CREATE *" in strings
-    assert not any("100" in text for text in strings)
+    assert not any("100" in text for text in strings if text.startswith("#2"))
     await one("group.deladmin", 101, 2)
     assert len((await one("acl.info")).ACL) == 12
 

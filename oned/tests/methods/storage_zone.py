@@ -2,10 +2,10 @@
 
 from dataclasses import replace
 
-from decisions import ALICE, ONEADMIN
+from decisions import ALICE, ONEADMIN, new_call
 
 from oned.methods.given import Given
-from oned.resources import images
+from oned.resources import images, results
 from oned.resources.images import Image
 from oned.resources.vms.model import Vm
 from oned.state import orders
@@ -43,9 +43,9 @@ def open_order(known, oid):
 
 def finish(known, oid, outcome="done", **result):
     """What the leader does with the result of an image's order."""
-    with known.draft() as draft:
-        draft.add(orders.delete("IMAGE", oid))
-        images.finish(draft, open_order(known, oid), {"outcome": outcome, **result})
+    call = new_call(known, ONEADMIN)
+    results.finish(call, open_order(known, oid), {"outcome": outcome, **result})
+    known.write(call.changes)
 
 
 def acquire(known, vm_id, caller=ALICE, **disk):

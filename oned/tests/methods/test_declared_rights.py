@@ -70,7 +70,7 @@ def test_others_are_for_everybody():
     free = {
         name for name in METHODS.names() if name.startswith("one.") and not METHODS.get(name).rights
     }
-    lists = {name for name in free if name.endswith(("pool.info", "quota.info"))}
+    lists = {name for name in free if "pool.info" in name or name.endswith("quota.info")}
     refused = {
         f"one.zone.{name}" for name in ("replicate", "voterequest", "fedreplicate", "updatedb")
     }

@@ -32,7 +32,6 @@ from oned.state.quotas import Usage
 from oned.template import Template
 
 SIZE_MAX_MB = 2**31 - 1
-_MESSAGE_MAX = 1000
 _NO_SNAPSHOTS = (
     "<ALLOW_ORPHANS>NO</ALLOW_ORPHANS><CURRENT_BASE>-1</CURRENT_BASE>"
     "<NEXT_SNAPSHOT>0</NEXT_SNAPSHOT>"
@@ -148,10 +147,7 @@ class Image(PoolObject):
         self.update_state()
 
     def fail(self, message: str, now: int) -> None:
-        """Go to ERROR. A host's ``message`` may have characters that a template cannot hold."""
-        shown = "".join([each if each.isprintable() else " " for each in message[:_MESSAGE_MAX]])
-        when = time.asctime(time.gmtime(now))
-        self.template.set("ERROR", f"{when} : {shown.replace(']]>', ']] >')}")
+        self.template.set("ERROR", f"{time.asctime(time.gmtime(now))} : {message}")
         self.state = State.ERROR
 
 
