@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 from proof.mutants.faults import (
+    accounts,
+    agents,
     commit,
+    disks,
     elections,
     histories,
     membership,
+    orders,
     outcomes,
     reads,
     replication,
@@ -27,6 +31,10 @@ MUTANTS: tuple[Mutant, ...] = (
     *reads.MUTANTS,
     *outcomes.MUTANTS,
     *timers.MUTANTS,
+    *orders.MUTANTS,
+    *agents.MUTANTS,
+    *disks.MUTANTS,
+    *accounts.MUTANTS,
 )
 
 

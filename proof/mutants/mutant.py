@@ -8,6 +8,8 @@ from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
 
+ZONE, CLOUD = "zone", "cloud"
+
 
 class StaleMutant(Exception):
     """The source has changed, and what a mutant replaces is not in it exactly once."""
@@ -31,12 +33,15 @@ class Mutant:
         breaks: the promise that does not hold any more, as a sentence.
         edits: all are made together.
         defect: the defect of OpenNebula's Raft that it is, ``N1`` to ``N17``; or empty.
+        runs: where it must be found: in the seeds of ``ZONE`` or ``CLOUD``, or in a series of the
+            sweep, such as ``resume/leader-killed``, whose boundaries then count as seeds.
     """
 
     name: str
     breaks: str
     edits: tuple[Edit, ...]
     defect: str = ""
+    runs: str = ZONE
 
 
 @lru_cache(maxsize=1)

@@ -6,11 +6,11 @@ import asyncio
 import json
 import sys
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from proof.mutants.mutant import Mutant
+from proof.mutants.mutant import ZONE, Mutant
 from proof.mutants.trial import CONTROL
 
 SEEDS = 300
@@ -30,6 +30,8 @@ LINE_BYTES = 1 << 20
 ROOT = Path(__file__).parents[2]
 
 Say = Callable[[str], None]
+_Work = tuple[str, int, int, str]
+"""The arguments of ``attempt``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,12 +86,12 @@ class Report:
         )
 
 
-async def attempt(name: str, first: int, end: int) -> Trial:
+async def attempt(name: str, first: int, end: int, runs: str = ZONE) -> Trial:
     """Run seeds ``first`` … ``end - 1`` in a process of their own until one breaks a rule."""
     started = time.monotonic()
     process = await asyncio.create_subprocess_exec(
         sys.executable,
-        *("-m", "proof.mutants.trial", name, str(first), str(end)),
+        *("-m", "proof.mutants.trial", name, str(first), str(end), runs),
         cwd=ROOT,
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.PIPE,
@@ -121,22 +123,33 @@ async def attempt(name: str, first: int, end: int) -> Trial:
     return Trial(name, seeds, rule, text, time.monotonic() - started)
 
 
-async def _all(
-    work: Sequence[tuple[str, int, int]], jobs: int, say: Say, total: int
-) -> list[Trial]:
+async def _all(work: Sequence[_Work], jobs: int, say: Say, total: int) -> list[Trial]:
     """Trials in the order of ``work``, at most ``jobs`` at a time; each is told when it ends."""
     free = asyncio.Semaphore(jobs)
     ended = 0
 
-    async def one(name: str, first: int, end: int) -> Trial:
+    async def one(item: _Work) -> Trial:
         nonlocal ended
         async with free:
-            trial = await attempt(name, first, end)
+            trial = await attempt(*item)
         ended += 1
         say(f"{ended:3d}/{total} {trial.line()}")
         return trial
 
-    return list(await asyncio.gather(*(one(*item) for item in work)))
+    return list(await asyncio.gather(*(one(item) for item in work)))
+
+
+def _controls(mutants: Sequence[Mutant], trials: Sequence[Trial], jobs: int) -> Iterator[_Work]:
+    """The seeds that the mutants needed, and that the shipped source has yet to pass."""
+    needed: dict[str, int] = {}
+    for mutant, trial in zip(mutants, trials, strict=True):
+        if trial.rule:
+            needed[mutant.runs] = max(trial.seeds, needed.get(mutant.runs, 0))
+    for runs, end in needed.items():
+        passed = FIRST_CONTROL_SEEDS if runs == ZONE else 0
+        step = max(FIRST_CONTROL_SEEDS, -(-(end - passed) // jobs))
+        for first in range(passed, end, step):
+            yield CONTROL, first, min(first + step, end), runs
 
 
 async def run(mutants: Sequence[Mutant], *, seeds: int, jobs: int, say: Say) -> Report:
@@ -148,12 +161,9 @@ async def run(mutants: Sequence[Mutant], *, seeds: int, jobs: int, say: Say) -> 
     control = [await attempt(CONTROL, 0, FIRST_CONTROL_SEEDS)]
     trials: list[Trial] = []
     if not control[0].rule:
-        work = [(mutant.name, 0, seeds) for mutant in mutants]
+        work = [(mutant.name, 0, seeds, mutant.runs) for mutant in mutants]
         trials = await _all(work, jobs, say, len(work))
-        needed = max((trial.seeds for trial in trials if trial.rule), default=0)
-        step = max(1, -(-(needed - FIRST_CONTROL_SEEDS) // jobs))
-        parts = range(FIRST_CONTROL_SEEDS, needed, step)
-        work = [(CONTROL, first, min(first + step, needed)) for first in parts]
+        work = list(_controls(mutants, trials, jobs))
         control += await _all(work, jobs, say, len(work))
     else:
         say(control[0].line())

@@ -8,8 +8,8 @@ from proof.table import DEVELOPMENT, today, write_between_marks
 
 PAGE = DEVELOPMENT / "mutants.md"
 HEAD = (
-    "| mutant | defect | promise that it breaks | found by the rule | after seeds |\n"
-    "|---|---|---|---|---|"
+    "| mutant | defect | promise that it breaks | found by the rule | in | after seeds |\n"
+    "|---|---|---|---|---|---|"
 )
 
 
@@ -21,7 +21,8 @@ def write(commit: str, report: Report) -> None:
         trial = trials[mutant.name]
         found = trial.rule or "**not found**"
         rows.append(
-            f"| {mutant.name} | {mutant.defect} | {mutant.breaks} | {found} | {trial.seeds} |"
+            f"| {mutant.name} | {mutant.defect} | {mutant.breaks} | {found}"
+            f" | {mutant.runs} | {trial.seeds} |"
         )
     summary = f"{today()}, commit {commit}. {report.line()}"
     write_between_marks(PAGE, "\n".join(["", summary, "", HEAD, *rows, ""]))

@@ -10,17 +10,20 @@ import json
 import sys
 
 from proof.mutants import catalogue, hook
+from proof.mutants.mutant import CLOUD, ZONE
 
 CONTROL = "control"
 """In place of a mutant's name: the source as it is shipped."""
 
 
-def _judged(seed: int) -> tuple[str, str]:
+def _judged(runs: str, seed: int) -> tuple[str, str]:
     """The rule that this seed breaks, and what was seen; both empty when it breaks none."""
-    from proof.sim.run import simulate  # noqa: PLC0415 (loads the servers)
+    from proof.sim import suites  # noqa: PLC0415 (loads the servers)
+    from proof.sim.cloud import sweep  # noqa: PLC0415
 
+    suite = {ZONE: suites.ZONE, CLOUD: suites.CLOUD}.get(runs)
     try:
-        violation = simulate(seed).violation
+        violation = (suite.simulate(seed) if suite else sweep.simulate(runs, seed)).violation
     except AssertionError as error:
         return "assertion", repr(error)
     except Exception as error:  # noqa: BLE001 (whatever a mutant does, it is told)
@@ -33,11 +36,12 @@ def main() -> int:
     parser.add_argument("name", help=f"a mutant, or {CONTROL}")
     parser.add_argument("first", type=int)
     parser.add_argument("end", type=int, help="the seed after the last one")
+    parser.add_argument("runs", help=f"{ZONE}, {CLOUD}, or OPERATION/FAULT of the sweep")
     given = parser.parse_args()
     if given.name != CONTROL:
         hook.install(catalogue.named(given.name))
     for seed in range(given.first, given.end):
-        rule, text = _judged(seed)
+        rule, text = _judged(given.runs, seed)
         print(json.dumps({"seed": seed, "rule": rule, "text": text}), flush=True)
         if rule:
             return 1

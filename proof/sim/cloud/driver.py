@@ -112,6 +112,7 @@ class SimConnection:
             await self._agent.accept()
             self._driver.judge.accepted(self.host, self._token)
 
+        self._driver.judge.connects(self._server_loop.owner.name, self._token)
         await self._call(accept)
 
     async def run(self, order: Order, progress: Callable[[str], None]) -> Result:

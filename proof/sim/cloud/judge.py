@@ -22,9 +22,9 @@ from proof.sim.cloud.storage import FINAL_NAME, Storage
 from proof.sim.cloud.tables import Tables, Vm, image_state
 from proof.sim.world import World
 
-STEPS_AFTER_CHECK = 4
-"""An agent checks its token, notes what it will do (three steps), and does it. A later token that
-arrives in between does not stop it: the new leader's agent waits for the VM's lock instead."""
+STEPS_AFTER_CHECK = 3
+"""The most between an agent's check of its token and the effect: a directory is moved aside, that
+is synced, and another takes its name. A new leader that arrives then waits for the VM's lock."""
 
 _SAMPLE = re.compile(rb"\b%d\b" % USED_MEMORY_KB)
 _FAILURE_STATES = {
@@ -124,6 +124,11 @@ class Judge(Observer):
         if self._is_stale(host, token):
             self._broken("a host rejects lower tokens", f"{host.name} accepts {token}")
         self.tokens[host.name] = token
+
+    def connects(self, server: str, token: Token) -> None:
+        leader = self._world.rules.ledger.leaders.get(token["term"])
+        if server in self._world.machines and server != leader:
+            self._broken("a token has its leader's term", f"{server} sends {token}")
 
     def answered(self, host: Hypervisor, order: Order, result: Result) -> None:
         self.boundaries.append(f"{order['work']['action']} is answered")

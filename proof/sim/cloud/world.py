@@ -94,4 +94,4 @@ class CloudWorld(World):
     @property
     def is_upgraded(self) -> bool:
         """Whether all servers have the tables of VMs."""
-        return [node.store.facts.level for _, node in self.nodes()] == [LATEST] * SERVERS
+        return [node.store.state.level for _, node in self.nodes()] == [LATEST] * SERVERS
