@@ -67,10 +67,8 @@ class Levels:
     def _may_raise(self) -> bool:
         store, latest = self._replica.store, self._settings.latest_level
         if store.state.level >= latest or self._replica.core.change_pending:
-            return
-        is_raising = self._raise is not None and not self._raise.done()
-        if not (self._held() or is_raising or self.lagging(latest)):
-            self._raise = asyncio.create_task(self._raise_to(latest))
+            return False
+        return not (self._held() or self.lagging(latest))
 
     def report(self, *, serves: bool) -> dict[str, Any]:
         """What ``/status`` shows: see ARCHITECTURE.md."""
