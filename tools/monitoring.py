@@ -16,6 +16,8 @@ from prometheus_client import REGISTRY, CollectorRegistry
 import onezone_operator.cleaner.service  # what they define is in REGISTRY then
 import onezone_operator.handlers.metrics  # noqa: F401
 from oned import controller, node
+from oned.api.metrics import Metrics as ApiMetrics
+from oned.hooks.metrics import Metrics as HookMetrics
 from oned.telemetry.metrics import Metrics
 
 FILES = commands.ROOT / "charts" / "onezone-operator" / "files"
@@ -45,6 +47,8 @@ Row = tuple[str, str, tuple[str, ...], str]
 def registries() -> dict[str, CollectorRegistry]:
     """Program -> what it exports of its own accord, in order of definition."""
     server = Metrics("server", process=False).registry
+    ApiMetrics(server)
+    HookMetrics(server)
     node.Metrics(server)
     controller.Metrics(server)
     return {"oned": server, "onezone-operator": REGISTRY}

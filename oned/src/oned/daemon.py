@@ -17,6 +17,7 @@ import structlog
 import uvloop
 
 from oned import controller, forced_bootstrap, identity, pki, private, services, tls
+from oned.api.metrics import Metrics as ApiMetrics
 from oned.api.server import ApiServer
 from oned.bootstrap import bootstrap_change
 from oned.config import Config, Environment
@@ -32,6 +33,7 @@ from oned.fencing import Fence, fenced_report
 from oned.hooks.addresses import Floating, named_addresses
 from oned.hooks.floating import FloatingAddresses
 from oned.hooks.kubernetes import KubernetesHook
+from oned.hooks.metrics import Metrics as HookMetrics
 from oned.hooks.runner import HookRunner
 from oned.hooks.vip import Vip
 from oned.identity import Owner
@@ -281,7 +283,7 @@ def _build(config: Config, environment: Environment, store: Store) -> _Parts:
         follower=config.follower_hook,
         environment=environment,
         server_id=lambda: int(node.core.server_id),
-        report=metrics.hook,
+        report=HookMetrics(metrics.registry).run,
     )
 
     def leading(term: Term) -> None:
@@ -344,9 +346,7 @@ def _build(config: Config, environment: Environment, store: Store) -> _Parts:
     api = ApiServer(
         node,
         config,
-        requests=metrics.call,
-        backup=metrics.backup,
-        rejected=metrics.reject,
+        metrics=ApiMetrics(metrics.registry),
         certificates=api_certificates,
         keys=(environment.key_file, config.peer.directory / environment.key_file.name),
     )

@@ -13,6 +13,7 @@ from dataclasses import replace
 import pyone
 import pytest
 
+from oned.api.metrics import Metrics
 from oned.api.server import ApiServer
 from oned.bootstrap import bootstrap_change
 from oned.config import Config
@@ -198,7 +199,9 @@ def config():
 @pytest.fixture
 async def server(database, config):
     calls = []
-    api = ApiServer(database, config, requests=lambda *facts: calls.append(facts))
+    metrics = Metrics()
+    metrics.call = lambda *facts: calls.append(facts)
+    api = ApiServer(database, config, metrics=metrics)
     # A free port instead of 2633.
     await api.start()
     api.calls = calls

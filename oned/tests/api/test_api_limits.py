@@ -13,6 +13,7 @@ from aiohttp import ClientSession
 from oned.api import bodies, listings
 from oned.api.budget import Budget
 from oned.api.holds import CHANGE_MAX
+from oned.api.metrics import Metrics
 from oned.api.server import ApiServer
 from oned.api.turns import Turns, Work, pause
 from oned.config.settings import DocumentQuotaSettings, XmlRpcSettings
@@ -40,7 +41,9 @@ async def small(database, config):
     """A server that allows two connections."""
     rejected = []
     limits = replace(XmlRpcSettings(), max_conn=2)
-    api = ApiServer(database, replace(config, xmlrpc=limits), rejected=rejected.append)
+    metrics = Metrics()
+    metrics.reject = rejected.append
+    api = ApiServer(database, replace(config, xmlrpc=limits), metrics=metrics)
     await api.start()
     api.turned_away = rejected
     yield api

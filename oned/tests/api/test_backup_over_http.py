@@ -13,6 +13,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from oned.api import backups
+from oned.api.metrics import Metrics
 from oned.api.server import ApiServer
 from oned.cli.client import Client, ClientError
 from oned.errors import StorageError
@@ -55,7 +56,9 @@ def results():
 
 @pytest.fixture
 async def server(database, config, backup, results):
-    api = ApiServer(database, config, backup=lambda *facts: results.append(facts))
+    metrics = Metrics()
+    metrics.backup = lambda *facts: results.append(facts)
+    api = ApiServer(database, config, metrics=metrics)
     await api.start()
     yield api
     await api.stop()

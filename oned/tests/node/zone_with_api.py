@@ -12,6 +12,7 @@ import aiohttp
 from zone_of_nodes import Zone
 
 from benchmarks.processes import free_ports
+from oned.api.metrics import Metrics
 from oned.api.server import ApiServer
 from oned.config import Config
 from oned.node import Node
@@ -41,9 +42,9 @@ class ZoneWithApi(Zone):
         node = await super().start(name, seed=seed)
         config = replace(Config(), port=self.api_ports[name], listen_address="127.0.0.1")
         calls = self.calls.setdefault(name, [])
-        api = ApiServer(
-            node, config, requests=lambda method, outcome, _: calls.append((method, outcome))
-        )
+        metrics = Metrics()
+        metrics.call = lambda method, outcome, _: calls.append((method, outcome))
+        api = ApiServer(node, config, metrics=metrics)
         await api.start()
         self.apis[name] = api
         return node

@@ -1,5 +1,6 @@
 import pytest
 
+from oned.hooks.metrics import Metrics as HookMetrics
 from oned.telemetry import metrics
 from oned.telemetry.metrics import Metrics
 
@@ -165,15 +166,6 @@ def test_log_database_and_settlement(measured):
     assert value(measured, "oned_leader_known") == 0
 
 
-def test_backups_that_were_asked_for(measured):
-    measured.backup("success", 2.5, 4096)
-    measured.backup("failed", 60.0, 0)
-    assert value(measured, "oned_backups_total", result="success") == 1
-    assert value(measured, "oned_backups_total", result="failed") == 1
-    assert value(measured, "oned_backup_seconds_sum") == 2.5
-    assert value(measured, "oned_backup_last_size_bytes") == 4096
-
-
 def test_route_is_told_while_this_server_leads(measured):
     measured.observe_status(status())
     assert value(measured, "oned_route_unconfirmed_seconds", server="front-0") is None
@@ -206,27 +198,9 @@ def test_snapshots_on_their_way(measured):
     assert value(measured, "oned_snapshot_receiving") == 0
 
 
-def test_calls_and_hooks(measured):
-    measured.call("one.zone.info", "success", 0.003)
-    measured.call("one.zone.info", "success", 0.003)
-    measured.call("one.zone.info", "AUTHORIZATION", 0.001)
-    measured.hook("leader", "failed")
-    assert value(measured, "oned_calls_total", method="one.zone.info", outcome="success") == 2
-    assert value(measured, "oned_call_seconds_count", method="one.zone.info") == 3
+def test_hooks_share_the_registry(measured):
+    HookMetrics(measured.registry).run("leader", "failed")
     assert value(measured, "oned_hook_runs_total", role="leader", outcome="failed") == 1
-
-
-def test_unknown_methods_cannot_grow_the_series_without_bound(measured):
-    for number in range(metrics.METHODS_MAX + 50):
-        measured.call(f"evil.{number}", "NO_EXISTS", 0.001)
-    series = [
-        sample
-        for family in measured.registry.collect()
-        for sample in family.samples
-        if sample.name == "oned_calls_total"
-    ]
-    assert len(series) == metrics.METHODS_MAX + 1
-    assert value(measured, "oned_calls_total", method="other", outcome="NO_EXISTS") == 50
 
 
 def test_two_servers_in_one_process_do_not_share_a_registry():

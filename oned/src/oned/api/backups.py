@@ -11,16 +11,15 @@ import asyncio
 import base64
 import binascii
 import time
-from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import BinaryIO, TypeAlias
+from typing import BinaryIO
 
 import structlog
 from aiohttp import web
 
-from oned.api.auth import Authenticator, TooManyGuesses
-from oned.api.ports import ReplicatedDatabase
+from oned.api.auth import TooManyGuesses
+from oned.api.services import Services
 from oned.errors import Busy, NotLeader, StorageError
 from oned.state import users
 from oned.storage.export import Export
@@ -40,28 +39,17 @@ BLOCK = 256 * 1024
 STALL_SECONDS = 60.0
 """How long a client may take nothing before it is given up: the next one waits for it."""
 
-Hook: TypeAlias = Callable[[str, float, int], None]
-"""Told of every backup: ``success`` or ``failed``, seconds, and bytes."""
-
 _CHALLENGE = {"WWW-Authenticate": 'Basic realm="OpenNebula"'}
 _log = structlog.get_logger()
 
 
 class Backups:
-    """Answers requests for backups of one server.
+    """Answers requests for backups of one server."""
 
-    Args:
-        database: the replicated database.
-        authenticator: who a user and password stand for.
-        hook: see ``Hook``.
-    """
-
-    def __init__(
-        self, database: ReplicatedDatabase, authenticator: Authenticator, hook: Hook | None = None
-    ) -> None:
-        self._database = database
-        self._authenticator = authenticator
-        self._hook = hook
+    def __init__(self, services: Services) -> None:
+        self._database = services.database
+        self._authenticator = services.authenticator
+        self._metrics = services.metrics
         self._under_way = asyncio.Lock()
 
     async def answer(self, request: web.BaseRequest) -> web.StreamResponse:
@@ -116,9 +104,8 @@ class Backups:
         except StorageError as error:
             return _refusal(503, f"No backup could be made: {error}")
         finally:
-            if self._hook is not None:
-                outcome = "success" if size else "failed"
-                self._hook(outcome, time.monotonic() - started, size)
+            outcome = "success" if size else "failed"
+            self._metrics.backup(outcome, time.monotonic() - started, size)
 
 
 async def _send(

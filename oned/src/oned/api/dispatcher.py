@@ -9,8 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import structlog
 
@@ -49,9 +48,6 @@ from oned.methods.values import Fault, FaultCode
 from oned.raft.types import NO_SERVER, RaftStatus, Role
 from oned.state import users
 from oned.state.callers import ONEADMIN, Caller
-
-RequestHook: TypeAlias = Callable[[str, str, float], None]
-"""Called once a call with its method, its outcome and seconds."""
 
 UNKNOWN_METHOD = "unknown"
 """Method in metrics for calls of methods that do not exist: callers must not make up labels."""
@@ -93,17 +89,10 @@ class Dispatcher:
         is_stopping: a call that is cancelled from now on is answered all the same.
     """
 
-    def __init__(
-        self,
-        services: Services,
-        registry: Registry,
-        forwarder: Forwarder,
-        requests: RequestHook | None = None,
-    ) -> None:
+    def __init__(self, services: Services, registry: Registry, forwarder: Forwarder) -> None:
         self._services = services
         self._registry = registry
         self._forwarder = forwarder
-        self._requests = requests
         self.changes = Changes(services)
         self._long_answers = LongAnswers()
         self._heavy_seconds = services.config.raft.election_timeout_ms / 2000
@@ -126,8 +115,7 @@ class Dispatcher:
             answer, outcome = self._failed(method, internal(failures.NO_DATABASE))
         else:
             return None
-        if self._requests:
-            self._requests(name, outcome, 0.0)
+        self._services.metrics.call(name, outcome, 0.0)
         return answer
 
     async def answer(self, envelope: Envelope) -> bytes | LongAnswer:
@@ -147,8 +135,7 @@ class Dispatcher:
                 answer, outcome = await self._answer(method, parsed, envelope)
         except Fault as fault:
             answer = write_fault(fault)
-        if self._requests:
-            self._requests(name, outcome, time.perf_counter() - started)
+        self._services.metrics.call(name, outcome, time.perf_counter() - started)
         return answer
 
     async def _answer(

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import resource
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 import structlog
 from aiohttp import web
@@ -15,7 +15,7 @@ from aiohttp import web
 from oned.api import backups
 from oned.api.answers import LongAnswer
 from oned.api.bodies import SMALL, Bodies, Refused
-from oned.api.dispatcher import Dispatcher, Envelope, RequestHook
+from oned.api.dispatcher import Dispatcher, Envelope
 from oned.api.forwarding import (
     CONSISTENCY_HEADER,
     HOPS_HEADER,
@@ -24,6 +24,7 @@ from oned.api.forwarding import (
     NOT_RUN_HEADER,
     Forwarder,
 )
+from oned.api.metrics import Metrics
 from oned.api.ports import ReplicatedDatabase
 from oned.api.services import Services
 from oned.api.turns import Work, pause
@@ -67,9 +68,6 @@ A connection that is closed as its client sends the next call leaves it without 
 _GRACE_SECONDS = 0.5
 """How long it waits then for the last answers to be written."""
 
-RejectedHook: TypeAlias = Callable[[str], object]
-"""Told why a connection or a request was refused."""
-
 _NOT_RUN = {NOT_RUN_HEADER: "1"}
 
 _CONTENT_TYPE = "text/xml"
@@ -82,9 +80,7 @@ class ApiServer:
     Args:
         database: the replicated database.
         config: oned.conf.
-        requests: called once a call with method, outcome and seconds.
-        backup: called once a backup with outcome, seconds and bytes.
-        rejected: see ``RejectedHook``.
+        metrics: where calls are counted.
         registry: the methods; all of this server when not given.
         forwarder: for calls that the leader must answer.
         certificates: with them the port speaks https, and nothing else.
@@ -96,9 +92,7 @@ class ApiServer:
         database: ReplicatedDatabase,
         config: Config,
         *,
-        requests: RequestHook | None = None,
-        backup: backups.Hook | None = None,
-        rejected: RejectedHook | None = None,
+        metrics: Metrics | None = None,
         registry: Registry | None = None,
         forwarder: Forwarder | None = None,
         certificates: Certificates | None = None,
@@ -109,14 +103,12 @@ class ApiServer:
         self._forwarder = forwarder or Forwarder(
             context=None if certificates is None else certificates.client
         )
-        services = Services(database, config, keys=keys, rejected=rejected)
+        services = Services(database, config, keys=keys, metrics=metrics)
         self._turns = services.turns
-        self._dispatcher = Dispatcher(
-            services, registry or all_methods(), self._forwarder, requests
-        )
+        self._dispatcher = Dispatcher(services, registry or all_methods(), self._forwarder)
         self.changes = self._dispatcher.changes
-        self._backups = backups.Backups(database, services.authenticator, backup)
-        self._rejected = rejected or _ignore
+        self._backups = backups.Backups(services)
+        self._rejected = services.metrics.reject
         self._bodies = Bodies(
             min(config.xmlrpc.message_size, BODY_MAX),
             config.xmlrpc.timeout_seconds,
@@ -325,10 +317,6 @@ class ApiServer:
         response = web.Response(body=write_fault(fault), content_type=_CONTENT_TYPE)
         response.force_close()
         return response
-
-
-def _ignore(_reason: str) -> None:
-    """Nobody counts."""
 
 
 def _hops(text: str | None) -> int:

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Generic, TypeVar
 
 from oned.api.auth import Authenticator
+from oned.api.metrics import Metrics
 from oned.api.ports import ReplicatedDatabase
 from oned.api.turns import Turns
 from oned.api.vault import Vault
@@ -52,7 +53,7 @@ class Services:
         config: oned.conf.
         clock: seconds since the epoch.
         keys: files that may hold the key of encrypted attributes.
-        rejected: called with a reason when a limit turns a call away.
+        metrics: where calls are counted.
     """
 
     def __init__(
@@ -62,10 +63,11 @@ class Services:
         *,
         clock: Callable[[], float] = time.time,
         keys: Sequence[Path] = (),
-        rejected: Callable[[str], object] | None = None,
+        metrics: Metrics | None = None,
     ) -> None:
         self.database = database
         self.config = config
+        self.metrics = metrics or Metrics()
         self.observed = Observed()
         self.turns = Turns()
         self.vault = Vault(keys)
@@ -73,7 +75,7 @@ class Services:
             default_umask=config.default_umask,
             expiration=config.session_expiration_time_seconds,
             clock=clock,
-            refused=rejected,
+            refused=self.metrics.reject,
         )
         self._clock = clock
         zone_id = config.federation.zone_id

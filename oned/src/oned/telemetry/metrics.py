@@ -1,10 +1,10 @@
-"""Prometheus metrics of one server, in a registry of its own: what ``/status`` says, and calls.
+"""Prometheus metrics of one server, in a registry of its own: what ``/status`` says.
 
 Packages that measure more have a class for it over the same registry: see ``oned.node.metrics``.
 
 The names that OpenNebula's exporter uses are kept beside ours, so that dashboards and alerts
-written for it go on working. Who measures calls a small method here; nobody else touches
-``prometheus_client``. The shape of a status is the one of ``/status``, in ARCHITECTURE.md.
+written for it go on working.
+The shape of a status is the one of ``/status``, in ARCHITECTURE.md.
 """
 
 from __future__ import annotations
@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any
 from prometheus_client import (
     CONTENT_TYPE_PLAIN_1_0_0,
     CollectorRegistry,
-    Counter,
     Gauge,
     Histogram,
     PlatformCollector,
@@ -28,17 +27,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Metrics"]
 
-CALL_SECONDS = (
-    *(0.0005, 0.001, 0.002, 0.005, 0.01, 0.025, 0.05),
-    *(0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 15.0),
-)
-"""Half a millisecond is a local read, 15 s is where a client gives up."""
-
-BACKUP_SECONDS = (0.1, 0.5, 1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0)
 LATE_SECONDS = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0)
-
-METHODS_MAX = 250
-"""Series of distinct method names; the rest count as ``other``. Callers choose the names."""
 
 ERROR_AFTER_SECONDS = 5.0
 """Silence after which the leader counts a member as in error."""
@@ -49,7 +38,7 @@ DATABASE = ("ok", "stuck", "full", "failed", "damaged", "foreign")
 
 
 class Metrics:
-    """All that is measured of one server.
+    """The registry of one server, and the gauges of its status.
 
     Args:
         server: the server's name, label ``one_server_fqdn`` of OpenNebula's own metrics.
@@ -158,30 +147,10 @@ class Metrics:
             "Members without recent contact to the leader; on the leader only.",
             "one_server_fqdn",
         )
-        self._calls = Counter(
-            "oned_calls",
-            "XML-RPC calls by method and outcome.",
-            ("method", "outcome"),
-            registry=self.registry,
-        )
-        self._call_seconds = self._histogram(
-            "oned_call_seconds", "Duration of XML-RPC calls.", CALL_SECONDS, "method"
-        )
-        self._late = self._histogram(
+        self._late = Histogram(
             "oned_loop_late_seconds",
             "How late the event loop runs scheduled work; heartbeats are delayed by as much.",
-            LATE_SECONDS,
-        )
-        self._rejected = Counter(
-            "oned_rejected",
-            "Connections and requests rejected by a limit of the API port, by reason.",
-            ("reason",),
-            registry=self.registry,
-        )
-        self._hooks = Counter(
-            "oned_hook_runs",
-            "Runs of hooks by role and outcome.",
-            ("role", "outcome"),
+            buckets=LATE_SECONDS,
             registry=self.registry,
         )
         self._unrouted = self._gauge(
@@ -199,25 +168,6 @@ class Metrics:
             "reason",
         )
         self.route_seconds: Callable[[], float | None] = lambda: None
-        self._add_backups()
-        self._call_children: dict[tuple[str, str], tuple[Counter, Histogram]] = {}
-
-    def _add_backups(self) -> None:
-        self._backups = Counter(
-            "oned_backups",
-            "Backups requested from this server, by result.",
-            ("result",),
-            registry=self.registry,
-        )
-        self._backup_seconds = self._histogram(
-            "oned_backup_seconds",
-            "Time from the request of a backup to its last byte.",
-            BACKUP_SECONDS,
-        )
-        self._backup_bytes = self._gauge(
-            "oned_backup_last_size_bytes",
-            "Size of the last backup that this server sent completely.",
-        )
 
     def _make_snapshot_gauges(self) -> None:
         self._sending = self._gauge(
@@ -310,51 +260,13 @@ class Metrics:
         self._voters_needed.labels(self._server).set(voters // 2 + 1)
         self._one_errors.labels(self._server).set(errors)
 
-    def call(self, method: str, outcome: str, seconds: float) -> None:
-        """One XML-RPC call was answered; ``outcome`` is ``success`` or an error's word."""
-        children = self._call_children.get((method, outcome))
-        if children is None:
-            children = self._children_of(method, outcome)
-        counter, histogram = children
-        counter.inc()
-        histogram.observe(seconds)
-
     def late(self, seconds: float) -> None:
         """The event loop was late by so much."""
         self._late.observe(seconds)
-
-    def reject(self, reason: str) -> None:
-        """A limit of the API's port turned something away."""
-        self._rejected.labels(reason).inc()
-
-    def backup(self, result: str, seconds: float, size: int) -> None:
-        """A backup was a ``success`` or ``failed`` after so long; its size counts in the former."""
-        self._backups.labels(result).inc()
-        if result == "success":
-            self._backup_seconds.observe(seconds)
-            self._backup_bytes.set(size)
-
-    def hook(self, role: str, outcome: str) -> None:
-        """A hook ended; fits ``HookRunner``'s ``report``."""
-        self._hooks.labels(role, outcome).inc()
 
     def exposition(self) -> tuple[bytes, str]:
         """The text for a scraper, and its content type."""
         return generate_latest(self.registry), CONTENT_TYPE_PLAIN_1_0_0
 
-    def _children_of(self, method: str, outcome: str) -> tuple[Counter, Histogram]:
-        methods = {known for known, _ in self._call_children}
-        if method not in methods and len(methods) >= METHODS_MAX:
-            method = "other"
-        children = self._calls.labels(method, outcome), self._call_seconds.labels(method)
-        if method != "other":
-            self._call_children[method, outcome] = children
-        return children
-
     def _gauge(self, name: str, text: str, *labels: str) -> Gauge:
         return Gauge(name, text, labels, registry=self.registry)
-
-    def _histogram(
-        self, name: str, text: str, buckets: tuple[float, ...], *labels: str
-    ) -> Histogram:
-        return Histogram(name, text, labels, buckets=buckets, registry=self.registry)

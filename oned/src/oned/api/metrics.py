@@ -1,0 +1,82 @@
+"""What is measured of the API. The names are an interface: see ``docs/reference/metrics.md``."""
+
+from __future__ import annotations
+
+from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram
+
+CALL_SECONDS = (
+    *(0.0005, 0.001, 0.002, 0.005, 0.01, 0.025, 0.05),
+    *(0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 15.0),
+)
+"""Half a millisecond is a local read, 15 s is where a client gives up."""
+
+BACKUP_SECONDS = (0.1, 0.5, 1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0)
+
+
+class Metrics:
+    """Calls, limits and backups of one server.
+
+    Args:
+        registry: of the server; without one they are counted and shown nowhere.
+    """
+
+    def __init__(self, registry: CollectorRegistry | None = None) -> None:
+        self._calls = Counter(
+            "oned_calls",
+            "XML-RPC calls by method and outcome.",
+            ("method", "outcome"),
+            registry=registry,
+        )
+        self._call_seconds = Histogram(
+            "oned_call_seconds",
+            "Duration of XML-RPC calls.",
+            ("method",),
+            buckets=CALL_SECONDS,
+            registry=registry,
+        )
+        self._rejected = Counter(
+            "oned_rejected",
+            "Connections and requests rejected by a limit of the API port, by reason.",
+            ("reason",),
+            registry=registry,
+        )
+        self._backups = Counter(
+            "oned_backups",
+            "Backups requested from this server, by result.",
+            ("result",),
+            registry=registry,
+        )
+        self._backup_seconds = Histogram(
+            "oned_backup_seconds",
+            "Time from the request of a backup to its last byte.",
+            buckets=BACKUP_SECONDS,
+            registry=registry,
+        )
+        self._backup_bytes = Gauge(
+            "oned_backup_last_size_bytes",
+            "Size of the last backup that this server sent completely.",
+            registry=registry,
+        )
+        # labels() takes a lock and checks its arguments: too slow for every call.
+        self._series: dict[tuple[str, str], tuple[Counter, Histogram]] = {}
+
+    def call(self, method: str, outcome: str, seconds: float) -> None:
+        """A call was answered. ``method`` is from the registry: a caller must not add series."""
+        series = self._series.get((method, outcome))
+        if series is None:
+            series = self._calls.labels(method, outcome), self._call_seconds.labels(method)
+            self._series[method, outcome] = series
+        counter, histogram = series
+        counter.inc()
+        histogram.observe(seconds)
+
+    def reject(self, reason: str) -> None:
+        """A limit of the API's port turned something away."""
+        self._rejected.labels(reason).inc()
+
+    def backup(self, result: str, seconds: float, size: int) -> None:
+        """A backup was a ``success`` or ``failed`` after so long; its size counts in the former."""
+        self._backups.labels(result).inc()
+        if result == "success":
+            self._backup_seconds.observe(seconds)
+            self._backup_bytes.set(size)
