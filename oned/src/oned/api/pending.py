@@ -53,9 +53,11 @@ class Pending:
         """Remember what a change touches until it has an outcome, even if the call is cancelled."""
         for key in keys:
             self._touched.setdefault(key, _Touched()).count += 1
-        change.add_done_callback(lambda _: self._release(keys))
+        change.add_done_callback(lambda _: self._release(keys, change))
 
-    def _release(self, keys: Collection[Key]) -> None:
+    def _release(self, keys: Collection[Key], change: asyncio.Future[None]) -> None:
+        if not change.cancelled():
+            change.exception()  # its caller may be gone, and asyncio would log it as an error
         for key in keys:
             self.leave(key)
 
@@ -76,7 +78,7 @@ class Pending:
         except asyncio.CancelledError:
             if turn.done() and not turn.cancelled():
                 self.leave(key)  # it was given to us in the very moment
-            else:
+            elif turn in waiting:  # unless `leave` has skipped it already
                 waiting.remove(turn)
             raise
         finally:
