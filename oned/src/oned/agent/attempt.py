@@ -67,9 +67,9 @@ class Attempt:
         await self.check()
 
     async def interruptible(self, work: Awaitable[T]) -> T:
-        """Await long work on a temporary file, which a later order or the timeout stops.
+        """Await work that is safe to abandon, until a later order or the timeout stops it.
 
-        A later leader does not stop it: that leader will want the same file.
+        A later leader does not stop it: that leader will want the same result.
         """
         task = asyncio.ensure_future(work)
         try:

@@ -92,7 +92,7 @@ async def restart(attempt: Attempt, work: Control) -> Result:
         raise Failed(f"{machine['domain']} is not running")
     signal: Signal = "reset" if work["action"] == "reset" else "reboot"
     await _note_issued(attempt)
-    await system.signal_domain(machine["uuid"], signal, attempt.lock)
+    await attempt.interruptible(system.signal_domain(machine["uuid"], signal, attempt.lock))
     return {"outcome": "done"}
 
 

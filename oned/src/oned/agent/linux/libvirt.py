@@ -49,8 +49,10 @@ async def signal_domain(uuid: str, signal: Signal, lock: Lock) -> None:
     if signal == "destroy":
         await _change(signal, "--domain", uuid, lock=lock, outlives_agent=True)
     else:
-        # These wait for QEMU. One that hangs must not hold up the order that destroys it.
-        await _change(signal, "--domain", uuid, lock=lock, seconds=_ANSWER_SECONDS)
+        # These wait for QEMU, which may hang. The power button is pressed again after a timeout;
+        # a reboot is never repeated, so it waits until its caller cancels it.
+        seconds = _ANSWER_SECONDS if signal == "shutdown" else None
+        await _change(signal, "--domain", uuid, lock=lock, seconds=seconds)
 
 
 async def _query(*arguments: str) -> str:
