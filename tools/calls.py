@@ -12,9 +12,9 @@ from oned.state.levels import FIRST
 _HEAD = """\
 # XML-RPC methods
 
-The {count} methods of OpenNebula's API that `oned` answers. Every other one gets the error "Method
-… not defined": see [Compatibility](../explanation/compatibility.md). The first parameter is always
-the session, a string `user:password`. Parameters in brackets are optional, with their default.
+The {count} methods of OpenNebula's API that `oned` answers. The others get the error "This method
+is not supported yet": see [Compatibility](../explanation/compatibility.md). The first parameter is
+always the session, `user:password`. Parameters in brackets are optional, with their default.
 
 - **right**: what a caller outside of group oneadmin needs, by permissions or
   [access rules](../explanation/users-and-rights.md).

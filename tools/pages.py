@@ -17,6 +17,7 @@ import calls
 import click
 import commands
 import conditions
+import life_cycle
 import monitoring
 import values
 import yaml
@@ -327,6 +328,7 @@ PAGES: dict[str, Callable[[], str]] = {
     "labels.md": build_labels,
     "conditions.md": conditions.build_conditions,
     "helm-values.md": values.build_values,
+    "life-cycle.md": life_cycle.build_life_cycle,
     "xmlrpc-methods.md": calls.build_calls,
 }
 """File name -> builder."""

@@ -6,7 +6,7 @@ from decisions import ALICE, ONEADMIN
 from oned.methods.failures import Code, Failure
 from oned.methods.given import Given
 from oned.resources.clusters import Cluster
-from oned.resources.hosts import DISABLED, INIT, OFFLINE, Host
+from oned.resources.hosts.model import DISABLED, INIT, OFFLINE, Host
 
 
 @pytest.fixture

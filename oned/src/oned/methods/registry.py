@@ -8,10 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum
 from typing import Any, Final, TypeAlias
 
+from oned.methods.failures import later
 from oned.methods.values import Answer, Fault, FaultCode, Int64, Unsupported, Value
 
 Handler: TypeAlias = Callable[..., Any]
@@ -223,6 +224,7 @@ class Registry:
 
     def __init__(self) -> None:
         self._methods: dict[str, Method] = {}
+        self._unsupported: dict[str, Method] = {}
         self._level = 1
 
     @contextmanager
@@ -284,6 +286,15 @@ class Registry:
             )
         )
 
+    def unsupported(self, name: str) -> None:
+        """Declare a method that only says that it is missing; its last part may be ``*``."""
+
+        def refuse(_call: object) -> None:
+            raise later("This method")
+
+        method = Method.internal(name, refuse)
+        self._unsupported[name] = replace(method, where=Where.ANYWHERE, writes=False)
+
     def _add(self, method: Method) -> None:
         assert method.name not in self._methods, method.name
         optional = [not parameter.is_required for parameter in method.parameters]
@@ -296,7 +307,11 @@ class Registry:
         Raises:
             Fault: NO_SUCH_METHOD.
         """
-        method = self._methods.get(name)
+        method = (
+            self._methods.get(name)
+            or self._unsupported.get(name)
+            or self._unsupported.get(f"{name.rpartition('.')[0]}.*")
+        )
         if method is None:
             raise Fault(FaultCode.NO_SUCH_METHOD, f"Method '{name}' not defined")
         return method

@@ -1,0 +1,36 @@
+"""Methods that OpenNebula has and this release does not: their error says so."""
+
+from __future__ import annotations
+
+from oned.methods.registry import Registry
+
+RESOURCES = (
+    *("backupjob", "hook", "hooklog", "market", "marketapp", "secgroup", "vdc", "vmgroup"),
+    *("vntemplate", "vrouter"),
+)
+
+METHODS = {
+    "cluster": "optimize plandelete planexecute",
+    "host": "monitoring",
+    "hostpool": "monitoring",
+    "image": "restore snapshotdelete snapshotflatten snapshotrevert",
+    "system": "sql sqlquery",
+    "vm": """
+        attach attachnic attachpci attachsg backup backupcancel cancelexec detach detachnic
+        detachpci detachsg diskresize disksaveas disksnapshotcreate disksnapshotdelete
+        disksnapshotrename disksnapshotrevert exec migrate monitoring resize restore retryexec
+        schedadd scheddelete schedupdate snapshotcreate snapshotdelete snapshotrevert updateconf
+        updatenic vmgroupadd vmgroupdel""",
+    "vmpool": "accounting calculateshowback monitoring showback",
+    "vn": "reserve",
+}
+
+
+def register(registry: Registry) -> None:
+    """Declare them."""
+    for noun in RESOURCES:
+        registry.unsupported(f"one.{noun}.*")
+        registry.unsupported(f"one.{noun}pool.info")
+    for noun, verbs in METHODS.items():
+        for verb in verbs.split():
+            registry.unsupported(f"one.{noun}.{verb}")
