@@ -190,3 +190,12 @@ async def test_too_many_waiting_calls_are_turned_away():
         await pending.turn(ROW)
     made.set_result(None)
     await waiting
+
+
+async def test_vms_that_are_created_at_once_get_different_addresses(one):
+    await one("vn.allocate", "NAME=a VN_MAD=bridge AR=[TYPE=IP4, IP=10.0.0.1, SIZE=15]", -1)
+    await one("template.allocate", "NAME=a CPU=1 MEMORY=1 NIC=[NETWORK=a]")
+    calls = [one("template.instantiate", 0, "") for _ in range(20)]
+    answers = await asyncio.gather(*calls, return_exceptions=True)
+    vms = [await one("vm.info", oid) for oid in answers if isinstance(oid, int)]
+    assert len({vm.TEMPLATE["NIC"]["IP"] for vm in vms}) == len(vms) == 15

@@ -140,8 +140,8 @@ MUTANTS = (
         (
             Edit(
                 CHANGES,
-                "            busy = self._pending.first(read, mine=mine)\n",
-                "            busy = None\n",
+                "        changing = partial(self._pending.first, mine=mine)\n",
+                "        changing = lambda keys: None\n",
             ),
         ),
     ),

@@ -10,12 +10,13 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from oned.agent.protocol import Query, Result
 from oned.api import templates
 from oned.api.effects import Effects
-from oned.api.facts import Current, Gathered, Unasked, Unread
+from oned.api.facts import Contended, Current, Gathered, Unasked
 from oned.api.holds import CHANGE_MAX, Hold, Room
 from oned.api.pending import Pending
 from oned.api.services import Services
@@ -158,31 +159,24 @@ class Changes:
         if (current := (status.term, services.level)) != self._ids_valid_in:
             # What was given before is in the tables, or never will be. A new level gives ids too.
             self._ids_valid_in, self._ids = current, {}
-        is_refused = services.zone_disabled and not method.when_disabled
-        read = {Key(users.KIND.table, "oid", caller.uid), zone}
-        facts = Gathered(services, self._ids, read, replies)
+        changing = partial(self._pending.first, mine=mine)
+        facts = Gathered(services, self._ids, changing, replies)
         call = services.call(method.name, caller, facts)
-        decision = None
-        while decision is None:
-            try:
-                if is_refused:
-                    raise internal(ZONE_DISABLED)
-                answer = write_success(method.handler(call, *arguments))
-                if _size(call.changes) > CHANGE_MAX:
-                    limit = CHANGE_MAX >> 20
-                    raise internal(f"Nothing was changed: a change has {limit} MiB at most")
-                decision = Decision(call, status.term, answer)
-            except Unread as unread:
-                facts.gather(unread.question)
-                call = call.again()
-            except Unasked as unasked:
-                return unasked
-            except (Failure, TemplateError, ProposalError) as error:
-                decision = Decision(call.again(), status.term, error=error)
-            busy = self._pending.first(read, mine=mine)
-            if busy is not None:
-                return busy
-        return decision
+        try:
+            facts.rest_on(Key(users.KIND.table, "oid", caller.uid), zone)
+            if services.zone_disabled and not method.when_disabled:
+                raise internal(ZONE_DISABLED)
+            answer = write_success(method.handler(call, *arguments))
+            if _size(call.changes) > CHANGE_MAX:
+                limit = CHANGE_MAX >> 20
+                raise internal(f"Nothing was changed: a change has {limit} MiB at most")
+        except Contended as contended:
+            return contended.key
+        except Unasked as unasked:
+            return unasked
+        except (Failure, TemplateError, ProposalError) as error:
+            return Decision(call.again(), status.term, error=error)
+        return Decision(call, status.term, answer)
 
     def _propose(self, decision: Decision) -> asyncio.Future[None] | None:
         """Queue the change of a decision, if it has one.

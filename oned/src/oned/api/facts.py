@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator, Mapping
-from typing import Final
+from collections.abc import Callable, Collection, Generator, Mapping
+from functools import cached_property
 
 from oned.agent.protocol import Query, Result
 from oned.api.services import Services
@@ -44,19 +44,12 @@ class Current:
         return None
 
 
-class _Key:
-    """The question for the key of encrypted attributes."""
+class Contended(Exception):
+    """A decision has read a row that is about to change: wait for that, and decide again."""
 
-
-_KEY: Final = _Key()
-
-
-class Unread(Exception):
-    """A decision needs an answer that is not there yet: gather it, and decide again."""
-
-    def __init__(self, question: Statement | _Key) -> None:
+    def __init__(self, key: Key) -> None:
         super().__init__()
-        self.question = question
+        self.key = key
 
 
 class Unasked(Exception):
@@ -69,48 +62,42 @@ class Unasked(Exception):
 
 
 class Gathered:
-    """What was read for a decision. It reads nothing itself, and raises ``Unread`` instead.
+    """The tables for one decision, which ends with ``Contended`` at a row that is about to change.
 
     Args:
         services: where it is read.
         ids: the last ones that this leader gave, by table.
-        keys: rows that the decision rests on from the start.
+        changing: finds among rows one that is about to change.
         replies: what hosts have answered to this call, by ``Unasked.key``.
-
-    Attributes:
-        keys: all that it rests on.
     """
 
     def __init__(
         self,
         services: Services,
         ids: Mapping[str, int],
-        keys: set[Key],
+        changing: Callable[[Collection[Key]], Key | None],
         replies: Mapping[str, Result],
     ) -> None:
         self.observed = services.observed
         self._replies = replies
-        self.keys = keys
+        self._changing = changing
         self._services = services
         self._rules = services.rules
         self._ids = ids
         self._answers: dict[Statement, list[Row]] = {}
-        self._cipher: AttributeCipher | None = None
-        self._has_cipher = False
 
-    def gather(self, question: Statement | _Key) -> None:
-        """Read the answer to a question."""
-        if isinstance(question, _Key):
-            self._cipher, self._has_cipher = self._services.vault.cipher(), True
-            return
-        answer = self._answers[question] = self._services.database.reader.rows(*question)
-        self.keys.update(rows.read(question, answer))
+    def rest_on(self, *keys: Key) -> None:
+        """Let the decision go on only if none of these rows is about to change."""
+        if (key := self._changing(keys)) is not None:
+            raise Contended(key)
 
     def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:
         question = Statement(sql, parameters)
         answer = self._answers.get(question)
         if answer is None:
-            raise Unread(question)
+            answer = self._services.database.reader.rows(*question)
+            self.rest_on(*rows.read(question, answer))
+            self._answers[question] = answer
         return answer
 
     def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
@@ -118,14 +105,12 @@ class Gathered:
 
     @property
     def rules(self) -> Rules:
-        self.keys.add(Key(RULES))
+        self.rest_on(Key(RULES))
         return self._rules
 
-    @property
+    @cached_property
     def cipher(self) -> AttributeCipher | None:
-        if not self._has_cipher:
-            raise Unread(_KEY)
-        return self._cipher
+        return self._services.vault.cipher()
 
     def ask(self, target: Target, query: Query) -> Result:
         unasked = Unasked(target, query)

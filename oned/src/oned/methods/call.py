@@ -55,7 +55,7 @@ class Servers(Protocol):
 
 
 class Facts(Reader, Protocol):
-    """What a call may know. For one that writes, it is what was read for it, and no more."""
+    """What a call may know. For one that writes, no row in it has a pending change."""
 
     @property
     def rules(self) -> Rules:

@@ -150,16 +150,16 @@ class Template:
         Raises:
             TemplateError: there are too many names now, and more than before.
         """
-        before = self._count()
+        before = self.count()
         for name in other.names():
             self.remove(name)
             for attribute in other.attributes(name):
                 if attribute.value != Vector():
                     self.add(name, attribute.value, line=attribute.line)
-        if self._count() > max(before, NAMES_MAX):
+        if self.count() > max(before, NAMES_MAX):
             raise too_many_names()
 
-    def _count(self) -> int:
+    def count(self) -> int:
         """Attributes, and items of vectors."""
         return sum(
             1 + (len(attribute.value) if isinstance(attribute.value, Vector) else 0)
