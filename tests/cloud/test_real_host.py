@@ -1,0 +1,120 @@
+"""What only a real host can show of the agent: killed processes, bridges, SSH, a full disk."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from contextlib import closing
+
+import pytest
+
+from oned.drivers.interface import Fenced, Unreachable
+from proof.hostlab.lab import Lab
+from proof.orders import Vm, disk
+from tests.cloud.contract_hosts import RealHost, do, send, until
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
+
+
+@pytest.fixture
+async def host(lab: Lab, tiny_image: str) -> AsyncIterator[RealHost]:
+    with closing(RealHost(lab, tiny_image)) as made:
+        yield made
+
+
+async def test_a_start_keeps_the_lock_of_a_killed_agent(host: RealHost) -> None:
+    leader, vm, lines = await host.connect(), Vm(), []
+    await do(leader, vm.prepare(host.image))
+    with host.holding("virsh", "create"):
+        lost = send(leader, vm.boot())
+        await until(lambda: host.calls("virsh"))
+        host.node.run("kill", "-9", host.read("/var/tmp/virsh.calls").decode().strip())
+        with pytest.raises(Unreachable):
+            await lost
+        inspection = send(await host.connect(term=2), vm.order("inspect"), lines)
+        await until(lambda: lines or inspection.done())
+    assert await inspection == {"outcome": "done", "running": True}
+
+
+async def test_a_missing_bridge_is_created_and_bad_xml_is_not_quoted(host: RealHost) -> None:
+    leader, vm = await host.connect(), Vm()
+    host.node.run("sudo", "ip", "link", "add", "uplink", "type", "veth")
+    await do(leader, vm.prepare(host.image))
+    taken = await send(leader, vm.boot(bridges=[{"name": "new0", "phydev": "eth1"}]))
+    assert "in another bridge" in taken["message"]
+    boot = vm.boot(bridges=[{"name": "new0", "phydev": "uplink"}], xml="<domain passwd='s3cret' <")
+    message = (await send(leader, boot))["message"]
+    assert "invalid XML" in message
+    assert "s3cret" not in message
+    assert "uplink" in host.node.run("ip", "link", "show", "up", "master", "new0")
+
+
+async def test_a_report_names_the_fix_for_each_problem(host: RealHost) -> None:
+    leader = await host.connect()
+    report = await anext(leader.reports(hypervisor="kvm", datastores="/srv/a", interval_seconds=60))
+    kvm, directory = report["problems"]
+    assert "-i qemu -v qemu" in kvm
+    assert "br0" in report["attributes"]["BRIDGES"].split()
+    host.node.run(*directory.partition("sudo ")[2].split(), user="root")
+    reports = leader.reports(hypervisor="qemu", datastores="/srv/a", interval_seconds=60)
+    assert (await anext(reports))["problems"] == []
+
+
+async def test_copies_between_hosts_are_sparse_and_need_a_key(host: RealHost) -> None:
+    leader, vm = await host.connect(), Vm()
+    host.storage_node.run("qemu-img", "create", "/var/tmp/it's large", "100G")
+    key = host.node.path("/var/lib/one/.ssh/id_ed25519")
+    hidden = key.rename(key.with_name("hidden"))
+    try:
+        refused = await send(leader, vm.prepare(host.image, host.storage))
+        assert f"ssh-copy-id {host.storage}" in refused["message"]
+        await do(leader, Vm().prepare(host.image, host.node.address))  # its own address
+    finally:
+        hidden.rename(key)
+    await do(leader, vm.prepare("/var/tmp/it's large", host.storage))
+    status = host.node.path(vm.disk).stat()
+    assert (status.st_size, status.st_mode & 0o777) == (100 << 30, 0o600)
+    assert status.st_blocks < 1000
+
+
+async def test_empty_disks_are_formatted_and_copies_grow(host: RealHost) -> None:
+    leader, vm = await host.connect(), Vm()
+    disks = [
+        disk(disk_format="qcow2", size_mb=8, filesystem="ext4"),
+        disk(vm.disk, disk_format="qcow2", size_mb=16) | {"name": "grown"},
+        disk(vm.disk, size_mb=32) | {"name": "looks-like-qcow2"},
+        disk(filesystem="swap") | {"name": "swap"},
+    ]
+    await do(leader, vm.order("prepare", disks=disks))
+    assert host.names(vm.directory) == [".owner", *(one["name"] for one in disks)]
+    script = (
+        "qemu-img convert grown raw; /sbin/blkid -o value -s TYPE raw swap; stat -c%s raw look*"
+    )
+    found = host.node.run("sh", "-c", f"cd {vm.directory}; {script}")
+    assert found.split() == ["ext4", "swap", str(16 << 20), str(32 << 20)]
+
+
+async def test_a_vm_can_be_deleted_when_the_disk_is_full(host: RealHost) -> None:
+    small = "mount -t tmpfs -o size=8m,mode=755,uid=oneadmin tmpfs /var/lib/one"
+    host.node.run(*small.split(), user="root")
+    try:
+        leader, vm = await host.connect(), Vm()
+        await do(leader, vm.prepare(host.image))
+        host.node.run("sh", "-c", f"! cat /dev/zero >>{vm.disk}")
+        await do(leader, vm.order("cleanup"), Vm().prepare(host.image))
+    finally:
+        host.node.run("umount", "--lazy", "/var/lib/one", user="root")
+
+
+async def test_the_power_button_is_repeated_also_by_the_next_leader(host: RealHost) -> None:
+    leader, vm = await host.connect(), Vm()
+    await do(leader, vm.prepare(host.deaf_image()), vm.boot())
+    order = vm.order("shutdown")
+    with host.holding("virsh", "shutdown"):
+        old = send(leader, order)
+        await until(lambda: host.calls("virsh"))
+        new = send(await host.connect(term=2), order)
+    with pytest.raises(Fenced):
+        await old
+    await until(lambda: host.calls("virsh") >= 3)
+    host.crash_guest(vm)
+    assert await new == {"outcome": "done", "running": False}
