@@ -13,6 +13,8 @@ PACKAGES = (
     # for hosts
     *("qemu-system-x86", "qemu-utils", "libvirt-daemon-system", "libvirt-clients", "python3"),
     *("openssh-server", "openssh-client", "sudo", "iproute2", "iptables", "nftables"),
+    # to read context CDs in tests
+    "genisoimage",
     # to build the guests
     *("busybox-static", "cpio", "fdisk", "mtools", "syslinux", "e2fsprogs", "xz-utils"),
     *("gcc", "make"),

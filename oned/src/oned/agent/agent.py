@@ -141,7 +141,8 @@ class Agent:
             report["domains"] = await self._system.domains()
         except (Failed, Unavailable) as error:
             report["domains"] = None
-            report["problems"] = [str(error), *host["problems"]]
+            if str(error) not in host["problems"]:
+                report["problems"] = [str(error), *host["problems"]]
         return report
 
 

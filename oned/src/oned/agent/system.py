@@ -62,7 +62,7 @@ class System(Protocol):
         """Create a directory and its parents durably, unless they exist."""
 
     async def sync(self, path: str, host: str = "") -> None:
-        """Make the content of a file, or the entries of a directory, durable."""
+        """Make the content of a file, or the entries of a directory, durable. May be cancelled."""
 
     async def rename(self, path: str, target: str, host: str = "") -> None:
         """Rename a file or a directory atomically; a file at ``target`` is replaced."""

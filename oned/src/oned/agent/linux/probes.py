@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from contextlib import suppress
+from glob import glob
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.linux import bridges, files, libvirt, programs
@@ -34,7 +35,7 @@ class Probes:
             attributes={
                 "ARCH": machine.machine,
                 "BRIDGES": " ".join(bridges.existing()),
-                "CGROUPS_VERSION": _cgroups_version(),
+                **_cgroups(),
                 "HOSTNAME": machine.nodename,
                 "HYPERVISOR": hypervisor,
                 "MODELNAME": cpu.get("model name", machine.machine),
@@ -44,8 +45,10 @@ class Probes:
             problems=[],
             warnings=[],
         )
-        with suppress(Unavailable):  # The agent reports that when it asks for the domains.
+        try:
             await self._check_emulator(report, hypervisor)
+        except Unavailable as error:
+            report["problems"].append(str(error))
         _check_programs(report)
         await self._check_bridges(report)
         await files.in_thread(_check_datastores, datastores, report)
@@ -116,8 +119,11 @@ def _check_datastores(directory: str, report: Report) -> None:
             break
 
 
-def _cgroups_version() -> str:
-    return "2" if os.path.exists("/sys/fs/cgroup/cgroup.controllers") else "1"
+def _cgroups() -> dict[str, str]:
+    """No version without the CPU controller: libvirt would refuse a domain with CPU shares."""
+    with suppress(OSError), open("/sys/fs/cgroup/cgroup.controllers") as controllers:
+        return {"CGROUPS_VERSION": "2"} if "cpu" in controllers.read().split() else {}
+    return {"CGROUPS_VERSION": "1"} if glob("/sys/fs/cgroup/cpu*/cpu.shares") else {}
 
 
 def _fields(path: str) -> dict[str, str]:
