@@ -1,12 +1,11 @@
 """A zone with what VM templates name: a user, images and a network."""
 
+import storage_zone
 from decisions import ALICE, ONEADMIN, Known, new_call
 
 from oned.methods.given import Given
-from oned.resources import images
 from oned.resources.vms import work
 from oned.resources.vms.model import Record, Vm
-from oned.state import orders
 from oned.state.encryption import AttributeCipher
 
 LAN = """
@@ -23,9 +22,8 @@ class Inventory(Known):
 
     def __init__(self, image_format="qcow2") -> None:
         super().__init__()
-        self(ONEADMIN, "one.user.allocate", "alice", "secret", "core", ())
+        storage_zone.prepared(self)
         self(ONEADMIN, "one.host.allocate", "node1", "qemu", "qemu", -1)
-        self(ONEADMIN, "one.datastore.update", 1, Given.parse("BRIDGE_LIST=store"), 1)
         self.network(LAN)
         for text in ("NAME=linux", "NAME=cd TYPE=CDROM", "NAME=data TYPE=DATABLOCK PERSISTENT=YES"):
             self.imported(self.image(text), image_format)
@@ -37,10 +35,7 @@ class Inventory(Known):
         return self(caller, "one.image.allocate", Given.parse(f"{text} PATH=/var/tmp/a"), 1, False)
 
     def imported(self, oid, image_format="qcow2") -> None:
-        result = {"outcome": "done", "format": image_format, "size_mb": 256}
-        with self.draft() as draft:
-            draft.add(orders.delete("IMAGE", oid))
-            images.finish(draft, orders.load(self, "IMAGE", oid), result)
+        storage_zone.finish(self, oid, format=image_format, size_mb=256)
 
     def vm(self, text="", caller=ALICE) -> Vm:
         """Of a repeated attribute the first counts: ``text`` may have another capacity."""

@@ -135,6 +135,12 @@ def test_the_attributes_of_an_image_are_checked_too(inventory):
         inventory.vm("DISK=[IMAGE_ID=0]")
 
 
+@pytest.mark.parametrize("noun", ["image", "vn"])
+def test_what_a_new_vm_reads_is_small(inventory, noun):
+    with pytest.raises(Failure, match="attributes at most"):
+        inventory(ONEADMIN, f"one.{noun}.update", 0, Given.parse("A=1 " * 1025), 1)
+
+
 def test_a_network_needs_the_right_to_use_it(inventory):
     inventory(ONEADMIN, "one.vn.lock", 0, 1, False)
     with pytest.raises(Failure, match=r"USE NET \[0\]") as refused:
@@ -178,7 +184,7 @@ def test_hosts_get_an_image_as_it_is_after_its_import(inventory):
         ("raw", 8, "swap"),
         ("qcow2", 256, ""),
     ]
-    assert files[0]["source"] == {"host": "store", "path": Image.load(inventory, oid).source}
+    assert files[0]["source"] == {"host": "nas", "path": Image.load(inventory, oid).source}
     assert inventory.work(vm, work.save)["disks"] == {"disk.2": files[2]["source"]}
     domain = etree.fromstring(inventory.work(vm)["xml"])
     assert domain.xpath("//disk/driver/@type") == ["qcow2", "raw", "qcow2"]

@@ -175,7 +175,7 @@ def _clone_images(draft: Draft, made: VmTemplate, uid: int, *, persistent: bool)
         made.template.add("DISK", Vector(values))
 
 
-def _instantiate(
+def _instantiate(  # noqa: PLR0917  # the parameters of the API
     call: Call, oid: int, name: str, hold: bool, given: Given, persistent: bool
 ) -> int:
     source = call.load_authorized(VmTemplate, oid, Right.USE)

@@ -32,6 +32,9 @@ from oned.state.quotas import Usage
 from oned.template import Template
 
 SIZE_MAX_MB = 2**31 - 1
+ATTRIBUTES_MAX = 128
+"""Of its template. Creating a VM reads all its images, and nobody else is answered meanwhile."""
+
 _NO_SNAPSHOTS = (
     "<ALLOW_ORPHANS>NO</ALLOW_ORPHANS><CURRENT_BASE>-1</CURRENT_BASE>"
     "<NEXT_SNAPSHOT>0</NEXT_SNAPSHOT>"
@@ -169,7 +172,9 @@ def parse_size(digits: str) -> int:
 
 
 def refuse_unsupported(template: Template) -> None:
-    """Refuse attributes that would have an effect in OpenNebula, and have none here."""
+    """Refuse too many attributes, and those that have an effect in OpenNebula but none here."""
+    if template.count() > ATTRIBUTES_MAX:
+        raise internal(f"An image has {ATTRIBUTES_MAX} attributes at most")
     for name in ("FROM_APP", "FROM_BACKUP_DS", "PERSISTENT_TYPE", "LUKS_SECRET", "MD5", "SHA1"):
         if template.get(name):
             raise later(f"{name} in an image")
@@ -181,6 +186,6 @@ RESOURCE: Resource[Image] = Resource(
     noun="image",
     model=Image,
     normalize=lambda image: refuse_unsupported(image.template),
-    quota=at_most(1 << 20),
+    quota=at_most(64 << 10),
     usage=Image.usage,
 )

@@ -30,6 +30,7 @@ from oned.state.objects import Kind
 _READY = "1"
 """The only state: a bridge is created on a host when the first VM needs it there."""
 
+ATTRIBUTES_MAX = 1024
 SIZE_MAX = 64 * 1024
 
 LATER = (
@@ -121,5 +122,7 @@ class Network(Member):
 def check_size(network: Network) -> None:
     """Limit what users write into a network. Leases do not count: they have their own limit."""
     texts = [key + value for each in network.ranges for key, value in each.attributes.items()]
+    if network.template.count() + len(texts) > ATTRIBUTES_MAX:
+        raise internal(f"A virtual network has {ATTRIBUTES_MAX} attributes at most")
     if len(network.template.to_xml()) + sum(map(len, texts)) > SIZE_MAX:
         raise internal(f"The attributes of a virtual network have {SIZE_MAX >> 10} KiB at most")

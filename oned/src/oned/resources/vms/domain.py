@@ -9,9 +9,10 @@ from collections import Counter
 from collections.abc import Mapping
 from decimal import Decimal
 from math import ceil
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from lxml import etree
+from lxml.etree import _Element as Node
 
 from oned.agent.protocol import Machine
 from oned.methods.checks import is_yes
@@ -19,8 +20,6 @@ from oned.resources.vms import disks, hardware
 from oned.resources.vms.hardware import section
 from oned.resources.vms.model import Vm
 from oned.template import Template
-
-Node: TypeAlias = "etree._Element"
 
 _SHARES = {"1": (1024, 262_144), "2": (100, 10_000)}
 """By version of cgroups: the weight of one CPU, and the highest."""

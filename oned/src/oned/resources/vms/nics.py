@@ -49,14 +49,14 @@ def resolve(draft: Draft, vm: Vm) -> list[dict[str, str]]:
 
 def release(draft: Draft, vm: Vm) -> None:
     """Free the leases."""
-    for network in networks(draft.call, vm).values():
+    for network in networks(draft.call, vm):
         ranges.release(draft.edit(Network, network.oid).ranges, vm.oid)
 
 
-def networks(call: Call, vm: Vm) -> dict[int, Network]:
-    """Those of a VM by id, without any that was deleted after its range was removed by force."""
+def networks(call: Call, vm: Vm) -> list[Network]:
+    """Those of a VM, without any that was deleted after its range was removed by force."""
     oids = sorted({int(nic["NETWORK_ID"]) for nic in vm.spec.vectors("NIC")})
-    return {oid: found for oid in oids if (found := Network.load(call.reader, oid))}
+    return [found for oid in oids if (found := Network.load(call.reader, oid))]
 
 
 def _check(nic: dict[str, str]) -> None:
