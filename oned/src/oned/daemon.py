@@ -350,7 +350,15 @@ def _build(config: Config, environment: Environment, store: Store) -> _Parts:
         certificates=api_certificates,
         keys=(environment.key_file, config.peer.directory / environment.key_file.name),
     )
-    cloud = Controller(api.changes, drivers(environment.ssh_directory))
+    own_files = (
+        environment.var,
+        environment.auth_file,
+        environment.key_file,
+        environment.log_file,
+        config.path,
+        config.peer.directory,
+    )
+    cloud = Controller(api.changes, drivers(environment.ssh_directory, own_files))
     controller.Metrics(metrics.registry, cloud.ages)
     observers.changed = cloud.changed
     return _Parts(store, node, peers, api, admin, hooks, cloud)

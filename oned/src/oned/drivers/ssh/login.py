@@ -21,7 +21,7 @@ from oned.pki.ssh import CONFIG, KEY, KNOWN_HOSTS
 
 LOGIN_SECONDS = 9.0
 SPACING_SECONDS = 0.005
-"""Between the starts of two handshakes: about what one costs the event loop."""
+"""Between the starts of two handshakes: the event loop is free for other work in between."""
 _RESOLVERS = 8
 _HOST = re.compile(r"[A-Za-z0-9_:][A-Za-z0-9._:-]{0,252}")
 # Diffie-Hellman in large groups would block the event loop for longer than a heartbeat.

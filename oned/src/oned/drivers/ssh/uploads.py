@@ -1,4 +1,4 @@
-"""Lets a host import a file that is on the leader, where OpenNebula's users are used to put it.
+"""Lets a host import a file that is on the leader, where OpenNebula's users expect to put it.
 
 For the duration of one call, the file has a secret URL on the host's loopback address, which SSH
 forwards to the leader. So the agent checks, limits and decompresses it like any other download.
