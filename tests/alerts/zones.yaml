@@ -486,6 +486,28 @@ tests:
       - expr: ALERTS{alertname="OneZoneStaleReads", alertstate="firing"}
         eval_time: 5m
         exp_samples: []
+  - name: "OneZoneOrderStuck fires after 15 minutes, across a change of leader"
+    interval: 1m
+    input_series:
+      - series: 'oned_order_oldest_seconds{namespace="n", pod="z-0", zone="z"}'
+        values: '0+60x9 0x10'
+      - series: 'oned_order_oldest_seconds{namespace="n", pod="z-1", zone="z"}'
+        values: '0x9 600+60x10'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneOrderStuck", alertstate="firing"}
+        eval_time: 17m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneOrderStuck", alertstate="firing", namespace="n", zone="z", severity="warning"}'
+            value: 1
+  - name: "OneZoneOrderStuck does not fire for two orders of ten minutes in a row"
+    interval: 1m
+    input_series:
+      - series: 'oned_order_oldest_seconds{namespace="n", pod="z-0", zone="z"}'
+        values: '60+60x9 60+60x9'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneOrderStuck", alertstate="firing"}
+        eval_time: 19m
+        exp_samples: []
   - name: "OneZoneSnapshotStuck fires after ten minutes"
     interval: 15s
     input_series:

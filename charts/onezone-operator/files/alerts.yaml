@@ -183,6 +183,15 @@ groups:
           summary: Server {{ $labels.namespace }}/{{ $labels.pod }} may answer with old data
           description: Its tables may be {{ $value }} seconds old; +Inf says that no bound is known.
           runbook_url: docs/runbooks/OneZoneStaleReads.md
+      - alert: OneZoneOrderStuck
+        # By zone, so that the alert stays the same when another server leads.
+        expr: max by (namespace, zone) (oned_order_oldest_seconds) > 900
+        labels:
+          severity: warning
+        annotations:
+          summary: An operation on a host of zone {{ $labels.namespace }}/{{ $labels.zone }} does not finish
+          description: A VM or an image has been waiting for its host for {{ $value | humanizeDuration }}.
+          runbook_url: docs/runbooks/OneZoneOrderStuck.md
       - alert: OneZoneSnapshotStuck
         expr: oned_snapshot_sending_seconds > 600
         labels:
