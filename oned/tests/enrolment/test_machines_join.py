@@ -33,8 +33,8 @@ def test_machine_joins_once_and_renews_its_certificate(zone):
     assert code == 0, output
     assert "This machine is server-1" in output
     assert joining.run("oned", "check")[0] == 0
-    for file in (zone.first.var / ".one").iterdir():
-        copy = joining.var / ".one" / file.name
+    for file in (*(zone.first.var / ".one").iterdir(), zone.first.var / ".ssh" / "id_ed25519"):
+        copy = joining.var / file.relative_to(zone.first.var)
         assert copy.read_text() == file.read_text()
         assert stat.S_IMODE(copy.stat().st_mode) == 0o600
     key = joining.etc / "peers" / "server-1.key"
