@@ -42,8 +42,8 @@ def print_sections(session: Session, found: _Element, sections: Iterable[Section
                 click.secho(_title(section, subject), bold=True, underline=is_first)
             is_first = False
             _print_content(section, subject, rows)
-            if section.members:
-                _print_members(session, Resource(section.members), rows)
+            if section.lists_vms:
+                _print_vms(session, rows)
 
 
 def _subjects(session: Session, found: _Element, section: Section) -> list[_Element]:
@@ -71,7 +71,7 @@ def _print_content(section: Section, subject: _Element, rows: list[_Element]) ->
         shown = value(subject)
         if shown is not None:
             indented = shown.rstrip("\n").replace("\n", "\n  " + " " * section.width)
-            click.echo(f"{name:<{section.width}}: {indented:<20}")
+            click.echo(f"{name:<{section.width}}: {indented.ljust(section.padding)}")
     # A table without a title is one of those whose header is the title.
     if section.columns and (rows or not section.title):
         click.echo("\n" * bool(section.facts) + Table(section.columns).render(rows))
@@ -79,7 +79,7 @@ def _print_content(section: Section, subject: _Element, rows: list[_Element]) ->
         click.echo(shown_as_template(subject, section.template, section.hidden))
 
 
-def _print_members(session: Session, resource: Resource, rows: list[_Element]) -> None:
-    ids = {row.text for row in rows}
-    members = [each for each in session.pool(resource) if each.findtext("ID") in ids] if ids else []
-    click.echo(f"\n{Table(resource.program.columns).render(members)}")
+def _print_vms(session: Session, rows: list[_Element]) -> None:
+    ids = ",".join(row.text or "" for row in rows)
+    vms = list(session.document("one.vmpool.infoset", ids, False)) if ids else []
+    click.echo(f"\n{Table(Resource('vm').program.columns).render(vms)}")

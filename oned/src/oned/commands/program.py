@@ -69,7 +69,8 @@ class Section(NamedTuple):
         apart: how many empty lines are before it.
         each: path of elements; the section is repeated for each, and is about that element.
         method: full name of a method whose answer the section is about, instead of the object.
-        members: ``rows`` are ids of this resource, and the table is that of its ``list``.
+        lists_vms: ``rows`` are ids of VMs, and the table is that of ``onevm list``.
+        padding: width of the facts' values. It is OpenNebula's, since scripts compare them.
         hidden: attributes of the template that only ``--all`` shows.
         flag: the section is shown only with this option.
     """
@@ -85,7 +86,8 @@ class Section(NamedTuple):
     apart: int = 1
     each: str = ""
     method: str = ""
-    members: str = ""
+    lists_vms: bool = False
+    padding: int = 20
     hidden: tuple[str, ...] = ()
     flag: Flag | None = None
 

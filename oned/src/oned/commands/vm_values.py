@@ -8,42 +8,22 @@ from oned.commands.values import (
     Value,
     elapsed,
     number,
-    numbered,
     size,
     text,
     word,
 )
+from oned.lifecycle.states import ACTIVE, State
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
 
 LAST_RECORD = "HISTORY_RECORDS/HISTORY[last()]"
 
-STATE = numbered(
-    "STATE",
-    "INIT PENDING HOLD ACTIVE STOPPED SUSPENDED DONE FAILED POWEROFF UNDEPLOYED CLONING"
-    " CLONING_FAILURE",
-)
-LCM_STATE = word(
-    "LCM_STATE",
-    {
-        "0": "LCM_INIT",
-        "1": "PROLOG",
-        "2": "BOOT",
-        "3": "RUNNING",
-        "11": "EPILOG",
-        "12": "SHUTDOWN",
-        "15": "CLEANUP_RESUBMIT",
-        "16": "UNKNOWN",
-        "18": "SHUTDOWN_POWEROFF",
-        "19": "BOOT_UNKNOWN",
-        "20": "BOOT_POWEROFF",
-        "23": "CLEANUP_DELETE",
-        "36": "BOOT_FAILURE",
-        "39": "PROLOG_FAILURE",
-        "40": "EPILOG_FAILURE",
-    },
-)
+_STATES = {str(each.value[0]): each.name for each in State} | {str(ACTIVE): "ACTIVE"}
+_LCM_STATES = {str(each.value[1]): each.name for each in State} | {"0": "LCM_INIT"}
+
+STATE = word("STATE", _STATES)
+LCM_STATE = word("LCM_STATE", _LCM_STATES)
 ACTION = word(
     "ACTION",
     {

@@ -117,7 +117,7 @@ PROGRAM = Program(
             each="HOST_SHARE/DATASTORES/DS",
         ),
         Section("MONITORING INFORMATION", template="TEMPLATE"),
-        Section("VIRTUAL MACHINES", rows="VMS/ID", members="vm"),
+        Section("VIRTUAL MACHINES", rows="VMS/ID", lists_vms=True),
     ),
     commands=(
         DELETE,

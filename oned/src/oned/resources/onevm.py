@@ -73,6 +73,7 @@ _SECTIONS = (
             ("DEPLOY ID", text("DEPLOY_ID", missing="-")),
         ),
         20,
+        padding=0,
         beside="cluster",
     ),
     Section(
@@ -98,7 +99,7 @@ _SECTIONS = (
             Column("VALUE", "", 15, vm_values.metric, left=True),
         ),
     ),
-    ownership.permissions(20),
+    ownership.permissions(20)._replace(padding=0),
     Section(
         "VM DISKS",
         rows=vm_values.disks,

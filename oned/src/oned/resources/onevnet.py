@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from oned.commands import ownership
 from oned.commands.parameters import (
     Argument,
+    Choice,
     Composed,
     Flag,
     Given,
@@ -45,6 +46,12 @@ _ADDRESSES = ("MAC", "IP", "IP6_GLOBAL", "IP6_ULA", "IP6")
 COMPUTED_IN_RANGE = ("LEASES", "USED_LEASES", *(f"{kind}_END" for kind in _ADDRESSES))
 RANGE_ID = Argument("ar_id", convert=integer)
 
+_RECOVERIES = (
+    Flag("", "--failure", "Treat the open operation as failed", 0),
+    Flag("", "--success", "Treat the open operation as done", 1),
+    Flag("", "--delete", "Delete the network", 2),
+    Flag("", "--retry", "Repeat the operation that failed", 3),
+)
 _RANGE = {
     "SIZE": Option("-s", "--size", "size", "Number of addresses", convert=integer),
     "IP": Option("-i", "--ip", "ip", "First IPv4 address"),
@@ -201,9 +208,15 @@ PROGRAM = Program(
         ),
         Command("hold", "Keep an address from VMs.", "lease on hold", On.ONE, parameters=(_LEASE,)),
         Command("release", "Free a held address.", "lease released", On.ONE, parameters=(_LEASE,)),
+        Command(
+            "recover",
+            "Resolve an operation that failed or cannot finish.",
+            "recovering",
+            parameters=(Choice(_RECOVERIES),),
+        ),
         *ownership.COMMANDS,
         *ownership.locks("VN"),
     ),
     lists=("AR_POOL/AR", "LEASES/LEASE"),
-    later=("free", "recover", "reserve"),
+    later=("free", "reserve"),
 )

@@ -1,0 +1,21 @@
+"""``onevm`` has OpenNebula's word for everything that the life cycle produces."""
+
+from lxml import etree
+
+from oned.commands import vm_values
+from oned.lifecycle.states import State
+from oned.lifecycle.table import TRANSITIONS
+
+
+def test_every_state_has_a_short_name():
+    body = "<VM><STATE>{}</STATE><LCM_STATE>{}</LCM_STATE></VM>"
+    found = {vm_values.short_state(etree.XML(body.format(*state.value))) for state in State}
+    assert (
+        " ".join(sorted(found))
+        == "boot clea clon done epil fail hold init pend poff prol runn shut unkn"
+    )
+
+
+def test_every_action_of_a_history_record_has_a_name():
+    for reason in {each.reason or 0 for each in TRANSITIONS.values()}:
+        assert vm_values.ACTION(etree.XML(f"<HISTORY><ACTION>{reason}</ACTION></HISTORY>")) != "-"
