@@ -5,7 +5,7 @@ and frames, the database rules on real SQLite. What is simulated is what they st
 
 clock       true time, and each machine's own view of it: drift, steps
 loop        one event loop a process; all of them take turns on the simulated time
-patches     where the shipped source reaches for time, chance, disk: replaced once a process
+logs        the servers' logs, with simulated time
 disk        SQLite in memory; a crash keeps any commit from the last synced one on
 network     connections that delay, hold, lose, double and reorder; partitions; resets
 machine     one server: processes that live, pause and die on a disk and a clock

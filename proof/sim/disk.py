@@ -235,19 +235,16 @@ def empty_content() -> bytes:
 
 
 class Engine:
-    """In the place of ``oned.storage.engine.SQLiteEngine``, on the disk of who is running.
+    """In the place of ``oned.storage.engine.SQLiteEngine``, on the disk of one machine.
 
     Attributes:
         doubtful: as the shipped engine's; here the disk itself remembers.
     """
 
-    disk_of: Callable[[], Disk]
-    """Set by ``patches``: the disk of the machine whose process runs now."""
-
-    def __init__(self, path: Path) -> None:
+    def __init__(self, disk: Disk, path: Path) -> None:
         self.path = path
         self.doubtful = False
-        self._disk = type(self).disk_of()
+        self._disk = disk
 
     def open(self) -> sqlite3.Connection:
         """What the disk holds; after a sync that failed, any commit may be the last."""
@@ -286,7 +283,6 @@ class Engine:
     def close(self) -> None:
         pass
 
-    @classmethod
-    def put_aside(cls, path: Path, *, foreign: bool = False) -> Path:  # noqa: ARG003
-        cls.disk_of().wipe()
-        return path
+    def put_aside(self, *, foreign: bool = False) -> Path:  # noqa: ARG002
+        self._disk.wipe()
+        return self.path

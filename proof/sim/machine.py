@@ -25,12 +25,12 @@ from oned.resources.catalogue import LATEST, all_methods
 from oned.state import levels
 from oned.storage import durability_note, export, snapshot
 from oned.storage.applying import Applied
+from oned.storage.mirror import Mirror
 from oned.storage.store import Store
 from proof.sim.clock import Clock
-from proof.sim.disk import Disk
+from proof.sim.disk import Disk, Engine
 from proof.sim.loop import Loop
 from proof.sim.network import Socket
-from proof.sim.patches import CURRENT
 from proof.sim.transport import SimForwarder, SimPeers
 
 if TYPE_CHECKING:
@@ -119,8 +119,12 @@ class Host:
 class WatchedStore(Store):
     """The shipped store; the rules see each write before it is made and after."""
 
+    def __init__(self, machine: Machine, path: Path, mirror: Mirror | None = None) -> None:
+        self._machine = machine
+        super().__init__(path, mirror, sources=machine.runtime(), engine=machine.engine)
+
     def write(self, write: Write) -> Applied:
-        machine = CURRENT.loop.owner
+        machine = self._machine
         rules = machine.world.rules
         rules.before_write(machine, write)
         applied = super().write(write)
@@ -172,18 +176,19 @@ class Machine(Host):
         environment: Any = SimpleNamespace(
             var=self.directory, may_bootstrap=False, server_name=self.name
         )
-        store = await daemon._open(self.config, environment, WatchedStore)
+        store = await daemon._open(
+            self.config, environment, partial(WatchedStore, self), self.engine
+        )
         daemon._settle_identity(store, self.config, environment, self.world.zone_uuid)
         snapshots = self.directory / "snapshots"
         node = Node(
-            store, self._settings(), snapshots, observers=self._observers(), runtime=self._runtime()
+            store, self._settings(), snapshots, observers=self._observers(), runtime=self.runtime()
         )
         node.failed.add_done_callback(self._failed)
         self.node = node
         self.peers = SimPeers(self, node.peer_events, self.world.zone_uuid)
-        wall = lambda: self.clock.wall(self.world.agenda.now)  # noqa: E731
         self._dispatcher = Dispatcher(
-            Services(node, self.config, clock=wall), REGISTRY, SimForwarder(self)
+            Services(node, self.config, sources=self.runtime()), REGISTRY, SimForwarder(self)
         )
         self._wire(node, self._dispatcher)
         await node.start(self.peers)
@@ -197,12 +202,15 @@ class Machine(Host):
     def appended(self) -> None:
         """The process has written entries to its log."""
 
-    def _runtime(self) -> Runtime:
-        chance = partial(self.world.chance, "process")
+    def engine(self, path: Path) -> Engine:
+        return Engine(self.disk, path)
+
+    def runtime(self) -> Runtime:
         return Runtime(
             now=self.loop.time,
-            random=lambda: chance().random(),
-            token=lambda count: chance().randbytes(count).hex(),
+            wall=lambda: self.clock.wall(self.world.agenda.now),
+            random=lambda: self.world.chance("process").random(),
+            token=self.world.token,
             export=_export,
         )
 
@@ -315,13 +323,10 @@ class Machine(Host):
 
     def offline(self, work: Callable[[Store], None]) -> None:
         """Do something with the database of a machine that is down."""
-        agenda = self.world.agenda
-        before, agenda.running = agenda.running, self.loop
-        store = Store(self.directory / "one.db")
+        store = Store(self.directory / "one.db", sources=self.runtime(), engine=self.engine)
         work(store)
         store.sync()
         store.close()
-        agenda.running = before
 
     def pause(self) -> None:
         if self.up:

@@ -19,7 +19,7 @@ from proof.linearizability import Outcome
 from proof.sim import faults, liveness
 from proof.sim.faults import Fault
 from proof.sim.limits import set_limits
-from proof.sim.patches import apply_patches
+from proof.sim.logs import configure_logs
 from proof.sim.rules import Broken, Violation
 from proof.sim.scenarios import SCENARIOS as OTHERS
 from proof.sim.scenarios.upgrades import downgrade_at_the_last_moment
@@ -115,7 +115,7 @@ def run_world(
     """Build a trial in a directory, and have it ``live`` to its end or its first violation."""
     global _opened  # noqa: PLW0603 (once a process)
     if not _opened:
-        apply_patches(verbose=verbose)
+        configure_logs(verbose=verbose)
         _opened = True
         gc.freeze()  # modules stay: looking through them took one part in thirty of the time
     set_limits(seed)

@@ -41,6 +41,7 @@ class SimPeers(Peers):
 
     def __init__(self, machine: Machine, events: PeerEvents, zone_uuid: str) -> None:
         self._machine = machine
+        self._now = machine.loop.time
         self._name = machine.name
         self._events = events
         self.zone_uuid = zone_uuid

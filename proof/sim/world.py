@@ -19,7 +19,6 @@ from proof.sim.ledger import Ledger, Reference
 from proof.sim.loop import Agenda, Callback, Loop
 from proof.sim.machine import Host, Machine, WatchedStore
 from proof.sim.network import Network
-from proof.sim.patches import CURRENT
 from proof.sim.rules import Broken, Rules
 
 ZONE_UUID = "5a1e5a1e-0000-4000-8000-000000000001"
@@ -57,7 +56,6 @@ class World:
         self.removed_at = float("-inf")
         self._tells = tells
         self._chances: dict[str, random.Random] = {}
-        CURRENT.world = self
         self.network = Network(self.agenda, self.chance("network"))
         self.clients = Host(self, "clients")
         self.outside = self.clients.loop
@@ -86,6 +84,10 @@ class World:
             found = self._chances[purpose] = random.Random(f"{self.seed} {purpose}")
         return found
 
+    def token(self, count: int) -> str:
+        """What the servers get in place of ``secrets.token_hex``."""
+        return self.chance("process").randbytes(count).hex()
+
     def set_chance(self, purpose: str, source: random.Random) -> random.Random:
         """Draw from another source from now on; the one so far."""
         before, self._chances[purpose] = self.chance(purpose), source
@@ -95,8 +97,7 @@ class World:
         """Write the zone's first state to all disks, as if a snapshot had brought it."""
         stores = {}
         for name, machine in self.machines.items():
-            self.agenda.running = machine.loop
-            stores[name] = WatchedStore(machine.directory / "one.db")
+            stores[name] = WatchedStore(machine, machine.directory / "one.db")
         members = tuple(
             Member(
                 ServerId(number),
@@ -110,7 +111,6 @@ class World:
         )
         change = self._first_change(members)
         for each in members:
-            self.agenda.running = self.machines[each.name].loop
             stores[each.name].bootstrap(
                 change,
                 zone_uuid=ZONE_UUID,
@@ -118,7 +118,6 @@ class World:
                 configuration=Configuration(members),
             )
             stores[each.name].close()
-        self.agenda.running = None
         content = self.machines[members[0].name].disk.durable.content
         return Rules(self, Ledger(Reference(content, BOOTSTRAP_INDEX)))
 
@@ -131,6 +130,7 @@ class World:
             zone_endpoint=ENDPOINT,
             server=members[0],
             now=1,
+            token=self.token,
             level=levels.FIRST,  # that it is raised is part of every run
         )
         scratch = Reference(b"", 0)
@@ -235,4 +235,3 @@ class World:
         """Nothing happens any more."""
         for loop in self.loops:
             loop.bury()
-        CURRENT.world = None

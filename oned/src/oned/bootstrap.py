@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import secrets
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from oned.config import Config
@@ -13,6 +12,7 @@ from oned.resources.acls import FIRST_RULES, group_rules
 from oned.resources.catalogue import LATEST, MODELS
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.datastores.attributes import first_datastores
+from oned.sources import SYSTEM
 from oned.state import counters, history, levels, orders, recognition, rules, series, services
 from oned.state.callers import ONEADMIN, USERS_GROUP
 from oned.state.disclosure import TOKEN_PASSWORD
@@ -48,6 +48,7 @@ def bootstrap_change(
     now: int,
     level: int = LATEST,
     config: Config = Config(),  # noqa: B008  # immutable
+    token: Callable[[int], str] = SYSTEM.token,
 ) -> Change:
     """The first change of a zone.
 
@@ -59,15 +60,17 @@ def bootstrap_change(
         now: seconds since the epoch.
         level: a simulated server of a former release creates a zone of a lower one.
         config: oned.conf.
+        token: makes secrets; see ``Sources``.
     """
     name, password = oneadmin
     users = (
-        _user(ONEADMIN, name, stored_password("core", password), "core"),
+        _user(ONEADMIN, name, stored_password("core", password), "core", token(32)),
         _user(
             SERVERADMIN,
             services.NAME,
             stored_password("core", serveradmin_password),
             SERVERADMIN_DRIVER,
+            token(32),
         ),
     )
     groups = (
@@ -100,8 +103,8 @@ def bootstrap_change(
             _zone(zone_endpoint, server).insert(),
             *[counters.start(table, oid) for table, oid in given.items()],
             *_gained(0, level, config, content),
-            history.begun(now),
-            *recognition.renewed((), secrets.token_hex(recognition.KEY_BYTES)),
+            history.begun(now, token),
+            *recognition.renewed((), token(recognition.KEY_BYTES)),
             services.kept(serveradmin_password),
         )
     )
@@ -154,6 +157,7 @@ def forced_bootstrap_change(
     *,
     now: int,
     oneadmin: tuple[str, str] | None = None,
+    token: Callable[[int], str] = SYSTEM.token,
 ) -> Change:
     """The change that leaves ``server`` as the only one of a zone; None for a solo server.
 
@@ -165,14 +169,15 @@ def forced_bootstrap_change(
         server: its id counts as given.
         now: seconds since the epoch.
         oneadmin: name and password of the administrator from now on; as they are if None.
+        token: makes secrets; see ``Sources``.
     """
     zone = Zone.load(reader, LOCAL_ZONE)
     if zone is None:
         raise StorageError("there is no zone in it")
     zone.servers = {}
     statements = [
-        history.founded_anew(reader, now),
-        *recognition.renewed(recognition.read(reader), secrets.token_hex(recognition.KEY_BYTES)),
+        history.rebuilt(reader, now, token),
+        *recognition.renewed(recognition.read(reader), token(recognition.KEY_BYTES)),
     ]
     if server is not None:
         _register(zone, server)
@@ -201,9 +206,9 @@ def server_id_for(reader: Reader, name: str) -> ServerId:
     return ServerId(counters.last_oid(reader, counters.ZONE_SERVER) + 1)
 
 
-def _user(oid: int, name: str, password: str, driver: str) -> User:
+def _user(oid: int, name: str, password: str, driver: str, token_password: str) -> User:
     template = Template()
-    template.set(TOKEN_PASSWORD, services.new_token_password())
+    template.set(TOKEN_PASSWORD, token_password)
     return User(
         oid=oid,
         uid=oid,

@@ -9,7 +9,7 @@ import os
 import secrets
 import signal
 import time
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -43,6 +43,8 @@ from oned.pki import ssh
 from oned.raft.timing import Options
 from oned.raft.types import Configuration, ServerId, Term
 from oned.storage.backends import open_store
+from oned.storage.engine import Engine, SQLiteEngine
+from oned.storage.mirror import Mirror
 from oned.storage.store import Store
 from oned.telemetry import destinations, logs, systemd
 from oned.telemetry import metrics as telemetry
@@ -132,7 +134,12 @@ def init(config: Config, environment: Environment) -> int:
 # --- database --------------------------------------------------------------------
 
 
-async def _open(config: Config, environment: Environment, kind: type[Store] = Store) -> Store:
+async def _open(
+    config: Config,
+    environment: Environment,
+    kind: Callable[[Path, Mirror | None], Store] = Store,
+    engine: Callable[[Path], Engine] = SQLiteEngine,
+) -> Store:
     """The database of this server, as soon as the disk gives it.
 
     One that is damaged is replaced by an empty one, which the zone fills, where the zone has
@@ -157,9 +164,9 @@ async def _open(config: Config, environment: Environment, kind: type[Store] = St
             await asyncio.sleep(pause)
             pause = min(2 * pause, longest)
         except DatabaseDamaged as error:
-            if config.federation.solo or not kind.others_vote(path):
+            if config.federation.solo or not Store.others_vote(path):
                 raise identity.damaged(path, error) from error
-            aside = kind.put_aside(path)
+            aside = Store.put_aside(path, engine=engine)
             _log.error("the database is put aside", error=str(error), path=str(aside))
 
 

@@ -28,6 +28,7 @@ from oned.raft.types import (
     ServerId,
     Term,
 )
+from oned.sources import SYSTEM
 from oned.state.entry import Change, decode, encode
 from oned.storage import tables
 
@@ -197,11 +198,16 @@ def config():
 
 
 @pytest.fixture
-async def server(database, config):
+def sources():
+    return SYSTEM
+
+
+@pytest.fixture
+async def server(sources, database, config):
     calls = []
     metrics = Metrics()
     metrics.call = lambda *facts: calls.append(facts)
-    api = ApiServer(database, config, metrics=metrics)
+    api = ApiServer(database, config, sources=sources, metrics=metrics)
     # A free port instead of 2633.
     await api.start()
     api.calls = calls

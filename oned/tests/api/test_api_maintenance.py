@@ -5,10 +5,13 @@ Real servers hand over in ``processes/test_hand_over_by_call.py``.
 
 from __future__ import annotations
 
+import time
+
 import pyone
 import pytest
 
 from oned.raft.types import NO_SERVER, Configuration, Follower, Role, ServerId
+from oned.sources import Sources
 
 from .conftest import member  # type: ignore[import-not-found]
 
@@ -109,12 +112,21 @@ async def test_a_disabled_zone_changes_its_leader(one, zone):
     assert await one("zone.transferleader", 0, 1) == 1
 
 
-async def test_servers_restart_when_it_is_their_turn(one, zone, monkeypatch):
-    now = [1000.0]
-    monkeypatch.setattr("oned.api.effects.time.monotonic", lambda: now[0])
+@pytest.fixture
+def skipped():
+    """Seconds by which the server's clock was put forward."""
+    return []
+
+
+@pytest.fixture
+def sources(skipped):
+    return Sources(now=lambda: time.monotonic() + sum(skipped))
+
+
+async def test_servers_restart_when_it_is_their_turn(one, zone, skipped):
     with pytest.raises(pyone.OneException, match="the leader does not know yet"):
         await one("zone.restartserver", 0, 1)
-    now[0] += 10
+    skipped.append(10)
     zone.followers[ServerId(2)] = Follower(lag=0, silence_seconds=7.25)
     with pytest.raises(pyone.OneException, match=r"has not answered for 7\.2 s"):
         await one("zone.restartserver", 0, 1)

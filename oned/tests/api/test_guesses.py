@@ -5,6 +5,7 @@ import pytest
 from oned.api import guesses
 from oned.api.auth import Authenticator, TooManyGuesses
 from oned.api.guesses import FREE, MEMORY_SECONDS, PAUSE_MAX_SECONDS, Guesses
+from oned.sources import Sources
 from oned.state import users
 from oned.state.entry import Change
 
@@ -23,7 +24,7 @@ def log_in(database):
     """Logs in from an address: True, False, or None for a password that was not looked at."""
     clock, refused = Clock(), []
     authenticator = Authenticator(
-        default_umask=0o177, expiration=900, clock=clock, refused=refused.append
+        default_umask=0o177, expiration=900, sources=Sources(wall=clock), refused=refused.append
     )
 
     def attempt(session, address="attacker"):

@@ -26,6 +26,7 @@ from oned.methods.failures import Failure
 from oned.methods.lists import Listing
 from oned.methods.registry import Type
 from oned.resources.catalogue import all_methods
+from oned.sources import Sources
 
 from .conftest import Database, make_database  # type: ignore[import-not-found]
 
@@ -92,7 +93,9 @@ class World:
         if content:
             self.database.connection.deserialize(content)
         config = Config()
-        self.services = Services(self.database, config, clock=lambda: 1_700_000_000.0)
+        self.services = Services(
+            self.database, config, sources=Sources(wall=lambda: 1_700_000_000.0)
+        )
         self.changes = Changes(self.services)
         self.secrets = {KEY}
         self.closed: tuple[int, ...] = ()

@@ -6,6 +6,7 @@ import pytest
 
 from oned.api import auth
 from oned.api.auth import Authenticator
+from oned.sources import Sources
 from oned.state import users
 from oned.state.entry import Change
 from oned.state.users import User
@@ -25,7 +26,7 @@ def clock():
 
 @pytest.fixture
 def authenticator(clock):
-    return Authenticator(default_umask=0o177, expiration=900, clock=clock)
+    return Authenticator(default_umask=0o177, expiration=900, sources=Sources(wall=clock))
 
 
 def log_in(authenticator, database, session="oneadmin:opennebula"):

@@ -13,6 +13,7 @@ from oned.node.lineage import Lineage, Refusal, has_diverged, is_rolled_back
 from oned.raft.log import Log
 from oned.raft.messages import AppendReply
 from oned.raft.types import Configuration, Entry, Index, Member, ServerId, Term
+from oned.sources import SYSTEM
 from oned.state import history
 from oned.transport.codec import AppliedEntry, Hello, Holdings, Remembered
 
@@ -131,7 +132,7 @@ def test_an_older_history_is_refused_and_a_newer_one_silences_this_server():
     assert judged(lineage("a"), greeting("stranger", history=named("a", "b"))) == Refusal.HISTORY
 
 
-def test_in_a_zone_founded_anew_a_former_release_must_have_got_its_data_here():
+def test_in_a_zone_rebuilt_a_former_release_must_have_got_its_data_here():
     founded = lineage("a", "b")
     assert judged(founded, greeting(disk=PEER)) == ""  # it was made a voter with this disk
     assert judged(founded, greeting(disk="another")) == Refusal.HISTORY
@@ -177,12 +178,12 @@ def test_what_may_be_cut_off_is_not_promised():
 
 def test_a_history_grows_with_each_forced_bootstrap():
     content = Content("a")
-    assert not history.was_founded_anew(named("a"))
-    assert history.was_founded_anew(named("a", "b"))
+    assert not history.was_rebuilt(named("a"))
+    assert history.was_rebuilt(named("a", "b"))
     assert history.is_older(named("a"), than=named("a", "b"))
     assert not history.is_older(named("a"), than=named("a"))
     assert not history.is_older(named("a", "b"), than=named("a", "c"))
     content.beginnings = [(5,)]
-    statements = history.founded_anew(content, 1), history.founded_anew(content, 1)
+    statements = [history.rebuilt(content, 1, SYSTEM.token) for _ in range(2)]
     assert statements[0].parameters[0] == 6
     assert statements[0] != statements[1]

@@ -5,11 +5,7 @@ from __future__ import annotations
 from proof.mutants.faults import ELECTIONS, GROUP_COMMIT, NODE, REPLICATION, ROLE_CHANGES
 from proof.mutants.mutant import Edit, Mutant
 
-_BY_TIME_OF_DAY = (
-    "runtime = __import__('dataclasses').replace("
-    "runtime, now=lambda it=runtime.now.__self__: it.clock.wall(it.agenda.now))"
-)
-"""The simulator's clock is a method of its loop, which knows the time of day, too."""
+_BY_TIME_OF_DAY = "runtime = __import__('dataclasses').replace(runtime, now=runtime.wall)"
 
 MUTANTS = (
     Mutant(

@@ -89,7 +89,7 @@ class CloudWorld(World):
     @override
     def _first_change(self, members: tuple[Member, ...]) -> Change:
         change = super()._first_change(members)
-        return change + Change((history.founded_anew(Reference(b"", 0), now=2),))
+        return change + Change((history.rebuilt(Reference(b"", 0), now=2, token=self.token),))
 
     @property
     def is_upgraded(self) -> bool:

@@ -16,8 +16,6 @@ import hashlib
 import hmac
 import math
 import re
-import secrets
-import time
 from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -26,6 +24,7 @@ import structlog
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 
 from oned.api.guesses import FREE, Guesses
+from oned.sources import Sources
 from oned.state import users
 from oned.state.callers import ONEADMIN, Caller
 from oned.state.entry import Reader
@@ -86,7 +85,7 @@ class Authenticator:
     Args:
         default_umask: for users whose template has none.
         expiration: seconds that a session is remembered for; 0 remembers none.
-        clock: seconds since the epoch.
+        sources: the time of day, and the key of the session cache.
         refused: called with a reason when a password is not looked at.
     """
 
@@ -95,13 +94,13 @@ class Authenticator:
         *,
         default_umask: int,
         expiration: float,
-        clock: Callable[[], float] = time.time,
+        sources: Sources,
         refused: Callable[[str], object] | None = None,
     ) -> None:
         self._default_umask = default_umask
         self._expiration = expiration
-        self._clock = clock
-        self._key = secrets.token_bytes(32)
+        self._clock = sources.wall
+        self._key = bytes.fromhex(sources.token(32))
         self._sessions: OrderedDict[bytes, _Session] = OrderedDict()
         self._refused = refused
         self._guesses = Guesses()

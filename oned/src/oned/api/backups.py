@@ -10,7 +10,6 @@ from __future__ import annotations
 import asyncio
 import base64
 import binascii
-import time
 from contextlib import suppress
 from pathlib import Path
 from typing import BinaryIO
@@ -50,6 +49,7 @@ class Backups:
         self._database = services.database
         self._authenticator = services.authenticator
         self._metrics = services.metrics
+        self._now = services.sources.now
         self._under_way = asyncio.Lock()
 
     async def answer(self, request: web.BaseRequest) -> web.StreamResponse:
@@ -89,7 +89,7 @@ class Backups:
         return None
 
     async def _make(self, request: web.BaseRequest) -> web.StreamResponse:
-        started, size = time.monotonic(), 0
+        started, size = self._now(), 0
         # A follower waits until it has what was acknowledged anywhere before it was asked. Where
         # nobody can tell it, a backup of what it has is better than none.
         with suppress(NotLeader, Busy):
@@ -105,7 +105,7 @@ class Backups:
             return _refusal(503, f"No backup could be made: {error}")
         finally:
             outcome = "success" if size else "failed"
-            self._metrics.backup(outcome, time.monotonic() - started, size)
+            self._metrics.backup(outcome, self._now() - started, size)
 
 
 async def _send(

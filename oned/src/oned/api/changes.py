@@ -68,7 +68,7 @@ class Changes:
     def __init__(self, services: Services) -> None:
         self.services = services
         self.ask: Callable[[Target, Query], Awaitable[Result]] = _no_hosts
-        self._effects = Effects(services.database)
+        self._effects = Effects(services.database, services.sources.now)
         self._pending = Pending()
         self._room = Room()
         self._ids_valid_in = (Term(-1), 0)

@@ -8,7 +8,6 @@ ours: it is never called a failure.
 from __future__ import annotations
 
 import asyncio
-import time
 from typing import Any, NamedTuple
 
 import structlog
@@ -91,6 +90,7 @@ class Dispatcher:
 
     def __init__(self, services: Services, registry: Registry, forwarder: Forwarder) -> None:
         self._services = services
+        self._now = services.sources.now
         self._registry = registry
         self._forwarder = forwarder
         self.changes = Changes(services)
@@ -120,7 +120,7 @@ class Dispatcher:
 
     async def answer(self, envelope: Envelope) -> bytes | LongAnswer:
         """The answer to one call; whatever happens, there is one."""
-        started = time.perf_counter()
+        started = self._now()
         name, outcome = UNKNOWN_METHOD, "fault"
         answer: bytes | LongAnswer
         try:
@@ -135,7 +135,7 @@ class Dispatcher:
                 answer, outcome = await self._answer(method, parsed, envelope)
         except Fault as fault:
             answer = write_fault(fault)
-        self._services.metrics.call(name, outcome, time.perf_counter() - started)
+        self._services.metrics.call(name, outcome, self._now() - started)
         return answer
 
     async def _answer(
@@ -201,9 +201,9 @@ class Dispatcher:
     async def _until_decided(self) -> None:
         """Wait a moment while this server is about to lead, or to learn who does."""
         database = self._services.database
-        deadline = time.monotonic() + LEADERLESS_SECONDS
+        deadline = self._now() + LEADERLESS_SECONDS
         while (  # noqa: ASYNC110 - the database has no event for this
-            _is_undecided(database.status()) and time.monotonic() < deadline
+            _is_undecided(database.status()) and self._now() < deadline
         ):
             await asyncio.sleep(_POLL_SECONDS)
 
@@ -319,7 +319,7 @@ class Dispatcher:
     async def _leader_endpoint(self, wait: float) -> str | None:
         """Where the leader is, when it is another server; it is waited for that long."""
         database = self._services.database
-        deadline = time.monotonic() + wait
+        deadline = self._now() + wait
         while True:
             status = database.status()
             leader = status.leader_id
@@ -327,7 +327,7 @@ class Dispatcher:
                 member = database.configuration().get(leader)
                 if member is not None:
                     return member.endpoint
-            if time.monotonic() >= deadline:
+            if self._now() >= deadline:
                 return None
             # The database has no event for this; it happens once in a hand-over.
             await asyncio.sleep(_POLL_SECONDS)

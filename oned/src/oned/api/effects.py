@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import time
+from collections.abc import Callable
 
 from oned.api.ports import ReplicatedDatabase
 from oned.api.restarts import Restarts
@@ -24,7 +24,8 @@ class PassToNewLeader(Exception):
 class Effects:
     """Carries out effects on one server."""
 
-    def __init__(self, database: ReplicatedDatabase) -> None:
+    def __init__(self, database: ReplicatedDatabase, now: Callable[[], float]) -> None:
+        self._now = now
         self._database = database
         self._restarts = Restarts()
 
@@ -48,16 +49,16 @@ class Effects:
                 await self._database.reset_server(to)
             case AllowRestart(server, unwell):
                 term = self._database.status().term
-                reason = self._restarts.refusal(server, unwell, term, time.monotonic())
+                reason = self._restarts.refusal(server, unwell, term, self._now())
                 if reason:
                     raise action(f"Server {server} has to wait with its restart: {reason}")
         return None
 
     async def _new_leader(self, target: ServerId, *, any_will_do: bool) -> int:
         """Who leads now that this server does not any more."""
-        deadline = time.monotonic() + LEADER_KNOWN_SECONDS
+        deadline = self._now() + LEADER_KNOWN_SECONDS
         while (leader := self._database.status().leader_id) == NO_SERVER:
-            if time.monotonic() >= deadline:
+            if self._now() >= deadline:
                 text = "this server no longer leads, and does not know the new leader"
                 raise lost(text, writes=True)
             # The database has no event for this; it happens once in a transfer.

@@ -35,6 +35,7 @@ from oned.listener import Listener
 from oned.methods.registry import Registry
 from oned.methods.values import Fault, FaultCode
 from oned.resources.catalogue import all_methods
+from oned.sources import SYSTEM, Sources
 from oned.tls import Certificates
 
 PATH = "/RPC2"
@@ -80,6 +81,7 @@ class ApiServer:
     Args:
         database: the replicated database.
         config: oned.conf.
+        sources: clocks and random numbers.
         metrics: where calls are counted.
         registry: the methods; all of this server when not given.
         forwarder: for calls that the leader must answer.
@@ -92,6 +94,7 @@ class ApiServer:
         database: ReplicatedDatabase,
         config: Config,
         *,
+        sources: Sources = SYSTEM,
         metrics: Metrics | None = None,
         registry: Registry | None = None,
         forwarder: Forwarder | None = None,
@@ -103,7 +106,7 @@ class ApiServer:
         self._forwarder = forwarder or Forwarder(
             context=None if certificates is None else certificates.client
         )
-        services = Services(database, config, keys=keys, metrics=metrics)
+        services = Services(database, config, sources=sources, keys=keys, metrics=metrics)
         self._turns = services.turns
         self._dispatcher = Dispatcher(services, registry or all_methods(), self._forwarder)
         self.changes = self._dispatcher.changes

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import secrets
-import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Generic, TypeVar
@@ -17,6 +15,7 @@ from oned.config import Config
 from oned.methods.call import Call, Facts
 from oned.methods.failures import action
 from oned.methods.registry import Method
+from oned.sources import SYSTEM, Sources
 from oned.state import attributes, levels, rules, zones
 from oned.state.callers import Caller
 from oned.state.entry import Reader
@@ -51,7 +50,7 @@ class Services:
     Args:
         database: the replicated database.
         config: oned.conf.
-        clock: seconds since the epoch.
+        sources: clocks and random numbers.
         keys: files that may hold the key of encrypted attributes.
         metrics: where calls are counted.
     """
@@ -61,7 +60,7 @@ class Services:
         database: ReplicatedDatabase,
         config: Config,
         *,
-        clock: Callable[[], float] = time.time,
+        sources: Sources = SYSTEM,
         keys: Sequence[Path] = (),
         metrics: Metrics | None = None,
     ) -> None:
@@ -69,15 +68,15 @@ class Services:
         self.config = config
         self.metrics = metrics or Metrics()
         self.observed = Observed()
-        self.turns = Turns()
+        self.turns = Turns(sources.now)
         self.vault = Vault(keys)
         self.authenticator = Authenticator(
             default_umask=config.default_umask,
             expiration=config.session_expiration_time_seconds,
-            clock=clock,
+            sources=sources,
             refused=self.metrics.reject,
         )
-        self._clock = clock
+        self.sources = sources
         zone_id = config.federation.zone_id
         self._rules = Followed(
             database, rules.TABLE, lambda tables: Rules.read(tables, zone_id=zone_id)
@@ -119,7 +118,7 @@ class Services:
 
     def now(self) -> int:
         """Seconds since the epoch."""
-        return int(self._clock())
+        return int(self.sources.wall())
 
     def call(self, method: str, caller: Caller, facts: Facts) -> Call:
         """A call that begins now."""
@@ -130,5 +129,5 @@ class Services:
             servers=self.database,
             config=self.config,
             now=self.now(),
-            fresh=secrets.token_hex(32),
+            fresh=self.sources.token(32),
         )

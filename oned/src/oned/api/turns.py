@@ -12,7 +12,6 @@ from __future__ import annotations
 import asyncio
 import heapq
 import math
-import time
 import types
 from collections.abc import Callable, Coroutine, Generator, Hashable
 from dataclasses import dataclass, field
@@ -71,7 +70,7 @@ class _Waiting:
 class Turns:
     """Gives out turns. One for each server."""
 
-    def __init__(self, clock: Callable[[], float] = time.perf_counter) -> None:
+    def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
         self._accounts: dict[Hashable, Account] = {}
         self._waiting: list[_Waiting] = []

@@ -191,7 +191,7 @@ class Lineage:
         # A former release does not say. Its disk may be known as one that got its content here.
         members = self._replica.core.configuration.members
         return (
-            not history.was_founded_anew(self.history)
+            not history.was_rebuilt(self.history)
             or self._empty.get(name) == hello.disk
             or hello.disk in {member.disk for member in members}
         )

@@ -7,16 +7,16 @@ releases that do not know it among them.
 
 from __future__ import annotations
 
-import secrets
 import zlib
+from collections.abc import Callable
 
 from oned.constants import OPENNEBULA_VERSION
 from oned.state.entry import Reader, Statement
 
-_FOUNDED = "Founded anew by oned"
+_REBUILT = "Founded anew by oned"
 _INSERT = "INSERT INTO db_versioning (oid, version, timestamp, comment) VALUES (?, ?, ?, ?)"
 _BEGINNINGS = (
-    f"SELECT timestamp, comment FROM db_versioning WHERE oid=0 OR comment LIKE '{_FOUNDED}%'"  # noqa: S608
+    f"SELECT timestamp, comment FROM db_versioning WHERE oid=0 OR comment LIKE '{_REBUILT}%'"  # noqa: S608
     " ORDER BY oid"
 )
 
@@ -29,23 +29,25 @@ def read(reader: Reader) -> str:
     )
 
 
-def begun(now: int) -> Statement:
+def begun(now: int, token: Callable[[int], str]) -> Statement:
     """A new zone begins."""
-    return Statement(_INSERT, (0, OPENNEBULA_VERSION, now, _unique("Database created by oned")))
+    return Statement(
+        _INSERT, (0, OPENNEBULA_VERSION, now, _unique("Database created by oned", token))
+    )
 
 
-def founded_anew(reader: Reader, now: int) -> Statement:
+def rebuilt(reader: Reader, now: int, token: Callable[[int], str]) -> Statement:
     """One server goes on with the content that is here, and without the other servers."""
     ((last,),) = reader.rows("SELECT MAX(oid) FROM db_versioning")
     oid = int(last or 0) + 1
-    return Statement(_INSERT, (oid, OPENNEBULA_VERSION, now, _unique(_FOUNDED)))
+    return Statement(_INSERT, (oid, OPENNEBULA_VERSION, now, _unique(_REBUILT, token)))
 
 
-def _unique(comment: str) -> str:
-    return f"{comment}, history {secrets.token_hex(4)}"
+def _unique(comment: str, token: Callable[[int], str]) -> str:
+    return f"{comment}, history {token(4)}"
 
 
-def was_founded_anew(history: str) -> bool:
+def was_rebuilt(history: str) -> bool:
     """Whether there may be servers with an older history of the same zone."""
     return "." in history
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import hashlib
 import hmac
-import secrets
 
 from oned.state import attributes, users
 from oned.state.entry import Reader, Statement
@@ -21,11 +20,6 @@ ATTRIBUTE = "ONED_SERVICE_PASSWORD"
 
 _FIREEDGE_KEY_LENGTH = 32
 """Characters; with any other number FireEdge opens no console."""
-
-
-def new_token_password() -> str:
-    """A value for a user's TOKEN_PASSWORD, with which the tokens of its machines are signed."""
-    return secrets.token_hex(32)
 
 
 def kept(password: str) -> Statement:

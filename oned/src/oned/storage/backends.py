@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from pathlib import Path
 
 from oned.config.settings import DatabaseSettings
@@ -16,7 +17,7 @@ def open_store(
     server: str,
     *,
     solo: bool,
-    kind: type[Store] = Store,
+    kind: Callable[[Path, Mirror | None], Store] = Store,
 ) -> Store:
     """The database ``path`` of the server of that name.
 
@@ -24,7 +25,7 @@ def open_store(
         StorageError: see ``Store``.
     """
     schema = _schema(settings)
-    return kind(path) if schema is None else kind(path, Mirror(schema, server, solo=solo))
+    return kind(path, None if schema is None else Mirror(schema, server, solo=solo))
 
 
 def check(settings: DatabaseSettings) -> None:

@@ -15,7 +15,7 @@ import struct
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
+from typing import Any, Protocol
 
 from oned.errors import DatabaseDamaged, DatabaseFailed, DatabaseFull, StorageError
 from oned.storage import tables
@@ -124,6 +124,22 @@ def sync_path(path: Path) -> None:
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
+
+
+class Engine(Protocol):
+    """The files of one database. ``SQLiteEngine`` documents the methods."""
+
+    path: Path
+    doubtful: bool
+
+    def open(self) -> sqlite3.Connection: ...
+    def connect(self) -> sqlite3.Connection: ...
+    def read_back(self) -> sqlite3.Connection: ...
+    def forget_cache(self) -> None: ...
+    def sync(self) -> None: ...
+    def checkpoint(self) -> bool: ...
+    def close(self) -> None: ...
+    def put_aside(self, *, foreign: bool = False) -> Path: ...
 
 
 class SQLiteEngine:
@@ -316,8 +332,7 @@ class SQLiteEngine:
             fcntl.fcntl(descriptor, fcntl.F_OFD_SETLK, lock)
         return descriptor
 
-    @staticmethod
-    def put_aside(path: Path, *, foreign: bool = False) -> Path:
+    def put_aside(self, *, foreign: bool = False) -> Path:
         """Give a closed database that is not to be used any more another name.
 
         Nobody else may have what is in a ``foreign`` one: it is never deleted.
@@ -325,6 +340,7 @@ class SQLiteEngine:
         Returns:
             The new name; what was written ahead goes with it.
         """
+        path = self.path
         why = "replaced" if foreign else "damaged"
         second = int(time.time())
         while (aside := path.with_name(f"{path.name}.{why}-{second}")).exists():

@@ -23,7 +23,6 @@ session has ended without it, since a session holds the schema's lock.
 from __future__ import annotations
 
 import threading
-import time
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
@@ -32,6 +31,7 @@ import structlog
 
 from oned.errors import StorageError
 from oned.raft.types import Entry, Index, Term
+from oned.sources import SYSTEM, Sources
 from oned.state.entry import Row, decode
 from oned.storage import records, server_state, snapshot, tables
 from oned.storage.engine import Connection
@@ -52,7 +52,10 @@ class Mirror:
     ``add`` only queues. Any thread may work off the queue; one at a time does.
     """
 
-    def __init__(self, schema: Schema, server: str, *, solo: bool = False) -> None:
+    def __init__(
+        self, schema: Schema, server: str, *, solo: bool = False, sources: Sources = SYSTEM
+    ) -> None:
+        self._now = sources.now
         self._schema = schema
         self._server = server
         self._solo = solo
@@ -192,7 +195,7 @@ class Mirror:
         Raises:
             StorageError: the database cannot be used.
         """
-        started = time.monotonic()
+        started = self._now()
         if started < self._next_look:
             return
         with self._lock:
@@ -206,7 +209,7 @@ class Mirror:
         finally:
             there.close()
             here.close()
-        self._next_look = time.monotonic() + (time.monotonic() - started) / SHARE
+        self._next_look = self._now() + (self._now() - started) / SHARE
         if differs:
             _log.error("a table in MySQL is not what was written there", table=table)
             with self._lock:

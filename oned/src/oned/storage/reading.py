@@ -12,7 +12,7 @@ from oned.errors import DatabaseDamaged, DatabaseFailed, StorageError
 from oned.raft.types import Configuration, Entry, Index, Term
 from oned.state.entry import Row, Value
 from oned.storage import records
-from oned.storage.engine import Connection, DriverError, SQLiteEngine, translated
+from oned.storage.engine import Connection, DriverError, Engine, translated
 from oned.storage.server_state import ServerState
 
 
@@ -27,7 +27,7 @@ class Reading:
     state: ServerState
     trouble: Callable[[StorageError], object]
     _reader: Connection
-    _engine: SQLiteEngine
+    _engine: Engine
     _spare: list[Connection]
     """Connections of scans that have ended."""
 

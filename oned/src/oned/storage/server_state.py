@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import uuid
 import zlib
 from typing import Any, NamedTuple
 
@@ -18,6 +17,7 @@ from oned.raft.types import (
     ServerId,
     Term,
 )
+from oned.sources import SYSTEM, Sources
 from oned.storage.engine import Connection
 from oned.storage.levels import FIRST, LATEST
 
@@ -120,7 +120,7 @@ def _sealed(state: ServerState, whole: int) -> str:
     return f"{state.writes} {whole ^ _checksum(_SEAL, str(state.writes))}"
 
 
-def load(connection: Connection) -> ServerState:
+def load(connection: Connection, sources: Sources = SYSTEM) -> ServerState:
     """The state of a database; a new one gets its disk identity now.
 
     Raises:
@@ -130,7 +130,7 @@ def load(connection: Connection) -> ServerState:
     """
     rows = dict(connection.execute("SELECT name, value FROM raft_state").fetchall())
     if not rows:
-        state = ServerState(disk=str(uuid.uuid4()))
+        state = ServerState(disk=sources.uuid())
         state = state._replace(checksum=_checksum_of(_rows(state)))
         rows = {**_rows(state), _SEAL: _sealed(state, state.checksum)}
         connection.execute("BEGIN IMMEDIATE")

@@ -7,9 +7,8 @@ applied index. So a crash leaves all of it or none, and replay is exactly once.
 from __future__ import annotations
 
 import math
-import time
 from collections import Counter, deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
@@ -25,6 +24,7 @@ from oned.errors import (
 )
 from oned.raft.types import Configuration, HardState, Index, ServerId
 from oned.raft.writes import Write
+from oned.sources import SYSTEM, Sources
 from oned.state.entry import Change
 from oned.storage import durability_note, levels, records, server_state, snapshot, tables
 from oned.storage.applying import Applied, apply_entry
@@ -33,6 +33,7 @@ from oned.storage.durability_note import Note, NoteFile
 from oned.storage.engine import (
     CHECKPOINT_BYTES,
     DriverError,
+    Engine,
     SQLiteEngine,
     translated,
 )
@@ -88,7 +89,16 @@ class Store(Reading):
         followed: tables of which ``write`` reports each changed row.
     """
 
-    def __init__(self, path: Path, mirror: Mirror | None = None) -> None:
+    def __init__(
+        self,
+        path: Path,
+        mirror: Mirror | None = None,
+        *,
+        sources: Sources = SYSTEM,
+        engine: Callable[[Path], Engine] = SQLiteEngine,
+    ) -> None:
+        self._sources = sources
+        self._new_engine = engine
         self.path = path
         self._mirror = mirror
         self.table_versions: Counter[str] = Counter()
@@ -99,7 +109,7 @@ class Store(Reading):
     def _open(self) -> None:
         self._ahead = 0
         self._must_sync = True
-        self._engine = SQLiteEngine(self.path)
+        self._engine = self._new_engine(self.path)
         self._note_file = NoteFile(self.path)
         try:
             if self._mirror is not None:
@@ -107,7 +117,7 @@ class Store(Reading):
             self._writer = self._engine.open()
             self._reader = self._engine.connect()
             self._spare = []
-            self.state = server_state.load(self._writer)
+            self.state = server_state.load(self._writer, self._sources)
             self._look_through(self._note_file.previous)
             # What cannot be written is not open. And what was read is on the disk from here on.
             with self._transaction():
@@ -194,12 +204,14 @@ class Store(Reading):
             StorageError: as the constructor does; it can be tried again.
         """
         if put_aside:
-            self.put_aside(self.path, foreign=foreign)
+            self.put_aside(self.path, foreign=foreign, engine=self._new_engine)
         self._open()
         self.table_versions.update(_REPLICATED)
 
     @staticmethod
-    def put_aside(path: Path, *, foreign: bool = False) -> Path:
+    def put_aside(
+        path: Path, *, foreign: bool = False, engine: Callable[[Path], Engine] = SQLiteEngine
+    ) -> Path:
         """Give a closed database that is not to be used any more another name, and tell it."""
         if foreign:
             # A server that ends before it was sent a copy must not begin a zone of its own.
@@ -207,7 +219,7 @@ class Store(Reading):
             note.write(Note("", 0, others=True))
             note.sync()
             note.close()
-        return SQLiteEngine.put_aside(path, foreign=foreign)
+        return engine(path).put_aside(foreign=foreign)
 
     @staticmethod
     def others_vote(path: Path) -> bool:
@@ -268,7 +280,7 @@ class Store(Reading):
                         steps.append(Step(entry.index, entry.term, entry.configuration, statements))
                 self._writer.execute(
                     "UPDATE logdb SET applied=1, timestamp=? WHERE log_index>? AND log_index<=?",
-                    (int(time.time()), before.applied, write.apply_to),
+                    (int(self._sources.wall()), before.applied, write.apply_to),
                 )
                 after = after._replace(applied=write.apply_to)
                 if ATTRIBUTES in applied.tables:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import errno
-import time
 from collections.abc import AsyncIterator, Mapping
 from pathlib import Path
 from typing import Protocol
@@ -21,6 +20,7 @@ from aiohttp import web
 from oned import pki, tls
 from oned.errors import PeerError
 from oned.listener import Listener
+from oned.sources import SYSTEM, Sources
 from oned.transport import codec
 from oned.transport.codec import Frame, Hello
 from oned.transport.links import Link
@@ -108,11 +108,20 @@ class Peers:
         directory: holds ``ca.crt`` and this server's certificate and key.
         name: this server's name.
         events: the node.
+        sources: the clock.
     """
 
     def __init__(
-        self, *, directory: Path, name: str, host: str, port: int, events: PeerEvents
+        self,
+        *,
+        directory: Path,
+        name: str,
+        host: str,
+        port: int,
+        events: PeerEvents,
+        sources: Sources = SYSTEM,
     ) -> None:
+        self._now = sources.now
         self._name = name
         self._host, self._port = host, port
         self._events = events
@@ -299,7 +308,7 @@ class Peers:
         links.append(link)
         if len(links) > LINKS_A_PEER:
             self._close_soon(links[0])
-        since = time.monotonic()
+        since = self._now()
         refusal, farewell = "", None
         if self._events.is_listed(link.name):
             link.send(self._events.hello(link.name))
@@ -322,7 +331,7 @@ class Peers:
             links.remove(link)
             if not links:
                 del self._links[link.name]
-            if link.name in self._lost and time.monotonic() - since > REDIAL_SECONDS[-1]:
+            if link.name in self._lost and self._now() - since > REDIAL_SECONDS[-1]:
                 self._lost[link.name].set()  # dial at once: is its process still there?
             self._events.link_closed(link)
             await link.close(refusal, farewell)
@@ -330,7 +339,7 @@ class Peers:
 
     def _say(self, name: str, refusal: str) -> None:
         """Log a refusal, once for as many attempts as a peer makes."""
-        now = time.monotonic()
+        now = self._now()
         said, at = self._refusals.get(name, ("", 0.0))
         if refusal != said or now > at + REFUSED_AGAIN_SECONDS:
             if len(self._refusals) >= REFUSALS_KNOWN:

@@ -1,0 +1,36 @@
+"""The logs of simulated servers."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from typing import Any
+
+import structlog
+
+from proof.sim.loop import Loop
+
+
+class _Silent(structlog.BoundLoggerBase):
+    """A logger that says nothing, as cheaply as can be."""
+
+    def _nothing(self, *_args: Any, **_kwargs: Any) -> None:
+        pass
+
+    debug = info = warning = error = exception = critical = _nothing
+
+
+def configure_logs(*, verbose: bool) -> None:
+    """The servers' logs: told with simulated time and the server's name, or not at all."""
+    told = structlog.make_filtering_bound_logger(logging.DEBUG)
+    structlog.configure(wrapper_class=told if verbose else _Silent, processors=[_tell])
+    logging.getLogger("asyncio").setLevel(logging.CRITICAL + 1)
+
+
+def _tell(_logger: Any, _method: str, event: Any) -> str:
+    loop = asyncio._get_running_loop()
+    facts = " ".join(f"{key}={value}" for key, value in event.items() if key != "event")
+    if not isinstance(loop, Loop):
+        return f"{'':10} outside: {event['event']} {facts}"
+    who = getattr(loop.owner, "name", "outside")
+    return f"{loop.agenda.now:10.4f} {who}: {event['event']} {facts}"
