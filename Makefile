@@ -45,7 +45,7 @@ integration: prepare  ## tests on real servers, network namespaces and clients
 	$(BIN)/pytest $(SUITES) -m "integration and not e2e" -q -n $(shell expr 2 \* $(CPUS)) $(PYTEST_ARGS)
 
 test-databases: deps  ## tests with MariaDB, and those of real zones again with it
-	$(BIN)/pytest oned/tests/storage/test_mysql.py oned/tests/processes/test_zone_with_mysql.py -q $(PYTEST_ARGS)
+	ONEZONE_RANDOM_CALLS=10000 $(BIN)/pytest oned/tests/storage/test_mysql.py oned/tests/processes/test_zone_with_mysql.py -q $(PYTEST_ARGS)
 	ONEZONE_BACKEND=mysql $(BIN)/pytest $(shell grep -l "import LocalZone" oned/tests/processes/test_*.py) -q -n $(CPUS) $(PYTEST_ARGS)
 
 e2e: prepare      ## tests on a real Kubernetes; skipped loudly where none can be had, a failure with CI=true

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import os
 
 import pymysql
 import pytest
@@ -108,6 +109,11 @@ def assert_equal(store: Store, schema: Schema) -> None:
     ]
 
 
+RANDOM_CALLS = int(os.environ.get("ONEZONE_RANDOM_CALLS", "300"))
+"""``make test-databases`` asks for 10,000."""
+
+
+@pytest.mark.timeout(120 + RANDOM_CALLS // 10)
 async def test_random_calls_leave_equal_tables_and_so_does_their_log(schema, tmp_path):
     target = Target(tmp_path, lambda _path: schema.open())
     beginning = schema.dump("--no-create-info")
@@ -128,7 +134,7 @@ async def test_random_calls_leave_equal_tables_and_so_does_their_log(schema, tmp
     await target.ask_admin("one.vm.deploy", 0, 0, False, -1, "")
     await target.ask_admin("one.vm.recover", 0, 3)
     target._before = target._others()
-    for number in range(300):
+    for number in range(RANDOM_CALLS):
         await target.fuzz(1, number)
     await target.stop()
     store = schema.open()
