@@ -32,6 +32,7 @@ BLOCK = re.compile(
     r"^(<!-- runs[a-z ]* -->\n)?```(sh|console|yaml|python)\n(.*?)^```", re.DOTALL | re.MULTILINE
 )
 SETTINGS = re.compile(r"^```ini\n(.*?)^```", re.DOTALL | re.MULTILINE)
+HERE_DOCUMENT = re.compile(r"<<'?(\w+)'?\n.*?^\1$", re.DOTALL | re.MULTILINE)
 LINK = re.compile(r"\]\(([^)#\s]+)(#[^)]*)?\)")
 VERBS = set(re.findall(r"^([a-z0-9-]+):", (ROOT / "Makefile").read_text(), re.MULTILINE))
 ELSEWHERE = {"kubectl", "helm", "export", "eval", "kill", "docker", "cmctl"}
@@ -50,7 +51,7 @@ def commands(path: Path) -> list[str]:
     lines: list[str] = []
     for _, language, text in BLOCK.findall(path.read_text()):
         if language == "sh":
-            lines += text.splitlines()
+            lines += HERE_DOCUMENT.sub("", text).splitlines()
         elif language == "console":
             lines += [line[2:] for line in text.splitlines() if line.startswith("$ ")]
     return [line.split(" #")[0].strip() for line in lines if line.strip()]
