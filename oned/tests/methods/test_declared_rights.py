@@ -34,7 +34,7 @@ def arguments(method) -> list:
         elif parameter.type is Type.INT:
             found.append(IDS.get(noun if parameter.name == "id" else parameter.name, 0))
         else:
-            found.append(() if parameter.type is Type.INTEGERS else True)
+            found.append(() if parameter.type is Type.INTEGERS else parameter.name != "force")
     return found
 
 

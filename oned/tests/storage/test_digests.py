@@ -71,7 +71,7 @@ def test_a_digest_is_of_the_moment_at_which_it_was_begun(store):
 
 def test_a_table_that_is_not_known_has_no_digest(store):
     with store.read_back() as back:
-        assert back.digest(Range("vm_pool")) == ""
+        assert back.digest(Range("future_pool")) == ""
 
 
 def test_a_range_ends_where_it_says(store):

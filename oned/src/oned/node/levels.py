@@ -68,7 +68,8 @@ class Levels:
         store, latest = self._replica.store, self._settings.latest_level
         if store.state.level >= latest or self._replica.core.change_pending:
             return False
-        return not (self._held() or self.lagging(latest))
+        is_due = asyncio.get_running_loop().time() >= self._retry_at
+        return is_due and not (self._held() or self.lagging(latest))
 
     def report(self, *, serves: bool) -> dict[str, Any]:
         """What ``/status`` shows: see ARCHITECTURE.md."""
@@ -92,10 +93,8 @@ class Levels:
         core, latest = self._replica.core, self._settings.latest_level
         if not (core.serving and self._may_raise()):
             return
-        before, change = (
-            core.configuration,
-            raised(self._replica.store, latest, self._settings.config),
-        )
+        before = core.configuration
+        change = raised(self._replica.store, latest, self._settings.config)
         # With the members, so that a leader knows whom it may send its log before it is applied.
         configuration = replace(before, level=latest) if before.members else None
         try:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from oned.lifecycle.states import State
 from oned.methods import ownership, sealing, verbs
 from oned.methods.call import Call
 from oned.methods.draft import Draft
@@ -19,7 +20,6 @@ from oned.state.permissions import Right
 from oned.template import Template
 
 _MOVED = "IMAGES_MOVED"
-_VM_DONE = 6
 _VM_LIKE = rows.search(
     "vm_pool", "SELECT oid FROM vm_pool WHERE state != ? AND body LIKE ? LIMIT 1"
 )
@@ -33,7 +33,8 @@ def _in_use(call: Call, datastore: Datastore) -> str | None:
     if datastore.images:
         return f"Datastore {datastore.oid} is not empty."
     if datastore.is_system:
-        for (vm_id,) in call.reader.rows(*_VM_LIKE(_VM_DONE, f"%<DS_ID>{datastore.oid}</DS_ID>%")):
+        question = _VM_LIKE(State.DONE.value[0], f"%<DS_ID>{datastore.oid}</DS_ID>%")
+        for (vm_id,) in call.reader.rows(*question):
             return f"Datastore {datastore.oid} has the disks of VM {vm_id}."
     return None
 
