@@ -1,4 +1,9 @@
-"""What calls know of the zone: the tables as they are, or what was read for a decision."""
+"""What calls know of the zone: the tables as they are, or what was read for a decision.
+
+A decision reads as it goes, from the server's own SQLite file with either backend. Fetching each
+row outside and starting the decision again was tried: its cost grows with the square of the rows,
+to 70 ms for a usual VM and to seconds for a hostile one.
+"""
 
 from __future__ import annotations
 

@@ -10,11 +10,13 @@ from functools import partial
 
 from oned.agent.protocol import Query, Result, Token
 from oned.controller.tasks import Tasks
-from oned.drivers.interface import Connection, Driver, Unreachable
+from oned.drivers.interface import Connection, Driver, NoAnswer, Unreachable
 from oned.state.orders import Target
 
 RECONNECT_SECONDS = (0.1, 5.0)
 """First and longest pause after a connection has failed."""
+
+ASK_AGAIN_SECONDS = 2.0
 
 IDLE_SECONDS = 600.0
 """A connection that nobody has used for so long is closed."""
@@ -67,6 +69,9 @@ class Links:
             if link.connection is None:
                 raise Unreachable(link.error)  # noqa: TRY301
             yield link.connection
+        except NoAnswer:  # one VM's trouble must not interrupt the others, or the host's reports
+            await asyncio.sleep(ASK_AGAIN_SECONDS)
+            raise
         except (Unreachable, TimeoutError) as error:
             self._drop(target, link)
             raise Unreachable(str(error) or f"{target.host} does not answer in time") from error

@@ -72,7 +72,7 @@ class Sender:
                     self._links.to(row.target) as connection,
                     asyncio.timeout(order["timeout_seconds"] + GRACE_SECONDS),
                 ):
-                    progress.output, progress.is_unreachable = "", False
+                    progress.is_unreachable = False
                     return await connection.run(order, note)
             except Unreachable as error:
                 progress.output, progress.is_unreachable = str(error), True

@@ -17,6 +17,10 @@ class Fenced(Unreachable):
     """The host obeys a later leader, or another zone."""
 
 
+class NoAnswer(Unreachable):
+    """The host cannot answer this one call now; the connection works."""
+
+
 class Connection(Protocol):
     """An open connection to one host, which many tasks may use at once.
 

@@ -181,7 +181,7 @@ class PoolObject:
 
     @classmethod
     def load_all(cls, reader: Reader, oids: Collection[int]) -> list[Self]:
-        """With one read, in the order of their ids: a decision starts again for each read."""
+        """With one read, in the order of their ids."""
         found = reader.rows(*rows.select_all(cls.KIND.table)(str(sorted(oids)))) if oids else []
         return [cls.parse(str(body)) for _, body in found]
 

@@ -12,7 +12,7 @@ import asyncssh
 
 from oned.agent import wire
 from oned.agent.protocol import Order, Query, Report, Result, Token
-from oned.drivers.interface import Fenced, Unreachable
+from oned.drivers.interface import Fenced, NoAnswer, Unreachable
 from oned.drivers.ssh import replies
 from oned.drivers.ssh.uploads import Uploads
 
@@ -131,7 +131,7 @@ class AgentConnection:
             await call.changed.wait()
         reply, call.reply = call.reply, None
         if "error" in reply:
-            raise Unreachable(f"The agent on {self._host} has no answer: {reply['error']}")
+            raise NoAnswer(f"The agent on {self._host} has no answer: {reply['error']}")
         return reply
 
     def _send(self, **request: object) -> None:
