@@ -11,7 +11,7 @@ CPUS := $(shell nproc)
 # Servers and tests start hundreds of times, each time faster when Python keeps what it compiled.
 unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
-.PHONY: help deps prepare up down test test-databases lint unit integration e2e sim mutants exhaust chaos bench bench-operator image package sbom lock crds tables docs check-generated failover soak
+.PHONY: help deps prepare up cloud hosts cloud-down down test test-databases lint unit integration e2e sim mutants exhaust chaos chaos-cloud bench bench-cloud bench-operator image package sbom lock crds tables docs check-generated failover soak
 
 help:             ## list the verbs
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -23,7 +23,17 @@ deps: .venv/.installed  ## make .venv from the locked, hashed requirements
 up: deps          ## a running three-server zone: cluster (or KUBECONFIG's), images, operator, OneZone
 	$(BIN)/python tools/cluster up
 
-down: deps        ## take away what `make up` made
+cloud: deps       ## two hypervisors on this machine and a first VM, after `make up` or for a local zone (ZONE=./zone)
+	$(BIN)/python tools/cloud up
+
+hosts: deps       ## only the two hypervisors, to register them yourself
+	$(BIN)/python tools/cloud hosts
+
+cloud-down: deps  ## take away the hypervisors and their VMs; the zone stays
+	$(BIN)/python tools/cloud down
+
+down: deps        ## take away what `make up` and `make cloud` made
+	-$(BIN)/python tools/cloud down
 	$(BIN)/python tools/cluster down
 
 test: prepare     ## everything that CI runs; a few failures are tried once more
@@ -64,6 +74,10 @@ exhaust: deps     ## every reachable state of a small zone
 chaos: deps       ## ten minutes of real processes under kills, partitions and full disks (SECONDS_OF_CHAOS=n)
 	$(BIN)/python -m proof.chaos --seconds $(or $(SECONDS_OF_CHAOS),600)
 
+chaos-cloud: deps ## every operation on VMs and images under every fault of the leader, on real hypervisors (SEED=n)
+	$(BIN)/python -m proof.hostlab prepare
+	$(BIN)/python -m proof.cloud --seed $(or $(SEED),1)
+
 failover: deps    ## 20 kills of the leader, measured through MetalLB's address (KILLS=n)
 	$(BIN)/pytest tests/e2e/test_failover_time.py -m e2e -s --kills $(or $(KILLS),20) $(PYTEST_ARGS)
 
@@ -72,6 +86,10 @@ soak: deps        ## 30 random steps of size, roll and kill under a writing clie
 
 bench: deps       ## speed and cost beside etcd, dqlite and PySyncObj on this machine
 	$(BIN)/python -m benchmarks
+
+bench-cloud: deps ## how soon an order continues after a failover, and a VM answers (BENCH_ARGS=--write-table)
+	$(BIN)/python -m proof.hostlab prepare
+	$(BIN)/python -m benchmarks.cloud $(BENCH_ARGS)
 
 bench-operator: prepare ## 300 zones on one operator: a real API server, simulated servers (BENCH_ARGS=--write-table)
 	$(BIN)/python -m benchmarks.scale $(BENCH_ARGS)

@@ -11,6 +11,8 @@ from typing import Any
 
 import commands
 
+NAME = "zone"
+"""Of the zone of `make up`."""
 READY_SECONDS = 600
 """A zone of three servers needs about one minute; a slow machine that pulls images, several."""
 POLL_SECONDS = 1.0
@@ -78,8 +80,8 @@ def wait_until_ready(name: str) -> None:
         time.sleep(POLL_SECONDS)
 
 
-def how_to_reach(name: str, exports: str) -> str:
-    """The lines that lead a person to the leader."""
+def endpoint(name: str) -> str:
+    """The URL of the leader Service: at a node's port, if it has one."""
     service = json.loads(commands.output("kubectl", "get", "service", name, "-o", "json"))
     port = service["spec"]["ports"][0].get("nodePort")
     address = commands.output(
@@ -89,18 +91,20 @@ def how_to_reach(name: str, exports: str) -> str:
         "-o",
         "jsonpath={.items[0].status.addresses[?(@.type=='InternalIP')].address}",
     )
-    direct = (
-        f"http://{address}:{port}/RPC2"
-        if port
-        else f"http://{name}.default.svc:2633/RPC2 (inside of the cluster)"
-    )
+    return f"http://{address}:{port}/RPC2" if port else f"http://{name}.default.svc:2633/RPC2"
+
+
+def how_to_reach(name: str, exports: str) -> str:
+    """The lines that lead a person to the leader."""
+    url = endpoint(name)
+    direct = f"{url} (inside of the cluster)" if ".svc:" in url else url
     return f"""
 The zone is Ready. Its leader, through the leader Service: {direct}
 
   {exports}
   kubectl get onezone {name}
 
-  export ONE_XMLRPC={direct.split(maxsplit=1)[0]} ONE_AUTH=$PWD/.one_auth
+  export ONE_XMLRPC={url} ONE_AUTH=$PWD/.one_auth
   kubectl get secret {name}-auth -o jsonpath='{{.data.one_auth}}' | base64 -d > .one_auth
   .venv/bin/onezone list
 
@@ -110,4 +114,5 @@ Where that address cannot be reached:   kubectl port-forward service/{name}-any 
 
 Kill the leader and look again:         kubectl delete pod --force --grace-period=0 \\
                                     $(kubectl get onezone {name} -o jsonpath='{{.status.leader}}')
+Two hypervisors and a first VM:         make cloud
 All of it goes away with:               make down"""

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from benchmarks.processes import BenchmarkError
 from proof.hostlab import guests, packages
-from proof.hostlab.lab import Lab
+from proof.hostlab.lab import DEFAULT_FOLDER, Lab
 
 VERBS = {
     "prepare": "install the lab's packages and build its guests",
@@ -25,7 +25,7 @@ VERBS = {
 
 def _arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m proof.hostlab", description=__doc__)
-    parser.add_argument("--dir", type=Path, default=guests.CACHE / "lab", help="the lab's folder")
+    parser.add_argument("--dir", type=Path, default=DEFAULT_FOLDER, help="the lab's folder")
     subparsers = parser.add_subparsers(dest="verb", required=True)
     verbs = {verb: subparsers.add_parser(verb, help=text) for verb, text in VERBS.items()}
     verbs["up"].add_argument("count", nargs="?", type=int, default=2)

@@ -14,6 +14,7 @@ import shutil
 import subprocess
 import sys
 import time
+import uuid
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
@@ -21,10 +22,11 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from benchmarks.processes import wait_until
-from proof.hostlab import packages, processes, records, switch
+from proof.hostlab import guests, packages, processes, records, switch
 from proof.hostlab.processes import LabError, run, succeeds
 
 SOURCE = Path(__file__).resolve().parent
+DEFAULT_FOLDER = Path(os.environ.get("HOSTLAB_DIR") or guests.CACHE / "lab")
 HOSTS_MAX = 80
 VIRSH = ("virsh", "-q", "-c", "qemu:///system")
 
@@ -61,6 +63,14 @@ class Lab:
     def hosts(self) -> list[Host]:
         return [Host(self, number + 1) for number in range(self.settings.hosts)]
 
+    @property
+    def known_hosts(self) -> str:
+        return (self.ssh_directory / "known_hosts").read_text()
+
+    def authorize(self, public_key: str) -> None:
+        for host in self.hosts:
+            host.authorize(public_key)
+
     def host(self, name: str) -> Host:
         """A host by its name or address."""
         for host in self.hosts:
@@ -79,7 +89,9 @@ class Lab:
 
     def share(self, file: Path) -> str:
         """Copy a file to where all hosts can read it; returns its path there."""
-        shutil.copyfile(file, self.shared / file.name).chmod(0o644)
+        copy = shutil.copyfile(file, self.shared / f".{uuid.uuid4()}")
+        copy.chmod(0o644)
+        copy.rename(self.shared / file.name)  # a host may be reading an earlier copy
         return f"/shared/{file.name}"
 
     def up(self, count: int = 2, *, kvm: bool = False) -> None:
@@ -87,7 +99,7 @@ class Lab:
         packages.require()
         if not 0 < count <= HOSTS_MAX:
             raise LabError(f"a lab has 1 to {HOSTS_MAX} hosts")
-        if self.settings.lan is None or not self.switch.is_running():
+        if self.settings.lan is None:
             self.down()
             if self.folder.exists() and any(self.folder.iterdir()):
                 raise LabError(f"{self.folder} has files that are not a lab's: use another --dir")
@@ -97,8 +109,9 @@ class Lab:
             self.shared.chmod(0o1777)
             self.ssh_directory.mkdir(0o700)
             run("ssh-keygen", "-t", "ed25519", "-N", "", "-f", self.ssh_directory / "id_ed25519")
-            self._save(Settings(self.switch.start()))
-        self._save(Settings(self.settings.lan, max(count, self.settings.hosts), kvm))
+        # After a reboot of the machine only the disks are left.
+        lan = self.settings.lan if self.switch.is_running() else self.switch.start()
+        self._save(Settings(lan, max(count, self.settings.hosts), kvm))
         with ThreadPoolExecutor() as pool:
             list(pool.map(Host.install, self.hosts))
             self._write_names()

@@ -12,12 +12,14 @@ from proof.hostlab.processes import run
 PACKAGES = (
     # for hosts
     *("qemu-system-x86", "qemu-utils", "libvirt-daemon-system", "libvirt-clients", "python3"),
-    *("openssh-server", "openssh-client", "sudo", "iproute2", "iptables", "nftables"),
+    *("openssh-server", "openssh-client", "sudo", "iproute2", "iptables", "nftables", "procps"),
     # to read context CDs in tests
     "genisoimage",
     # to build the guests
     *("busybox-static", "cpio", "fdisk", "mtools", "syslinux", "e2fsprogs", "xz-utils"),
     *("gcc", "make"),
+    # for the tutorial
+    "curl",
 )
 
 
@@ -27,7 +29,7 @@ def unsupported() -> str | None:
         platform.freedesktop_os_release().get("VERSION_CODENAME") != "bookworm"
     ):
         return "the host lab needs Debian 12 on x86-64; a virtual machine will do"
-    return "the host lab needs root" if os.geteuid() != 0 else None
+    return "the host lab needs root: sudo -E make ..." if os.geteuid() != 0 else None
 
 
 def require() -> None:

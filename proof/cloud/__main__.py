@@ -1,0 +1,86 @@
+"""Every operation under every fault of the leader, at every moment, on real hypervisors."""
+
+from __future__ import annotations
+
+import argparse
+import shutil
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+from benchmarks.processes import BenchmarkError
+from proof import table
+from proof.cloud import gates, rounds, servers
+from proof.cloud.cloud import Cloud
+from proof.cloud.gates import Moment
+from proof.cloud.operations import OPERATIONS, Operation
+from proof.cloud.servers import Fault
+from proof.hostlab import records
+from proof.hostlab.lab import Lab, temporary
+
+PAGE = table.DEVELOPMENT / "chaos-cloud.md"
+
+Passed = dict[tuple[Operation, Fault, Moment], int]
+"""The seed of the round in which each case has passed."""
+
+
+def _run(lab: Lab, directory: Path, seeds: range) -> Passed:
+    passed: Passed = {}
+    gates.install(lab)
+    with servers.running(directory / "zone", lab) as zone:
+        cloud = Cloud(zone.client(), lab)
+        cloud.register()
+        for seed in seeds:
+            fault, cases = rounds.plan(seed)
+            print(f"seed {seed}: leader {fault.value} during {len(cases)} operations", flush=True)
+            try:
+                rounds.play(cloud, zone, fault, cases)
+            except Exception:
+                for host in lab.hosts:
+                    shutil.copytree(host.path(gates.JOURNAL), directory / host.name)
+                    shutil.copy(host.path(records.FILE), directory / host.name)
+                print(f"logs and journals: {directory}\nagain: make chaos-cloud SEED={seed}")
+                raise
+            passed |= {(case.operation, fault, case.moment): seed for case in cases}
+    return passed
+
+
+def _table(passed: Passed) -> str:
+    rows = [["command", "order", *(fault.value for fault in Fault)], ["---"] * (2 + len(Fault))]
+    for operation in OPERATIONS:
+        seeds = [
+            " / ".join(str(passed.get((operation, fault, moment), "-")) for moment in Moment)
+            for fault in Fault
+        ]
+        rows.append([f"`{operation.command}`", operation.action, *seeds])
+    return "\n".join(f"| {' | '.join(row)} |" for row in rows)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="python -m proof.cloud", description=__doc__)
+    parser.add_argument("--seed", type=int, default=1, help="of the first round")
+    parser.add_argument("--rounds", type=int, default=rounds.ROUNDS)
+    parser.add_argument("--write-table", action="store_true", help=f"into {PAGE.name}")
+    arguments = parser.parse_args()
+    commit, began = table.current_commit(), time.monotonic()
+    directory = Path(tempfile.mkdtemp(prefix="chaos-cloud-"))
+    with temporary(directory / "lab") as lab:
+        passed = _run(lab, directory, range(arguments.seed, arguments.seed + arguments.rounds))
+        starts = len(lab.runs())
+    shutil.rmtree(directory)
+    summary = (
+        f"{len(passed)} cases in {arguments.rounds} rounds and {time.monotonic() - began:.0f} s; "
+        f"libvirt recorded {starts} starts, each of them requested, and no VM ran twice at once"
+    )
+    if arguments.write_table:
+        body = f"{table.today()}, commit {commit}: {summary}.\n\n{_table(passed)}"
+        table.write_between_marks(PAGE, body)
+    print(f"{_table(passed)}\npass: {summary}")
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except BenchmarkError as error:
+        sys.exit(f"FAIL: {error}")

@@ -1,0 +1,90 @@
+"""Holds an order at a chosen moment, without a line in the shipped code.
+
+A gate is a locked file in the folder that all hosts share. The programs in ``host/`` look for one
+that names an order's term, subject and action, say that they have reached it, and wait for the
+lock. The orders of the next leader have another term, and pass.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import json
+import shutil
+from enum import Enum
+from pathlib import Path
+from typing import Self
+
+from oned.agent.journal import Entry
+from proof.hostlab.lab import Lab
+
+JOURNAL = "/var/lib/one/journal"
+
+
+class Moment(Enum):
+    """With the state that an order has in its host's journal then."""
+
+    BEFORE = "absent"
+    DURING = "working"
+    AFTER = "finished"
+
+
+def install(lab: Lab) -> None:
+    """Call this before a leader connects."""
+    source = Path(__file__).with_name("host")
+    (lab.shared / "gates").mkdir()
+    (lab.shared / "gates").chmod(0o777)
+    for host in lab.hosts:
+        programs = host.path("/usr/local/bin")
+        shutil.copyfile(source / "proxy.py", programs / "proxy.py").chmod(0o644)
+        for name in ("python3", "virsh", "mv"):
+            shutil.copyfile(source / "wrapper", programs / name).chmod(0o755)
+
+
+class Gate:
+    """Closed until ``open`` is called, or its ``with`` block ends."""
+
+    def __init__(self, lab: Lab, name: str) -> None:
+        self._path = lab.shared / "gates" / name
+        self._file = self._path.open("w")
+        self._path.chmod(0o666)
+        fcntl.flock(self._file, fcntl.LOCK_EX)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.open()
+
+    def is_reached(self) -> bool:
+        return Path(f"{self._path}.reached").exists()
+
+    def open(self) -> None:
+        self._path.unlink(missing_ok=True)
+        self._file.close()
+
+
+def hold(lab: Lab, term: int, subject: str, action: str, moment: Moment) -> Gate:
+    """A ``subject`` is ``vm-3`` or ``image-7``."""
+    return Gate(lab, f"{term}.{subject}.{action}.{moment.name.lower()}")
+
+
+def hold_all(lab: Lab) -> Gate:
+    """Hold every new order: the ID of a new object is only known when its order is on its way."""
+    return Gate(lab, "all")
+
+
+def journal_entry(lab: Lab, subject: str, action: str, since: float) -> Entry | None:
+    """The first order with this action that a host has received since that time."""
+    for host in lab.hosts:
+        for file in host.path(JOURNAL).glob(f"orders/{subject}-*.json"):
+            entries: list[Entry] = json.loads(file.read_text())
+            for entry in entries:
+                if entry["action"] == action and entry["events"][0]["time"] >= since:
+                    return entry
+    return None
+
+
+def lowest_term(lab: Lab) -> int:
+    """Of the leaders that the hosts obey."""
+    tokens = [host.path(f"{JOURNAL}/token.json").read_text() for host in lab.hosts]
+    return min(int(json.loads(token)["term"]) for token in tokens)

@@ -1,0 +1,179 @@
+"""Every operation that sends an order: how to get there, ask for it, and check the result."""
+
+from __future__ import annotations
+
+import uuid
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Literal, NamedTuple, TypeAlias
+from xml.etree import ElementTree as ET
+
+from oned.lifecycle.states import State
+from proof.cloud.cloud import IMAGE_READY, RECOVER, Cloud, id_of, state_of
+from proof.cloud.gates import Moment
+from proof.hostlab import guests
+
+Facts: TypeAlias = Iterator[tuple[str, object, object]]
+"""What was looked at, how it is, and how it must be in the end."""
+
+
+class Subject(NamedTuple):
+    """An object whose operation the API has accepted."""
+
+    name: str
+    facts: Callable[[], Facts]
+
+    def problems(self) -> list[str]:
+        return [
+            f"{self.name}: {what}: {found}, expected {expected}"
+            for what, found, expected in self.facts()
+            if found != expected
+        ]
+
+
+Request: TypeAlias = Callable[[], Subject]
+
+
+def _new_image(cloud: Cloud, template: str = "") -> int:
+    return cloud.import_image(uuid.uuid4().hex, guests.tiny(), template)
+
+
+@dataclass(frozen=True)
+class ImageOperation:
+    verb: Literal["create --path", "create --size", "clone", "delete"]
+    action: str
+
+    @property
+    def command(self) -> str:
+        return f"oneimage {self.verb}"
+
+    def arrange(self, cloud: Cloud) -> Request:
+        name, content = uuid.uuid4().hex, guests.tiny().read_bytes()
+        match self.verb:
+            case "create --path":
+                template = f"PATH = {cloud.lab.share(guests.tiny())}"
+                return lambda: _created(cloud, cloud.create_image(name, template), content)
+            case "create --size":
+                template = "TYPE = DATABLOCK\nSIZE = 1\nFORMAT = raw"
+                return lambda: _created(cloud, cloud.create_image(name, template), bytes(2**20))
+            case "clone":
+                image = _new_image(cloud)
+                return lambda: _created(cloud, cloud.call("image.clone", image, name), content)
+            case "delete":
+                image = _new_image(cloud)
+                return lambda: _delete(cloud, image)
+
+
+def _created(cloud: Cloud, image: int, content: bytes) -> Subject:
+    def facts() -> Facts:
+        yield "state", cloud.info("image", image).findtext("STATE"), IMAGE_READY
+        file = cloud.image_file(image)
+        yield "file is complete", file.is_file() and file.read_bytes() == content, True
+
+    return Subject(f"image-{image}", facts)
+
+
+def _delete(cloud: Cloud, image: int) -> Subject:
+    file = cloud.image_file(image)
+    cloud.call("image.delete", image)
+
+    def facts() -> Facts:
+        yield "listed", image in map(id_of, cloud.pool("image")), False
+        yield "file exists", file.exists(), False
+
+    return Subject(f"image-{image}", facts)
+
+
+@dataclass(frozen=True)
+class VmOperation:
+    """One order of a command of ``onevm``.
+
+    Attributes:
+        starts: how often libvirt must have started the domain in the end.
+        boots: how many boots the guest must have counted on its disk.
+        persistent: that count must arrive in the image.
+    """
+
+    verb: str
+    action: str
+    before: State = State.RUNNING
+    after: State = State.RUNNING
+    starts: int = 1
+    boots: int = 1
+    persistent: bool = False
+
+    @property
+    def command(self) -> str:
+        return f"onevm {self.verb}"
+
+    def arrange(self, cloud: Cloud) -> Request:
+        image = _new_image(cloud, "PERSISTENT = YES" if self.persistent else "")
+        vm = cloud.create_vm(image, hold=True)
+        if self.before is State.PROLOG_FAILURE:
+            file = cloud.image_file(image)
+            hidden = file.rename(file.with_suffix(".hidden"))
+            cloud.call("vm.action", "release", vm)
+            cloud.wait_for_vm(vm, self.before)
+            hidden.rename(file)
+        elif self.before is not State.HOLD:
+            cloud.call("vm.action", "release", vm)
+            cloud.wait_for_boot(vm)
+        if self.before is State.POWEROFF:
+            cloud.call("vm.action", "poweroff-hard", vm)
+            cloud.wait_for_vm(vm, self.before)
+        return lambda: self._request(cloud, vm, image)
+
+    def _request(self, cloud: Cloud, vm: int, image: int) -> Subject:
+        match self.verb.split(" --"):
+            case ["deploy"]:
+                hosts = cloud.pool("host")
+                cloud.call("vm.deploy", vm, id_of(hosts[vm % len(hosts)]))
+            case ["recover", option]:
+                cloud.call("vm.recover", vm, RECOVER[option])
+            case words:
+                cloud.call("vm.action", "-".join(words), vm)
+        return Subject(f"vm-{vm}", lambda: self._facts(cloud, vm, image))
+
+    def _facts(self, cloud: Cloud, vm: int, image: int) -> Facts:
+        yield "state", state_of(cloud.info("vm", vm)).name, self.after.name
+        yield "open orders", len(ET.fromstring(cloud.call("vm.orders", vm))), 0
+        runs = cloud.lab.runs(f"one-{vm}")
+        yield "starts", len(runs), self.starts
+        yield "running", sum(run.is_running for run in runs), int(self.after is State.RUNNING)
+        has_disk = self.after in (State.RUNNING, State.POWEROFF)
+        yield "boots on disks", cloud.boots(vm), [self.boots] if has_disk else []
+        saved = guests.tiny_boots(cloud.image_file(image))
+        yield "boots in the image", saved, self.boots if self.persistent else 0
+
+
+Operation: TypeAlias = ImageOperation | VmOperation
+
+OPERATIONS: tuple[Operation, ...] = (
+    ImageOperation("create --path", "import"),
+    ImageOperation("create --size", "create"),
+    ImageOperation("clone", "create"),
+    ImageOperation("delete", "remove"),
+    VmOperation("deploy", "prepare", before=State.HOLD),
+    VmOperation("deploy", "boot", before=State.HOLD),
+    VmOperation("poweroff", "shutdown", after=State.POWEROFF),
+    VmOperation("poweroff --hard", "destroy", after=State.POWEROFF),
+    VmOperation("resume", "boot", before=State.POWEROFF, starts=2, boots=2),
+    VmOperation("reboot", "reboot", boots=2),
+    VmOperation("reboot --hard", "reset", boots=2),
+    VmOperation("terminate", "shutdown", after=State.DONE),
+    VmOperation("terminate", "save", after=State.DONE, persistent=True),
+    VmOperation("terminate", "cleanup", after=State.DONE, persistent=True),
+    VmOperation("terminate --hard", "destroy", after=State.DONE, persistent=True),
+    VmOperation("recover --retry", "prepare", before=State.PROLOG_FAILURE),
+    VmOperation("recover --recreate", "cleanup", starts=2),
+    VmOperation("recover --delete", "cleanup", after=State.DONE),
+    VmOperation("recover --success", "inspect"),
+    VmOperation(
+        "recover --failure", "inspect", State.PROLOG_FAILURE, State.PROLOG_FAILURE, starts=0
+    ),
+)
+
+
+def moments_of(operation: Operation) -> list[Moment]:
+    """``inspect`` has no effect in which it could be held."""
+    return [one for one in Moment if (operation.action, one) != ("inspect", Moment.DURING)]

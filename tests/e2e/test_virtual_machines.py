@@ -1,0 +1,79 @@
+"""The leader's pod is deleted while VMs are created on real hypervisors: each runs exactly once."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import ExitStack
+from itertools import cycle, product
+from pathlib import Path
+
+import lab
+import onezones
+import pytest
+import timeouts
+
+from oned.cli.client import Client
+from proof.cloud import gates
+from proof.cloud.cloud import Cloud, settle, vm_template
+from proof.hostlab import guests
+from proof.hostlab.lab import temporary
+
+pytestmark = [timeouts.limit(600), pytest.mark.alone]
+
+BIN = Path(sys.executable).parent
+VMS = 20
+KILLS = 2
+
+
+@pytest.fixture
+def cloud(nodes: None, zone: onezones.Zone, tmp_path: Path) -> Iterator[Cloud]:
+    with temporary(tmp_path / "lab") as hosts:
+        gates.install(hosts)
+        plugin, which = BIN / "kubectl-onezone", (zone.name, "-n", zone.namespace)
+        lab.run(plugin, "known-hosts", *which, "--add", "-", stdin=hosts.known_hosts)
+        hosts.authorize(lab.run(plugin, "ssh-key", *which))
+        cloud = Cloud(Client(zone.url(), zone.session(), timeouts.CLIENT_PATIENCE), hosts)
+        cloud.register()
+        yield cloud
+        cloud.unregister()
+
+
+def create_and_kill(zone: onezones.Zone, cloud: Cloud, folder: Path) -> list[int]:
+    """Gates make sure that every VM has an open order when the pod goes, at all of its moments."""
+    leader = zone.leader()
+    zone.wait_until_routed_to(leader)
+    term = zone.route().term
+    command = [BIN / "onevm", "create", folder / "vm", "--multiple", str(VMS // KILLS)]
+    login = {"ONE_XMLRPC": cloud.client.endpoint, "ONE_AUTH": str(folder / "one_auth")}
+    with ExitStack() as closed:
+        with gates.hold_all(cloud.lab):
+            output = subprocess.check_output(command, env=os.environ | login, text=True)
+            vms = [int(line.split()[-1]) for line in output.splitlines()]
+            places = cycle(product(("boot", "prepare"), gates.Moment))
+            held = [
+                closed.enter_context(gates.hold(cloud.lab, term, f"vm-{vm}", *next(places)))
+                for vm in vms
+            ]
+        settle(lambda: not all(gate.is_reached() for gate in held) and "not every order is held")
+        lab.step(f"deleting the leader {leader} with {len(vms)} open orders")
+        force = ("--force", "--grace-period=0", "--wait=false")
+        lab.kubectl("-n", zone.namespace, "delete", "pod", leader, *force)
+        lab.wait_until("a newer term is routed", lambda: zone.route().term > term, timeouts.ROUTE)
+    for vm in vms:
+        cloud.wait_for_boot(vm)
+    zone.wait_until_ready(3, timeouts.SERVER_BACK)
+    return vms
+
+
+def test_each_vm_runs_exactly_once(zone: onezones.Zone, cloud: Cloud, tmp_path: Path) -> None:
+    (tmp_path / "vm").write_text(vm_template(cloud.import_image("tiny", guests.tiny())))
+    (tmp_path / "one_auth").write_text(cloud.client.session)
+    vms = [vm for _ in range(KILLS) for vm in create_and_kill(zone, cloud, tmp_path)]
+    runs = cloud.lab.runs()
+    assert Counter(run.domain for run in runs) == {f"one-{vm}": 1 for vm in vms}
+    assert sum(run.is_running for run in runs) == VMS
+    assert len({cloud.address(vm) for vm in vms}) == VMS
