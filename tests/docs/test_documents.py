@@ -38,7 +38,7 @@ VERBS = set(re.findall(r"^([a-z0-9-]+):", (ROOT / "Makefile").read_text(), re.MU
 ELSEWHERE = {"kubectl", "helm", "export", "eval", "kill", "docker", "cmctl"}
 ELSEWHERE |= {"arping", "cat", "curl", "echo", "install", "grep", "ip", "mkdir", "rm", "umask"}
 ELSEWHERE |= {"dpkg", "journalctl", "openssl", "pytest", "python3", "ruff", "scp", "systemctl"}
-ELSEWHERE |= {"ssh", "ssh-copy-id", "ssh-keyscan"}
+ELSEWHERE |= {"apt", "printf", "useradd", "ssh", "ssh-copy-id", "ssh-keyscan"}
 """Programs of others: the end-to-end tests use them, this test does not know their options."""
 
 

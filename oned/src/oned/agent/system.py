@@ -95,7 +95,7 @@ class System(Protocol):
     async def fetch(self, source: str, target: str, limit_mb: int) -> ImageInfo:
         """Copy and decompress a real path or a URL. Fails once it is clearly above the limit."""
 
-    # libvirt. Changes are never cancelled: libvirt might still carry them out later.
+    # libvirt. A start or a destroy is never cancelled: libvirt might still carry it out later.
 
     async def domains(self) -> dict[str, str]:
         """The UUIDs of the active domains, by name."""
