@@ -3,6 +3,7 @@
 import asyncio
 
 import aiohttp
+import pytest
 from zone_of_nodes import running_zone, until
 from zone_with_api import Client, ZoneWithApi
 
@@ -63,11 +64,28 @@ async def test_a_level_that_is_held_stays(tmp_path, monkeypatch):
         assert leader.report()["level"] == {"zone": LATEST, "known": LATEST, "held": False}
 
 
-async def test_calls_in_flight_and_the_new_level_do_not_overwrite_each_other(tmp_path):
-    """Both write the default cluster, and both number access rules."""
+@pytest.fixture
+async def of_level_two(tmp_path):
     zone = ZoneWithApi(tmp_path)
     zone.former, zone.former_level = {"server-0"}, 2
-    node = await zone.start("server-0", seed=True)
+    await zone.start("server-0", seed=True)
+    yield zone, await zone.leader()
+    await zone.stop("server-0")
+
+
+async def test_the_new_level_waits_for_a_change_in_flight(of_level_two):
+    _, node = of_level_two
+    renamed = node.propose(Change((Cluster(oid=0, name="main").update(),)), term=node.core.term)
+    node.settings.latest_level = LATEST
+    node._levels.reconcile()
+    await asyncio.gather(renamed, node.level_change())
+    cluster = Cluster.load(node.reader, 0)
+    assert (cluster.name, cluster.datastores) == ("main", {0, 1, 2})
+
+
+async def test_calls_wait_for_the_new_level(of_level_two):
+    """Both write the default cluster, and both number access rules."""
+    zone, node = of_level_two
 
     async def repeat(client, method, arguments):
         made = set()
@@ -79,19 +97,15 @@ async def test_calls_in_flight_and_the_new_level_do_not_overwrite_each_other(tmp
             made.add(oid)
         return made
 
-    try:
-        await zone.leader()
-        async with aiohttp.ClientSession() as http:
-            client = Client(http, zone.url("server-0"))
-            hosts, more_hosts, groups, _ = await asyncio.gather(
-                repeat(client, "one.host.allocate", lambda n: (f"a{n}", "kvm", "kvm", -1)),
-                repeat(client, "one.host.allocate", lambda n: (f"b{n}", "kvm", "kvm", -1)),
-                repeat(client, "one.group.allocate", lambda n: (f"g{n}",)),
-                repeat(client, "one.acl.addrule", lambda n: (f"1{n:08x}", "4400000000", "1")),
-            )
-        cluster = Cluster.load(node.reader, 0)
-        assert (cluster.hosts, cluster.datastores) == (hosts | more_hosts, {0, 1, 2})
-        rules = {str(rule) for rule in Rules.read(node.reader, zone_id=0).rules}
-        assert {f"@{gid} DATASTORE/* USE #0" for gid in (1, *groups)} <= rules
-    finally:
-        await zone.stop("server-0")
+    async with aiohttp.ClientSession() as http:
+        client = Client(http, zone.url("server-0"))
+        hosts, more_hosts, groups, _ = await asyncio.gather(
+            repeat(client, "one.host.allocate", lambda n: (f"a{n}", "kvm", "kvm", -1)),
+            repeat(client, "one.host.allocate", lambda n: (f"b{n}", "kvm", "kvm", -1)),
+            repeat(client, "one.group.allocate", lambda n: (f"g{n}",)),
+            repeat(client, "one.acl.addrule", lambda n: (f"1{n:08x}", "4400000000", "1")),
+        )
+    cluster = Cluster.load(node.reader, 0)
+    assert (cluster.hosts, cluster.datastores) == (hosts | more_hosts, {0, 1, 2})
+    rules = {str(rule) for rule in Rules.read(node.reader, zone_id=0).rules}
+    assert {f"@{gid} DATASTORE/* USE #0" for gid in (1, *groups)} <= rules
