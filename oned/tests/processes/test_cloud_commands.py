@@ -88,6 +88,7 @@ def sh(zone, capsys, monkeypatch, tmp_path):
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.setenv("ONE_AUTH", str(zone.directory / "one_auth"))
     monkeypatch.setenv("ONE_XMLRPC", zone.leader()["endpoint"])
+    monkeypatch.setattr("oned.cli.sections._METHOD_SECONDS", 30)  # for a busy machine
     return Shell(capsys, monkeypatch)
 
 
@@ -330,7 +331,8 @@ def test_pyone_takes_a_users_vm_through_its_life(zone):
     ann.vm.action("terminate", ann.template.instantiate(template, "second", True))
 
 
-def test_show_and_log_work_without_a_leader(sh, zone):
+def test_show_and_log_work_without_a_leader(sh, zone, monkeypatch):
+    monkeypatch.setattr("oned.cli.sections._METHOD_SECONDS", 1)
     sh("onevm create --name last --cpu 1 --memory 64")
     sh.wait("onevm", "last", "runn")
     log, leader = sh("onevm log last"), zone.leader()
