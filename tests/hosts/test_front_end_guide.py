@@ -190,6 +190,24 @@ def test_serversync_replaces_what_differs_and_restarts_what_reads_it(
     assert starts() == started
 
 
+def test_serversync_brings_the_ssh_files(zone: dict[str, Computer]) -> None:
+    there, here = zone["server-0"], zone["server-2"]
+    files = "su oneadmin -c 'cat ~/.ssh/id_ed25519 ~/.ssh/known_hosts'"
+    there.shell("su oneadmin -c 'echo node1 ssh-ed25519 AAAA > ~/.ssh/known_hosts'")
+    # The key came with `oned join`.
+    assert here.shell(f"onezone serversync {FIRST} --dry-run").splitlines() == [
+        "/var/lib/one/.ssh/known_hosts differs",
+        "Files that differ: 1. Nothing was changed.",
+    ]
+    here.shell(f"onezone serversync {FIRST}")
+    assert here.shell(files) == there.shell(files)
+
+
+def test_the_server_sees_images_in_var_tmp(zone: dict[str, Computer]) -> None:
+    root = "/proc/$(systemctl show -P MainPID opennebula)/root"
+    assert zone["server-0"].shell(f"echo disk > /var/tmp/a; cat {root}/var/tmp/a") == "disk\n"
+
+
 FORGET = """
 systemctl stop opennebula
 python3 -c 'import sqlite3
