@@ -21,6 +21,7 @@ trial       what faults and scenarios can do with a world, and ask of it
 run         one seed, from the first event to the verdict
 cloud       the same with hosts and virtual machines
 suites      the two kinds of seeds
+fork        something tried on a copy of a world
 shrink      the smallest plan that still breaks a rule
 table       what many seeds came to
 """

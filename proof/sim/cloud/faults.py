@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 HostFault = Callable[[CloudWorld, Hypervisor], Stop | None]
 
-RESET_SECONDS = 1.0
+RESET_SECONDS = 0.3
 """After a power failure, until servers notice that their connections are gone."""
 
 _AT_MOST_ONCE = ("boot", "reboot", "reset")

@@ -7,25 +7,26 @@ result was sent, and before each step of an agent. They are counted as the opera
 from __future__ import annotations
 
 import argparse
-import itertools
 import os
 import sys
 import time
 import zlib
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 
 from proof.linearizability import Outcome
 from proof.sim.cloud import faults
 from proof.sim.cloud.operations import OPERATIONS, perform
 from proof.sim.cloud.trial import FINISH_SECONDS, CloudTrial, run_cloud
+from proof.sim.fork import in_a_copy
 from proof.sim.liveness import ELECTED
 from proof.sim.run import Result, in_parallel
 from proof.table import DEVELOPMENT, current_commit, today, write_between_marks
 
 PAGE = DEVELOPMENT / "simulator-sweep.md"
 COMMAND = "python -m proof.sim.cloud.sweep"
+BOUNDARIES_MAX = 500
 TAKEOVER_SECONDS = 0.1
 """For a new leader to connect to hosts, and to send their orders."""
 
@@ -69,40 +70,63 @@ FAULTS = {
 SERIES = tuple(f"{operation}/{fault}" for operation in OPERATIONS for fault in FAULTS)
 
 
+def _boundaries(trial: CloudTrial, name: str) -> Iterator[int]:
+    """Run an operation, and stop the world at each of its boundaries."""
+    world, operation, passed = trial.world, OPERATIONS[name], trial.world.judge.boundaries
+    for word in operation.before.split():
+        trial.begin(perform(trial, word))
+        trial.come_to_rest()
+    trial.begin(perform(trial, operation.calls))
+    for boundary in range(BOUNDARIES_MAX):
+        passed.clear()
+        world.run(FINISH_SECONDS, lambda: bool(passed) or trial.is_at_rest())
+        if trial.users.outcomes[Outcome.FAILED]:
+            world.rules.broken("a healed zone takes writes", f"a call of {name} was refused")
+        if not passed:
+            return
+        world.note(f"boundary {boundary}: {passed[-1]}")
+        yield boundary
+    world.rules.broken("every order finishes", f"{name} has no end")
+
+
+def _number(name: str) -> int:
+    return zlib.crc32(name.encode())
+
+
 def simulate(series: str, boundary: int, *, verbose: bool = False) -> Result:
     """One run of one of ``SERIES``. It has no fault if the operation ends before that boundary."""
     name, fault = series.split("/")
 
     def live(trial: CloudTrial) -> None:
-        world, operation = trial.world, OPERATIONS[name]
-        for word in operation.before.split():
-            trial.begin(perform(trial, word))
-            trial.come_to_rest()
-        passed = world.judge.boundaries
-        passed.clear()
-        trial.begin(perform(trial, operation.calls))
-        world.run(FINISH_SECONDS, lambda: len(passed) > boundary or trial.is_at_rest())
-        if trial.users.outcomes[Outcome.FAILED]:
-            world.rules.broken("a healed zone takes writes", f"a call of {name} was refused")
-        if len(passed) > boundary:
-            world.note(f"{fault} when {passed[boundary]}")
-            trial.faults[fault] += 1
+        if boundary in _boundaries(trial, name):  # runs up to it
+            trial.world.note(f"fault {fault}")
             FAULTS[fault](trial)
 
-    # One seed for a series: its runs are the same up to their faults, so no boundary is skipped.
-    return run_cloud(zlib.crc32(series.encode()), live, verbose=verbose)
+    return run_cloud(_number(name), live, verbose=verbose)
 
 
-def _sweep(every: int, series: str) -> tuple[str, int, str]:
-    """The series, how many runs had the fault, and the first violation."""
-    for runs in itertools.count():
-        boundary = zlib.crc32(series.encode()) % every + runs * every
-        result = simulate(series, boundary)
-        if result.violation is not None:
-            return series, runs, f"{result.violation}\nagain: {COMMAND} {series} --at {boundary}"
-        if not result.faults:
-            break
-    return series, runs, ""
+def _sweep(chosen: list[str], every: int, name: str) -> tuple[Counter[str], dict[str, str]]:
+    """The chosen series of one operation: their numbers of runs, and their first violations."""
+    runs: Counter[str] = Counter()
+    violations: dict[str, str] = {}
+
+    def suffer(trial: CloudTrial, fault: str) -> None:
+        FAULTS[fault](trial)
+        trial.finish()
+
+    def live(trial: CloudTrial) -> None:
+        for boundary in _boundaries(trial, name):
+            for fault in FAULTS:
+                series = f"{name}/{fault}"
+                if series in chosen and (boundary + _number(series)) % every == 0:
+                    runs[series] += 1
+                    if error := in_a_copy(trial.world, partial(suffer, trial, fault)):
+                        again = f"again: {COMMAND} {series} --at {boundary}"
+                        violations.setdefault(series, f"{error}\n{again}")
+
+    if violation := run_cloud(_number(name), live).violation:
+        violations[f"{name} without a fault"] = str(violation)
+    return runs, violations
 
 
 def main() -> int:
@@ -125,10 +149,12 @@ def main() -> int:
         return 1 if result.violation else 0
     commit, started, violations = current_commit(), time.monotonic(), 0
     runs: Counter[str] = Counter()
-    for series, count, violation in in_parallel(partial(_sweep, given.every), chosen, given.jobs):
-        runs[series] = count
-        violations += bool(violation)
-        print(f"{series}: {violation or f'{count} boundaries'}", flush=True)
+    names = dict.fromkeys(series.partition("/")[0] for series in chosen)
+    for counts, found in in_parallel(partial(_sweep, chosen, given.every), names, given.jobs):
+        runs += counts
+        violations += len(found)
+        for series in sorted({*counts, *found}):
+            print(f"{series}: {found.get(series) or f'{counts[series]} boundaries'}", flush=True)
     summary = (
         f"sweep: {runs.total():,} runs with a fault in {time.monotonic() - started:.0f} s,"
         f" {violations} violations: {'FAIL' if violations else 'pass'}"

@@ -1,0 +1,41 @@
+"""Tries something on a copy of a world, so that runs with the same beginning share it."""
+
+from __future__ import annotations
+
+import os
+import traceback
+from collections.abc import Callable
+from pathlib import Path
+
+from proof.sim.rules import Broken
+from proof.sim.world import World
+
+
+def in_a_copy(world: World, work: Callable[[], None]) -> str:
+    """Do ``work`` in a forked process; what went wrong there, or nothing."""
+    before = _files(world)
+    reading, writing = os.pipe()
+    if (child := os.fork()) == 0:
+        try:
+            work()
+        except Broken as broken:
+            os.write(writing, str(broken).encode())
+        except BaseException:  # noqa: BLE001 (the parent reports it)
+            os.write(writing, traceback.format_exc().encode())
+        finally:
+            os._exit(0)
+    os.close(writing)
+    with os.fdopen(reading) as pipe:
+        error = pipe.read()
+    _, status = os.waitpid(child, 0)
+    for path in _files(world).keys() - before.keys():
+        path.unlink()
+    for path, content in before.items():
+        path.write_bytes(content)
+    return f"the process ended with status {status}" if status else error
+
+
+def _files(world: World) -> dict[Path, bytes]:
+    """The little of a world that is not in memory, and that a copy changes for both."""
+    paths = (path for each in world.machines.values() for path in each.directory.rglob("*"))
+    return {path: path.read_bytes() for path in paths if path.is_file()}
