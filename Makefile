@@ -62,8 +62,10 @@ e2e: prepare      ## tests on a real Kubernetes; skipped loudly where none can b
 	-$(BIN)/python tools/cluster build
 	$(BIN)/pytest tests/e2e -m e2e -v -s -n $(E2E_WORKERS) $(PYTEST_ARGS)
 
-sim: deps         ## 2,000 seeds of the simulator: the shipped servers under every fault (SEEDS=A:B)
+sim: deps         ## the simulator: 2,000 seeds without VMs and with them, then the sweep (SEEDS=A:B)
 	$(BIN)/python -m proof.sim --seeds $(or $(SEEDS),0:2000)
+	$(BIN)/python -m proof.sim --cloud --seeds $(or $(SEEDS),0:2000)
+	$(BIN)/python -m proof.sim.cloud.sweep
 
 mutants: deps     ## every named fault put into the source, each of which the simulator must find
 	$(BIN)/python -m proof.mutants

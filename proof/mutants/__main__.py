@@ -9,7 +9,7 @@ import sys
 
 from proof.mutants import table
 from proof.mutants.catalogue import MUTANTS, named
-from proof.mutants.mutant import mutated_sources
+from proof.mutants.mutant import ZONE, mutated_sources
 from proof.mutants.runner import SEEDS, run
 from proof.table import current_commit
 
@@ -21,6 +21,7 @@ def _say(text: str) -> None:
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m proof.mutants", description=__doc__)
     parser.add_argument("--only", nargs="+", default=[], metavar="NAME", help="these alone")
+    parser.add_argument("--cloud", action="store_true", help="only those of VMs")
     parser.add_argument("--list", action="store_true", help="names and promises, then stop")
     parser.add_argument("--seeds", type=int, default=SEEDS, help="for each, at most")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="processes")
@@ -34,6 +35,8 @@ def main() -> int:
         mutants = tuple(named(name) for name in given.only) or MUTANTS
     except KeyError as error:
         parser.error(f"no such mutant: {error.args[0]}; --list tells them")
+    if given.cloud:
+        mutants = tuple(mutant for mutant in mutants if mutant.runs != ZONE)
     for mutant in mutants:
         mutated_sources(mutant)  # one that does not apply must not pass for one that is found
     commit = current_commit()

@@ -1,28 +1,29 @@
-"""The table in docs/development/mutants.md, between its two marks."""
+"""The tables in docs/development: one for the mutants of a zone, one for those of VMs."""
 
 from __future__ import annotations
 
-from proof.mutants.catalogue import MUTANTS
+from proof.mutants.catalogue import named
+from proof.mutants.mutant import ZONE
 from proof.mutants.runner import Report
 from proof.table import DEVELOPMENT, today, write_between_marks
 
-PAGE = DEVELOPMENT / "mutants.md"
 HEAD = (
-    "| mutant | defect | promise that it breaks | found by the rule | in | after seeds |\n"
-    "|---|---|---|---|---|---|"
+    "| mutant | {} | promise that it breaks | found by the rule | after seeds |\n"
+    "|---|---|---|---|---|"
 )
 
 
 def write(commit: str, report: Report) -> None:
-    """Put this run in place of the last one."""
-    trials = {trial.name: trial for trial in report.trials}
-    rows = []
-    for mutant in MUTANTS:
-        trial = trials[mutant.name]
-        found = trial.rule or "**not found**"
-        rows.append(
-            f"| {mutant.name} | {mutant.defect} | {mutant.breaks} | {found}"
-            f" | {mutant.runs} | {trial.seeds} |"
+    """Put this run in place of the last one, on each page whose mutants it had."""
+    pages: dict[str, list[str]] = {}
+    for trial in report.trials:
+        mutant, found = named(trial.name), trial.rule or "**not found**"
+        page, column, value = "mutants-vms.md", "sought in", mutant.runs
+        if mutant.runs == ZONE:
+            page, column, value = "mutants.md", "defect", mutant.defect
+        pages.setdefault(page, [HEAD.format(column)]).append(
+            f"| {mutant.name} | {value} | {mutant.breaks} | {found} | {trial.seeds} |"
         )
     summary = f"{today()}, commit {commit}. {report.line()}"
-    write_between_marks(PAGE, "\n".join(["", summary, "", HEAD, *rows, ""]))
+    for page, rows in pages.items():
+        write_between_marks(DEVELOPMENT / page, "\n".join(["", summary, "", *rows, ""]))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import sys
 from typing import Any
 
 import structlog
@@ -17,7 +18,15 @@ class _Silent(structlog.BoundLoggerBase):
     def _nothing(self, *_args: Any, **_kwargs: Any) -> None:
         pass
 
-    debug = info = warning = error = exception = critical = _nothing
+    debug = info = warning = error = critical = _nothing
+
+    def exception(self, *_args: Any, **_kwargs: Any) -> None:
+        _report_exception()
+
+
+def _report_exception() -> None:
+    """An unexpected exception breaks a rule, even if the server logs it and tries again."""
+    asyncio.get_running_loop().call_exception_handler({"exception": sys.exception()})
 
 
 def configure_logs(*, verbose: bool) -> None:
@@ -32,5 +41,7 @@ def _tell(_logger: Any, _method: str, event: Any) -> str:
     facts = " ".join(f"{key}={value}" for key, value in event.items() if key != "event")
     if not isinstance(loop, Loop):
         return f"{'':10} outside: {event['event']} {facts}"
+    if event.get("exc_info"):
+        _report_exception()
     who = getattr(loop.owner, "name", "outside")
     return f"{loop.agenda.now:10.4f} {who}: {event['event']} {facts}"

@@ -80,7 +80,8 @@ class Rules:
     def process_failed(self, name: str, error: BaseException) -> None:
         """An exception that nobody caught: no server may have one."""
         if not isinstance(error, Broken):
-            self.broken("unhandled", f"{name}: {error!r} {_places(error)}")
+            rule = "assertion" if isinstance(error, AssertionError) else "unhandled"
+            self.broken(rule, f"{name}: {error!r} {_places(error)}")
 
     def server_failed(self, machine: Machine, error: BaseException) -> None:
         """A server says that it cannot go on, which trouble with its disk is no reason for."""

@@ -12,9 +12,19 @@ import pytest
 
 from proof.mutants import runner
 from proof.mutants.catalogue import MUTANTS, named
-from proof.mutants.mutant import Edit, Mutant, StaleMutant, mutated, mutated_sources, source_path
+from proof.mutants.mutant import (
+    CLOUD,
+    ZONE,
+    Edit,
+    Mutant,
+    StaleMutant,
+    mutated,
+    mutated_sources,
+    source_path,
+)
 from proof.mutants.runner import Report, Trial
 from proof.mutants.trial import CONTROL
+from proof.sim.cloud.sweep import SERIES
 
 ROOT = Path(__file__).parents[2]
 MUTANTS_MIN = 50
@@ -25,6 +35,7 @@ QUICK = (
     "acknowledged-before-it-is-durable",
     "success-on-append",
     "batch-applied-backwards",
+    "disk-not-synced",
 )
 QUICK_SEEDS = 30
 """Within so many these are found; the table tells after how many exactly."""
@@ -49,6 +60,10 @@ def test_there_are_enough_mutants_and_all_have_a_name_of_their_own() -> None:
     assert len(set(names)) == len(names)
     assert all(re.fullmatch(r"[a-z]+(-[a-z]+)*", name) for name in names)
     assert CONTROL not in names
+
+
+def test_every_mutant_is_sought_in_runs_that_exist() -> None:
+    assert {mutant.runs for mutant in MUTANTS} <= {ZONE, CLOUD, *SERIES}
 
 
 def test_no_two_mutants_are_the_same_fault() -> None:

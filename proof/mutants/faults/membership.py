@@ -27,8 +27,8 @@ MUTANTS = (
         (
             Edit(
                 LEVELS,
-                "        if not (self._held() or is_raising or self.lagging(latest)):\n",
-                "        if not (self._held() or is_raising):\n",
+                "self._held() or self.lagging(latest)",
+                "self._held()",
             ),
         ),
     ),

@@ -138,8 +138,6 @@ class Users:
             endpoint = leader.endpoint
         answer = await caller.call(endpoint, method, *arguments)
         self._world.note(f"{method}{arguments}: {answer.outcome.value} {answer.text}")
-        if "Internal error" in answer.text:
-            self._world.rules.broken("unhandled", answer.text)
         self.outcomes[answer.outcome] += 1
         self.accepted[operation] += answer.outcome is Outcome.OK
         return answer

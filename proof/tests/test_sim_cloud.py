@@ -1,0 +1,91 @@
+"""The simulator with VMs: samples of its seeds and of the sweep, and what its hosts lose."""
+
+from __future__ import annotations
+
+import os
+import random
+import re
+import subprocess
+import sys
+
+import pytest
+
+from oned.lifecycle.table import Event
+from proof.sim.cloud import operations, run
+from proof.sim.cloud.files import FileSystem
+from proof.table import ROOT
+
+pytestmark = pytest.mark.timeout(600)
+
+SEEDS = ("-m", "proof.sim", "--cloud", "--seeds")
+MUTATED_SWEEP = """
+import sys
+from proof.mutants import catalogue, hook
+hook.install(catalogue.named("interrupted-reboot-repeated"))
+from proof.sim.cloud.sweep import main
+sys.exit(main())
+"""
+
+
+def python(*arguments: str, hash_seed: str = "0", code: int = 0) -> str:
+    done = subprocess.run(
+        [sys.executable, *arguments],
+        cwd=ROOT,
+        env=os.environ | {"PYTHONHASHSEED": hash_seed},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert (done.returncode, done.stderr) == (code, ""), done.stdout + done.stderr
+    return done.stdout
+
+
+def test_a_sample_of_seeds_breaks_no_rule_and_repeats_in_another_process() -> None:
+    once = python(*SEEDS, "5000:5020", "--hashes", "--jobs", "1").splitlines()
+    again = python(*SEEDS, "5016:5020", "--hashes", "--jobs", "1", hash_seed="1").splitlines()
+    assert once[16:] == again
+    assert len({line.split()[1] for line in once}) == 20
+
+
+def test_a_sample_of_the_sweep_breaks_no_rule() -> None:
+    output = python("-m", "proof.sim.cloud.sweep", "--every", "23")
+    assert sum(map(int, re.findall(r"(\d+) boundaries", output))) > 150
+
+
+def test_the_sweep_prints_a_command_that_repeats_its_violation() -> None:
+    output = python("-c", MUTATED_SWEEP, "reboot/agent-killed", "--jobs", "1", code=1)
+    found = re.search(r": (no VM reboots more often .*)\nagain: python -m \S+ (.*)", output)
+    assert found is not None, output
+    assert python("-c", MUTATED_SWEEP, *found[2].split(), code=1).splitlines()[-1] == found[1]
+
+
+def test_every_operation_of_the_life_cycle_is_in_the_seeds_and_in_the_sweep() -> None:
+    events = list(Event)
+    asked = {event.value.replace(" --", "-") for event in events[: events.index(Event.SUBMITTED)]}
+    assert asked < set(run.OPERATIONS)
+    assert asked < set(operations.OPERATIONS)
+
+
+@pytest.mark.parametrize(
+    ("synced", "possible"),
+    [
+        ((), {b"old", b"", b"ne", b"next"}),
+        (("/d",), {b"", b"ne", b"next"}),
+        (("/d/file",), {b"old", b"next"}),
+        (("/d/file", "/d"), {b"next"}),
+    ],
+)
+def test_a_power_failure_may_undo_exactly_what_was_not_synced(
+    synced: tuple[str, ...], possible: set[bytes]
+) -> None:
+    found = set()
+    for seed in range(100):
+        files = FileSystem()
+        files.put("/d/file", b"old")
+        files.write("/d/new", b"next")
+        files.rename("/d/new", "/d/file")
+        for path in synced:
+            files.sync(path)
+        files.root.lose_power(random.Random(seed))
+        found.add(files.read("/d/file"))
+    assert found == possible
