@@ -33,8 +33,8 @@ class Mutant:
         breaks: the promise that does not hold any more, as a sentence.
         edits: all are made together.
         defect: the defect of OpenNebula's Raft that it is, ``N1`` to ``N17``; or empty.
-        runs: where it must be found: in the seeds of ``ZONE`` or ``CLOUD``, or in a series of the
-            sweep, such as ``resume/leader-killed``, whose boundaries then count as seeds.
+        runs: where it must be found: in the seeds of ``ZONE`` or ``CLOUD``, or in a part of the
+            sweep, such as ``resume`` (no fault) or ``resume/leader-killed``, which is one seed.
     """
 
     name: str

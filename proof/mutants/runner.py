@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from proof.mutants.mutant import ZONE, Mutant
+from proof.mutants.mutant import CLOUD, ZONE, Mutant
 from proof.mutants.trial import CONTROL
 
 SEEDS = 300
@@ -161,7 +161,10 @@ async def run(mutants: Sequence[Mutant], *, seeds: int, jobs: int, say: Say) -> 
     control = [await attempt(CONTROL, 0, FIRST_CONTROL_SEEDS)]
     trials: list[Trial] = []
     if not control[0].rule:
-        work = [(mutant.name, 0, seeds, mutant.runs) for mutant in mutants]
+        work = [
+            (mutant.name, 0, seeds if mutant.runs in (ZONE, CLOUD) else 1, mutant.runs)
+            for mutant in mutants
+        ]
         trials = await _all(work, jobs, say, len(work))
         work = list(_controls(mutants, trials, jobs))
         control += await _all(work, jobs, say, len(work))

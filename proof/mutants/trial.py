@@ -19,11 +19,11 @@ CONTROL = "control"
 def _judged(runs: str, seed: int) -> tuple[str, str]:
     """The rule that this seed breaks, and what was seen; both empty when it breaks none."""
     from proof.sim import suites  # noqa: PLC0415 (loads the servers)
-    from proof.sim.cloud import sweep  # noqa: PLC0415
+    from proof.sim.cloud.sweep import sweep  # noqa: PLC0415
 
     suite = {ZONE: suites.ZONE, CLOUD: suites.CLOUD}.get(runs)
     try:
-        violation = (suite.simulate(seed) if suite else sweep.simulate(runs, seed)).violation
+        violation = (suite.simulate(seed) if suite else sweep(runs.split("/", maxsplit=1)[0], [runs])).violation
     except AssertionError as error:
         return "assertion", repr(error)
     except Exception as error:  # noqa: BLE001 (whatever a mutant does, it is told)
@@ -36,7 +36,7 @@ def main() -> int:
     parser.add_argument("name", help=f"a mutant, or {CONTROL}")
     parser.add_argument("first", type=int)
     parser.add_argument("end", type=int, help="the seed after the last one")
-    parser.add_argument("runs", help=f"{ZONE}, {CLOUD}, or OPERATION/FAULT of the sweep")
+    parser.add_argument("runs", help=f"{ZONE}, {CLOUD}, or OPERATION[/FAULT] of the sweep")
     given = parser.parse_args()
     if given.name != CONTROL:
         hook.install(catalogue.named(given.name))

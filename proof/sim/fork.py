@@ -3,36 +3,40 @@
 from __future__ import annotations
 
 import os
+import pickle
 import traceback
 from collections.abc import Callable
 from pathlib import Path
 
-from proof.sim.rules import Broken
+from proof.sim.rules import Broken, Violation
 from proof.sim.world import World
 
 
-def in_a_copy(world: World, work: Callable[[], None]) -> str:
-    """Do ``work`` in a forked process; what went wrong there, or nothing."""
+def in_a_copy(world: World, work: Callable[[], None]) -> Violation | None:
+    """Do ``work`` in a forked process; the rule that was broken there, if any."""
     before = _files(world)
     reading, writing = os.pipe()
     if (child := os.fork()) == 0:
         try:
             work()
         except Broken as broken:
-            os.write(writing, str(broken).encode())
+            os.write(writing, pickle.dumps(broken.violation))
         except BaseException:  # noqa: BLE001 (the parent reports it)
-            os.write(writing, traceback.format_exc().encode())
+            traceback.print_exc()
+            os._exit(1)
         finally:
             os._exit(0)
     os.close(writing)
-    with os.fdopen(reading) as pipe:
-        error = pipe.read()
+    with os.fdopen(reading, "rb") as pipe:
+        found = pipe.read()
     _, status = os.waitpid(child, 0)
     for path in _files(world).keys() - before.keys():
         path.unlink()
     for path, content in before.items():
         path.write_bytes(content)
-    return f"the process ended with status {status}" if status else error
+    if status:
+        return Violation("crash", f"wait status {status}", world.agenda.now)
+    return pickle.loads(found) if found else None
 
 
 def _files(world: World) -> dict[Path, bytes]:

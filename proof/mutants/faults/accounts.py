@@ -95,7 +95,7 @@ MUTANTS = (
         "pending-without-a-reason",
         "A VM that fits nowhere says why.",
         (Edit(SCHEDULING, "if vm.phase is State.PENDING and not", "if False and not"),),
-        runs="hold/agent-killed",
+        runs="hold",
     ),
     Mutant(
         "waiting-vms-not-retried",

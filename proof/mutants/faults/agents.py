@@ -16,7 +16,7 @@ MUTANTS = (
         "token-without-the-term",
         "Each leader has a higher token than the one before.",
         (Edit(CONTROLLER, "term=self._term)", "term=1)"),),
-        runs="resume/leader-cut-off",
+        runs="resume/leader-killed",
     ),
     Mutant(
         "restored-zone-rejected",
@@ -40,7 +40,7 @@ MUTANTS = (
         "token-checked-only-on-arrival",
         "A host checks the token again just before it starts a domain.",
         (Edit(ATTEMPT, "        await self.fence.check()\n", ""),),
-        runs="resume/leader-cut-off",
+        runs="resume/leader-killed",
     ),
     Mutant(
         "rename-without-a-check",
@@ -64,13 +64,13 @@ MUTANTS = (
         "each-order-has-its-own-lock",
         "An order waits until the one that it cancels has stopped.",
         (Edit(JOURNAL, "{self._locks}.work", "{self._locks}.{self._order['id']}"),),
-        runs=CLOUD,
+        runs="recover-failure",
     ),
     Mutant(
         "fenced-boot-counts-as-issued",
         "A boot that a new leader has prevented is left to that leader.",
         (Edit(MACHINES, '        await attempt.note("issued", False)\n', ""),),
-        runs="resume/leader-paused",
+        runs="resume/leader-killed",
     ),
     Mutant(
         "result-not-journaled",
@@ -88,7 +88,7 @@ MUTANTS = (
                 "self._system.write(self._path, after)",
             ),
         ),
-        runs="reboot/power-lost",
+        runs="resume/power-lost",
     ),
     Mutant(
         "start-not-journaled",
@@ -112,7 +112,7 @@ MUTANTS = (
         "lower-sequence-accepted",
         "A host rejects an order that arrives after a later one of its VM.",
         (Edit(JOURNAL, 'one["sequence"] >= sequence', 'one["sequence"] == sequence'),),
-        runs=CLOUD,
+        runs="host-unreachable",
     ),
     Mutant(
         "libvirt-down-means-off",
@@ -124,6 +124,6 @@ MUTANTS = (
                 '    with suppress(Unavailable):\n        return machine["uuid"] in (',
             ),
         ),
-        runs=CLOUD,
+        runs="libvirt-down",
     ),
 )

@@ -38,13 +38,13 @@ MUTANTS = (
         "foreign-directory-used",
         "The directory of another VM is never written to.",
         (Edit(DIRECTORIES, " == _owner(attempt)", " is not None"),),
-        runs="create-over-foreign-directory/agent-killed",
+        runs="create-over-foreign-directory",
     ),
     Mutant(
         "foreign-directory-deleted",
         "The directory of another VM is moved aside, never deleted.",
         (Edit(DIRECTORIES, "files.rename(system, directory, aside)", "system.remove(directory)"),),
-        runs="create-over-foreign-directory/agent-killed",
+        runs="create-over-foreign-directory",
     ),
     Mutant(
         "cleanup-leaves-the-disks",
@@ -62,19 +62,19 @@ MUTANTS = (
         "cleanup-leaves-the-domain",
         "A VM that is deleted does not run any more.",
         (Edit(MACHINES, "result = await destroy(", "result = await inspect("),),
-        runs="recover-recreate/agent-killed",
+        runs="recover-recreate",
     ),
     Mutant(
         "disks-deleted-after-a-failed-save",
         "A persistent disk is deleted only when its copy is in the log.",
         (Edit(LIFE_CYCLE, "    if not is_done:", '    if not is_done and action != "save":'),),
-        runs=CLOUD,
+        runs="terminate-after-failed-save",
     ),
     Mutant(
         "powered-off-vm-not-saved",
         "The persistent disks of a VM that is off are saved, too.",
         (Edit(LIFE_CYCLE, '"save", ("estime",)', '"cleanup", ("estime",)'),),
-        runs="terminate-persistent/agent-killed",
+        runs="terminate-persistent",
     ),
     Mutant(
         "image-deleted-before-it-is-saved",
@@ -87,7 +87,7 @@ MUTANTS = (
                 "    target = Location(",
             ),
         ),
-        runs="terminate-persistent/agent-killed",
+        runs="terminate-persistent",
     ),
     Mutant(
         "save-noted-before-it-is-done",

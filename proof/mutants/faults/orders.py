@@ -10,7 +10,7 @@ MUTANTS = (
         "open-orders-not-taken-over",
         "A new leader continues the orders that are open.",
         (Edit(CONTROLLER, '(orders.TABLE, "name"), ', ""),),
-        runs="create/leader-killed",
+        runs="resume/leader-killed",
     ),
     Mutant(
         "pending-vms-not-taken-over",
@@ -56,7 +56,7 @@ MUTANTS = (
                 'return Result(outcome="failed", message=str(error))',
             ),
         ),
-        runs="create/agent-killed",
+        runs="image-clone/agent-killed",
     ),
     Mutant(
         "broken-connection-is-kept",
@@ -68,19 +68,19 @@ MUTANTS = (
                 "            await asyncio.sleep(1)\n            raise",
             ),
         ),
-        runs="create/agent-killed",
+        runs="image-clone/agent-killed",
     ),
     Mutant(
         "silent-host-means-powered-off",
         "A VM on a silent host may still run.",
         (Edit(LIFE_CYCLE, "_E.HOST_LOST, _T(_S.UNKNOWN)", "_E.HOST_LOST, _T(_S.POWEROFF)"),),
-        runs=CLOUD,
+        runs="host-unreachable",
     ),
     Mutant(
         "vm-of-a-silent-host-is-placed-again",
         "A VM leaves its host only when the host has confirmed that.",
         (Edit(LIFE_CYCLE, "_E.HOST_LOST, _T(_S.UNKNOWN)", "_E.HOST_LOST, _T(_S.PENDING)"),),
-        runs=CLOUD,
+        runs="host-unreachable",
     ),
     Mutant(
         "recreate-does-not-wait-for-the-host",
@@ -92,7 +92,7 @@ MUTANTS = (
                 "_T(_S.PENDING, reason=14)",
             ),
         ),
-        runs="recover-recreate/leader-paused",
+        runs="recover-recreate",
     ),
     Mutant(
         "recover-does-not-cancel",
@@ -107,13 +107,13 @@ MUTANTS = (
                 '        draft.add(orders.delete("VM", vm.oid))\n',
             ),
         ),
-        runs="recover-failure/leader-paused",
+        runs="recover-failure",
     ),
     Mutant(
         "failed-boot-although-it-runs",
         "A VM whose domain runs has booted, whatever recover was told.",
         (Edit(LIFE_CYCLE, "if running and state in _STARTING:", "if False:"),),
-        runs="recover-failure/agent-killed",
+        runs="recover-failure",
     ),
     Mutant(
         "failed-resume-deletes-the-vm",
@@ -131,7 +131,7 @@ MUTANTS = (
         "terminate-hard-only-powers-off",
         "A VM reaches the state that the last accepted call asked for.",
         (Edit(LIFE_CYCLE, '_T(_S.SHUTDOWN, "destroy"', '_T(_S.SHUTDOWN_POWEROFF, "destroy"'),),
-        runs="terminate-hard/agent-killed",
+        runs="terminate-hard",
     ),
     Mutant(
         "report-changes-a-vm",
@@ -145,7 +145,7 @@ MUTANTS = (
                 "    return Event.REPORT_DIFFERS if",
             ),
         ),
-        runs=CLOUD,
+        runs="late-report",
     ),
     Mutant(
         "report-cancels-an-open-order",
@@ -160,6 +160,6 @@ MUTANTS = (
         "report-during-an-order-is-forgotten",
         "A guest that stops while an order is open is noticed after it.",
         (Edit(SENDER, "            self._closed(former.target)\n", ""),),
-        runs="resume/power-lost",
+        runs="late-result",
     ),
 )

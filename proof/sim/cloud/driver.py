@@ -23,17 +23,21 @@ SILENT_SECONDS = 10.0
 """After which a connection is given up, as ``oned.drivers.interface`` says."""
 
 T = TypeVar("T")
-_Reply = Callable[[object], None]
+_Reply = Callable[[object, float], None]
+"""Sends a value, late by so many seconds."""
 
 
 @dataclass(slots=True)
 class Route:
     """The way to a host: the longest delay, and the chances of each message.
 
-    A message that is lost breaks its connection, as it does with TCP.
+    A message that is lost breaks its connection, as it does with TCP. All reports, or all results,
+    may be late by some more seconds.
     """
 
     delay_seconds: float = 0.002
+    report_seconds: float = 0.0
+    result_seconds: float = 0.0
     double: float = 0.0
     loss: float = 0.0
     is_cut: bool = False
@@ -142,7 +146,7 @@ class SimConnection:
             ):
                 if self._is_silent or self._server_loop.dead:
                     return
-                reply(report)
+                reply(report, self._route.report_seconds)
 
         inbox = self._request(watch, copies=1)
         while True:
@@ -157,7 +161,7 @@ class SimConnection:
 
     async def _call(self, work: Callable[[], Awaitable[T]]) -> T:
         async def serve(reply: _Reply) -> None:
-            reply(await work())
+            reply(await work(), self._route.result_seconds)
 
         copies = 2 if self._chance.random() < self._route.double else 1
         answer: T = await _receive(self._request(serve, copies))
@@ -173,11 +177,10 @@ class SimConnection:
             self.close()
         last_arrival = 0.0
 
-        def reply(value: object) -> None:
+        def reply(value: object, late_seconds: float = 0.0) -> None:
             nonlocal last_arrival
-            last_arrival = self._send(
-                self._server_loop, lambda: inbox.put_nowait(value), last_arrival
-            )
+            earliest = max(last_arrival, self._agenda.now + late_seconds)
+            last_arrival = self._send(self._server_loop, lambda: inbox.put_nowait(value), earliest)
 
         async def answer() -> None:
             try:

@@ -77,7 +77,7 @@ def lose_journal(world: CloudWorld, host: Hypervisor) -> Stop:
     return start
 
 
-def guest_stops(world: CloudWorld, host: Hypervisor) -> None:
+def _guest_stops(world: CloudWorld, host: Hypervisor) -> None:
     if host.domains:
         _stop_guest(world, host, host.chance.choice(list(host.domains.values())))
 
@@ -87,7 +87,7 @@ def _libvirt_down(world: CloudWorld, host: Hypervisor) -> Stop | None:
     return _health("libvirt_is_down", True)(world, host)
 
 
-def foreign_directory(world: CloudWorld, host: Hypervisor) -> None:
+def _foreign_directory(world: CloudWorld, host: Hypervisor) -> None:
     """It has the id that the next VM gets."""
     if host.name != STORAGE_HOST:
         world.judge.storage.add_foreign_directory(host, len(world.judge.tables.vms))
@@ -131,15 +131,15 @@ def _on_some_host(fault: HostFault) -> Begin:
     return begin
 
 
-_OF_HOSTS: dict[str, HostFault] = {
+OF_HOSTS: dict[str, HostFault] = {
     "agent-killed": kill_agents,
     "agent-stalled": stall_agents,
     "power-lost": lose_power,
     "journal-lost": lose_journal,
     "libvirt-down": _libvirt_down,
-    "guest-stops": guest_stops,
+    "guest-stops": _guest_stops,
     "guest-ignores-shutdown": _health("shutdown_seconds", 1000.0),
-    "foreign-directory": foreign_directory,
+    "foreign-directory": _foreign_directory,
     "slow-copies": _health("copy_seconds", 3.0),
     "slow-starts": _health("start_seconds", 2.0),
     "failing-copies": _health("copies_fail", True),
@@ -147,6 +147,8 @@ _OF_HOSTS: dict[str, HostFault] = {
     "host-cut-off": _cut,
     "hanging-connection": _hang,
     "late-messages": _route("delay_seconds", 2.0),
+    "late-reports": _route("report_seconds", 1.5),
+    "late-results": _route("result_seconds", 1.0),
     "doubled-messages": _route("double", 0.7),
     "lost-messages": _route("loss", 0.3),
 }
@@ -156,5 +158,5 @@ _OF_SERVERS = (
 )
 KINDS: dict[str, Begin] = {
     **{name: faults.KINDS[name] for name in _OF_SERVERS},
-    **{name: _on_some_host(fault) for name, fault in _OF_HOSTS.items()},
+    **{name: _on_some_host(fault) for name, fault in OF_HOSTS.items()},
 }

@@ -14,7 +14,10 @@ MOMENT_SECONDS = 0.1
 
 
 class Operation(NamedTuple):
-    """Each word of ``before`` comes to rest without faults. Those of ``calls`` follow closely."""
+    """Each word of ``before`` comes to rest without faults. Those of ``calls`` follow closely.
+
+    A word is a call, a fault of all hosts, ``heal``, or a pause such as ``2s``.
+    """
 
     before: str
     calls: str
@@ -36,7 +39,14 @@ OPERATIONS = {
     "terminate-hard": Operation("create", "terminate-hard"),
     "terminate-persistent": Operation("create-persistent poweroff-hard", "terminate"),
     "guest-stops": Operation("create", "guest-stops"),
-    "recover-retry": Operation("break-starts create repair-starts", "recover-retry"),
+    "terminate-after-failed-save": Operation(
+        "create-persistent failing-copies terminate-hard heal", "terminate"
+    ),
+    "host-unreachable": Operation("create", "host-cut-off 5s resume poweroff-hard heal"),
+    "libvirt-down": Operation("create", "libvirt-down poweroff-hard heal"),
+    "late-report": Operation("create late-reports", "poweroff-hard 0.5s resume 1.5s"),
+    "late-result": Operation("create late-results", "reboot guest-stops"),
+    "recover-retry": Operation("failing-starts create heal", "recover-retry"),
     "recover-failure": Operation("create poweroff-hard", "resume recover-failure"),
     "recover-success": Operation("create", "poweroff recover-success"),
     "recover-delete": Operation("", "create recover-delete"),
@@ -53,24 +63,15 @@ async def perform(trial: CloudTrial, script: str) -> None:
     for place, word in enumerate(script.split()):
         if place:
             await asyncio.sleep(MOMENT_SECONDS)
-        if not _change_hosts(trial, word):
+        if word.endswith("s") and word[0].isdigit():
+            await asyncio.sleep(float(word[:-1]))
+        elif word == "heal":
+            trial.heal()
+        elif word in faults.OF_HOSTS:
+            for host in trial.world.hosts.values():
+                faults.OF_HOSTS[word](trial.world, host)
+        else:
             await _call(trial, word)
-
-
-def _change_hosts(trial: CloudTrial, word: str) -> bool:
-    for host in trial.world.hosts.values():
-        match word:
-            case "foreign-directory":
-                faults.foreign_directory(trial.world, host)
-            case "guest-stops":
-                faults.guest_stops(trial.world, host)
-            case "break-starts":
-                host.health.starts_fail = True
-            case "repair-starts":
-                host.health.starts_fail = False
-            case _:
-                return False
-    return True
 
 
 async def _call(trial: CloudTrial, word: str) -> None:

@@ -12,7 +12,8 @@ import sys
 import time
 import zlib
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import dataclass, field
 from functools import partial
 
 from proof.linearizability import Outcome
@@ -21,6 +22,7 @@ from proof.sim.cloud.operations import OPERATIONS, perform
 from proof.sim.cloud.trial import FINISH_SECONDS, CloudTrial, run_cloud
 from proof.sim.fork import in_a_copy
 from proof.sim.liveness import ELECTED
+from proof.sim.rules import Broken, Violation
 from proof.sim.run import Result, in_parallel
 from proof.table import DEVELOPMENT, current_commit, today, write_between_marks
 
@@ -93,7 +95,7 @@ def _number(name: str) -> int:
     return zlib.crc32(name.encode())
 
 
-def simulate(series: str, boundary: int, *, verbose: bool = False) -> Result:
+def _trace(series: str, boundary: int) -> Result:
     """One run of one of ``SERIES``. It has no fault if the operation ends before that boundary."""
     name, fault = series.split("/")
 
@@ -102,13 +104,21 @@ def simulate(series: str, boundary: int, *, verbose: bool = False) -> Result:
             trial.world.note(f"fault {fault}")
             FAULTS[fault](trial)
 
-    return run_cloud(_number(name), live, verbose=verbose)
+    return run_cloud(_number(name), live, verbose=True)
 
 
-def _sweep(chosen: list[str], every: int, name: str) -> tuple[Counter[str], dict[str, str]]:
-    """The chosen series of one operation: their numbers of runs, and their first violations."""
-    runs: Counter[str] = Counter()
-    violations: dict[str, str] = {}
+@dataclass(slots=True)
+class Swept:
+    """The number of runs by series; the first violation, and the command that shows it again."""
+
+    runs: Counter[str] = field(default_factory=Counter)
+    violation: Violation | None = None
+    again: str = ""
+
+
+def sweep(name: str, chosen: Collection[str], every: int = 1) -> Swept:
+    """Run an operation without a fault, and those of its series that are chosen."""
+    swept = Swept(again=f"{COMMAND} {name}/agent-killed --at {BOUNDARIES_MAX}")
 
     def suffer(trial: CloudTrial, fault: str) -> None:
         FAULTS[fault](trial)
@@ -119,14 +129,13 @@ def _sweep(chosen: list[str], every: int, name: str) -> tuple[Counter[str], dict
             for fault in FAULTS:
                 series = f"{name}/{fault}"
                 if series in chosen and (boundary + _number(series)) % every == 0:
-                    runs[series] += 1
-                    if error := in_a_copy(trial.world, partial(suffer, trial, fault)):
-                        again = f"again: {COMMAND} {series} --at {boundary}"
-                        violations.setdefault(series, f"{error}\n{again}")
+                    swept.runs[series] += 1
+                    if violation := in_a_copy(trial.world, partial(suffer, trial, fault)):
+                        swept.again = f"{COMMAND} {series} --at {boundary}"
+                        raise Broken(violation)
 
-    if violation := run_cloud(_number(name), live).violation:
-        violations[f"{name} without a fault"] = str(violation)
-    return runs, violations
+    swept.violation = run_cloud(_number(name), live).violation
+    return swept
 
 
 def main() -> int:
@@ -144,17 +153,19 @@ def main() -> int:
     if given.write_table and (given.only or given.every > 1):
         parser.error("--write-table takes the whole sweep")
     if given.at is not None:
-        result = simulate(chosen[0], given.at, verbose=True)
+        result = _trace(chosen[0], given.at)
         print("\n".join([*result.notes, str(result.violation or "pass")]))
         return 1 if result.violation else 0
     commit, started, violations = current_commit(), time.monotonic(), 0
     runs: Counter[str] = Counter()
     names = dict.fromkeys(series.partition("/")[0] for series in chosen)
-    for counts, found in in_parallel(partial(_sweep, chosen, given.every), names, given.jobs):
-        runs += counts
-        violations += len(found)
-        for series in sorted({*counts, *found}):
-            print(f"{series}: {found.get(series) or f'{counts[series]} boundaries'}", flush=True)
+    for swept in in_parallel(partial(sweep, chosen=chosen, every=given.every), names, given.jobs):
+        runs += swept.runs
+        for series, count in swept.runs.items():
+            print(f"{series}: {count} boundaries", flush=True)
+        if swept.violation:
+            violations += 1
+            print(f"broken: {swept.violation}\nagain: {swept.again}", flush=True)
     summary = (
         f"sweep: {runs.total():,} runs with a fault in {time.monotonic() - started:.0f} s,"
         f" {violations} violations: {'FAIL' if violations else 'pass'}"

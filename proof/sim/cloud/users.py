@@ -25,7 +25,7 @@ POLL_SECONDS = 0.02
 _DATASTORE = 1
 _NETWORK = (
     'NAME = "net"\nVN_MAD = "bridge"\nBRIDGE = "br0"\n'
-    'AR = [ TYPE = "IP4", IP = "10.0.0.1", SIZE = 5 ]'
+    'AR = [ TYPE = "IP4", IP = "10.0.0.1", SIZE = 4 ]'
 )
 
 
