@@ -22,8 +22,9 @@ def _judged(runs: str, seed: int) -> tuple[str, str]:
     from proof.sim.cloud.sweep import sweep  # noqa: PLC0415
 
     suite = {ZONE: suites.ZONE, CLOUD: suites.CLOUD}.get(runs)
+    operation, _, _ = runs.partition("/")
     try:
-        violation = (suite.simulate(seed) if suite else sweep(runs.split("/", maxsplit=1)[0], [runs])).violation
+        violation = (suite.simulate(seed) if suite else sweep(operation, [runs])).violation
     except AssertionError as error:
         return "assertion", repr(error)
     except Exception as error:  # noqa: BLE001 (whatever a mutant does, it is told)

@@ -112,7 +112,7 @@ MUTANTS = (
         "lower-sequence-accepted",
         "A host rejects an order that arrives after a later one of its VM.",
         (Edit(JOURNAL, 'one["sequence"] >= sequence', 'one["sequence"] == sequence'),),
-        runs="host-unreachable",
+        runs="recover-unreachable",
     ),
     Mutant(
         "libvirt-down-means-off",

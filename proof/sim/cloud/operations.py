@@ -9,7 +9,7 @@ from proof.sim.cloud import faults
 from proof.sim.cloud.trial import CloudTrial
 from proof.sim.cloud.users import OS_IMAGE, PERSISTENT_IMAGE
 
-MOMENT_SECONDS = 0.1
+MOMENT_SECONDS = 0.14
 """Long enough for a host to begin a copy, a start or a shutdown, and too short to finish it."""
 
 
@@ -42,12 +42,15 @@ OPERATIONS = {
     "terminate-after-failed-save": Operation(
         "create-persistent failing-copies terminate-hard heal", "terminate"
     ),
-    "host-unreachable": Operation("create", "host-cut-off 5s resume poweroff-hard heal"),
+    "host-unreachable": Operation("create", "host-cut-off 5s resume heal"),
     "libvirt-down": Operation("create", "libvirt-down poweroff-hard heal"),
     "late-report": Operation("create late-reports", "poweroff-hard 0.5s resume 1.5s"),
     "late-result": Operation("create late-results", "reboot guest-stops"),
     "recover-retry": Operation("failing-starts create heal", "recover-retry"),
     "recover-failure": Operation("create poweroff-hard", "resume recover-failure"),
+    "recover-unreachable": Operation(
+        "create poweroff-hard", "host-cut-off resume recover-failure heal"
+    ),
     "recover-success": Operation("create", "poweroff recover-success"),
     "recover-delete": Operation("", "create recover-delete"),
     "recover-recreate": Operation("create", "recover-recreate"),

@@ -85,6 +85,7 @@ def _boundaries(trial: CloudTrial, name: str) -> Iterator[int]:
         if trial.users.outcomes[Outcome.FAILED]:
             world.rules.broken("a healed zone takes writes", f"a call of {name} was refused")
         if not passed:
+            world.judge.require(world.judge.unfinished())
             return
         world.note(f"boundary {boundary}: {passed[-1]}")
         yield boundary
