@@ -52,7 +52,7 @@ class Monitor:
         if former:
             del self._watched[oid], self._ids[former[0]]
             self._reports.pop(oid, None)
-            for task in ("host", "lost", "compare"):
+            for task in ("host", "lost"):
                 self._tasks.cancel((task, oid))
         if host and host.state != OFFLINE:
             self._watched[oid], self._ids[host.name] = (host.name, host.vm_mad), oid
@@ -70,7 +70,9 @@ class Monitor:
     def order_closed(self, target: Target) -> None:
         """Reports are ignored for a VM with an open order, so the last one is looked at again."""
         if (oid := self._ids.get(target.host)) is not None:
-            self._tasks.start(("compare", oid), partial(self._compare, oid, SETTLE_SECONDS))
+            # One for each second: with a single one, later orders would keep putting it off.
+            key = "compare", oid, self._changes.services.now()
+            self._tasks.start(key, partial(self._compare, oid, SETTLE_SECONDS))
 
     async def _watch(self, host: Host) -> None:
         oid, target = host.oid, host.target
