@@ -65,11 +65,6 @@ class SimDriver:
         await connection.open()
         return connection
 
-    def heal(self) -> None:
-        self.routes = {name: Route() for name in self._hosts}
-        for connection in self.connections:
-            connection.agent_loop.resume()
-
     def to(self, host: Hypervisor) -> list[SimConnection]:
         return [connection for connection in self.connections if connection.host is host]
 
@@ -82,6 +77,7 @@ class SimConnection:
         assert isinstance(server_loop, Loop)
         self.host = host
         self.agent_loop = driver.world.clients.new_loop()
+        self.orders_in_progress = 0
         self._server_loop = server_loop
         self._driver = driver
         self._agenda = driver.world.agenda
@@ -127,7 +123,11 @@ class SimConnection:
 
         async def work() -> Result:
             JOB.set(Job(order, self._token))
-            result = await self._agent.run(order, show)
+            self.orders_in_progress += 1
+            try:
+                result = await self._agent.run(order, show)
+            finally:
+                self.orders_in_progress -= 1
             judge.answered(self.host, order, result)
             return result.copy()
 

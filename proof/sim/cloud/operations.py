@@ -69,7 +69,7 @@ async def perform(trial: CloudTrial, script: str) -> None:
         if word.endswith("s") and word[0].isdigit():
             await asyncio.sleep(float(word[:-1]))
         elif word == "heal":
-            trial.heal()
+            trial.heal_hosts()
         elif word in faults.OF_HOSTS:
             for host in trial.world.hosts.values():
                 faults.OF_HOSTS[word](trial.world, host)

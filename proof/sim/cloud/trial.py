@@ -14,6 +14,7 @@ from typing_extensions import override
 from oned.agent.protocol import Token
 from oned.drivers.interface import Fenced
 from proof.sim.cloud import faults
+from proof.sim.cloud.driver import Route
 from proof.sim.cloud.hypervisor import Health, Hypervisor
 from proof.sim.cloud.users import Users
 from proof.sim.cloud.world import CloudWorld
@@ -56,7 +57,11 @@ class CloudTrial(Trial):
         self.come_to_rest()
 
     def is_at_rest(self) -> bool:
-        return all(task.done() for task in self._tasks) and not any(self.world.judge.unfinished())
+        return (
+            all(task.done() for task in self._tasks)
+            and not any(each.orders_in_progress for each in self.world.driver.connections)
+            and not any(self.world.judge.unfinished())
+        )
 
     def come_to_rest(self) -> None:
         """All calls and orders finish, and each VM is where it was asked to be."""
@@ -75,9 +80,14 @@ class CloudTrial(Trial):
     @override
     def heal(self) -> None:
         super().heal()
-        self.world.driver.heal()
+        self.heal_hosts()
+        for connection in self.world.driver.connections:
+            connection.agent_loop.resume()
+
+    def heal_hosts(self) -> None:
         for host in self.world.hosts.values():
             host.is_up, host.health = True, Health()
+            self.world.driver.routes[host.name] = Route()
 
     def finish(self) -> None:
         self.heal()

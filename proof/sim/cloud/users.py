@@ -71,7 +71,7 @@ class Users:
 
     async def _add_user(self) -> None:
         uid = await self._must("one.user.allocate", "alice", "secret", "core", [])
-        await self._must("one.user.quota", uid, "VM = [ VMS = 3, CPU = 7, RUNNING_VMS = 3 ]")
+        await self._must("one.user.quota", uid, "VM = [ VMS = 2, CPU = 6 ]")
 
     async def create(
         self,
