@@ -137,10 +137,11 @@ def test_the_result_of_a_replaced_order_changes_nothing(cloud):
     assert cloud.order().order["sequence"] > soft.order["sequence"]
 
 
-def test_a_disk_that_was_not_saved_is_not_deleted_by_terminate(cloud):
+@pytest.mark.parametrize("readonly", ["NO", "YES"])
+def test_a_disk_that_was_not_saved_is_not_deleted_by_terminate(cloud, readonly):
     cloud.create_image()
     cloud.finish_image()
-    cloud.start(SMALL + "DISK=[IMAGE_ID=0]")
+    cloud.start(f"{SMALL}DISK=[IMAGE_ID=0, READONLY={readonly}]")
     cloud.act("terminate")
     cloud.answer("shutdown", running=False)
     cloud.answer("save", "failed", message="No space\x00 ]]>", running=False)

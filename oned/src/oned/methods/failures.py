@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import UTC, datetime
 from enum import IntEnum
 
 from oned.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, Rejected
@@ -71,6 +72,11 @@ def action(text: str, object_id: int = -1) -> Failure:
 def later(what: str) -> Failure:
     """OpenNebula has it, and this release does not."""
     return action(f"{what} is not supported yet")
+
+
+def dated(message: str, now: int) -> str:
+    """A failure after the call, as the attribute ERROR of an object shows it; in UTC."""
+    return f"{datetime.fromtimestamp(now, UTC).ctime()}: {message}"
 
 
 def wrong_parameter(text: str) -> Failure:

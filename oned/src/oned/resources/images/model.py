@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import time
 from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import IntEnum
 from typing import ClassVar
 
-from oned.methods.failures import internal, later
+from oned.methods.failures import dated, internal, later
 from oned.methods.resource import Resource, at_most
 from oned.state import orders
 from oned.state.acl import ObjectType
@@ -150,7 +149,7 @@ class Image(PoolObject):
         self.update_state()
 
     def fail(self, message: str, now: int) -> None:
-        self.template.set("ERROR", f"{time.asctime(time.gmtime(now))} : {message}")
+        self.template.set("ERROR", dated(message, now))
         self.state = State.ERROR
 
 

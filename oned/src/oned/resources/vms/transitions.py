@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from datetime import UTC, datetime
-
 from oned.agent.protocol import Control, Result, Work
 from oned.lifecycle.states import State
 from oned.lifecycle.table import TRANSITIONS, Action, Event, Transition, event_of
 from oned.methods.call import Call
 from oned.methods.draft import Draft
+from oned.methods.failures import dated
 from oned.resources.hosts.model import DRIVERS
 from oned.resources.vms import holdings, spec, work
 from oned.resources.vms.model import Record, Vm
@@ -86,7 +85,7 @@ def log(draft: Draft, vm: Vm, severity: str, message: str) -> None:
 
 def explain(draft: Draft, vm: Vm, attribute: str, message: str) -> None:
     """Put a problem into the log, and into the attribute where clients look for it."""
-    vm.template.set(attribute, f"{datetime.fromtimestamp(draft.call.now, UTC).ctime()}: {message}")
+    vm.template.set(attribute, dated(message, draft.call.now))
     log(draft, vm, "E" if attribute == "ERROR" else "W", message)
 
 
@@ -126,8 +125,7 @@ def _set_saving(vm: Vm, value: str) -> None:
     disks = vm.spec.vectors("DISK")
     vm.spec.remove("DISK")
     for disk in disks:
-        is_saved = disk.get("PERSISTENT") == "YES" and disk.get("READONLY") != "YES"
-        vm.spec.add("DISK", Vector({**disk, "SAVE": value}) if is_saved else disk)
+        vm.spec.add("DISK", Vector({**disk, "SAVE": value}) if "PERSISTENT" in disk else disk)
 
 
 def _order(draft: Draft, vm: Vm, action: Action, event: Event) -> str:
