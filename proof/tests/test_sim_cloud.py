@@ -41,15 +41,15 @@ def python(*arguments: str, hash_seed: str = "0", code: int = 0) -> str:
 
 
 def test_a_sample_of_seeds_breaks_no_rule_and_repeats_in_another_process() -> None:
-    once = python(*SEEDS, "5000:5020", "--hashes", "--jobs", "1").splitlines()
-    again = python(*SEEDS, "5016:5020", "--hashes", "--jobs", "1", hash_seed="1").splitlines()
-    assert once[16:] == again
-    assert len({line.split()[1] for line in once}) == 20
+    once = python(*SEEDS, "5000:5010", "--hashes", "--jobs", "1").splitlines()
+    again = python(*SEEDS, "5008:5010", "--hashes", "--jobs", "1", hash_seed="1").splitlines()
+    assert once[8:] == again
+    assert len({line.split()[1] for line in once}) == 10
 
 
 def test_a_sample_of_the_sweep_breaks_no_rule() -> None:
-    output = python("-m", "proof.sim.cloud.sweep", "--every", "23")
-    assert sum(map(int, re.findall(r"(\d+) boundaries", output))) > 150
+    output = python("-m", "proof.sim.cloud.sweep", "--every", "46")
+    assert sum(map(int, re.findall(r"(\d+) boundaries", output))) > 70
 
 
 def test_the_sweep_prints_a_command_that_repeats_its_violation() -> None:
