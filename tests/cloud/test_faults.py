@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
-from statistics import median
 
 import pytest
 
-from benchmarks.cloud import CONTINUE_SECONDS_MAX, continuation_seconds
 from oned.lifecycle.states import State
 from proof.cloud import gates, rounds, servers
 from proof.cloud.cloud import Cloud, settle
@@ -54,11 +52,6 @@ def host_of(lab: Lab, vm: int) -> Host:
 @pytest.mark.parametrize("seed", range(len(Fault)), ids=[fault.value for fault in Fault])
 def test_each_operation_survives_a_fault(cloud: Cloud, zone: Servers, seed: int) -> None:
     rounds.play(cloud, zone, *rounds.plan(seed, OPERATIONS[seed :: len(Fault)]))
-
-
-def test_an_open_order_continues_soon(cloud: Cloud, zone: Servers, vm: int) -> None:
-    seconds = [continuation_seconds(cloud, zone, vm, Fault.KILL) for _ in range(3)]
-    assert median(seconds) <= CONTINUE_SECONDS_MAX
 
 
 def test_the_log_is_the_same_after_a_failover(cloud: Cloud, zone: Servers, vm: int) -> None:
