@@ -145,15 +145,13 @@ def fetch(server: str) -> dict[str, File]:
 def _fetch(server: str, directory: str, command: str) -> dict[str, File]:
     """The files of the archive that ``command`` writes on another front-end."""
     users = [""] if "@" in server else [f"{user}@" for user in USERS]
+    logins = [["--", f"{user}{server}"] for user in users]
+    # In a login of their own: with -i, ssh no longer offers the keys of whoever runs it.
+    if keys := [f"-i{key}" for key in sorted(KEYS.glob("id_*")) if ".pub" not in key.suffixes]:
+        logins.append([*keys, *logins[-1]])
     said = ""
-    for user in users:
-        keys = [
-            word
-            for key in (sorted(KEYS.glob("id_*")) if user != "root@" else ())
-            if ".pub" not in key.suffixes
-            for word in ("-i", str(key))
-        ]
-        code, content, said = _run([*SSH, *keys, "--", f"{user}{server}", command])
+    for login in logins:
+        code, content, said = _run([*SSH, *login, command])
         if code == SSH_FAILED:
             continue
         if code:
