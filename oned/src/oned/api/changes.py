@@ -193,7 +193,8 @@ class Changes:
             Change(call.changes), term=decision.term, configuration=call.configuration
         )
         self._ids |= call.ids
-        touched = {key for statement in call.changes for key in rows.written(statement)}
+        # Not a set: its order would decide who goes on first, and differ between processes.
+        touched = dict.fromkeys(key for each in call.changes for key in rows.written(each))
         self._pending.touch(touched, change)
         return change
 
