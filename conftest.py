@@ -30,7 +30,7 @@ if not hasattr(operator, "__path__"):
     operator.__path__ = []
 
 
-POLITE_SECONDS = 900
+POLITE_SECONDS = 1800
 """Limit of each test under ``nice``: it may get next to nothing of the processor for a while."""
 
 

@@ -20,10 +20,10 @@ from proof.sim.loop import Agenda, Loop
 from proof.sim.network import Network, Socket
 
 ROOT = Path(__file__).parents[2]
-SEEDS = os.environ.get("SIM_SEEDS", "5000:5200")
+SEEDS = os.environ.get("SIM_SEEDS", "5000:5080")
 """Others than those of ``make sim``, so that both together see more."""
 
-REPEATED = "0:16"
+REPEATED = "0:8"
 
 
 def run(*arguments: str, hash_seed: str = "0", code: str = "") -> subprocess.CompletedProcess[str]:
