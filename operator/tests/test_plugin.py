@@ -223,7 +223,7 @@ async def test_report_holds_everything_but_secrets(run, server, tmp_path):
         if kind != "Secret":
             continue
         for key, value in live["data"].items():
-            if key.endswith(".crt"):
+            if key.endswith(".crt") or not value:  # known_hosts begins empty
                 continue
             plain = plugin.report.base64.b64decode(value).strip()
             assert not [name for name, text in files.items() if plain in text]

@@ -112,7 +112,9 @@ class Zone:
         """
         found: dict[str, Any]
         if self.get()["spec"].get("networkPolicy"):
-            found = json.loads(self.python(server, READ_STATUS))
+            if not (text := self.python(server, READ_STATUS).strip()):
+                raise lab.CommandFailed(f"{server} gave no status: its pod is being replaced")
+            found = json.loads(text)
         else:
             pod = f"{apis.path(self.namespace, 'pod', server)}:{ADMIN_PORT}"
             found = lab.ask(f"{pod}/proxy/status", STATUS_SECONDS)
