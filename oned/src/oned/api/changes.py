@@ -133,7 +133,7 @@ class Changes:
             if change is not None:
                 hold.keep_room(change)
         if change is not None:
-            await asyncio.shield(change)  # it goes on when nobody waits for it any more
+            await _outcome(change)
         if decision.call.effect is not None:
             answer = await self._effects.carry_out(decision.call.effect)
             return decision.answer if answer is None else write_success(answer)
@@ -197,6 +197,17 @@ class Changes:
         touched = dict.fromkeys(key for each in call.changes for key in rows.written(each))
         self._pending.touch(touched, change)
         return change
+
+
+async def _outcome(change: asyncio.Future[None]) -> None:
+    """Wait for a change, which goes on if its call is cancelled.
+
+    Not ``asyncio.shield``: newer Pythons log it as a bug when such a change then fails.
+    """
+    ended = change.get_loop().create_future()
+    change.add_done_callback(lambda _: None if ended.done() else ended.set_result(None))
+    await ended
+    change.result()
 
 
 def _size(statements: tuple[Statement, ...]) -> int:

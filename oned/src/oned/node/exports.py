@@ -58,7 +58,8 @@ class Exports:
             file.forget = None
         file.streams += 1
         try:
-            return file.path, await asyncio.shield(file.made)
+            await asyncio.wait([file.made])  # which goes on for other streams if this one ends
+            return file.path, file.made.result()
         except BaseException:
             self.give_back(file.path, whole=True)
             raise
