@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks import targets
+from benchmarks import compare, targets
 from benchmarks.__main__ import PAGE
 from benchmarks.generator import HttpCalls
 from benchmarks.measure import Generator
@@ -108,3 +108,12 @@ def test_the_generator_stops_at_a_number_and_a_refusal_is_no_write(tmp_path: Pat
             Generator(stranger, seconds=0.2).outcome()
     finally:
         zone.stop()
+
+
+def test_a_comparison_names_the_medians_that_are_more_than_a_tenth_worse() -> None:
+    names = ("writes oned 64", "reads oned", "writes p99 oned 64", "kill p50 oned", "stop failed")
+    old = dict(zip(names, (100, 100, 1.0, 1.0, 0), strict=True))
+    new = dict(zip(names, (89, 150, 1.11, 1.09, 1), strict=True))
+    _, worse = compare.judge([old] * 3, [new, old, new])
+    assert worse == ["writes oned 64", "writes p99 oned 64", "stop failed"]
+    assert not compare.judge([old] * 3, [old, new, old])[1]

@@ -33,6 +33,7 @@ LOGS = HERE / "logs"
 KILLS = 3
 SOAK_STEPS = 3
 SOAK_SEED = 1
+FORMER_RELEASE = "451b6f1"
 LOG_LINES = 3000
 DEFAULT_LIMIT = 300
 
@@ -42,6 +43,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--kills", type=int, default=KILLS, help="of the leader, to measure failover")
     parser.addoption("--soak-steps", type=int, default=SOAK_STEPS, help="of test_soak.py")
     parser.addoption("--soak-seed", type=int, default=SOAK_SEED, help="decides the steps")
+    parser.addoption("--former-release", default=FORMER_RELEASE, help="a commit without levels")
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -93,8 +95,8 @@ def _prepare() -> str:
         )
     # What a run that was interrupted may have left.
     if found.kind_name is not None:
-        for node in lab.kubectl("get", "nodes", "-o", "name").split():
-            lab.bring_node_back(node.removeprefix("node/"))
+        for node in lab.nodes():
+            lab.bring_node_back(node)
     lab.scale_operator(1)
     _delete_namespaces()
     return ""

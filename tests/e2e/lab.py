@@ -123,21 +123,21 @@ def docker(*words: object) -> str:
     return run("docker", *words).strip()
 
 
+def nodes(selector: str = "") -> list[str]:
+    """The names of all nodes, or of those with a label."""
+    found = ask(f"/api/v1/nodes?labelSelector={selector}")["items"]
+    return [node["metadata"]["name"] for node in found]
+
+
 def node_address(node: str) -> str:
     """The address under which a node is reached from this machine."""
-    found: str = kubectl(
-        "get", "node", node, "-o",
-        "jsonpath={.status.addresses[?(@.type=='InternalIP')].address}",
-    ).split()[0]  # fmt: skip
-    return found
+    addresses = ask(f"/api/v1/nodes/{node}")["status"]["addresses"]
+    return next(str(each["address"]) for each in addresses if each["type"] == "InternalIP")
 
 
 def entry_node() -> str:
     """A control plane's node: it runs no server, and no test takes it away."""
-    return kubectl(
-        "get", "nodes", "-l", "node-role.kubernetes.io/control-plane", "-o",
-        "jsonpath={.items[0].metadata.name}",
-    )  # fmt: skip
+    return nodes("node-role.kubernetes.io/control-plane")[0]
 
 
 def is_ready(live: dict[str, Any]) -> bool:

@@ -111,7 +111,7 @@ class Zone:
         Asked through the API server, or in its own pod where policies keep others out.
         """
         found: dict[str, Any]
-        if self.get()["spec"].get("networkPolicy"):
+        if self.get()["spec"].get("networkPolicy", {}).get("enabled"):
             if not (text := self.python(server, READ_STATUS).strip()):
                 raise lab.CommandFailed(f"{server} gave no status: its pod is being replaced")
             found = json.loads(text)

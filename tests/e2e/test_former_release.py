@@ -1,23 +1,20 @@
-"""A zone of the former release goes to this one and back, under a client that writes."""
+"""A zone of a former release is upgraded, downgraded and upgraded again while a client writes."""
 
 from __future__ import annotations
 
-import io
-import subprocess
-import tarfile
 from pathlib import Path
 
 import clusters
 import lab
 import onezones
+import pyone
 import pytest
 import timeouts
 from writer import Writer
 
-pytestmark = timeouts.limit(900)
+from benchmarks import history
 
-FORMER = "451b6f1"
-"""The commit that the former release was made of."""
+pytestmark = timeouts.limit(900)
 
 FIRST_LEVEL = 1
 """Of a zone that a release without levels has made."""
@@ -26,51 +23,87 @@ DOCKERFILE = """
 FROM {image}
 USER 0
 COPY oned/src/oned /former
-RUN place=$(python3 -c 'import oned; print(oned.__path__[0])') && rm -r $place && mv /former $place
+RUN place=$(python3 -c 'import oned; print(oned.__path__[0])') \
+    && rm -r $place && mv /former $place && python3 -m compileall -q $place
 USER 10001:10001
 """
 
 
-def former_image(cluster: clusters.Cluster, present: str, folder: Path) -> str:
+def former_image(cluster: clusters.Cluster, present: str, commit: str, folder: Path) -> str:
     """The former release's daemon, on the nodes: this one's image with that source."""
-    archive = subprocess.run(
-        ["git", "archive", FORMER, "oned/src/oned"], cwd=lab.ROOT, capture_output=True, check=False
-    )
-    if archive.returncode:
-        pytest.skip(f"no history of this repository here: {archive.stderr.decode().strip()}")
-    with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
-        files.extractall(folder, filter="data")
+    try:
+        history.extract(commit, folder, "oned/src/oned")
+    except history.UnknownCommit as error:
+        pytest.skip(str(error))
     (folder / "Dockerfile").write_text(DOCKERFILE.format(image=present))
-    name = f"{present.rpartition(':')[0]}:former"
+    name = f"{present.rpartition(':')[0]}:{commit}"
     lab.run("docker", "build", "--quiet", "-t", name, folder, seconds=timeouts.STEP)
-    lab.run(
-        "kind", "load", "docker-image", "--name", cluster.kind_name, name, seconds=timeouts.STEP
-    )
+    workers = ",".join(set(lab.nodes()) - {lab.entry_node()})
+    load = ("kind", "load", "docker-image", "--name", cluster.kind_name, "--nodes", workers)
+    lab.run(*load, name, seconds=timeouts.STEP)
     return name
 
 
-def test_to_this_release_and_back(
-    cluster: clusters.Cluster, nodes: None, namespace: str, zone: onezones.Zone, tmp_path: Path
-) -> None:
-    """Nothing acknowledged is lost, and no pause is longer than a failover.
+def level_of(zone: onezones.Zone, server: str) -> int | None:
+    """The zone's level by one server; None from a release without levels."""
+    return zone.server_status(server).get("level", {}).get("zone")
 
-    The level is held: there is no way back for a zone whose level has risen.
+
+def kill_leader_halfway(zone: onezones.Zone) -> None:
+    """SIGKILL to the leader, as soon as the first server runs this release."""
+    lab.wait_until(
+        "one server is upgraded",
+        lambda: any(level_of(zone, server) for server in zone.pods()),
+        timeouts.STEP,
+    )
+    leader = zone.leader()
+    lab.step(f"killing the leader {leader}")
+    lab.kill_process_of_pod(zone.namespace, leader)
+
+
+@pytest.mark.usefixtures("nodes")
+def test_to_this_release_and_back(
+    cluster: clusters.Cluster,
+    namespace: str,
+    zone: onezones.Zone,
+    tmp_path: Path,
+    pytestconfig: pytest.Config,
+) -> None:
+    """No acknowledged write is lost, no database is abandoned, and new resources work at the end.
+
+    The level is held at first: there is no way back for a zone whose level has risen.
     """
     pod = lab.kubectl_json("-n", zone.namespace, "get", "pod", zone.leader())
     present = pod["spec"]["containers"][0]["image"]
-    former = former_image(cluster, present, tmp_path)
+    former = former_image(cluster, present, pytestconfig.option.former_release, tmp_path)
     manifest = onezones.example("three-servers")
     manifest["spec"]["image"] = former
     rolled = onezones.make(namespace, manifest, 3)
-    assert "databases_differ" not in rolled.server_status(rolled.leader())
+    assert level_of(rolled, rolled.leader()) is None
+    disks = [rolled.server_status(server)["disk"] for server in rolled.pods()]
     with Writer(rolled) as writer:
-        for image in (present, former):
+        for image, level in ((present, FIRST_LEVEL), (former, None)):
             lab.step(f"rolling to {image}")
             rolled.patch(image=image, updateStrategy={"holdLevel": True})
             rolled.wait_until_ready(3, timeouts.ZONE_READY * 2)
             writer.wait_for_writes(20, timeouts.FAILOVER)
-            status = rolled.server_status(rolled.leader())
-            assert ("databases_differ" in status) == (image == present)
-            assert status.get("level", {"zone": FIRST_LEVEL})["zone"] == FIRST_LEVEL
-    assert writer.longest_gap <= timeouts.FAILOVER
+            assert {level_of(rolled, server) for server in rolled.pods()} == {level}
+        assert writer.longest_gap <= timeouts.FAILOVER
+
+        lab.step(f"rolling to {present} for good")
+        rolled.patch(image=present, updateStrategy={"holdLevel": False})
+        kill_leader_halfway(rolled)
+        rolled.wait_until_ready(3, timeouts.ZONE_READY * 2)
+        latest = level_of(zone, zone.leader())
+        lab.wait_until(
+            "the level has risen",
+            lambda: level_of(rolled, rolled.leader()) == latest,
+            timeouts.STEP,
+        )
+        writer.wait_for_writes(20, timeouts.FAILOVER)
     writer.assert_nothing_lost()
+    assert [rolled.server_status(server)["disk"] for server in rolled.pods()] == disks
+    one = pyone.OneServer(rolled.url(), session=rolled.session())
+    rack = one.cluster.allocate("rack")
+    host = one.host.allocate("host-1", "dummy", "dummy", rack)
+    assert one.host.info(host).CLUSTER == "rack"

@@ -90,15 +90,13 @@ def image() -> str:
     return str(deployment()["spec"]["template"]["spec"]["containers"][0]["image"])
 
 
-def make_newer_image(cluster: clusters.Cluster) -> str:
+def make_newer_image() -> str:
     """The operator's image under a later tag, on the nodes."""
     repository, _, _ = image().rpartition(":")
     name = f"{repository}:{NEWER}"
-    lab.docker("tag", image(), name)
-    lab.run(
-        "kind", "load", "docker-image", "--name", cluster.kind_name, name,
-        seconds=timeouts.OPERATOR_READY,
-    )  # fmt: skip
+    tag = ("ctr", "--namespace=k8s.io", "images", "tag", "--force", image(), name)
+    for node in lab.nodes():
+        lab.docker("exec", node, *tag)
     return name
 
 
@@ -148,7 +146,7 @@ def test_newer_and_back_without_a_restart(
     if cluster.kind_name is None:
         pytest.skip("an image can only be given to a kind cluster of this machine")
     chart, before = make_newer_chart(tmp_path), image()
-    newer = make_newer_image(cluster)
+    newer = make_newer_image()
     state, revision = State.of(zone), deployment()["metadata"]["generation"]
     assert f"StatefulSet/{zone.name}" in state.versions
     with clients.RetryingClient(zone.url(), zone.session()) as client:

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import functools
-import io
 import os
 import signal
 import subprocess
 import sys
-import tarfile
 import time
 import xmlrpc.client
 from collections.abc import Callable, Iterator
@@ -17,6 +15,8 @@ from pathlib import Path
 
 import pytest
 from local_zone import LocalZone, Writer
+
+from benchmarks import history
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 
@@ -27,8 +27,7 @@ FORMER = "9ca5bcc"
 OLDER = "451b6f1"
 """A release that abandons its database for an entry that it does not know."""
 
-ROOT = Path(__file__).resolve().parents[3]
-PRESENT = str(ROOT / "oned" / "src")
+PRESENT = str(history.ROOT / "oned" / "src")
 SECONDS = 60
 PAUSE_SECONDS = 10.0
 """Without an acknowledged write: far above any election, on a machine that does much else."""
@@ -40,14 +39,11 @@ def source_of(tmp_path_factory):
 
     @functools.cache
     def extract(commit: str) -> str:
-        archive = subprocess.run(
-            ["git", "archive", commit, "oned/src"], cwd=ROOT, capture_output=True, check=False
-        )
-        if archive.returncode:
-            pytest.skip(f"no history of this repository: {archive.stderr.decode().strip()}")
         directory = tmp_path_factory.mktemp("former")
-        with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
-            files.extractall(directory, filter="data")
+        try:
+            history.extract(commit, directory, "oned/src")
+        except history.UnknownCommit as error:
+            pytest.skip(str(error))
         return str(directory / "oned" / "src")
 
     return extract

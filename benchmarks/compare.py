@@ -1,0 +1,101 @@
+"""Has oned become slower? Runs the quick benchmarks of an earlier commit and of this code in turns.
+
+Each side runs its own benchmarks on its own servers, with this interpreter and its libraries. Turns
+cancel out a machine whose speed drifts. The exit code is 1 if a median is more than 10 % worse.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import subprocess
+import sys
+import tempfile
+from collections.abc import Sequence
+from pathlib import Path
+from statistics import median
+
+from benchmarks import history
+from benchmarks.processes import BenchmarkError
+from benchmarks.run import WORKLOADS, say
+from benchmarks.tables import Table
+from benchmarks.targets import Values
+
+TOLERANCE = 0.1
+
+_MEASURE = """
+import json, pathlib, sys, tempfile
+from benchmarks import plan, run
+with tempfile.TemporaryDirectory(prefix="oned-benchmarks-") as name:
+    results = run.run([run.Oned()], plan.QUICK, set(sys.argv[1:]), pathlib.Path(name))
+print(json.dumps(results.values))
+"""
+"""A text, since the earlier commit does not have this module."""
+
+_RATES = ("writes oned", "reads", "apply")
+"""Values of which more is better. The others are seconds, bytes and failures."""
+
+
+def measure(checkout: Path, workloads: Sequence[str]) -> Values:
+    """One run of the code in a folder."""
+    done = subprocess.run(
+        [sys.executable, "-c", _MEASURE, *workloads],
+        cwd=checkout,
+        env=os.environ | {"PYTHONPATH": str(checkout / "oned" / "src")},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    if done.returncode:
+        raise BenchmarkError(done.stderr)
+    values: Values = json.loads(done.stdout.splitlines()[-1])
+    return values
+
+
+def judge(old: Sequence[Values], new: Sequence[Values]) -> tuple[Table, list[str]]:
+    """The table, and the names of the values that are worse."""
+    table = Table(f"Median and range of {len(new)} runs", ("value", "old", "new", "new / old", ""))
+    worse = []
+    for name in new[0]:
+        if not all(name in run for run in (*old, *new)):
+            continue
+        sides = [[run[name] for run in runs] for runs in (old, new)]
+        before, after = map(median, sides)
+        loss = before - after if name.startswith(_RATES) else after - before
+        if loss > TOLERANCE * before:
+            worse.append(name)
+        ratio = f"{after / before:.2f}" if before else ""
+        table.add(name, *map(_summary, sides), ratio, "**worse**" if name in worse else "")
+    return table, worse
+
+
+def _summary(values: Sequence[float]) -> str:
+    form = ",.0f" if median(values) >= 100 else ".3g"  # noqa: PLR2004 - three digits
+    return f"{median(values):{form}} ({min(values):{form}} to {max(values):{form}})"
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.compare", description=__doc__)
+    parser.add_argument("commit", help="the earlier one")
+    parser.add_argument("--runs", type=int, default=5, help="of each side: %(default)s")
+    measured = [name for name in WORKLOADS if name != "profile"]
+    parser.add_argument("--only", nargs="+", choices=measured, default=measured)
+    asked = parser.parse_args()
+    old, new = [], []
+    with tempfile.TemporaryDirectory(prefix="oned-earlier-") as folder:
+        history.extract(asked.commit, Path(folder))
+        for number in range(1, asked.runs + 1):
+            say(f"run {number} of {asked.runs}")
+            old.append(measure(Path(folder), asked.only))
+            new.append(measure(history.ROOT, asked.only))
+    table, worse = judge(old, new)
+    print(f"{table}\n\nworse than {asked.commit}: {', '.join(worse) or 'nothing'}")
+    return 1 if worse else 0
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except BenchmarkError as error:
+        sys.exit(f"benchmarks: {error}")

@@ -1,0 +1,24 @@
+"""Earlier commits of this repository, to run beside the present code."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+from benchmarks.processes import BenchmarkError
+
+ROOT = Path(__file__).resolve().parents[1]
+
+
+class UnknownCommit(BenchmarkError):
+    """A shallow clone or a source archive lacks the history."""
+
+
+def extract(commit: str, folder: Path, *paths: str) -> None:
+    """Put the files of a commit into an existing folder: all, or those below ``paths``."""
+    archive = subprocess.run(
+        ["git", "archive", commit, *paths], cwd=ROOT, capture_output=True, check=False
+    )
+    if archive.returncode:
+        raise UnknownCommit(f"no commit {commit} here: {archive.stderr.decode().strip()}")
+    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
