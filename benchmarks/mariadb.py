@@ -11,10 +11,14 @@ import tempfile
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
+from typing import Any
+
+import pymysql
 
 from benchmarks.goprograms import NotBuilt
 from benchmarks.processes import BenchmarkError, Child, wait_until
 from oned.cli.local_zone import LocalZone
+from oned.storage.tables import REPLICATED
 from oned.template import Template, Vector
 
 _PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
@@ -135,6 +139,34 @@ class MariaDB:
             raise BenchmarkError(done.stderr)
         return done.stdout
 
+    def attach(self, server: Path, schema: str) -> None:
+        """Create a schema, and name it in the oned.conf in a server's directory."""
+        self.run(f"CREATE DATABASE {schema}")
+        settings = {
+            "BACKEND": "mysql",
+            "SERVER": str(self.socket),
+            "USER": USER,
+            "PASSWD": PASSWORD,
+            "DB_NAME": schema,
+        }
+        path = server / "oned.conf"
+        template = Template.parse(path.read_text())
+        template.set("DB", Vector(settings))
+        path.write_text(f"{template.to_text()}\n")
+
+    def tables(self, schema: str) -> dict[str, list[tuple[Any, ...]]]:
+        """All rows of a zone's tables, sorted."""
+        found = {}
+        connection = pymysql.connect(unix_socket=str(self.socket), user="root", database=schema)
+        with connection, connection.cursor() as cursor:
+            for table, columns in REPLICATED.items():
+                cursor.execute(f"SELECT `{'`, `'.join(columns)}` FROM {table}")
+                found[table] = sorted(
+                    tuple(each.decode() if isinstance(each, bytes) else each for each in row)
+                    for row in cursor
+                )
+        return found
+
     def dump(self, schema: str, *options: str) -> str:
         """What ``mysqldump`` writes of a schema."""
         command = (program("mariadb-dump"), "--no-defaults", f"--socket={self.socket}", "-uroot")
@@ -153,6 +185,13 @@ class MariaDB:
         self._child.kill(number)
         if number == signal.SIGKILL:
             wait_until(self._child.has_ended, "ended")
+
+    def revive(self) -> None:
+        """Undo SIGKILL or SIGSTOP, if there was one."""
+        if self._child.has_ended():
+            self.start()
+        else:
+            self._child.kill(signal.SIGCONT)
 
     def stop(self) -> None:
         if not self._child.has_ended():
@@ -201,20 +240,7 @@ def prepare_zone(directory: Path, servers: int, databases: Sequence[MariaDB]) ->
     zone = LocalZone(directory)
     zone.prepare(servers, base_port=None, election_timeout_ms=None)
     for number, name in enumerate(zone.servers):
-        database = databases[number % len(databases)]
-        schema = f"one_{secrets.token_hex(6)}"
-        database.run(f"CREATE DATABASE {schema}")
-        settings = {
-            "BACKEND": "mysql",
-            "SERVER": str(database.socket),
-            "USER": USER,
-            "PASSWD": PASSWORD,
-            "DB_NAME": schema,
-        }
-        path = directory / name / "oned.conf"
-        template = Template.parse(path.read_text())
-        template.set("DB", Vector(settings))
-        path.write_text(f"{template.to_text()}\n")
+        databases[number % len(databases)].attach(directory / name, f"one_{secrets.token_hex(6)}")
 
 
 def _quoted(text: str) -> str:

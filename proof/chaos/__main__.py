@@ -11,15 +11,18 @@ import tempfile
 import time
 from collections import Counter
 from collections.abc import Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
+from benchmarks import mariadb
+from benchmarks.mariadb import MariaDB
 from oned.errors import OnedError
 from proof.chaos import judgement
 from proof.chaos.clients import Caller, Client, Keys, Records
 from proof.chaos.nemesis import DEFAULT_FAULTS, FAULTS, Nemesis
 from proof.chaos.table import write_table
-from proof.chaos.zone import NotConverged, Zone
+from proof.chaos.zone import SCHEMA, NotConverged, Zone
 from proof.linearizability import Outcome, told
 from proof.table import current_commit
 
@@ -41,6 +44,7 @@ class Report:
     outcomes: Counter[Outcome]
     faults: Counter[str]
     texts: Counter[str]
+    elections: int
     healed_seconds: float
     wrong: list[str]
 
@@ -51,7 +55,7 @@ class Report:
         return (
             f"chaos: {self.servers} servers, seed {self.seed}, {self.seconds:.0f} s, calls: {told};"
             f" {sum(self.faults.values())} faults ({faults});"
-            f" healed in {self.healed_seconds:.1f} s: {verdict}"
+            f" {self.elections} elections; healed in {self.healed_seconds:.1f} s: {verdict}"
         )
 
     def row(self) -> list[str]:
@@ -62,6 +66,7 @@ class Report:
             f"{self.seconds:.0f}",
             *(str(self.outcomes[outcome]) for outcome in Outcome),
             faults,
+            str(self.elections),
             f"{self.healed_seconds:.1f} s",
             "pass" if not self.wrong else f"FAIL ({len(self.wrong)})",
         ]
@@ -85,16 +90,22 @@ def say(text: str) -> None:
 
 
 async def run(
-    directory: Path, *, servers: int, seconds: float, seed: int, faults: list[str]
+    directory: Path,
+    *,
+    servers: int,
+    seconds: float,
+    seed: int,
+    faults: list[str],
+    databases: Sequence[MariaDB] = (),
 ) -> Report:
     """One run on a new zone in ``directory``; histories are kept beside it.
 
     Raises:
         ServerFailed: the zone did not come up.
     """
-    zone, records = Zone(directory / "zone"), Records()
+    zone, records = Zone(directory / "zone", databases), Records()
     wrong: list[str] = []
-    healed = 0.0
+    healed, elections = 0.0, 0
     try:
         await zone.found(servers)
         nemesis = Nemesis(zone, faults, seed, say)
@@ -103,6 +114,7 @@ async def run(
             await _under_fire(caller, records, nemesis, seconds=seconds, seed=seed)
             await zone.heal()
             healed = await zone.converged()
+            elections = await zone.term() - 1
             wrong += await _read_all(caller, records, seed)
         except NotConverged as error:
             wrong.append(f"not converged {error}")
@@ -112,6 +124,8 @@ async def run(
         await zone.close()
         (directory / "history").write_text(told(records.all()) + "\n", encoding="utf-8")
     tables = {name: zone.tables(name) for name in zone.names}
+    if databases:
+        tables |= {f"MariaDB of {name}": zone.mariadb(name).tables(SCHEMA) for name in zone.names}
     wrong += judgement.compare(tables)
     documents = {row[1]: row[0] for row in tables[zone.names[0]]["document_pool"]}
     wrong += judgement.allocated(records.allocations, documents)
@@ -119,7 +133,9 @@ async def run(
     outcomes = Counter(operation.outcome for operation in records.all())
     if outcomes[Outcome.OK] < seconds * ACKNOWLEDGED_PER_SECOND_MIN:
         wrong.append(f"only {outcomes[Outcome.OK]} calls were acknowledged")
-    return Report(seed, servers, seconds, outcomes, nemesis.counts, records.texts, healed, wrong)
+    return Report(
+        seed, servers, seconds, outcomes, nemesis.counts, records.texts, elections, healed, wrong
+    )
 
 
 async def _under_fire(
@@ -163,6 +179,7 @@ def main() -> int:
     parser.add_argument(
         "--faults", default=",".join(DEFAULT_FAULTS), help=f"of {' '.join(FAULTS)}, comma separated"
     )
+    parser.add_argument("--mariadb", action="store_true", help="one for each server, with faults")
     parser.add_argument("--keep", type=Path, default=None, help="directory to keep all in")
     parser.add_argument("--write-table", action="store_true", help="into docs/development")
     given = parser.parse_args()
@@ -179,9 +196,22 @@ def main() -> int:
         directory = directory / f"{servers}-servers-{int(time.time())}"
         directory.mkdir(parents=True)
         try:
-            report = asyncio.run(
-                run(directory, servers=servers, seconds=seconds, seed=seed, faults=faults)
-            )
+            with ExitStack() as running:
+                databases = [
+                    running.enter_context(mariadb.in_memory())
+                    for _ in range(servers)
+                    if given.mariadb
+                ]
+                report = asyncio.run(
+                    run(
+                        directory,
+                        servers=servers,
+                        seconds=seconds,
+                        seed=seed,
+                        faults=faults,
+                        databases=databases,
+                    )
+                )
         except OnedError as error:
             print(error, file=sys.stderr)
             return 2
@@ -195,7 +225,7 @@ def main() -> int:
             say(f"histories, logs and databases: {directory}")
             say(
                 f"again: python -m proof.chaos --seconds {seconds:g} --servers {servers}"
-                f" --seed {seed} --faults {given.faults}"
+                f" --seed {seed} --faults {given.faults}{' --mariadb' if given.mariadb else ''}"
             )
         elif given.keep is None:
             shutil.rmtree(directory.parent)

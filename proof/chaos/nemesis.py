@@ -11,6 +11,7 @@ from collections.abc import Callable
 from itertools import permutations
 from typing import ClassVar
 
+from oned.errors import OnedError
 from proof.chaos import damage
 from proof.chaos.clients import Caller
 from proof.chaos.trouble import Trouble
@@ -30,6 +31,7 @@ class Fault:
 
     name: ClassVar[str]
     needs_machine: ClassVar[bool] = False
+    needs_mariadb: ClassVar[bool] = False
 
     def __init__(self, zone: Zone, random: random.Random) -> None:
         self.zone, self.random = zone, random
@@ -257,6 +259,27 @@ class ClockStep(Fault):
         return " ".join(f"{victim} {step:+d} s" for victim, step in steps.items())
 
 
+class KillMariaDB(Fault):
+    """SIGKILL for the database of the leader, and of some others."""
+
+    name = "kill-mariadb"
+    needs_mariadb = True
+    number: ClassVar[signal.Signals] = signal.SIGKILL
+
+    async def start(self) -> str:
+        victims = {await self.leader(), *self.some(self.random.randint(0, self.minority))}
+        for victim in victims:
+            await asyncio.to_thread(self.zone.mariadb(victim).kill, self.number)
+        return " ".join(sorted(victims))
+
+
+class PauseMariaDB(KillMariaDB):
+    """A COMMIT gets no answer, and may take effect later."""
+
+    name = "pause-mariadb"
+    number = signal.SIGSTOP
+
+
 FAULTS: dict[str, type[Fault]] = {
     fault.name: fault
     for fault in (
@@ -275,6 +298,8 @@ FAULTS: dict[str, type[Fault]] = {
         StuckDisk,
         CorruptDatabase,
         ClockStep,
+        KillMariaDB,
+        PauseMariaDB,
     )
 }
 
@@ -292,8 +317,10 @@ class Nemesis:
         for name in faults:
             if FAULTS[name].needs_machine and not zone.machines:
                 say(f"{name} is left out: there is no C compiler (cc) to build it with")
-            else:
+            elif zone.databases or not FAULTS[name].needs_mariadb:
                 self._faults.append(FAULTS[name](zone, self._random))
+        if not self._faults:
+            raise OnedError("none of these faults is possible here: see --faults and --mariadb")
         self._say = say
         self.counts: Counter[str] = Counter()
 

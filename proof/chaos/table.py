@@ -6,9 +6,9 @@ from proof.table import DEVELOPMENT, today, write_between_marks
 
 PAGE = DEVELOPMENT / "chaos.md"
 HEAD = (
-    "| date | commit | servers | seed | s | acknowledged | failed | unknown | faults | healed in"
-    " | verdict |\n"
-    "|---|---|---|---|---|---|---|---|---|---|---|"
+    "| date | commit | servers | seed | s | acknowledged | failed | unknown | faults | elections"
+    " | healed in | verdict |\n"
+    "|---|---|---|---|---|---|---|---|---|---|---|---|"
 )
 
 

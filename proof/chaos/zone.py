@@ -9,10 +9,12 @@ import os
 import signal
 import sqlite3
 import time
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from benchmarks.mariadb import MariaDB
 from oned.cli.local_server import ADDRESS, LocalServer, stop
 from oned.cli.local_zone import GRACE_SECONDS, LocalZone
 from oned.storage import tables
@@ -23,6 +25,7 @@ POLL_SECONDS = 0.05
 CONVERGE_SECONDS = 90.0
 ELECTION_TIMEOUT_MS = 1000
 NEARLY_ENTRIES = 500
+SCHEMA = "opennebula"
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,9 +52,10 @@ class NotConverged(Exception):
 
 
 class Zone:
-    """The servers, and what can be done to them."""
+    """The servers, and what can be done to them. With ``databases``, each has one of these."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, databases: Sequence[MariaDB] = ()) -> None:
+        self.databases = databases
         self.local = LocalZone(directory)
         self.network = Network(self.processes)
         self.machines: dict[str, Machine] = {}
@@ -82,6 +86,8 @@ class Zone:
         )
         library = await asyncio.to_thread(build, self.local.directory)
         for name, server in self.local.servers.items():
+            if self.databases:
+                self.mariadb(name).attach(server.directory, SCHEMA)
             if library is not None:
                 self.machines[name] = Machine(server.directory, library)
             port = await self.network.open(name, server.config.peer.port)
@@ -118,6 +124,9 @@ class Zone:
 
     def database(self, name: str) -> Path:
         return self.local.servers[name].directory / "var" / "one.db"
+
+    def mariadb(self, name: str) -> MariaDB:
+        return self.databases[self.names.index(name)]
 
     async def is_whole(self, seconds: float) -> bool:
         """Whether all servers vote and hold nearly all there is, at once or within that time."""
@@ -162,11 +171,17 @@ class Zone:
         ]
         return max(leading)[1] if leading else None
 
+    async def term(self) -> int:
+        """The highest of any server: it counts the elections so far."""
+        return max((int(s["term"]) for s in (await self.statuses()).values() if s), default=0)
+
     async def heal(self) -> None:
         """Take every fault away."""
         self.network.heal()
         for machine in self.machines.values():
             machine.suffer(Trouble())
+        for database in self.databases:
+            await asyncio.to_thread(database.revive)
         for name in self.names:
             self.signal(name, signal.SIGCONT)
             await self.start(name)

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from benchmarks import mariadb
 from proof.chaos import clients, judgement
 from proof.chaos.__main__ import run
 from proof.chaos.clients import ALLOCATIONS, Caller, Client, Records
@@ -36,6 +37,18 @@ async def test_three_servers_under_every_fault_tell_their_clients_the_truth(
     with capsys.disabled():
         print(f"\n{report.line()}")
     assert not report.wrong, "\n".join(report.wrong)
+
+
+@pytest.mark.integration
+@pytest.mark.timeout(300)
+async def test_mariadb_has_the_zones_tables_after_it_was_killed_and_paused(tmp_path: Path) -> None:
+    faults = ["kill-mariadb", "pause-mariadb", "kill-leader"]
+    with mariadb.in_memory() as first, mariadb.in_memory() as second, mariadb.in_memory() as third:
+        report = await run(
+            tmp_path, servers=3, seconds=20, seed=1, faults=faults, databases=(first, second, third)
+        )
+    assert not report.wrong, "\n".join(report.wrong)
+    assert report.elections
 
 
 def allocation(outcome: Outcome, result: int | None = None) -> Operation:
