@@ -1,5 +1,6 @@
 # The verbs that one types. `make help` lists them; each is one line, and what it does is in tools/.
-PYTHON ?= python3
+# The distribution's Python if it will do (3.11 with venv): version managers build without optimisation, and tests take 1.5 times as long.
+PYTHON ?= $(shell /usr/bin/python3 -c 'import ensurepip, tomllib; print("/usr/bin/python3")' 2>/dev/null || echo python3)
 BIN := .venv/bin
 # pytest's own options, for example: make unit PYTEST_ARGS="-k quorum -x"
 PYTEST_ARGS ?=
@@ -11,7 +12,7 @@ CPUS := $(shell nproc)
 # Servers and tests start hundreds of times, each time faster when Python keeps what it compiled.
 unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
-.PHONY: help deps prepare up cloud hosts cloud-down down test test-databases lint unit integration e2e sim mutants exhaust chaos chaos-cloud bench bench-cloud bench-operator image package sbom lock crds tables docs check-generated failover soak
+.PHONY: help deps prepare up cloud hosts cloud-down down test test-databases lint unit integration e2e sim mutants exhaust chaos chaos-cloud bench bench-compare bench-cloud bench-operator image package sbom lock crds tables docs check-generated failover soak
 
 help:             ## list the verbs
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -54,9 +55,10 @@ unit: deps        ## tests that only compute
 integration: prepare  ## tests on real servers, network namespaces and clients
 	$(BIN)/pytest $(SUITES) -m "integration and not e2e" -q -n $(shell expr 2 \* $(CPUS)) $(PYTEST_ARGS)
 
-test-databases: deps  ## tests with MariaDB, and those of real zones again with it
+test-databases: deps  ## tests with MariaDB, and those of real zones and chaos again with it
 	ONEZONE_RANDOM_CALLS=10000 $(BIN)/pytest oned/tests/storage/test_mysql.py oned/tests/processes/test_zone_with_mysql.py -q $(PYTEST_ARGS)
 	ONEZONE_BACKEND=mysql $(BIN)/pytest $(shell grep -l "import LocalZone" oned/tests/processes/test_*.py) -q -n $(CPUS) $(PYTEST_ARGS)
+	$(BIN)/python -m proof.chaos --mariadb --servers 3 --seconds $(or $(SECONDS_OF_CHAOS),240)
 
 e2e: prepare      ## tests on a real Kubernetes; skipped loudly where none can be had, a failure with CI=true
 	-$(BIN)/python tools/cluster build
@@ -88,6 +90,9 @@ soak: deps        ## 30 random steps of size, roll and kill under a writing clie
 
 bench: deps       ## speed and cost beside etcd, dqlite and PySyncObj on this machine
 	$(BIN)/python -m benchmarks
+
+bench-compare: deps ## is oned slower than at an earlier commit? Five runs of each, in turns (AGAINST=commit)
+	$(BIN)/python -m benchmarks.compare $(or $(AGAINST),HEAD) $(BENCH_ARGS)
 
 bench-cloud: deps ## how soon an order continues after a failover, and a VM answers (BENCH_ARGS=--write-table)
 	$(BIN)/python -m proof.hostlab prepare
