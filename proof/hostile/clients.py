@@ -18,6 +18,8 @@ from contextlib import asynccontextmanager, suppress
 from typing import Any, TypeAlias
 from urllib.parse import urlsplit
 
+from oned.api.throttle import BULK
+
 CLIENTS = 60
 ADDRESSES = 4
 """They come from so many addresses, as a limit by address has to be seen to work beside another."""
@@ -117,6 +119,10 @@ async def large(client: Client) -> None:
     await client.call("one.document.update", client.own[1], f'A="{"x" * (3 << 19)}"', 0)
 
 
+async def just_below_bulk(client: Client) -> None:
+    await client.call("one.document.allocate", f'A="{"x" * (BULK - 4096)}"', TYPE + 1)
+
+
 async def write_again(client: Client) -> None:
     await client.call("one.document.lock", client.own[2], 1)
 
@@ -131,7 +137,7 @@ async def listing_not_taken(client: Client) -> None:
 
 ATTACKS: tuple[Callable[[Client], Awaitable[None]], ...] = (
     *(elements, small_elements, held_back, held_back_by_a_user, idle, no_http, guess),
-    *(many_names, many_entities, large, write_again, listing, listing_not_taken),
+    *(many_names, many_entities, large, write_again, listing, listing_not_taken, just_below_bulk),
 )
 
 

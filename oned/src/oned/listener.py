@@ -13,7 +13,7 @@ import resource
 import socket
 import ssl
 from collections import Counter, OrderedDict
-from collections.abc import Callable, Hashable
+from collections.abc import Awaitable, Callable, Hashable
 from contextlib import suppress
 from typing import Any, TypeAlias
 
@@ -79,6 +79,7 @@ class Listener:
         most_by_address: of one address.
         context: with it the port speaks TLS.
         rejected: see ``Rejected``.
+        until_due: awaited with the address of a new connection, before its handshake and request.
     """
 
     def __init__(
@@ -93,6 +94,7 @@ class Listener:
         most_by_address: int,
         context: ssl.SSLContext | None = None,
         rejected: Rejected | None = None,
+        until_due: Callable[[Hashable], Awaitable[None]] | None = None,
     ) -> None:
         self._server = server
         self._host, self._port, self._shared_port = host, port, shared_port
@@ -100,6 +102,7 @@ class Listener:
         self._most, self._most_by_address = most, min(most, most_by_address)
         self._context = context
         self._rejected = rejected
+        self._until_due = until_due
         self._sockets: list[socket.socket] = []
         self._by_protocol: dict[Any, _Connection] = {}
         self._count: Counter[Hashable] = Counter()
@@ -255,6 +258,8 @@ class Listener:
         loop = asyncio.get_running_loop()
         timeout = None if self._context is None else HANDSHAKE_SECONDS
         try:
+            if self._until_due is not None:
+                await self._until_due(connection.address)
             connection.transport, _ = await loop.connect_accepted_socket(
                 protocol, accepted, ssl=self._context, ssl_handshake_timeout=timeout
             )

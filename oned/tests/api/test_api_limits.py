@@ -189,6 +189,34 @@ async def test_whoever_has_used_little_comes_first():
     assert len(order) == 63
 
 
+@pytest.mark.parametrize("is_authenticated", [True, False])
+async def test_greedy_callers_rest_while_a_modest_user_waits_for_a_commit(is_authenticated):
+    now = 0.0
+    turns = Turns(clock=lambda: now)
+    rounds = 6
+    taken = []
+
+    async def greedy() -> None:
+        nonlocal now
+        now += 0.02
+        taken.append(now)
+
+    async def write() -> int:
+        await asyncio.create_task(commit())
+        return len(taken)
+
+    async def commit() -> None:
+        for _ in range(rounds):
+            await asyncio.sleep(0)
+
+    modest = Work(turns.account("modest"), is_authenticated=is_authenticated)
+    calls = [turns.run(Work(turns.account("greedy")), greedy()) for _ in range(20)]
+    overtaken, *_ = await asyncio.gather(*map(wrap, [turns.run(modest, write()), *calls]))
+    # A client without a login must not be able to slow others down so cheaply.
+    assert (overtaken < rounds) == is_authenticated
+    assert len(taken) == len(calls)
+
+
 async def wrap(call):
     return await call
 

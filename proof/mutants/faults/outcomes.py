@@ -140,7 +140,7 @@ MUTANTS = (
         (
             Edit(
                 CHANGES,
-                "        changing = partial(self._pending.first, mine=mine)\n",
+                "        changing = partial(self._pending.first, mine=hold.row)\n",
                 "        changing = lambda keys: None\n",
             ),
         ),

@@ -16,10 +16,11 @@ from typing import Any, Concatenate, ParamSpec, TypeVar
 from oned.agent.protocol import Query, Result
 from oned.api import templates
 from oned.api.effects import Effects
-from oned.api.facts import Contended, Current, Gathered, Unasked
+from oned.api.facts import Bulky, Contended, Current, Gathered, Unasked
 from oned.api.holds import CHANGE_MAX, Hold, Room
 from oned.api.pending import Pending
 from oned.api.services import Services
+from oned.api.throttle import BULK, Throttle, characters
 from oned.api.xmlrpc import write_success
 from oned.errors import Busy, NotLeader, ProposalError, TemplateError
 from oned.methods.call import Call
@@ -28,7 +29,7 @@ from oned.methods.registry import Method
 from oned.raft.types import Role, Term
 from oned.state import rows, users, zones
 from oned.state.callers import SERVER, Caller
-from oned.state.entry import Change, Statement
+from oned.state.entry import Change
 from oned.state.orders import Target
 from oned.state.rows import Key
 
@@ -45,12 +46,14 @@ class Decision:
 
     Attributes:
         term: in which everything was read.
+        size: characters of its change.
         error: for the caller, instead of an answer.
     """
 
     call: Call
     term: Term
     answer: bytes = b""
+    size: int = 0
     error: Exception | None = None
 
 
@@ -71,6 +74,8 @@ class Changes:
         self._effects = Effects(services.database, services.sources.now)
         self._pending = Pending()
         self._room = Room()
+        rate = services.config.xmlrpc.bulk_write_rate * 1024
+        self._throttle = Throttle(rate, services.sources.now, services.metrics.reject)
         self._ids_valid_in = (Term(-1), 0)
         self._ids: dict[str, int] = {}
 
@@ -110,18 +115,23 @@ class Changes:
         Raises:
             Failure, TemplateError, ProposalError: nothing was changed, unless they say otherwise.
         """
-        if await templates.read(method, arguments):
-            caller = authenticate()
         replies: dict[str, Result] = {}
-        with Hold(self._pending, self._room, caller.uid) as hold:
+        with Hold(self._pending, self._room, self._throttle, caller) as hold:
+            if hold.is_throttled and (size := characters(arguments)) > BULK:
+                await hold.admit(size)
+                caller = authenticate()
+            if await templates.read(method, arguments):
+                caller = authenticate()
             for _ in range(ROUNDS_MAX):
-                decision = self._decide(method, arguments, caller, hold.row, replies)
+                decision = self._decide(method, arguments, caller, hold, replies)
                 if isinstance(decision, Key):
                     await hold.wait_for(decision)
                 elif isinstance(decision, Unasked):
                     hold.release()
                     replies[decision.key] = await self.ask(decision.target, decision.query)
-                elif (size := _size(decision.call.changes)) > hold.size:
+                elif isinstance(decision, Bulky):
+                    await hold.admit(decision.size)
+                elif (size := decision.size) > hold.size:
                     del decision  # who waits holds no more than the call itself
                     await hold.make_room(size)
                 else:
@@ -144,9 +154,9 @@ class Changes:
         method: Method,
         arguments: list[Any],
         caller: Caller,
-        mine: Key | None,
+        hold: Hold,
         replies: dict[str, Result],
-    ) -> Decision | Key | Unasked:
+    ) -> Decision | Key | Unasked | Bulky:
         """What a call comes to by what is true now, or what it has to wait for."""
         services = self.services
         status = services.database.status()
@@ -159,24 +169,29 @@ class Changes:
         if (current := (status.term, services.level)) != self._ids_valid_in:
             # What was given before is in the tables, or never will be. A new level gives ids too.
             self._ids_valid_in, self._ids = current, {}
-        changing = partial(self._pending.first, mine=mine)
-        facts = Gathered(services, self._ids, changing, replies)
+        changing = partial(self._pending.first, mine=hold.row)
+        facts = Gathered(services, self._ids, changing, replies, is_throttled=hold.is_throttled)
         call = services.call(method.name, caller, facts)
         try:
             facts.rest_on(Key(users.KIND.table, "oid", caller.uid), zone)
             if services.zone_disabled and not method.when_disabled:
                 raise internal(ZONE_DISABLED)
             answer = write_success(method.handler(call, *arguments))
-            if _size(call.changes) > CHANGE_MAX:
+            size = sum([characters(each.parameters) for each in call.changes])
+            if size > CHANGE_MAX:
                 limit = CHANGE_MAX >> 20
                 raise internal(f"Nothing was changed: a change has {limit} MiB at most")
         except Contended as contended:
             return contended.key
         except Unasked as unasked:
             return unasked
+        except Bulky as bulky:
+            return bulky.with_traceback(None)  # which would keep the object while the call waits
         except (Failure, TemplateError, ProposalError) as error:
             return Decision(call.again(), status.term, error=error)
-        return Decision(call, status.term, answer)
+        if hold.is_throttled and size > BULK:
+            return Bulky(size)
+        return Decision(call, status.term, answer, size)
 
     def _propose(self, decision: Decision) -> asyncio.Future[None] | None:
         """Queue the change of a decision, if it has one.
@@ -193,6 +208,7 @@ class Changes:
             Change(call.changes), term=decision.term, configuration=call.configuration
         )
         self._ids |= call.ids
+        self._throttle.record(call.caller, decision.size)
         # Not a set: its order would decide who goes on first, and differ between processes.
         touched = dict.fromkeys(key for each in call.changes for key in rows.written(each))
         self._pending.touch(touched, change)
@@ -208,10 +224,3 @@ async def _outcome(change: asyncio.Future[None]) -> None:
     change.add_done_callback(lambda _: None if ended.done() else ended.set_result(None))
     await ended
     change.result()
-
-
-def _size(statements: tuple[Statement, ...]) -> int:
-    """Characters of a change, as good as all of them in its parameters."""
-    return sum(
-        [len(value) for each in statements for value in each.parameters if isinstance(value, str)]
-    )

@@ -251,7 +251,7 @@ class Dispatcher:
             if not services.database.status().serving and self._is_empty():
                 raise internal(_NO_COPY)
             raise Failure(Code.AUTHENTICATION, failures.UNAUTHENTICATED)
-        work.account = services.turns.account(caller.uid)
+        work.account, work.is_authenticated = services.turns.account(caller.uid), True
         return caller
 
     def _is_empty(self) -> bool:

@@ -12,6 +12,7 @@ from functools import cached_property
 
 from oned.agent.protocol import Query, Result
 from oned.api.services import Services
+from oned.api.throttle import BULK, characters
 from oned.state import rows
 from oned.state.encryption import AttributeCipher
 from oned.state.entry import Row, Statement, Value
@@ -66,6 +67,14 @@ class Unasked(Exception):
         self.key = repr((target, query))
 
 
+class Bulky(Exception):
+    """A decision is about a very large object: wait for the throttle, then decide again."""
+
+    def __init__(self, size: int) -> None:
+        super().__init__()
+        self.size = size
+
+
 class Gathered:
     """The tables for one decision, which ends with ``Contended`` at a row that is about to change.
 
@@ -74,6 +83,7 @@ class Gathered:
         ids: the last ones that this leader gave, by table.
         changing: finds among rows one that is about to change.
         replies: what hosts have answered to this call, by ``Unasked.key``.
+        is_throttled: the decision ends with ``Bulky`` before it parses a very large object.
     """
 
     def __init__(
@@ -82,8 +92,11 @@ class Gathered:
         ids: Mapping[str, int],
         changing: Callable[[Collection[Key]], Key | None],
         replies: Mapping[str, Result],
+        *,
+        is_throttled: bool,
     ) -> None:
         self.observed = services.observed
+        self._is_throttled = is_throttled
         self._replies = replies
         self._changing = changing
         self._services = services
@@ -101,6 +114,8 @@ class Gathered:
         answer = self._answers.get(question)
         if answer is None:
             answer = self._services.database.reader.rows(*question)
+            if self._is_throttled and answer and (size := characters(answer[0])) > BULK:
+                raise Bulky(size)
             self.rest_on(*rows.read(question, answer))
             self._answers[question] = answer
         return answer

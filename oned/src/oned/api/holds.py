@@ -7,7 +7,9 @@ from typing import Self
 
 from oned.api.budget import Budget
 from oned.api.pending import Pending
+from oned.api.throttle import Throttle
 from oned.errors import Busy
+from oned.state.callers import Caller
 from oned.state.rows import Key
 
 CHANGE_MAX = 2 * 2**20
@@ -62,14 +64,28 @@ class Hold:
     Attributes:
         row: that only this call decides on.
         size: characters that its change may have.
+        is_throttled: it must be admitted before it makes a bulk write.
     """
 
-    def __init__(self, pending: Pending, room: Room, uid: int) -> None:
+    def __init__(self, pending: Pending, room: Room, throttle: Throttle, caller: Caller) -> None:
+        self.is_throttled = not caller.is_admin
         self.row: Key | None = None
         self.size = LARGE_CHANGE
         self._pending = pending
         self._room = room
-        self._uid = uid
+        self._throttle = throttle
+        self._caller = caller
+        self._uid = caller.uid
+
+    async def admit(self, size: int) -> None:
+        """Return once a bulk write may be decided. Nothing is held meanwhile.
+
+        Raises:
+            Failure: it has waited too long.
+        """
+        self.release()
+        await self._throttle.admit(self._caller, size)
+        self.is_throttled = False
 
     async def wait_for(self, row: Key) -> None:
         """Return once a change of ``row`` is applied, and it is this call's turn to decide on it.

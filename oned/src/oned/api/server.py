@@ -151,6 +151,7 @@ class ApiServer:
             most_by_address=limits.max_conn_per_address,
             context=None if self._certificates is None else self._certificates.server,
             rejected=self._rejected,
+            until_due=self._turns.until_due,
         )
         await self._listener.start()
         if self._certificates is not None:

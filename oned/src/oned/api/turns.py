@@ -5,6 +5,10 @@ heartbeats included. So calls compute in turns. A turn is what a call does betwe
 one round of the loop calls get ``ROUND_SECONDS``; those that are left over wait, and the one whose
 caller has used the least comes first. What takes longer than a few milliseconds must await in
 between (``pause``), or be bounded so that it does not.
+
+Coming first is not enough for a write. It needs a dozen rounds, for peers and the disk, and would
+wait for a greedy caller's turn in each. So while a modest user calls, greedy callers get a part of
+the loop and rest in between. FQ-CoDel favours sparse flows for the same reason.
 """
 
 from __future__ import annotations
@@ -14,8 +18,8 @@ import heapq
 import math
 import types
 from collections.abc import Callable, Coroutine, Generator, Hashable
-from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from dataclasses import dataclass
+from typing import Any, NamedTuple, TypeVar
 
 T = TypeVar("T")
 
@@ -27,6 +31,17 @@ HALF_LIFE_SECONDS = 2.0
 
 CALLERS_MAX = 4096
 """Callers remembered at a time; those beyond are forgotten, the most modest first."""
+
+BACKLOG = 3
+LONG_CALL_SECONDS = 0.025
+"""A caller is greedy with so many turns waiting, or with a call that has computed so long."""
+
+GREEDY_SECONDS = 2.0
+"""How long it stays greedy: its next burst is not to be taken for a modest caller's."""
+
+GREEDY_SHARE = 1 / 3
+FAVOUR_SECONDS = 0.1
+"""What greedy callers get of the loop together, for so long after a modest user's turn."""
 
 _SHORTEST = 0.00005
 """What a turn counts for at least when turns are given out."""
@@ -40,6 +55,11 @@ class Account:
     at: float = 0.0
     turn: float = 0.0
     """An average one of its turns."""
+    waiting: int = 0
+    greedy_until: float = -math.inf
+
+    def is_greedy(self, now: float) -> bool:
+        return self.turn > ROUND_SECONDS or now < self.greedy_until
 
     def used_at(self, now: float) -> float:
         return float(self.used * 0.5 ** ((now - self.at) / HALF_LIFE_SECONDS))
@@ -57,14 +77,14 @@ class Work:
     account: Account
     seconds: float = 0.0
     address: str = ""
+    is_authenticated: bool = False
 
 
-@dataclass(order=True, slots=True)
-class _Waiting:
+class _Waiting(NamedTuple):
     rank: float
     number: int
-    turn: asyncio.Future[None] = field(compare=False)
-    account: Account = field(compare=False)
+    turn: asyncio.Future[None]
+    account: Account
 
 
 class Turns:
@@ -73,7 +93,10 @@ class Turns:
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
         self._accounts: dict[Hashable, Account] = {}
-        self._waiting: list[_Waiting] = []
+        self._modest: list[_Waiting] = []
+        self._greedy: list[_Waiting] = []
+        self._favour_until = self._rest_until = -math.inf
+        self._rest: asyncio.TimerHandle | None = None
         self._number = 0
         self._spent = 0.0
         self._round_ends = False
@@ -97,30 +120,52 @@ class Turns:
         """Await ``call``, each of whose turns waits until it is due and is paid by ``work``."""
         error: BaseException | None = None
         while True:
-            if self._waiting or self._spent >= ROUND_SECONDS:
+            account, started = work.account, self._clock()
+            if self._must_wait(account, started):
                 try:
-                    yield from self._wait(work.account)
+                    yield from self._wait(account, started)
                 except BaseException as cancelled:  # noqa: BLE001  # it is the call's to handle
                     error = cancelled
-            started = self._clock()
+                started = self._clock()
             try:
                 awaited = call.send(None) if error is None else call.throw(error)
             except StopIteration as stop:
                 result: T = stop.value
                 return result
             finally:
-                self._pay(work, started)
+                self._pay(work, account, started)
             error = None
             try:
                 yield awaited
             except BaseException as raised:  # noqa: BLE001  # so is this
                 error = raised
 
-    def _pay(self, work: Work, started: float) -> None:
+    async def until_due(self, caller: Hashable) -> None:
+        """Wait for a turn, before work that the loop does outside of any call."""
+        account, now = self.account(caller), self._clock()
+        if self._must_wait(account, now):
+            await self._wait(account, now)
+
+    def _must_wait(self, account: Account, now: float) -> bool:
+        if self._modest or self._spent >= ROUND_SECONDS:
+            return True
+        return (bool(self._greedy) or now < self._rest_until) and account.is_greedy(now)
+
+    def _pay(self, work: Work, account: Account, started: float) -> None:
+        """Charge a turn to the ``account`` that got it, and to the user who logged in during it."""
         now = self._clock()
         seconds = now - started
         work.seconds += seconds
-        work.account.add(seconds, now)
+        account.add(seconds, now)
+        if work.account is not account:
+            work.account.add(seconds, now)
+        if work.seconds > LONG_CALL_SECONDS:
+            work.account.greedy_until = now + GREEDY_SECONDS
+        if work.account.is_greedy(now):
+            rested = max(self._rest_until, started) + seconds / GREEDY_SHARE
+            self._rest_until = min(rested, self._favour_until)
+        elif work.is_authenticated:
+            self._favour_until = now + FAVOUR_SECONDS
         self._spent += seconds
         self._end_round()
 
@@ -129,29 +174,49 @@ class Turns:
             self._round_ends = True
             asyncio.get_running_loop().call_soon(self._next_round)
 
-    def _wait(self, account: Account) -> asyncio.Future[None]:
+    def _wait(self, account: Account, now: float) -> asyncio.Future[None]:
         """The next turn of this caller."""
         turn: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        now = self._clock()
         self._number += 1
+        account.waiting += 1
+        if account.waiting >= BACKLOG:
+            account.greedy_until = now + GREEDY_SECONDS
         # All that was used fades at the same pace, so that this order holds while they wait.
         rank = math.log2(max(account.used_at(now), _SHORTEST)) + now / HALF_LIFE_SECONDS
-        heapq.heappush(self._waiting, _Waiting(rank, self._number, turn, account))
+        queue = self._greedy if account.is_greedy(now) else self._modest
+        heapq.heappush(queue, _Waiting(rank, self._number, turn, account))
         self._end_round()
         return turn
 
     def _next_round(self) -> None:
         """Runs once in a round of the loop, after the turns that the last one gave out."""
         self._round_ends = False
-        self._spent = left = 0.0
-        left = ROUND_SECONDS
-        while self._waiting and left > 0:
-            waiting = heapq.heappop(self._waiting)
-            if not waiting.turn.done():
-                waiting.turn.set_result(None)
-                left -= max(waiting.account.turn, _SHORTEST)
-        if self._waiting:
+        self._spent = 0.0
+        left = _give_turns(self._modest, ROUND_SECONDS)
+        if self._modest:
             self._end_round()
+        if not self._greedy or self._rest is not None:
+            return
+        if (rest := self._rest_until - self._clock()) > 0:
+            self._rest = asyncio.get_running_loop().call_later(rest, self._end_rest)
+        else:
+            _give_turns(self._greedy, max(left, _SHORTEST))  # at least one: nobody starves
+            self._end_round()
+
+    def _end_rest(self) -> None:
+        self._rest, self._rest_until = None, -math.inf
+        self._end_round()
+
+
+def _give_turns(queue: list[_Waiting], seconds: float) -> float:
+    """Let the first of a queue go on, as many as fill this time; returns what is left of it."""
+    while queue and seconds > 0:
+        waiting = heapq.heappop(queue)
+        waiting.account.waiting -= 1
+        if not waiting.turn.done():
+            waiting.turn.set_result(None)
+            seconds -= max(waiting.account.turn, _SHORTEST)
+    return seconds
 
 
 async def pause() -> None:

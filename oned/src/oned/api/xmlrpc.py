@@ -10,6 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Generator, Iterable
 from dataclasses import dataclass
+from itertools import islice
 from typing import Any, NamedTuple
 
 from lxml import etree
@@ -152,7 +153,7 @@ def _call(root: etree._Element, limits: Limits) -> MethodCall:
         raise Fault(FaultCode.PARSE, "A document type is not allowed")
     if root.tag != "methodCall":
         raise Fault(FaultCode.PARSE, "The root element must be methodCall")
-    children = list(root)
+    children = list(islice(root, 3))  # one too many is enough to refuse it
     if not children or children[0].tag != "methodName":
         raise Fault(FaultCode.PARSE, "methodCall must begin with methodName")
     name = _text(children[0]).strip(_BLANK)

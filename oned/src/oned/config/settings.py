@@ -226,6 +226,8 @@ class XmlRpcSettings:
         rpc_log: whether calls are logged with their whole request.
         message_size: bytes of a request. OpenNebula allows 1 GiB; a request is held in memory,
             parsed, by each server that sees it.
+        bulk_write_rate: KiB a second for changes of more than 128 KiB, shared by all users outside
+            the group oneadmin. It applies only while another user writes; 0 is unlimited.
         log_call_format: OpenNebula's format of the line for a call.
         log_result_length: characters of a result in the log.
     """
@@ -238,6 +240,7 @@ class XmlRpcSettings:
     timeout_seconds: int = _single("TIMEOUT", kinds.Integer(1), 15)
     rpc_log: bool = _single("RPC_LOG", kinds.YesNo(), False)
     message_size: int = _single("MESSAGE_SIZE", kinds.Integer(1024, 2**30), 64 * 2**20)
+    bulk_write_rate: int = _single("BULK_WRITE_RATE", kinds.Integer(0), 256)
     log_call_format: str = _single(
         "LOG_CALL_FORMAT", kinds.Text(), "Req:%i UID:%u IP:%A %m invoked %l20"
     )

@@ -6,8 +6,12 @@ it four: what is allowed is bounded by the number of elements, not only by bytes
 
 from __future__ import annotations
 
-_SECTIONS = ((b"<![CDATA[", b"]]>"), (b"<!--", b"-->"), (b"<?", b"?>"))
-"""What may hold ``<`` that opens nothing."""
+import re
+
+_SECTIONS = {b"<![CDATA[": b"]]>", b"<!--": b"-->", b"<?": b"?>"}
+"""What may hold ``<`` that opens nothing, and how it ends."""
+
+_OPENING = re.compile(b"|".join(map(re.escape, _SECTIONS)))
 
 
 def has_more_tags(data: bytes, most: int) -> bool:
@@ -19,17 +23,9 @@ def has_more_tags(data: bytes, most: int) -> bool:
     if data.count(b"<") <= most:
         return False
     at = count = 0
-    while (at := data.find(b"<", at)) >= 0:
-        count += 1
-        if count > most:
-            return True
-        for opening, closing in _SECTIONS:
-            if data.startswith(opening, at):
-                end = data.find(closing, at + len(opening))
-                if end < 0:
-                    return False
-                at = end + len(closing)
-                break
-        else:
-            at += 1
-    return False
+    while opening := _OPENING.search(data, at):
+        count += data.count(b"<", at, opening.end())
+        at = data.find(_SECTIONS[opening[0]], opening.end())
+        if at < 0 or count > most:
+            return count > most
+    return count + data.count(b"<", at) > most
