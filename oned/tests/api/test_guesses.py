@@ -3,7 +3,7 @@
 import pytest
 
 from oned.api import guesses
-from oned.api.auth import Authenticator, TooManyGuesses
+from oned.api.auth import Authenticator, NoUsers, TooManyGuesses
 from oned.api.guesses import FREE, MEMORY_SECONDS, PAUSE_MAX_SECONDS, Guesses
 from oned.sources import Sources
 from oned.state import users
@@ -110,3 +110,14 @@ def test_a_clock_that_is_set_back_locks_nobody_out():
         guesses.wrong(b"who", 2 * hour)
     assert guesses.pause(b"who", b"session", 2 * hour) > 0
     assert guesses.pause(b"who", b"session", hour) == 0
+
+
+def test_calls_to_a_server_that_waits_for_a_snapshot_are_no_guesses(log_in, database):
+    """Clients that retried meanwhile were locked out, with the right password."""
+    database.connection.execute("BEGIN")
+    database.connection.execute("DELETE FROM user_pool")
+    for _ in range(2 * FREE):
+        with pytest.raises(NoUsers):
+            log_in(RIGHT)
+    database.connection.execute("ROLLBACK")
+    assert log_in(RIGHT)

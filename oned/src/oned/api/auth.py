@@ -24,6 +24,7 @@ import structlog
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 
 from oned.api.guesses import FREE, Guesses
+from oned.errors import StorageError
 from oned.sources import Sources
 from oned.state import users
 from oned.state.callers import ONEADMIN, Caller
@@ -66,6 +67,10 @@ class Accepted:
     expires: float
     token: str = field(default="", repr=False)
     is_password: bool = False
+
+
+class NoUsers(StorageError):
+    """This server waits for a snapshot, and cannot tell a right password from a wrong one."""
 
 
 class TooManyGuesses(Exception):
@@ -119,6 +124,7 @@ class Authenticator:
 
         Raises:
             TooManyGuesses: it may be good, and is not looked at now.
+            NoUsers: it may be good, and does not count as a guess.
         """
         if len(session) > _SESSION_LENGTH_MAX:
             return None
@@ -134,6 +140,8 @@ class Authenticator:
             del self._sessions[key]
         names, accepted = self._accept(session, reader, now)
         if accepted is None:
+            if not reader.rows("SELECT oid FROM user_pool LIMIT 1"):
+                raise NoUsers("this server has no copy of the zone's database yet")
             self._count_guess(session, address, reader, now)
             return None
         if accepted.is_password:

@@ -14,7 +14,7 @@ import structlog
 
 from oned.api import listings
 from oned.api.answers import LongAnswer, LongAnswers, is_short
-from oned.api.auth import TooManyGuesses
+from oned.api.auth import NoUsers, TooManyGuesses
 from oned.api.changes import Changes
 from oned.api.effects import PassToNewLeader
 from oned.api.facts import Current
@@ -46,7 +46,7 @@ from oned.methods.registry import INTROSPECTION, Method, Registry, Where
 from oned.methods.values import Fault, FaultCode
 from oned.raft.types import NO_SERVER, RaftStatus, Role
 from oned.state import users
-from oned.state.callers import ONEADMIN, Caller
+from oned.state.callers import Caller
 
 UNKNOWN_METHOD = "unknown"
 """Method in metrics for calls of methods that do not exist: callers must not make up labels."""
@@ -60,7 +60,6 @@ leadership takes less."""
 
 _POLL_SECONDS = 0.02
 _DEBUG_LEVEL = 3
-_NO_COPY = "Cannot process request, this server has no copy of the zone's database yet"
 
 _log = structlog.get_logger()
 
@@ -235,6 +234,8 @@ class Dispatcher:
                 version=services.database.table_version(users.KIND.table),
                 address=work.address,
             )
+        except NoUsers as error:
+            raise internal(f"Cannot process request, {error}") from None
         except TooManyGuesses as error:
             text = f"{failures.UNAUTHENTICATED} {error}"
             raise Failure(Code.AUTHENTICATION, text) from None
@@ -248,15 +249,9 @@ class Dispatcher:
                 ),
             )
         if caller is None:
-            if not services.database.status().serving and self._is_empty():
-                raise internal(_NO_COPY)
             raise Failure(Code.AUTHENTICATION, failures.UNAUTHENTICATED)
         work.account, work.is_authenticated = services.turns.account(caller.uid), True
         return caller
-
-    def _is_empty(self) -> bool:
-        sql = "SELECT oid FROM user_pool WHERE oid = ?"
-        return not self._services.database.reader.rows(sql, (ONEADMIN,))
 
     async def _execute(
         self,
