@@ -35,6 +35,7 @@ class Mutant:
         defect: the defect of OpenNebula's Raft that it is, ``N1`` to ``N17``; or empty.
         runs: where it must be found: in the seeds of ``ZONE`` or ``CLOUD``, or in a part of the
             sweep, such as ``resume`` (no fault) or ``resume/leader-killed``, which is one seed.
+        rule: the only rule of VMs that is checked, where a stricter one would always come first.
     """
 
     name: str
@@ -42,6 +43,7 @@ class Mutant:
     edits: tuple[Edit, ...]
     defect: str = ""
     runs: str = ZONE
+    rule: str = ""
 
 
 @lru_cache(maxsize=1)

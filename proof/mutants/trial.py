@@ -10,10 +10,17 @@ import json
 import sys
 
 from proof.mutants import catalogue, hook
-from proof.mutants.mutant import CLOUD, ZONE
+from proof.mutants.mutant import CLOUD, ZONE, Mutant
 
 CONTROL = "control"
 """In place of a mutant's name: the source as it is shipped."""
+
+
+def _install(mutant: Mutant) -> None:
+    hook.install(mutant)
+    from proof.sim.cloud.judge import Judge  # noqa: PLC0415 (loads the servers)
+
+    Judge.only_rule = mutant.rule
 
 
 def _judged(runs: str, seed: int) -> tuple[str, str]:
@@ -40,7 +47,7 @@ def main() -> int:
     parser.add_argument("runs", help=f"{ZONE}, {CLOUD}, or OPERATION[/FAULT] of the sweep")
     given = parser.parse_args()
     if given.name != CONTROL:
-        hook.install(catalogue.named(given.name))
+        _install(catalogue.named(given.name))
     for seed in range(given.first, given.end):
         rule, text = _judged(given.runs, seed)
         print(json.dumps({"seed": seed, "rule": rule, "text": text}), flush=True)

@@ -35,6 +35,21 @@ MUTANTS = (
         runs="image-clone/agent-killed",
     ),
     Mutant(
+        "existing-directory-means-prepared",
+        "An order to prepare a VM is done only when all disks are there.",
+        (
+            Edit(
+                MACHINES,
+                "    await directories.claim(attempt, directory)\n",
+                "    with suppress(Failed):\n"
+                "        await directories.require(attempt, directory)\n"
+                '        return {"outcome": "done"}\n'
+                "    await directories.claim(attempt, directory)\n",
+            ),
+        ),
+        runs="create/agent-killed",
+    ),
+    Mutant(
         "foreign-directory-used",
         "The directory of another VM is never written to.",
         (Edit(DIRECTORIES, " == _owner(attempt)", " is not None"),),

@@ -92,7 +92,8 @@ MUTANTS = (
                 "_T(_S.PENDING, reason=14)",
             ),
         ),
-        runs="recover-recreate",
+        runs=CLOUD,
+        rule="no VM runs twice",
     ),
     Mutant(
         "recover-does-not-cancel",

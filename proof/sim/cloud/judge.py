@@ -62,10 +62,12 @@ class Judge(Observer):
         boundaries: each moment so far between two steps of an operation.
     """
 
+    only_rule = ""
+    """Set in the process of a mutant that one certain rule must find."""
+
     def __init__(self, world: World, hosts: Mapping[str, Hypervisor]) -> None:
         self._world = world
         self._hosts = hosts
-        self._broken = world.rules.broken
         self.tables = Tables(world.rules.ledger.reference)
         self.requests: dict[str, Requests] = defaultdict(Requests)
         self.storage = Storage(hosts, self.requests)
@@ -76,6 +78,10 @@ class Judge(Observer):
         self._failed_images: set[str] = set()
         self._starts: Counter[int] = Counter()
         self._reboots: Counter[int] = Counter()
+
+    def _broken(self, rule: str, text: str) -> None:
+        if self.only_rule in ("", rule):
+            self._world.rules.broken(rule, text)
 
     def require(self, findings: Findings) -> None:
         for rule, text in findings:
