@@ -55,6 +55,16 @@ def test_every_edit_applies_once_and_changes_the_code(mutant: Mutant) -> None:
         assert code_of(text) != code_of(source_path(module).read_text(encoding="utf-8"))
 
 
+def test_no_mutant_uses_a_name_that_the_source_no_longer_has(tmp_path: Path) -> None:
+    """It would be found by its NameError, and prove nothing."""
+    for mutant in MUTANTS:
+        for module, text in mutated_sources(mutant).items():
+            (tmp_path / f"{mutant.name}.{module}.py").write_text(text)
+    check = [sys.executable, "-m", "ruff", "check", "--isolated", "--select", "F821", tmp_path]
+    done = subprocess.run(check, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout
+
+
 def test_there_are_enough_mutants_and_all_have_a_name_of_their_own() -> None:
     names = [mutant.name for mutant in MUTANTS]
     assert len(names) >= MUTANTS_MIN

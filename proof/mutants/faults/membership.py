@@ -156,7 +156,7 @@ MUTANTS = (
             Edit(
                 REPLICATION,
                 "if state.server_id not in state.voters and not state.change_pending:",
-                "if state.server_id < NO_SERVER:",
+                "if False:",
             ),
         ),
     ),

@@ -49,7 +49,8 @@ MUTANTS = (
                 ROLE_CHANGES,
                 "        core = self._replica.core\n        if core.leadership is not None:\n"
                 "            successor",
-                "        return\n        if core.leadership is not None:\n            successor",
+                "        core = self._replica.core\n        return\n        if False:\n"
+                "            successor",
             ),
         ),
         defect="N14",
