@@ -205,6 +205,7 @@ class Turns:
 
     def _end_rest(self) -> None:
         self._rest, self._rest_until = None, -math.inf
+        _give_turns(self._greedy, ROUND_SECONDS)  # now, before another turn starts the next rest
         self._end_round()
 
 
