@@ -49,6 +49,7 @@ class SimPeers(Peers):
         self._dialers: dict[tuple[str, str], asyncio.Task[None]] = {}
         self._closing: set[asyncio.Task[None]] = set()
         self._refusals: dict[str, tuple[str, float]] = {}
+        self._redialed_at = float("-inf")
         self._lost = {}
         self._runner = self._listener = None
 

@@ -91,7 +91,7 @@ class Trial:
         """Whether all servers run and hear each other."""
         world = self.world
         return (
-            world.network.cut == set()
+            not (world.network.cut or world.network.refused)
             and world.network.weather == Weather()
             and all(
                 machine.node is not None

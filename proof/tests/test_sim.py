@@ -211,3 +211,30 @@ def test_coroutines_sleep_in_simulated_time() -> None:
     while agenda.run_one(1000.0) is not None:
         pass
     assert task.result() == pytest.approx(60.0)
+
+
+RECONNECT = """
+from proof.sim import liveness
+from proof.sim.run import run_world
+from proof.sim.situations import cut_between, others
+from proof.sim.trial import Trial
+from proof.sim.world import World
+
+def live(trial):
+    trial.converge()
+    first, second = others(trial, trial.leader())
+    trial.world.network.refuse(cut_between([first], [second]))
+    trial.world.run(tenths / 10)
+    trial.world.network.refuse(set())
+    liveness.leader_killed(trial)
+
+for tenths in range(20, 30):
+    _, result = run_world(223, lambda place: Trial(World(223, 3, place)), live, verbose=False)
+    assert result.violation is None, result.violation
+"""
+
+
+def test_followers_that_lost_each_other_reconnect_at_once_when_the_leader_dies() -> None:
+    """They waited for their next attempt to connect, up to a second, before they could elect."""
+    done = run(code=RECONNECT)
+    assert done.returncode == 0, done.stderr

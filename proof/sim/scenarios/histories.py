@@ -34,12 +34,14 @@ def _come_back(trial: Trial, victim: Machine, *, told_by_logs: bool = False) -> 
     last = victim.disk.durable.last
     if trial.world.seed % 2 or len(trial.world.machines) > THREE:
         victim.start()
+        if told_by_logs and leader.disk.newest.base >= last:
+            disk = ""
     else:
         leader.crash(power_lost=True)
         victim.start()
         # A leader that the victim has elected would not last: it takes the victim's data away.
         trial.world.run(4 * TIMEOUT, lambda: trial.world.leader() is not None)
-        is_compacted = any(each.disk.durable.base >= last for each in others(trial, victim))
+        is_compacted = any(each.disk.newest.base >= last for each in others(trial, victim))
         if told_by_logs and is_compacted:
             disk = ""
         else:

@@ -137,6 +137,7 @@ class Peers:
         self._dialers: dict[tuple[str, str], asyncio.Task[None]] = {}
         self._closing: set[asyncio.Task[None]] = set()
         self._refusals: dict[str, tuple[str, float]] = {}
+        self._redialed_at = float("-inf")
         self._lost: dict[str, asyncio.Event] = {}
         self._runner: web.AppRunner | None = None
         self._listener: Listener | None = None
@@ -331,11 +332,22 @@ class Peers:
             links.remove(link)
             if not links:
                 del self._links[link.name]
-            if link.name in self._lost and self._now() - since > REDIAL_SECONDS[-1]:
-                self._lost[link.name].set()  # dial at once: is its process still there?
+            if link.name in self._lost:
+                self._redial(since)
             self._events.link_closed(link)
             await link.close(refusal, farewell)
         return link.hello is not None and not refusal
+
+    def _redial(self, opened_at: float) -> None:
+        """After a lost connection, dial all peers now: if a process died, an election needs them.
+
+        Connections that end as soon as they are made cause this only once in a longest pause.
+        """
+        now = self._now()
+        if now - min(opened_at, self._redialed_at) > REDIAL_SECONDS[-1]:
+            self._redialed_at = now
+            for lost in self._lost.values():
+                lost.set()
 
     def _say(self, name: str, refusal: str) -> None:
         """Log a refusal, once for as many attempts as a peer makes."""
