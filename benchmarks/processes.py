@@ -40,12 +40,13 @@ def resident_bytes(pid: int) -> int:
 
 
 def has_ended(pid: int) -> bool:
-    """Whether a process is gone or dead."""
+    """Whether a process is gone or dead, with all its threads, which hold ports and files."""
     try:
         state = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[0]
+        threads = [*Path(f"/proc/{pid}/task").iterdir()]
     except OSError:
         return True
-    return state in (b"Z", b"X")
+    return state in (b"Z", b"X") and len(threads) <= 1
 
 
 def free_ports(count: int, address: str = "127.0.0.1") -> list[int]:
