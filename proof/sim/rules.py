@@ -287,6 +287,8 @@ class Rules:
                 continue  # to such a server everybody else looks wrong
             if node.database == "foreign":
                 self.broken("nobody is refused for nothing", f"{machine.name} refuses its own data")
+            if node.database != "ok":
+                continue  # it takes no part, and judges new greetings when its database works
             for link in machine.peers.greeted() if machine.peers else ():
                 disk = self._world.machines[link.name].disk
                 is_there = link.hello is not None and link.hello.disk == disk.durable.disk

@@ -168,9 +168,10 @@ class Lineage:
             return Refusal.HISTORY
         if hello.holds is None:
             return Refusal.NONE
-        if link.refused == Refusal.ROLLED_BACK and again:
-            return Refusal.ROLLED_BACK
         known = self._remembered.get(link.name)
+        # It may have greeted with a new disk while this server's database did not work.
+        if link.refused == Refusal.ROLLED_BACK and again and known and known.disk == hello.disk:
+            return Refusal.ROLLED_BACK
         # What was said before may be of a former run, and less than was promised since.
         is_other_run = known is not None and known.run != hello.holds.run and not again
         if is_other_run and is_rolled_back(hello.disk, hello.holds.opened, known):
