@@ -159,6 +159,18 @@ def test_a_peer_that_opened_less_than_it_acknowledged_is_refused():
     assert judged(own, greeting(history=named("a"), holds=grown)) == Refusal.ROLLED_BACK
 
 
+def test_a_refusal_ends_with_a_new_disk_that_was_announced_while_nobody_judged():
+    own = lineage("a")
+    judged(own, greeting(history=named("a"), holds=holdings(3)))
+    link = greeting(history=named("a"), holds=holdings(2, run="next"))
+    judged(own, link)
+    own.greeted(link, again=True)
+    assert link.refused == Refusal.ROLLED_BACK
+    link.hello = greeting(history=named("a"), holds=holdings(3, run="third"), disk="new").hello
+    own.greeted(link, again=True)
+    assert link.refused == ""
+
+
 def test_a_server_finds_out_from_its_peers_that_it_was_rolled_back():
     own = lineage("a")
     for run in (own.run, "former"):
