@@ -19,8 +19,13 @@ def test_package_and_one_command_a_machine_make_a_zone(front_end: FrontEnd) -> N
     for part, seconds in front_end.times.items():
         print(f"{seconds:5.1f} s  {part}")
     print(f"{sum(front_end.times.values()):5.1f} s  from three Debians to a zone of three servers")
-    shown = front_end.lab.computers[SERVERS[-1]].shell("onezone show 0")
-    assert [shown.count(f" {state} ") for state in ("leader", "follower", "error")] == [1, 2, 0]
+
+    def states() -> list[int]:
+        shown = front_end.lab.computers[SERVERS[-1]].shell("onezone show 0")
+        return [shown.count(f" {state} ") for state in ("leader", "follower", "error")]
+
+    # The test before this one may have just brought a machine back.
+    wait_until(lambda: states() == [1, 2, 0], "onezone shows a leader and two followers", 15)
 
 
 def test_timers_of_the_package_do_their_work(front_end: FrontEnd) -> None:
