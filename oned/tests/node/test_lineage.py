@@ -106,7 +106,7 @@ def lineage(*beginnings: str, **more) -> Lineage:
 
 def greeting(name: str = "peer", *, holds: Holdings | None = None, **more) -> SimpleNamespace:
     hello = Hello(1, "z", ServerId(1), more.pop("disk", PEER), True, holds=holds, **more)
-    return SimpleNamespace(name=name, hello=hello, refused="")
+    return SimpleNamespace(name=name, hello=hello, judged=None, refused="")
 
 
 def named(*beginnings: str) -> str:
@@ -144,17 +144,16 @@ def test_in_a_zone_rebuilt_a_former_release_must_have_got_its_data_here():
 
 def test_a_peer_that_opened_less_than_it_acknowledged_is_refused():
     own = lineage("a")
+    before = greeting(history=named("a"), holds=holdings(2, run="former"))
     link = greeting(history=named("a"), holds=holdings(2))
-    assert judged(own, link) == ""
+    assert judged(own, before) == judged(own, link) == ""
     own.heard(link, AppendReply(Term(2), ServerId(1), ServerId(0), True, Index(3), 0))
     # A greeting of the same run that was overtaken says nothing.
     assert judged(own, greeting(history=named("a"), holds=holdings(2))) == ""
     assert judged(own, greeting(history=named("a"), holds=holdings(3, run="next"))) == ""
     older = greeting(history=named("a"), holds=holdings(2, run="next"))
     assert judged(own, older) == Refusal.ROLLED_BACK
-    before = greeting(history=named("a"), holds=holdings(2, run="former"))
-    own.greeted(before, again=True)  # it said so before it acknowledged more
-    assert before.refused == ""
+    assert judged(own, before) == ""  # it said so before it acknowledged more
     grown = holdings(3, run="next", opened=(2, 2))
     assert judged(own, greeting(history=named("a"), holds=grown)) == Refusal.ROLLED_BACK
 
@@ -162,13 +161,11 @@ def test_a_peer_that_opened_less_than_it_acknowledged_is_refused():
 def test_a_refusal_ends_with_a_new_disk_that_was_announced_while_nobody_judged():
     own = lineage("a")
     judged(own, greeting(history=named("a"), holds=holdings(3)))
-    link = greeting(history=named("a"), holds=holdings(2, run="next"))
-    judged(own, link)
-    own.greeted(link, again=True)
-    assert link.refused == Refusal.ROLLED_BACK
-    link.hello = greeting(history=named("a"), holds=holdings(3, run="third"), disk="new").hello
-    own.greeted(link, again=True)
-    assert link.refused == ""
+    links = [greeting(history=named("a"), holds=holdings(2, run="next")) for _ in ("in", "out")]
+    assert {judged(own, link) for link in links * 2} == {Refusal.ROLLED_BACK}
+    for link in links:
+        link.hello = greeting(history=named("a"), holds=holdings(3, run="third"), disk="new").hello
+    assert {judged(own, link) for link in links} == {""}
 
 
 def test_a_server_finds_out_from_its_peers_that_it_was_rolled_back():

@@ -136,10 +136,11 @@ class Lineage:
     def remembers(self, name: str) -> Remembered | None:
         return self._remembered.get(name)
 
-    def greeted(self, link: Link, *, again: bool = False) -> None:
+    def greeted(self, link: Link) -> None:
         """A peer has said what it holds: judge it, and this server by what the peer remembers.
 
-        With ``again`` it has said so before, and this server's content has changed since.
+        A greeting is judged again when this server's content has changed. One that arrived while
+        the database did not work is then judged for the first time.
         """
         hello = link.hello
         assert hello is not None
@@ -153,7 +154,8 @@ class Lineage:
             )
         if not hello.initialised:
             self._empty[link.name] = hello.disk
-        refused = self._judge(link, hello, again=again)
+        refused = self._judge(link, hello, again=hello is link.judged)
+        link.judged = hello
         if refused != link.refused:
             link.refused = refused
             if refused:
@@ -168,10 +170,9 @@ class Lineage:
             return Refusal.HISTORY
         if hello.holds is None:
             return Refusal.NONE
-        known = self._remembered.get(link.name)
-        # It may have greeted with a new disk while this server's database did not work.
-        if link.refused == Refusal.ROLLED_BACK and again and known and known.disk == hello.disk:
+        if link.refused == Refusal.ROLLED_BACK and again:
             return Refusal.ROLLED_BACK
+        known = self._remembered.get(link.name)
         # What was said before may be of a former run, and less than was promised since.
         is_other_run = known is not None and known.run != hello.holds.run and not again
         if is_other_run and is_rolled_back(hello.disk, hello.holds.opened, known):

@@ -94,12 +94,12 @@ class PeerHandler:
 
     def link_opened(self, link: Link) -> None:
         self._admission.check(link)
-        self._meet(link, again=False)
+        self._meet(link)
 
-    def _meet(self, link: Link, *, again: bool) -> None:
+    def _meet(self, link: Link) -> None:
         if self._status.trouble is not None:
             return
-        self._judge(link, again=again)
+        self._judge(link)
         self._membership.greeted(link)
         core = self._replica.core
         member = core.configuration.named(link.name)
@@ -107,10 +107,10 @@ class PeerHandler:
             core.reachable(member.server_id)
         self._steps.schedule()
 
-    def _judge(self, link: Link, *, again: bool) -> None:
+    def _judge(self, link: Link) -> None:
         """Decide whether the peer's word counts, and whether this server's own does."""
         try:
-            self._lineage.greeted(link, again=again)
+            self._lineage.greeted(link)
         except StorageError as error:
             self._database_failed(error)
             return
@@ -189,7 +189,7 @@ class PeerHandler:
             peers.greet_again()
             for link in peers.greeted():
                 if self._admission.admits(link):  # else ``reach_members`` closes it
-                    self._meet(link, again=True)
+                    self._meet(link)
 
     def tell_news(self, now: float) -> None:
         """Have the peers remember what this server holds."""

@@ -31,12 +31,14 @@ class Link:
     Attributes:
         name: the peer's name, from its certificate.
         hello: what the peer last said of itself; None until its first frame.
+        judged: the greeting that ``refused`` is about.
         refused: why its word does not count, see ``oned.node.lineage``; empty when it does.
     """
 
     def __init__(self, name: str, socket: WebSocket) -> None:
         self.name = name
         self.hello: Hello | None = None
+        self.judged: Hello | None = None
         self.refused = ""
         self._socket = socket
         self._queue: deque[bytes] = deque()
