@@ -15,7 +15,7 @@ from oned.api.budget import Budget
 from oned.api.holds import CHANGE_MAX
 from oned.api.metrics import Metrics
 from oned.api.server import ApiServer
-from oned.api.turns import Turns, Work, pause
+from oned.api.turns import BATCH_SECONDS, ROUND_SECONDS, Turns, Work, pause
 from oned.config.settings import DocumentQuotaSettings, XmlRpcSettings
 from oned.errors import NotLeader
 from oned.methods.call import Call
@@ -215,6 +215,27 @@ async def test_greedy_callers_rest_while_a_modest_user_waits_for_a_commit(is_aut
     # A client without a login must not be able to slow others down so cheaply.
     assert (overtaken < rounds) == is_authenticated
     assert len(taken) == len(calls)
+
+
+@pytest.mark.parametrize("seconds", [0.001, 0.015])
+async def test_a_round_is_filled_and_not_overrun_when_long_turns_follow_short_ones(seconds):
+    now = 0.0
+    turns = Turns(clock=lambda: now)
+
+    async def call() -> None:
+        nonlocal now
+        now += 0.0001
+        await pause()
+        now += seconds
+
+    calls = [turns.run(Work(turns.account("greedy")), call()) for _ in range(200)]
+    done = asyncio.gather(*map(wrap, calls))
+    longest = 0.0
+    while not done.done():
+        started = now
+        await asyncio.sleep(0)
+        longest = max(longest, now - started)
+    assert BATCH_SECONDS - seconds <= longest <= BATCH_SECONDS + ROUND_SECONDS + 2 * seconds
 
 
 async def wrap(call):

@@ -19,12 +19,15 @@ import math
 import types
 from collections.abc import Callable, Coroutine, Generator, Hashable
 from dataclasses import dataclass
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, TypeAlias, TypeVar
 
 T = TypeVar("T")
 
 ROUND_SECONDS = 0.003
 """What calls may use before timers, peers and the disk have their say again."""
+
+BATCH_SECONDS = 0.02
+"""The same while no modest user calls: the writes of a round share a frame and an fsync."""
 
 HALF_LIFE_SECONDS = 2.0
 """After this time half of what a caller has used is forgotten."""
@@ -42,6 +45,10 @@ GREEDY_SECONDS = 2.0
 GREEDY_SHARE = 1 / 3
 FAVOUR_SECONDS = 0.1
 """What greedy callers get of the loop together, for so long after a modest user's turn."""
+
+ANONYMOUS_WEIGHT = 4
+"""How many times a turn without a login counts. Most of what a flood costs is outside of turns:
+accepting, parsing HTTP, and discarding the rest of each rejected request."""
 
 _SHORTEST = 0.00005
 """What a turn counts for at least when turns are given out."""
@@ -64,8 +71,8 @@ class Account:
     def used_at(self, now: float) -> float:
         return float(self.used * 0.5 ** ((now - self.at) / HALF_LIFE_SECONDS))
 
-    def add(self, seconds: float, now: float) -> None:
-        self.used = self.used_at(now) + seconds
+    def add(self, seconds: float, now: float, weight: int = 1) -> None:
+        self.used = self.used_at(now) + weight * seconds
         self.at = now
         self.turn += (seconds - self.turn) / 4
 
@@ -80,11 +87,31 @@ class Work:
     is_authenticated: bool = False
 
 
-class _Waiting(NamedTuple):
-    rank: float
-    number: int
-    turn: asyncio.Future[None]
-    account: Account
+_Waiting: TypeAlias = tuple[float, int, asyncio.Future[None], Account]
+"""Rank, number of arrival, what wakes the call, and who pays."""
+
+
+class _Queue:
+    """Calls that wait for a turn.
+
+    Attributes:
+        left: seconds that those who were woken last may still use.
+    """
+
+    def __init__(self) -> None:
+        self.waiting: list[_Waiting] = []
+        self.left = 0.0
+
+    def wake(self, seconds: float) -> float:
+        """Wake as many as will probably fill this time; returns the rest of it."""
+        self.left = seconds
+        while self.waiting and seconds > 0:
+            _, _, turn, account = heapq.heappop(self.waiting)
+            account.waiting -= 1
+            if not turn.done():
+                turn.set_result(None)
+                seconds -= max(account.turn, _SHORTEST)
+        return seconds
 
 
 class Turns:
@@ -93,8 +120,7 @@ class Turns:
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
         self._accounts: dict[Hashable, Account] = {}
-        self._modest: list[_Waiting] = []
-        self._greedy: list[_Waiting] = []
+        self._modest, self._greedy = _Queue(), _Queue()
         self._favour_until = self._rest_until = -math.inf
         self._rest: asyncio.TimerHandle | None = None
         self._number = 0
@@ -120,10 +146,10 @@ class Turns:
         """Await ``call``, each of whose turns waits until it is due and is paid by ``work``."""
         error: BaseException | None = None
         while True:
-            account, started = work.account, self._clock()
+            account, started, queue = work.account, self._clock(), None
             if self._must_wait(account, started):
                 try:
-                    yield from self._wait(account, started)
+                    queue = yield from self._wait(account, started)
                 except BaseException as cancelled:  # noqa: BLE001  # it is the call's to handle
                     error = cancelled
                 started = self._clock()
@@ -133,7 +159,9 @@ class Turns:
                 result: T = stop.value
                 return result
             finally:
-                self._pay(work, account, started)
+                seconds = self._pay(work, account, started)
+                if queue is not None:
+                    queue.left -= seconds
             error = None
             try:
                 yield awaited
@@ -147,77 +175,76 @@ class Turns:
             await self._wait(account, now)
 
     def _must_wait(self, account: Account, now: float) -> bool:
-        if self._modest or self._spent >= ROUND_SECONDS:
+        if self._modest.waiting or self._spent >= ROUND_SECONDS:
             return True
-        return (bool(self._greedy) or now < self._rest_until) and account.is_greedy(now)
+        return (bool(self._greedy.waiting) or now < self._rest_until) and account.is_greedy(now)
 
-    def _pay(self, work: Work, account: Account, started: float) -> None:
+    def _pay(self, work: Work, account: Account, started: float) -> float:
         """Charge a turn to the ``account`` that got it, and to the user who logged in during it."""
         now = self._clock()
         seconds = now - started
         work.seconds += seconds
-        account.add(seconds, now)
+        weight = 1 if work.is_authenticated else ANONYMOUS_WEIGHT
+        account.add(seconds, now, weight)
         if work.account is not account:
             work.account.add(seconds, now)
         if work.seconds > LONG_CALL_SECONDS:
             work.account.greedy_until = now + GREEDY_SECONDS
         if work.account.is_greedy(now):
-            rested = max(self._rest_until, started) + seconds / GREEDY_SHARE
+            rested = max(self._rest_until, started) + weight * seconds / GREEDY_SHARE
             self._rest_until = min(rested, self._favour_until)
         elif work.is_authenticated:
             self._favour_until = now + FAVOUR_SECONDS
         self._spent += seconds
         self._end_round()
+        return seconds
 
     def _end_round(self) -> None:
         if not self._round_ends:
             self._round_ends = True
             asyncio.get_running_loop().call_soon(self._next_round)
 
-    def _wait(self, account: Account, now: float) -> asyncio.Future[None]:
-        """The next turn of this caller."""
-        turn: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._number += 1
-        account.waiting += 1
-        if account.waiting >= BACKLOG:
+    @types.coroutine
+    def _wait(self, account: Account, now: float) -> Generator[Any, Any, _Queue]:
+        """Wait for the next turn of this caller; returns the queue whose time it uses."""
+        self._number = number = self._number + 1
+        if account.waiting + 1 >= BACKLOG:
             account.greedy_until = now + GREEDY_SECONDS
         # All that was used fades at the same pace, so that this order holds while they wait.
         rank = math.log2(max(account.used_at(now), _SHORTEST)) + now / HALF_LIFE_SECONDS
         queue = self._greedy if account.is_greedy(now) else self._modest
-        heapq.heappush(queue, _Waiting(rank, self._number, turn, account))
-        self._end_round()
-        return turn
+        while True:
+            turn: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+            account.waiting += 1
+            heapq.heappush(queue.waiting, (rank, number, turn, account))
+            self._end_round()
+            yield from turn
+            # A caller can make long turns follow short ones: then too many were woken.
+            if queue.left > 0:
+                return queue
 
     def _next_round(self) -> None:
         """Runs once in a round of the loop, after the turns that the last one gave out."""
         self._round_ends = False
         self._spent = 0.0
-        left = _give_turns(self._modest, ROUND_SECONDS)
-        if self._modest:
+        left = self._modest.wake(ROUND_SECONDS)
+        if self._modest.waiting:
             self._end_round()
-        if not self._greedy or self._rest is not None:
+        if not self._greedy.waiting or self._rest is not None:
             return
-        if (rest := self._rest_until - self._clock()) > 0:
+        now = self._clock()
+        if (rest := self._rest_until - now) > 0:
             self._rest = asyncio.get_running_loop().call_later(rest, self._end_rest)
-        else:
-            _give_turns(self._greedy, max(left, _SHORTEST))  # at least one: nobody starves
-            self._end_round()
+            return
+        if now >= self._favour_until:
+            left += BATCH_SECONDS - ROUND_SECONDS
+        self._greedy.wake(max(left, _SHORTEST))  # at least one: nobody starves
+        self._end_round()
 
     def _end_rest(self) -> None:
         self._rest, self._rest_until = None, -math.inf
-        _give_turns(self._greedy, ROUND_SECONDS)  # now, before another turn starts the next rest
+        self._greedy.wake(ROUND_SECONDS)  # now, before another turn starts the next rest
         self._end_round()
-
-
-def _give_turns(queue: list[_Waiting], seconds: float) -> float:
-    """Let the first of a queue go on, as many as fill this time; returns what is left of it."""
-    while queue and seconds > 0:
-        waiting = heapq.heappop(queue)
-        waiting.account.waiting -= 1
-        if not waiting.turn.done():
-            waiting.turn.set_result(None)
-            seconds -= max(waiting.account.turn, _SHORTEST)
-    return seconds
 
 
 async def pause() -> None:
