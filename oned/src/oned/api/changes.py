@@ -9,9 +9,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
 from functools import partial
 from typing import Any, Concatenate, ParamSpec, TypeVar
+
+from msgspec import Struct
 
 from oned.agent.protocol import Query, Result
 from oned.api import templates
@@ -40,8 +41,7 @@ ROUNDS_MAX = 100
 """How often a call is decided before it is refused as busy."""
 
 
-@dataclass(frozen=True, slots=True)
-class Decision:
+class Decision(Struct, frozen=True):
     """What a call comes to.
 
     Attributes:
@@ -131,7 +131,7 @@ class Changes:
                     replies[decision.key] = await self.ask(decision.target, decision.query)
                 elif isinstance(decision, Bulky):
                     await hold.admit(decision.size)
-                elif (size := decision.size) > hold.size:
+                elif not hold.try_room(size := decision.size):
                     del decision  # who waits holds no more than the call itself
                     await hold.make_room(size)
                 else:

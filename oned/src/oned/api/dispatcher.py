@@ -8,9 +8,10 @@ ours: it is never called a failure.
 from __future__ import annotations
 
 import asyncio
-from typing import Any, NamedTuple
+from typing import Any
 
 import structlog
+from msgspec import Struct
 
 from oned.api import listings
 from oned.api.answers import LongAnswer, LongAnswers, is_short
@@ -64,7 +65,7 @@ _DEBUG_LEVEL = 3
 _log = structlog.get_logger()
 
 
-class Envelope(NamedTuple):
+class Envelope(Struct, frozen=True):
     """What came beside the call.
 
     Attributes:

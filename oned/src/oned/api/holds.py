@@ -38,6 +38,14 @@ class Room:
         self._all = Budget(LARGE_CHANGES, LARGE_CHANGES_EACH)
         self._in_flight = Budget(IN_FLIGHT, IN_FLIGHT)
 
+    def try_take(self, uid: int, size: int) -> bool:
+        """Take room if it is free now."""
+        if not self._all.try_take(uid, size):
+            return False
+        if not (is_free := self._in_flight.try_take(uid, size)):
+            self._all.give(uid, size)
+        return is_free
+
     async def take(self, uid: int, size: int) -> None:
         """Wait for room; give it back with ``give``.
 
@@ -96,6 +104,14 @@ class Hold:
         self._leave_row()
         await self._pending.turn(row)
         self.row = row
+
+    def try_room(self, size: int) -> bool:
+        """Whether a change may have so many characters without waiting, and being decided again."""
+        if size > self.size:
+            self._give_room()
+            if self._room.try_take(self._uid, size):
+                self.size = size
+        return size <= self.size
 
     async def make_room(self, size: int) -> None:
         """Return once a change may have so many characters. The row is not held meanwhile.

@@ -6,8 +6,9 @@ and groups. Group oneadmin has all of them, and is stopped by locks alone.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from typing import NamedTuple
+
+from msgspec import Struct
 
 from oned.state import delegation
 from oned.state.acl import IN_CLUSTERS, ObjectType
@@ -20,8 +21,7 @@ from oned.state.rules import Rules
 _IDS_IN_STATEMENT_MAX = 20_000
 
 
-@dataclass(frozen=True, slots=True)
-class AccessCheck:
+class AccessCheck(Struct, frozen=True):
     """A right that a call needs, on an object or (``oid`` -1) on a type.
 
     Attributes:
@@ -33,7 +33,7 @@ class AccessCheck:
     oid: int = -1
     uid: int = -1
     gid: int = -1
-    permissions: Permissions = field(default=Permissions(0))
+    permissions: Permissions = Permissions(0)
     blocked: bool = False
     target: PoolObject | Header | None = None
 

@@ -72,7 +72,7 @@ class Configuration:
 
     @property
     def voters(self) -> frozenset[ServerId]:
-        return frozenset(m.server_id for m in self.members if m.voter)
+        return frozenset([m.server_id for m in self.members if m.voter])
 
     def with_member(self, member: Member) -> Configuration:
         """This configuration with ``member`` added, or put in place of the one with its id."""

@@ -10,7 +10,8 @@ and no part of these calls reaches a server that would not understand it.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
+from functools import lru_cache
 
 from oned.constants import LEVEL
 from oned.state import attributes
@@ -45,7 +46,8 @@ def supports(latest: int) -> tuple[str, ...]:
     return (f"level-{latest}",) if latest > FIRST else ()
 
 
-def supported(names: Iterable[str]) -> int:
+@lru_cache(maxsize=16)  # asked for every message
+def supported(names: tuple[str, ...]) -> int:
     """The level that a server knows, by its greeting."""
     found = (_SUPPORTED.fullmatch(name) for name in names)
     return max((int(match[1]) for match in found if match), default=FIRST)

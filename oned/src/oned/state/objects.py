@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import ClassVar, Self
 
 from oned.state import rows
@@ -28,7 +29,7 @@ _COLUMNS = ("name", "body", "uid", "gid", "owner_u", "group_u", "other_u")
 _HEADER = ("oid", "uid", "gid", "owner_u", "group_u", "other_u")
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Kind:
     """What is fixed about a resource.
 
@@ -69,7 +70,7 @@ class Kind:
         """How messages name it (``objname``)."""
         return self.called or self.root.lower()
 
-    @property
+    @cached_property
     def table(self) -> str:
         return self.stored_in or f"{self.root.lower()}_pool"
 
@@ -81,7 +82,7 @@ class Kind:
     def pool_root(self) -> str:
         return f"{self.root}_POOL"
 
-    @property
+    @cached_property
     def columns(self) -> tuple[str, ...]:
         """Those beside the columns that every table has."""
         return tuple(element.name for element in self.elements if element.is_column)
@@ -148,7 +149,9 @@ class PoolObject:
         """The object in a body; a ``ValueError`` or ``KeyError`` when it is none."""
         body, kind = Body(text), cls.KIND
         values = {each.name: each.read(body) for each in kind.elements if each.name}
-        return cls(**values, **{name: values[other] for name, other in kind.same})
+        for name, other in kind.same:
+            values[name] = values[other]
+        return cls(**values)
 
     def _columns(self) -> tuple[Value, ...]:
         mode = self.permissions.mode

@@ -10,7 +10,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from functools import cache
-from typing import NamedTuple, TypeAlias
+from typing import TypeAlias
+
+from msgspec import Struct
 
 from oned.state.entry import Row, Statement, Value
 
@@ -18,7 +20,7 @@ IDENTIFYING = frozenset({"oid", "name", "user_oid", "group_oid"})
 """Columns whose value stands for a row, or for there being none."""
 
 
-class Key(NamedTuple):
+class Key(Struct, frozen=True):
     """What a decision can rest on, or a change can touch: a row by one of its columns.
 
     Without a column it is the table as a whole.

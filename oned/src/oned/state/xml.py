@@ -118,7 +118,7 @@ def _attributes(element: etree._Element) -> list[Attribute]:
     attributes = []
     for child in element:
         value = (
-            Vector([(str(item.tag), item.text or "") for item in child])
+            Vector.stored({str(item.tag): item.text or "" for item in child})
             if len(child)
             else child.text or ""
         )

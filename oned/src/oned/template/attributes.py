@@ -49,6 +49,13 @@ class Vector(Mapping[str, str]):
             self._values.setdefault(normal_item_name(name), value)
         self._lines = dict(lines or {})
 
+    @classmethod
+    def stored(cls, values: dict[str, str]) -> Vector:
+        """The vector with items that were checked when they were stored."""
+        vector = cls.__new__(cls)
+        vector._values, vector._lines = values, {}  # noqa: SLF001 - its own class
+        return vector
+
     def __getitem__(self, name: str) -> str:
         return self._values[name.upper()]
 

@@ -55,7 +55,7 @@ class Template:
         """The template with attributes that were checked when they were stored."""
         template = cls()
         for attribute in attributes:
-            template._append(*attribute)
+            template._attributes.setdefault(attribute.name, []).append(attribute)
         return template
 
     def __eq__(self, other: object) -> bool:
@@ -170,7 +170,7 @@ class Template:
         """One line of XML: names alphabetical, values of one name in order, each in CDATA."""
         parts = [f"<{root}>"]
         for name in sorted(self._attributes):
-            parts.extend(element(name, value) for value in self.values(name))
+            parts += [element(name, each.value) for each in self._attributes[name]]
         parts.append(f"</{root}>")
         return "".join(parts)
 

@@ -20,7 +20,7 @@ def element(name: str, value: Value) -> str:
     """One attribute as XML, values in CDATA, items of a vector in alphabetical order."""
     if isinstance(value, str):
         return f"<{name}><![CDATA[{value}]]></{name}>"
-    inner = "".join(f"<{key}><![CDATA[{value[key]}]]></{key}>" for key in sorted(value))
+    inner = "".join([f"<{key}><![CDATA[{value[key]}]]></{key}>" for key in sorted(value)])
     return f"<{name}>{inner}</{name}>"
 
 

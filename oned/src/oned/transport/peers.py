@@ -202,8 +202,10 @@ class Peers:
 
         An older one may belong to a machine that is gone, which only a missed ping tells.
         """
-        links = [link for link in self._links.get(name, ()) if link.hello is not None]
-        return links[-1] if links else None
+        for link in reversed(self._links.get(name, ())):
+            if link.hello is not None:
+                return link
+        return None
 
     def greeted(self) -> list[Link]:
         """All connections on which a peer has greeted."""
