@@ -9,7 +9,7 @@ import sys
 
 from proof.mutants import table
 from proof.mutants.catalogue import MUTANTS, named
-from proof.mutants.mutant import ZONE, mutated_sources
+from proof.mutants.mutant import mutated_sources
 from proof.mutants.runner import SEEDS, run
 from proof.table import current_commit
 
@@ -36,7 +36,7 @@ def main() -> int:
     except KeyError as error:
         parser.error(f"no such mutant: {error.args[0]}; --list tells them")
     if given.cloud:
-        mutants = tuple(mutant for mutant in mutants if mutant.runs != ZONE)
+        mutants = tuple(mutant for mutant in mutants if mutant.is_of_vms)
     for mutant in mutants:
         mutated_sources(mutant)  # one that does not apply must not pass for one that is found
     commit = current_commit()

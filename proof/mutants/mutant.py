@@ -34,7 +34,8 @@ class Mutant:
         edits: all are made together.
         defect: the defect of OpenNebula's Raft that it is, ``N1`` to ``N17``; or empty.
         runs: where it must be found: in the seeds of ``ZONE`` or ``CLOUD``, or in a part of the
-            sweep, such as ``resume`` (no fault) or ``resume/leader-killed``, which is one seed.
+            sweep, such as ``resume`` (no fault) or ``resume/leader-killed``, which is one seed;
+            or in a test, ``FILE::NAME``.
         rule: the only rule of VMs that is checked, where a stricter one would always come first.
     """
 
@@ -44,6 +45,14 @@ class Mutant:
     defect: str = ""
     runs: str = ZONE
     rule: str = ""
+
+    @property
+    def is_of_vms(self) -> bool:
+        return self.runs != ZONE and not is_test(self.runs)
+
+
+def is_test(runs: str) -> bool:
+    return "::" in runs
 
 
 @lru_cache(maxsize=1)

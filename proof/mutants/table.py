@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from proof.mutants.catalogue import named
-from proof.mutants.mutant import ZONE
 from proof.mutants.runner import Report
 from proof.table import DEVELOPMENT, today, write_between_marks
 
@@ -19,7 +18,7 @@ def write(commit: str, report: Report) -> None:
     for trial in report.trials:
         mutant, found = named(trial.name), trial.rule or "**not found**"
         page, column, value = "mutants-vms.md", "sought in", mutant.runs
-        if mutant.runs == ZONE:
+        if not mutant.is_of_vms:
             page, column, value = "mutants.md", "defect", mutant.defect
         pages.setdefault(page, [HEAD.format(column)]).append(
             f"| {mutant.name} | {value} | {mutant.breaks} | {found} | {trial.seeds} |"

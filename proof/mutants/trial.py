@@ -8,9 +8,10 @@ from __future__ import annotations
 import argparse
 import json
 import sys
+from contextlib import redirect_stdout
 
 from proof.mutants import catalogue, hook
-from proof.mutants.mutant import CLOUD, ZONE, Mutant
+from proof.mutants.mutant import CLOUD, ZONE, Mutant, is_test
 
 CONTROL = "control"
 """In place of a mutant's name: the source as it is shipped."""
@@ -39,17 +40,26 @@ def _judged(runs: str, seed: int) -> tuple[str, str]:
     return ("", "") if violation is None else (violation.rule, violation.text)
 
 
+def _tested(test: str) -> tuple[str, str]:
+    """The same for a test, whose name is the rule."""
+    import pytest  # noqa: PLC0415 (most trials do without)
+
+    with redirect_stdout(sys.stderr):
+        code = pytest.main([test, "-p", "no:cacheprovider", "--capture=no"])
+    return (test.partition("::")[2], repr(code)) if code else ("", "")
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m proof.mutants.trial", description=__doc__)
     parser.add_argument("name", help=f"a mutant, or {CONTROL}")
     parser.add_argument("first", type=int)
     parser.add_argument("end", type=int, help="the seed after the last one")
-    parser.add_argument("runs", help=f"{ZONE}, {CLOUD}, or OPERATION[/FAULT] of the sweep")
+    parser.add_argument("runs", help=f"{ZONE}, {CLOUD}, OPERATION[/FAULT] of the sweep, or a test")
     given = parser.parse_args()
     if given.name != CONTROL:
         _install(catalogue.named(given.name))
     for seed in range(given.first, given.end):
-        rule, text = _judged(given.runs, seed)
+        rule, text = _tested(given.runs) if is_test(given.runs) else _judged(given.runs, seed)
         print(json.dumps({"seed": seed, "rule": rule, "text": text}), flush=True)
         if rule:
             return 1

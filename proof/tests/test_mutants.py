@@ -74,7 +74,9 @@ def test_there_are_enough_mutants_and_all_have_a_name_of_their_own() -> None:
 
 
 def test_every_mutant_is_sought_in_runs_that_exist() -> None:
-    assert {mutant.runs for mutant in MUTANTS} <= {ZONE, CLOUD, *OPERATIONS, *SERIES}
+    for runs in {mutant.runs for mutant in MUTANTS} - {ZONE, CLOUD, *OPERATIONS, *SERIES}:
+        file, name = runs.split("::")
+        assert f"def {name}(" in (ROOT / file).read_text()
 
 
 def test_no_two_mutants_are_the_same_fault() -> None:

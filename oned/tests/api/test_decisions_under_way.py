@@ -5,7 +5,7 @@ import asyncio
 import pyone
 import pytest
 
-from oned.api import changes
+from oned.api import changes, holds
 from oned.api.pending import Pending
 from oned.errors import Busy
 from oned.state.rows import Key
@@ -18,14 +18,11 @@ class Disk:
 
     def __init__(self, database, monkeypatch) -> None:
         self.works = asyncio.Event()
-        self._propose, self._turn = database.propose, Pending.turn
+        self._propose = database.propose
         self._changes, self._waiting = asyncio.Semaphore(0), asyncio.Semaphore(0)
         database.propose = self
-
-        def turn(pending, key):
-            return self._wait(pending, key)
-
-        monkeypatch.setattr(Pending, "turn", turn)
+        monkeypatch.setattr(Pending, "turn", self._counted(Pending.turn))
+        monkeypatch.setattr(holds.Room, "take", self._counted(holds.Room.take))
 
     def __call__(self, change, *, term, configuration=None):
         self._changes.release()
@@ -35,9 +32,12 @@ class Disk:
         await self.works.wait()
         await self._propose(change, term=term, configuration=configuration)
 
-    async def _wait(self, pending: Pending, key: Key) -> None:
-        self._waiting.release()
-        await self._turn(pending, key)
+    def _counted(self, wait):
+        def counted(*arguments):
+            self._waiting.release()
+            return wait(*arguments)
+
+        return counted
 
     async def one_after_the_other(self, first, second) -> list:
         """What becomes of two calls, the second of which waits for the change of the first."""
@@ -46,6 +46,7 @@ class Disk:
             await self._changes.acquire()
             calls.append(asyncio.create_task(second))
             await self._waiting.acquire()
+            assert self._changes.locked(), "both are in flight"
             self.works.set()
             return await asyncio.gather(*calls, return_exceptions=True)
 
@@ -102,6 +103,15 @@ async def test_a_name_is_taken_once(one, database, disk):
     assert await one("group.allocate", "other") == 101
 
 
+async def test_a_rename_waits_for_a_name_that_it_did_not_find(one, disk):
+    other = await one("cluster.allocate", "other")
+    made, refused = await disk().one_after_the_other(
+        one("cluster.allocate", "lab"), one("cluster.rename", other, "lab")
+    )
+    assert str(made) in str(refused)
+    assert (await one("cluster.info", other)).NAME == "other"
+
+
 async def test_a_name_is_free_once_its_owner_is_gone(one, disk):
     lab = await one("group.allocate", "lab")
     _, made = await disk().one_after_the_other(
@@ -130,6 +140,18 @@ async def test_a_call_is_not_decided_for_ever(one, disk, monkeypatch):
         one("document.rename", number, "b"), one("document.rename", number, "c")
     )
     assert "too many changes are in flight" in str(refused)
+
+
+async def test_a_large_change_is_decided_once_if_there_is_room(one, monkeypatch):
+    monkeypatch.setattr(changes, "ROUNDS_MAX", 1)
+    for number in range(4):  # more than may be in flight: each has given its room back
+        assert await one("document.allocate", f'A="{"x" * (holds.IN_FLIGHT // 3)}"', 7) == number
+
+
+async def test_bytes_in_flight_are_bounded(one, disk):
+    large = f'A="{"x" * (holds.IN_FLIGHT * 2 // 3)}"'
+    calls = [one("document.allocate", large, 7) for _ in range(2)]
+    assert await disk().one_after_the_other(*calls) == [0, 1]
 
 
 def change() -> asyncio.Future:

@@ -34,6 +34,8 @@ APPLYING = "oned.storage.applying"
 RECORDS = "oned.storage.records"
 SNAPSHOT = "oned.storage.snapshot"
 CHANGES = "oned.api.changes"
+FACTS = "oned.api.facts"
+HOLDS = "oned.api.holds"
 FORWARDING = "oned.api.forwarding"
 SERVER_STATE = "oned.storage.server_state"
 

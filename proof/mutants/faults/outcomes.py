@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from proof.mutants.faults import CHANGES, FORWARDING, NODE, PENDING_PROPOSALS, ROLE_CHANGES
+from proof.mutants.faults import FORWARDING, NODE, PENDING_PROPOSALS, ROLE_CHANGES
 from proof.mutants.mutant import Edit, Mutant
 
 MUTANTS = (
@@ -131,29 +131,6 @@ MUTANTS = (
                 NODE,
                 "if not core.is_leading or core.term != term:",
                 "if not core.is_leading:",
-            ),
-        ),
-    ),
-    Mutant(
-        "decision-beside-a-change",
-        "No decision rests on a row that is about to change.",
-        (
-            Edit(
-                CHANGES,
-                "        changing = partial(self._pending.first, mine=hold.row)\n",
-                "        changing = lambda keys: None\n",
-            ),
-        ),
-    ),
-    Mutant(
-        "decision-that-waits",
-        "What was read is still true when the change is queued.",
-        (
-            Edit(
-                CHANGES,
-                "            change = self._propose(decision)\n",
-                "            await asyncio.sleep(0.01)\n"
-                "            change = self._propose(decision)\n",
             ),
         ),
     ),
