@@ -9,6 +9,7 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -16,7 +17,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from statistics import median
 
-from benchmarks import history
+from benchmarks import history, processes
 from benchmarks.processes import BenchmarkError
 from benchmarks.run import WORKLOADS, say
 from benchmarks.tables import Table
@@ -85,6 +86,8 @@ def main() -> int:
     old, new = [], []
     with tempfile.TemporaryDirectory(prefix="oned-earlier-") as folder:
         history.extract(asked.commit, Path(folder))
+        # Earlier ones restart a killed server while its last thread still holds the port.
+        shutil.copy(processes.__file__, Path(folder, "benchmarks"))
         for number in range(1, asked.runs + 1):
             say(f"run {number} of {asked.runs}")
             old.append(measure(Path(folder), asked.only))
