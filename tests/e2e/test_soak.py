@@ -107,8 +107,10 @@ def test_no_acknowledged_write_is_lost(namespace: str, request: pytest.FixtureRe
             writer.longest_gap = 0.0
         writer.assert_nothing_lost()
     assert_databases_equal(zone)
+    elections = zone.server_status(zone.leader())["term"] - 1
     lab.step(
         f"soak: {steps} steps of seed {seed} {dict(taking.taken)}, {len(writer.acknowledged)} "
-        f"acknowledged writes, none lost, databases equal, longest pause {max(gaps):.2f} s"
+        f"acknowledged writes, none lost, databases equal, longest pause {max(gaps):.2f} s, "
+        f"{elections} elections"
     )
     assert max(gaps) <= timeouts.FAILOVER
