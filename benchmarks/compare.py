@@ -17,7 +17,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from statistics import median
 
-from benchmarks import history, processes
+from benchmarks import history, processes, together
 from benchmarks.processes import BenchmarkError
 from benchmarks.run import WORKLOADS, say
 from benchmarks.tables import Table
@@ -54,6 +54,18 @@ def measure(checkout: Path, workloads: Sequence[str]) -> Values:
     return values
 
 
+def in_turns(earlier: Path, runs: int, only: Sequence[str]) -> tuple[list[Values], list[Values]]:
+    """Runs of the code in a folder, and of this code."""
+    # Earlier commits restart a killed server while its last thread still holds the port.
+    shutil.copy(processes.__file__, earlier / "benchmarks")
+    old, new = [], []
+    for number in range(1, runs + 1):
+        say(f"run {number} of {runs}")
+        old.append(measure(earlier, only))
+        new.append(measure(history.ROOT, only))
+    return old, new
+
+
 def judge(old: Sequence[Values], new: Sequence[Values]) -> tuple[Table, list[str]]:
     """The table, and the names of the values that are worse."""
     table = Table(f"Median and range of {len(new)} runs", ("value", "old", "new", "new / old", ""))
@@ -81,17 +93,16 @@ def main() -> int:
     parser.add_argument("commit", help="the earlier one")
     parser.add_argument("--runs", type=int, default=5, help="of each side: %(default)s")
     measured = [name for name in WORKLOADS if name != "profile"]
-    parser.add_argument("--only", nargs="+", choices=measured, default=measured)
+    how = parser.add_mutually_exclusive_group()
+    how.add_argument("--only", nargs="+", choices=measured, default=measured)
+    how.add_argument("--together", action="store_true", help="both at once, for a noisy machine")
     asked = parser.parse_args()
-    old, new = [], []
     with tempfile.TemporaryDirectory(prefix="oned-earlier-") as folder:
         history.extract(asked.commit, Path(folder))
-        # Earlier ones restart a killed server while its last thread still holds the port.
-        shutil.copy(processes.__file__, Path(folder, "benchmarks"))
-        for number in range(1, asked.runs + 1):
-            say(f"run {number} of {asked.runs}")
-            old.append(measure(Path(folder), asked.only))
-            new.append(measure(history.ROOT, asked.only))
+        if asked.together:
+            old, new = together.run(Path(folder), asked.runs)
+        else:
+            old, new = in_turns(Path(folder), asked.runs, asked.only)
     table, worse = judge(old, new)
     print(f"{table}\n\nworse than {asked.commit}: {', '.join(worse) or 'nothing'}")
     return 1 if worse else 0
