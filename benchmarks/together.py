@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from itertools import product
@@ -28,11 +28,11 @@ LOADS: dict[str, Callable[[Oned], Load]] = {
 }
 
 
-def run(earlier: Path, runs: int) -> tuple[list[Values], list[Values]]:
+def run(earlier: Path, runs: int) -> tuple[Sequence[Values], Sequence[Values]]:
     """Calls a second of the code in a folder, and of this code."""
     machine.pin(1)
-    old: list[Values] = [{} for _ in range(runs)]
-    new: list[Values] = [{} for _ in range(runs)]
+    old: list[dict[str, float]] = [{} for _ in range(runs)]
+    new: list[dict[str, float]] = [{} for _ in range(runs)]
     zones = Oned(), Oned()
     with ExitStack() as stack, ThreadPoolExecutor() as pool:
         for zone, checkout in zip(zones, (earlier, history.ROOT), strict=True):
