@@ -8,7 +8,7 @@ which takes no await, and leaves it to the next unless it changes the row, too.
 from __future__ import annotations
 
 import asyncio
-from collections import defaultdict, deque
+from collections import deque
 from collections.abc import Collection
 from dataclasses import dataclass, field
 
@@ -36,7 +36,7 @@ class Pending:
     """The rows that changes in flight touch."""
 
     def __init__(self, waiting_max: int = WAITING_MAX) -> None:
-        self._touched: dict[Key, _Touched] = defaultdict(_Touched)
+        self._touched: dict[Key, _Touched] = {}
         self._waiting_max = waiting_max
         self._waiting = 0
 
@@ -52,6 +52,8 @@ class Pending:
     def touch(self, keys: Collection[Key], change: asyncio.Future[None]) -> None:
         """Remember what a change touches until it has an outcome, even if the call is cancelled."""
         for key in keys:
+            if key not in self._touched:
+                self._touched[key] = _Touched()
             self._touched[key].count += 1
         change.add_done_callback(lambda _: self._release(keys, change))
 

@@ -46,17 +46,17 @@ class Report:
         """See ``oned.api.ports.ReplicatedDatabase.status``."""
         core = self._replica.core
         return RaftStatus(
-            core.server_id,  # keywords take twice as long, and a write asks three times
-            core.role,
-            core.term,
-            core.voted_for,
-            core.leader_id,
-            core.commit,
-            core.applied,
-            core.log.last_index,
-            core.log.last_term,
-            core.serving and self._status.database == "ok",
-            core.configuration,
+            server_id=core.server_id,
+            role=core.role,
+            term=core.term,
+            voted_for=core.voted_for,
+            leader_id=core.leader_id,
+            commit_index=core.commit,
+            applied_index=core.applied,
+            last_index=core.log.last_index,
+            last_term=core.log.last_term,
+            serving=core.serving and self._status.database == "ok",
+            configuration=core.configuration,
         )
 
     def of_troubles(self) -> Iterator[str]:

@@ -55,7 +55,7 @@ class Template:
         """The template with attributes that were checked when they were stored."""
         template = cls()
         for attribute in attributes:
-            template._attributes.setdefault(attribute.name, []).append(attribute)
+            template._append(*attribute)
         return template
 
     def __eq__(self, other: object) -> bool:
