@@ -157,6 +157,7 @@ def forced_bootstrap_change(
     *,
     now: int,
     oneadmin: tuple[str, str] | None = None,
+    endpoint: str | None = None,
     token: Callable[[int], str] = SYSTEM.token,
 ) -> Change:
     """The change that leaves ``server`` as the only one of a zone; None for a solo server.
@@ -169,12 +170,15 @@ def forced_bootstrap_change(
         server: its id counts as given.
         now: seconds since the epoch.
         oneadmin: name and password of the administrator from now on; as they are if None.
+        endpoint: the zone's from now on; as it is if None.
         token: makes secrets; see ``Sources``.
     """
     zone = Zone.load(reader, LOCAL_ZONE)
     if zone is None:
         raise StorageError("there is no zone in it")
     zone.servers = {}
+    if endpoint is not None:
+        zone.template.set("ENDPOINT", endpoint)
     statements = [
         history.rebuilt(reader, now, token),
         *recognition.renewed(recognition.read(reader), token(recognition.KEY_BYTES)),

@@ -8,9 +8,7 @@ again, and nothing is lost by that: databases that make way are kept under anoth
 
 from __future__ import annotations
 
-import contextlib
 import shutil
-import sqlite3
 import tempfile
 import time
 import uuid
@@ -18,6 +16,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import msgspec
 
@@ -28,6 +27,7 @@ from oned.endpoint import located
 from oned.errors import ConfigError, StorageError
 from oned.raft.types import Configuration, Member, ServerId
 from oned.storage import backup, locations
+from oned.storage.inspection import read_only
 from oned.storage.store import Store
 
 NOTE = "founding"
@@ -143,16 +143,11 @@ def held(database: Path) -> Held | None:
     """
     if not database.exists():
         return None
-    try:
-        with contextlib.closing(
-            sqlite3.connect(f"file:{database}?mode=rw", uri=True)
-        ) as connection:
-            rows = dict(connection.execute("SELECT name, value FROM raft_state").fetchall())
-            last = connection.execute(
-                "SELECT term, log_index FROM logdb ORDER BY log_index DESC LIMIT 1"
-            ).fetchone()
-    except sqlite3.Error as error:
-        raise StorageError(f"the database {database} cannot be read: {error}") from error
+    with read_only(database) as connection:
+        rows = dict(connection.execute("SELECT name, value FROM raft_state").fetchall())
+        last = connection.execute(
+            "SELECT term, log_index FROM logdb ORDER BY log_index DESC LIMIT 1"
+        ).fetchone()
     if rows.get("initialised") != "1":
         return None
     term, index = last or (rows["base_term"], rows["base_index"])
@@ -195,9 +190,14 @@ def rebuild(
     server = member(store, environment, known if wanted == "AUTO" else ServerId(wanted))
     # Servers that were left out have a vote of the former disk in their log.
     server = replace(server, disk=str(uuid.uuid4()))
+    zone_uuid = pki.identity(certificate).zone_uuid
+    # With the endpoint in the backup, FireEdge beside a copy would call the original zone.
+    is_copy = zone_uuid != store.state.zone_uuid
+    is_stated = urlsplit(environment.zone_endpoint).hostname != "localhost"
+    endpoint = environment.zone_endpoint if is_copy and is_stated else None
     store.force_bootstrap(
-        forced_bootstrap_change(store, server, now=now, oneadmin=oneadmin),
-        zone_uuid=pki.identity(certificate).zone_uuid,
+        forced_bootstrap_change(store, server, now=now, oneadmin=oneadmin, endpoint=endpoint),
+        zone_uuid=zone_uuid,
         server_id=server.server_id,
         configuration=Configuration((server,)),
     )

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import contextlib
 import socket
-import sqlite3
 from dataclasses import replace
 from pathlib import Path
 from typing import Literal, NamedTuple, Self
@@ -24,7 +23,7 @@ from oned.errors import (
 from oned.raft.types import Configuration, ServerId
 from oned.state.zones import LOCAL_ZONE, Zone
 from oned.storage import backends, durability_note, server_state
-from oned.storage.engine import DriverError, translated
+from oned.storage.inspection import has_table, read_only
 from oned.storage.server_state import ServerState
 from oned.storage.store import Store
 
@@ -182,28 +181,20 @@ def damaged(path: Path, error: Exception) -> StorageError:
 def read(path: Path) -> Owner | None:
     """Whose database stands there; None when it holds no zone. A server may use it meanwhile.
 
-    Read-only: closing a writable connection would move the write-ahead log into a file that may be
-    damaged.
-
     Raises:
         StorageError: it cannot be read.
     """
     if not path.exists():
         return None
-    try:
-        with contextlib.closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as connection:
-            connection.execute("PRAGMA query_only=1")
-            made = "SELECT 1 FROM sqlite_master WHERE name='raft_state'"
-            if connection.execute(made).fetchone() is None:
-                return None
-            if connection.execute("SELECT 1 FROM raft_state").fetchone() is None:
-                return None
-            state = server_state.load(connection)
-            newest = connection.execute(
-                "SELECT members FROM logdb WHERE members<>'' ORDER BY log_index DESC LIMIT 1"
-            ).fetchone()
-    except DriverError as error:
-        raise translated(error, f"read the database {path}") from error
+    with read_only(path) as connection:
+        if not has_table(connection, "raft_state"):
+            return None
+        if connection.execute("SELECT 1 FROM raft_state").fetchone() is None:
+            return None
+        state = server_state.load(connection)
+        newest = connection.execute(
+            "SELECT members FROM logdb WHERE members<>'' ORDER BY log_index DESC LIMIT 1"
+        ).fetchone()
     if not state.initialised:
         return None
     configuration = (
@@ -218,12 +209,8 @@ def zone_endpoint(path: Path) -> str:
     Raises:
         StorageError: it cannot be read.
     """
-    try:
-        with contextlib.closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as connection:
-            connection.execute("PRAGMA query_only=1")
-            found = connection.execute(
-                "SELECT body FROM zone_pool WHERE oid=?", (LOCAL_ZONE,)
-            ).fetchone()
-    except DriverError as error:
-        raise translated(error, f"read the database {path}") from error
+    with read_only(path) as connection:
+        found = connection.execute(
+            "SELECT body FROM zone_pool WHERE oid=?", (LOCAL_ZONE,)
+        ).fetchone()
     return "" if found is None else Zone.parse(found[0]).template.get("ENDPOINT") or ""

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import json
 import shutil
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from oned import identity, pki
 from oned.errors import ConfigError, OnedError, StorageError
 from oned.forced_bootstrap import NOTE, Request, Task, decide, has_run, held, parse, requested
 from oned.state.callers import ONEADMIN
@@ -151,6 +153,21 @@ def test_a_copy_that_was_put_aside_can_be_kept_as_a_backup(servers, tmp_path):
     assert backup.verify(kept).index == 3
     backup.restore(kept, server.database)
     assert content(server.database) == ["a", "b"]
+
+
+@pytest.mark.parametrize(("is_copy", "host"), [(True, "stated"), (False, "localhost")])
+def test_a_backup_restored_as_another_zone_gets_its_endpoint(servers, tmp_path, is_copy, host):
+    source, server = tmp_path / "zone.bck", servers[1]
+    servers[0].fill()
+    backup.write(servers[0].database, source)
+    server.environment = replace(server.environment, zone_endpoint="http://stated:2633/RPC2")
+    if is_copy:
+        peer = replace(server.config.peer, directory=tmp_path / "peers")
+        authority = pki.create_authority(tmp_path / "ca")
+        pki.issue_server(authority, "zone-1", hosts=(), directory=peer.directory)
+        server.config = replace(server.config, peer=peer)
+    server.prepare(asked(source=source.as_uri()))
+    assert identity.zone_endpoint(server.database) == f"http://{host}:2633/RPC2"
 
 
 def test_nothing_is_rebuilt_on_an_empty_volume(servers):

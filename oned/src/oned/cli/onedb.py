@@ -5,7 +5,6 @@ from __future__ import annotations
 import copy
 import json
 import os
-import sqlite3
 import tempfile
 import time
 from collections.abc import Callable, Mapping
@@ -27,6 +26,7 @@ from oned.errors import ConfigError, OnedError, StorageError
 from oned.forced_bootstrap import Task
 from oned.state.entry import Value, decode
 from oned.storage import backup, locations
+from oned.storage.inspection import read_only
 from oned.storage.literals import literal, written_out
 from oned.storage.reading import logged
 from oned.storage.snapshot import Header, read_header
@@ -381,13 +381,8 @@ def show_version(database: Path | None, config_path: Path) -> int:
     place = _database(database, config_path)
     if not place.exists():
         raise StorageError(f"there is no database {place}")
-    connection = sqlite3.connect(f"file:{place}?mode=ro", uri=True)
-    try:
+    with read_only(place) as connection:
         found = connection.execute("SELECT version, comment FROM db_versioning").fetchone()
-    except sqlite3.Error as error:
-        raise StorageError(f"{place} cannot be read: {error}") from error
-    finally:
-        connection.close()
     if found is None:
         click.echo(f"{place} holds no zone yet.", err=True)
         return NOT_BOOTSTRAPPED

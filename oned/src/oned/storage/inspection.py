@@ -1,0 +1,31 @@
+"""Reads a database without opening a store: a server may be using it, or it may be damaged."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+
+from oned.storage.engine import Connection, DriverError, translated
+
+
+@contextmanager
+def read_only(path: Path) -> Iterator[Connection]:
+    """A connection that changes nothing.
+
+    Closing a writable one would move the write-ahead log into a file that may be damaged.
+
+    Raises:
+        StorageError: it cannot be opened, or a statement fails.
+    """
+    try:
+        with closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as connection:
+            yield connection
+    except DriverError as error:
+        raise translated(error, f"read the database {path}") from error
+
+
+def has_table(connection: Connection, name: str) -> bool:
+    found = connection.execute("SELECT 1 FROM sqlite_master WHERE name=?", (name,))
+    return found.fetchone() is not None
