@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import ssl
 import stat
 import threading
@@ -73,6 +74,21 @@ def test_machine_joins_once_and_renews_its_certificate(zone):
         wait_for_ca(zone)
         code, output = joining.run(*renew)
     assert (code, "server-1 is no member of this zone" in output) == (1, True), output
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root reads what another user cannot")
+@pytest.mark.parametrize("name", [".one/stolen_key", ".ssh/config"])
+def test_a_symbolic_link_of_the_daemon_does_not_give_away_the_key_of_the_ca(zone, name):
+    token = zone.invite("server-1")
+    link = zone.first.var / name
+    os.chown(link.parent, 9869, 9869)
+    link.symlink_to(zone.first.etc / "ca" / "ca.key")
+    joining = zone.machine("server-1")
+    join = ("oned", "join", "--no-start", zone.place)
+    assert joining.run(*join, given=f"{token}\n")[0] == 1
+    assert not (joining.var / name).exists()
+    link.unlink()
+    assert joining.run(*join, given=f"{token}\n")[0] == 0
 
 
 def wait_for_ca(zone) -> None:

@@ -12,6 +12,7 @@ from oned import identity, pki
 from oned.config import Config, Environment, for_member
 from oned.enrolment.messages import CertificateRequest, Certified
 from oned.errors import JoinError
+from oned.pki.files import read_file
 
 CREDENTIAL_BYTES = 64 * 1024
 _CREDENTIALS = ("*_auth", "*_key")
@@ -71,9 +72,8 @@ class Zone:
         files = [path for path in sorted(found) if path.is_file()]
         small = [path for path in files if path.stat().st_size <= CREDENTIAL_BYTES]
         # oneadmin's may have another name here, by ONE_AUTH.
-        return {path.name: path.read_text(encoding="utf-8") for path in small} | {
-            "one_auth": own.read_text(encoding="utf-8")
-        }
+        named = {path.name: path for path in small} | {"one_auth": own}
+        return {name: read_file(path).decode() for name, path in named.items()}
 
     def _hosts_of(self, name: str) -> tuple[str, ...] | None:
         """Where a member is reached."""

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
 import secrets
+import stat
+from collections.abc import Iterator
 from pathlib import Path
 
 from cryptography import x509
@@ -59,15 +62,32 @@ def key_pem(key: ec.EllipticCurvePrivateKey) -> bytes:
     )
 
 
+def read_file(path: Path) -> bytes:
+    """A file of the server's user, read by root without lending that user root's rights."""
+    try:
+        with _resolved(path) as file:
+            return file.read_bytes()
+    except OSError as error:
+        raise PeerError(f"{path} cannot be read: {error.strerror}") from error
+
+
 def write(path: Path, content: bytes, mode: int) -> None:
     """Put a file in place whole: a reader sees the old one or the new one, never a part.
 
     Written by root, it belongs to whom its directory belongs to: the server reads it as that user.
     """
-    temporary = path.with_name(f".{path.name}.{secrets.token_hex(4)}")
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
-        descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
+        with _resolved(path.parent) as directory:
+            _replace(directory / path.name, content, mode)
+    except OSError as error:
+        raise PeerError(f"{path} cannot be written: {error.strerror}") from error
+
+
+def _replace(path: Path, content: bytes, mode: int) -> None:
+    temporary = path.with_name(f".{path.name}.{secrets.token_hex(4)}")
+    descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
+    try:
         with os.fdopen(descriptor, "wb") as stream:
             if os.geteuid() == 0:
                 owner = path.parent.stat()
@@ -77,7 +97,30 @@ def write(path: Path, content: bytes, mode: int) -> None:
             stream.flush()
             os.fsync(stream.fileno())
         temporary.replace(path)
-    except OSError as error:
-        with contextlib.suppress(OSError):
-            temporary.unlink(missing_ok=True)
-        raise PeerError(f"{path} cannot be written: {error.strerror}") from error
+    finally:
+        temporary.unlink(missing_ok=True)
+
+
+@contextlib.contextmanager
+def _resolved(path: Path) -> Iterator[Path]:
+    """The file or directory at ``path``, under a name that nobody can redirect.
+
+    A symbolic link in another user's directory must lead to something of that user's. Otherwise a
+    compromised daemon could make root read the CA's key for it, or write to /root/.ssh.
+    """
+    with contextlib.ExitStack() as stack:
+
+        def look_up(name: str, directory: int | None, flags: int = 0) -> int:
+            descriptor = os.open(name, os.O_PATH | flags, dir_fd=directory)
+            stack.callback(os.close, descriptor)
+            return descriptor
+
+        found = look_up(path.anchor or ".", None)
+        for name in path.relative_to(path.anchor).parts:
+            parent, found = found, look_up(name, found, os.O_NOFOLLOW)
+            if stat.S_ISLNK(os.fstat(found).st_mode):
+                found = look_up(name, parent)
+                if os.fstat(parent).st_uid not in (0, os.geteuid(), os.fstat(found).st_uid):
+                    reason = f"{name} is a symbolic link to another user's file: use a copy"
+                    raise PermissionError(errno.EACCES, reason)
+        yield Path(f"/proc/self/fd/{found}")

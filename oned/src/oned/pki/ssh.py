@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives.serialization import (
 )
 
 from oned.errors import PeerError
-from oned.pki.files import PRIVATE, write
+from oned.pki.files import PRIVATE, read_file, write
 
 KEY = "id_ed25519"
 PUBLIC_KEY = "id_ed25519.pub"
@@ -46,10 +46,7 @@ def read(directory: Path) -> dict[str, bytes]:
         PeerError: one cannot be read.
     """
     paths = [directory / name for name in FILES]
-    try:
-        return {path.name: path.read_bytes() for path in paths if path.exists()}
-    except OSError as error:
-        raise PeerError(f"{error.filename} cannot be read: {error.strerror}") from error
+    return {path.name: read_file(path) for path in paths if path.exists()}
 
 
 def differing(directory: Path, files: Mapping[str, bytes]) -> list[str]:
