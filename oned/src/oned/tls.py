@@ -3,6 +3,8 @@
 Files are looked at every ``RELOAD_SECONDS``. A handshake takes what is current when it begins, and
 connections that are open stay open: whoever rotates certificates restarts nothing. A pair that
 is half written, expired or does not fit is refused; the one before stays in use.
+
+Removing a CA is the only revocation, so it closes the peers' connections that trusted it.
 """
 
 from __future__ import annotations
@@ -90,6 +92,7 @@ class Certificates:
         self._material = load()
         self._use(self._material)
         self._watcher: asyncio.Task[None] | None = None
+        self._tracked: dict[asyncio.Transport, set[bytes]] = {}
 
     def start(self) -> None:
         """Watch the files."""
@@ -112,6 +115,25 @@ class Certificates:
             "authorities": list(self._material.authorities),
             "refused": bool(self._refused),
         }
+
+    def track(self, transport: asyncio.Transport) -> None:
+        """Close this connection when a CA is removed that was trusted in its handshake.
+
+        Raises:
+            PeerError: one has been removed already.
+        """
+        trusted = _trusted(transport.get_extra_info("ssl_object").context)
+        if not trusted <= _trusted(self._material.server):
+            raise PeerError("a CA was removed since this connection was opened")
+        self._tracked[transport] = trusted
+
+    def _close_revoked(self) -> None:
+        current = _trusted(self._material.server)
+        for transport, trusted in list(self._tracked.items()):
+            if transport.is_closing():
+                del self._tracked[transport]
+            elif not trusted <= current:
+                transport.abort()
 
     def look(self) -> None:
         """Take what the files have, if they have changed."""
@@ -161,6 +183,11 @@ class Certificates:
             await asyncio.sleep(RELOAD_SECONDS)
             # In a thread: the files may be on a disk that does not answer.
             await loop.run_in_executor(None, self.look)
+            self._close_revoked()
+
+
+def _trusted(context: ssl.SSLContext) -> set[bytes]:
+    return set(context.get_ca_certs(binary_form=True))
 
 
 def load_peer(directory: Path, name: str, zone_uuid: str | None = None) -> Material:

@@ -6,6 +6,7 @@ over another one. None may fail, not once, and nobody may stand for election.
 
 from __future__ import annotations
 
+import http.client
 import json
 import shutil
 import socket
@@ -13,6 +14,7 @@ import ssl
 import threading
 import time
 import urllib.request
+from contextlib import closing, suppress
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -243,6 +245,32 @@ def test_nothing_fails_while_everything_is_rotated(zone):
     zone.kill(follower)
     zone.up()
     assert terms(zone) == before
+
+
+def test_open_connections_of_a_stolen_key_end_with_its_ca(zone):
+    rotation = Rotation(zone)
+    stolen = as_peer(zone, "server-1")
+    for change in (rotation.rotate, rotation.trust, rotation.rotate, rotation.issue):
+        change()
+    stolen.load_verify_locations(cadata=rotation.authority.trusted_pem.decode())
+    address = zone.status(zone.listed()[0])["members"][0]["peer_endpoint"]
+    used, unused = (http.client.HTTPSConnection(address, context=stolen) for _ in range(2))
+
+    def status(connection: http.client.HTTPSConnection) -> int:
+        connection.request("GET", f"/snapshot/{'0' * 64}")
+        with connection.getresponse() as answer:
+            answer.read()
+            return answer.status
+
+    with closing(used), closing(unused):
+        assert status(used) == 200
+        unused.connect()
+        rotation.rotate()
+        rotation.trust()
+        assert status(unused) == 403
+        used.sock.settimeout(LOAD_SECONDS)
+        with suppress(ConnectionResetError):
+            assert used.sock.recv(1) == b""
 
 
 def test_expired_certificates_are_refused(zone, tmp_path, monkeypatch):

@@ -24,7 +24,7 @@ from oned.sources import SYSTEM, Sources
 from oned.transport import codec
 from oned.transport.codec import Frame, Hello
 from oned.transport.links import Link
-from oned.transport.sockets import AcceptedSocket, PeerConnector
+from oned.transport.sockets import AcceptedSocket, PeerConnector, authenticate
 
 CONNECT_SECONDS = 2.0
 REDIAL_SECONDS = (0.05, 1.0)
@@ -378,10 +378,8 @@ class Peers:
 
     def _peer(self, request: web.Request) -> str:
         """The name of the peer at the other end, which showed a certificate of our zone."""
-        transport = request.transport
-        peercert = None if transport is None else transport.get_extra_info("peercert")
         try:
-            name = pki.verify(peercert, zone_uuid=self.zone_uuid).name
+            name = authenticate(request.transport, self.certificates, self.zone_uuid)
         except PeerError as error:
             _log.warning("peer refused", address=request.remote, error=str(error))
             raise web.HTTPForbidden(text=str(error)) from error

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from typing import Any
 
@@ -10,6 +11,24 @@ from aiohttp import web
 
 from oned import pki, tls
 from oned.errors import PeerError
+
+
+def authenticate(
+    transport: asyncio.Transport | None,
+    certificates: tls.Certificates,
+    zone_uuid: str,
+    name: str | None = None,
+) -> str:
+    """The name of the server at the other end. The connection lasts while its CA is trusted.
+
+    Raises:
+        PeerError: it is no server of this zone, or not the one of this ``name``.
+    """
+    if transport is None or transport.is_closing():
+        raise PeerError("the connection was closed")
+    peer = pki.verify(transport.get_extra_info("peercert"), zone_uuid=zone_uuid, name=name)
+    certificates.track(transport)
+    return peer.name
 
 
 class PeerConnector(aiohttp.TCPConnector):
@@ -21,7 +40,7 @@ class PeerConnector(aiohttp.TCPConnector):
 
     def __init__(self, name: str, zone_uuid: str, certificates: tls.Certificates) -> None:
         super().__init__(ssl=certificates.client, limit=0)
-        self._expected = {"zone_uuid": zone_uuid, "name": name}
+        self._expected = certificates, zone_uuid, name
 
     async def connect(self, *request: Any, **options: Any) -> aiohttp.connector.Connection:
         """See ``aiohttp.BaseConnector.connect``.
@@ -30,10 +49,8 @@ class PeerConnector(aiohttp.TCPConnector):
             PeerError: another server, or none, is at the other end.
         """
         connection = await super().connect(*request, **options)
-        transport = connection.transport
-        certificate = None if transport is None else transport.get_extra_info("peercert")
         try:
-            pki.verify(certificate, **self._expected)
+            authenticate(connection.transport, *self._expected)
         except PeerError:
             connection.close()
             raise
