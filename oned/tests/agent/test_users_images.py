@@ -129,6 +129,7 @@ async def test_a_stored_image_is_neither_replaced_nor_probed(storage: Storage) -
         (b"HTTP/1.0 200 OK\r\nContent-Length: 9\r\n\r\nhalf", "4 arrived"),
         (b"HTTP/1.0 302 Found\r\nLocation: file:///etc/passwd\r\n\r\n", "not allowed"),
         (b"HTTP/1.0 302 Found\r\nLocation: http://169.254.0.1/\r\n\r\n", "link-local"),
+        (b"HTTP/1.0 302 Found\r\nLocation: http://100.100.100.200/\r\n\r\n", "metadata"),
         (b"another protocol's s3cret\r\n", "BadStatusLine"),
     ],
 )

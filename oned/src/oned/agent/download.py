@@ -30,6 +30,9 @@ _BLOCK = 64 * 1024
 _ZEROS = bytes(_BLOCK)
 _MEMORY = 512 * MB
 _SILENCE_SECONDS = 30
+_METADATA_SERVICES = ("fd00:ec2::254", "fd20:ce::254", "100.100.100.200")
+"""Those of Amazon, Google and Alibaba that are not link-local."""
+
 _DECOMPRESSORS: dict[bytes, Callable[..., Any]] = {
     b"\x1f\x8b\x08": gzip.open,
     b"BZh": bz2.open,
@@ -40,7 +43,7 @@ _DECOMPRESSORS: dict[bytes, Callable[..., Any]] = {
 def main() -> None:
     """Read the arguments of ``_fetch`` or ``_examine`` as JSON, and print the result."""
     resource.setrlimit(resource.RLIMIT_DATA, (_MEMORY, _MEMORY))
-    sys.addaudithook(_refuse_link_local)
+    sys.addaudithook(_refuse_metadata_services)
     request = json.load(sys.stdin)
     try:
         json.dump(_fetch(**request) if "target" in request else _examine(**request), sys.stdout)
@@ -131,9 +134,10 @@ def _open_url(url: str) -> tuple[Any, int | None]:
     return response, getattr(response, "length", None)
 
 
-def _refuse_link_local(event: str, arguments: tuple[Any, ...]) -> None:
+def _refuse_metadata_services(event: str, arguments: tuple[Any, ...]) -> None:
     """Clouds serve a machine's credentials there. This sees addresses after DNS and redirects."""
     if event == "socket.connect":
         address = ipaddress.ip_address(arguments[1][0])
-        if (getattr(address, "ipv4_mapped", None) or address).is_link_local:
-            raise Failed(f"Not allowed to download from the link-local address {address}")
+        address = getattr(address, "ipv4_mapped", None) or address
+        if address.is_link_local or str(address) in _METADATA_SERVICES:
+            raise Failed(f"Not allowed to download from {address}: link-local or cloud metadata")
