@@ -34,7 +34,7 @@ watchNamespaces: []
 allowed:
   # allowed.images: images of servers, beside onedImage in every version.
   images: []
-  # allowed.secrets: Secrets of the zone's namespace, for certificates, passwords, S3 keys and pulling images.
+  # allowed.secrets: Secrets of the zone's namespace, for certificates, passwords, S3 and SSH keys and pulling images.
   secrets: ["onezone-*"]
   # allowed.persistentVolumeClaims: PVCs of the zone's namespace that store backups.
   persistentVolumeClaims: ["onezone-*"]

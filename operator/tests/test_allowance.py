@@ -83,6 +83,17 @@ def test_location_of_a_restore_names_its_own_bucket(location: str, *, is_allowed
     assert is_refused({"bootstrap": {"restore": restore}}, allowed) is not is_allowed
 
 
+@pytest.mark.parametrize(("listed", "is_allowed"), [("onezone-*", False), ("git-ssh", True)])
+def test_the_name_of_a_zone_mounts_no_foreign_ssh_key(listed: str, *, is_allowed: bool):
+    zone = OneZone.model_validate(
+        {"metadata": {"name": "git", "namespace": "team", "uid": "1"}, "spec": {}}
+    ).completed(image=IMAGE, operator_namespace=None)
+    objects = {("Secret", "git-ssh"): {"metadata": {"name": "git-ssh"}}}
+    allowed = Allowed(secrets=(listed,))
+    step = plan(zone, ObservedZone(allowed=allowed, default_image=IMAGE, objects=objects), NOW)
+    assert (isinstance(step, Wait) and step.reason == NOT_ALLOWED) is not is_allowed
+
+
 def references(model: type[BaseModel], path: str = "spec") -> set[str]:
     """Paths of all fields of a model that name another object, a bucket or an image."""
     found = set()

@@ -42,6 +42,17 @@ async def grown(replicas: int = 3) -> World:
     return world
 
 
+async def test_the_key_of_attributes_outlasts_new_certificates_with_the_users_credentials():
+    credentials = (await grown(1)).objects["Secret", "zone-auth"]["data"][naming.AUTH_KEY]
+    world = World()
+    world.put("Secret", "zone-auth", {"data": {naming.AUTH_KEY: credentials}})
+    world.declare(replicas=1, credentialsSecretRef={"name": "zone-auth"})
+    await settle(world)
+    key = world.objects.pop(("Secret", "zone-peers"))["data"][naming.ONE_KEY]
+    await settle(world)
+    assert world.objects["Secret", "zone-peers"]["data"][naming.ONE_KEY] == key
+
+
 async def test_zone_grows_to_its_size():
     world = await grown(3)
     status = world.zone().status

@@ -209,12 +209,14 @@ async def test_a_restored_copy_takes_nothing_from_its_zone(run, server):
     server.world.declare(
         endpoint={"type": "NodePort", "nodePort": 32633},
         backup={"schedule": "0 2 * * *", **STORAGE},
+        paused=True,
     )
     answer = await run("restore", "zone", "--backup", "nightly", "--as", "copy", works=False)
     spec = yaml.safe_load(answer.stdout)["spec"]
     assert spec["endpoint"]["type"] == "NodePort"
     assert "nodePort" not in spec["endpoint"]
     assert spec["backup"]["suspend"]
+    assert "paused" not in spec
 
 
 async def test_restore_from_a_location_needs_to_know_its_storage(run, server):

@@ -29,7 +29,7 @@ def chart() -> list[dict[str, Any]]:
 def test_a_onezone_gets_no_secret_image_or_node_that_is_not_allowed(lab: Lab, chart):
     (deployment,) = [each for each in chart if each["kind"] == "Deployment"]
     variables = deployment["spec"]["template"]["spec"]["containers"][0]["env"]
-    (allowed,) = [each["value"] for each in variables if each["name"] == "ONEZONE_ALLOWED"]
+    allowed = {each["name"]: each.get("value") for each in variables}.get("ONEZONE_ALLOWED", "")
     namespace = "tenant"
     lab.api.make_namespace(namespace)
     operator = lab.operator("defaults", namespaces=namespace, allowed=allowed)

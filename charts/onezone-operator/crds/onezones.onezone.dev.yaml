@@ -1057,7 +1057,8 @@ spec:
                                     type: string
               credentialsSecretRef:
                 description: 'Secret whose key one_auth holds oneadmin:<password>. Absent: the operator
-                  creates one.'
+                  creates one. The operator adds the key one_key, which encrypts attributes, unless the
+                  Secret has it or is immutable.'
                 required:
                 - name
                 type: object

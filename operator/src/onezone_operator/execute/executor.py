@@ -260,7 +260,7 @@ class Executor:
         if kept:
             return kept
         key = peers.get(naming.ONE_KEY) or secrets.token_hex(_ONE_KEY_BYTES).encode()
-        if secret is not None and reference is None:
+        if secret is not None and not secret.get("immutable"):
             await add_to_secret(self.kube, self.zone, secret, {naming.ONE_KEY: key})
         return key
 

@@ -405,7 +405,11 @@ class OneZoneSpec(Model):
     """What a new zone starts from; empty when absent. It cannot be changed later."""
 
     credentials_secret_ref: SecretReference | None = None
-    """Secret whose key one_auth holds oneadmin:<password>. Absent: the operator creates one."""
+    """Secret whose key one_auth holds oneadmin:<password>. Absent: the operator creates one.
+
+    The operator adds the key one_key, which encrypts attributes, unless the Secret has it or is
+    immutable.
+    """
 
     log_level: Literal["error", "warning", "info", "debug"] = "info"
     """How much the servers log."""

@@ -287,7 +287,8 @@ def _beside(spec: Manifest) -> Manifest:
     changes: Manifest = {"endpoint": endpoint} if endpoint else {}
     if spec.get("backup"):
         changes["backup"] = {**spec["backup"], "suspend": True}
-    return {**spec, **changes}
+    running = {key: value for key, value in spec.items() if key not in ("hibernated", "paused")}
+    return {**running, **changes}
 
 
 async def _promote_directly(

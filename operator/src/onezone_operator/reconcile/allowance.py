@@ -9,13 +9,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from fnmatch import fnmatchcase
+from itertools import chain
 from typing import NamedTuple
 
+from onezone_operator import naming
 from onezone_operator.config import Allowed
 from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone, OneZoneSpec
 from onezone_operator.reconcile.steps import Step, Wait
+from onezone_operator.resources.metadata import is_foreign
 
 __all__ = ["NOT_ALLOWED", "find_refused_location", "find_refused_storage", "plan_not_allowed"]
 
@@ -37,7 +40,8 @@ class Use(NamedTuple):
 
 def plan_not_allowed(zone: OneZone, observed: ObservedZone) -> Step | None:
     """Say what is not allowed, and how an administrator allows it."""
-    refused = _find_refused(_uses(zone.spec, observed.default_image), observed.allowed)
+    uses = chain(_uses(zone.spec, observed.default_image), _ssh_uses(zone, observed))
+    refused = _find_refused(uses, observed.allowed)
     return None if refused is None else Wait(NOT_ALLOWED, refused, is_trouble=True)
 
 
@@ -86,6 +90,14 @@ def _uses(spec: OneZoneSpec, default_image: str) -> Iterator[Use]:
     if restore is not None and restore.location is not None:
         path = "spec.bootstrap.restore.location"
         yield from _location_uses(path, restore.location, restore.storage)
+
+
+def _ssh_uses(zone: OneZone, observed: ObservedZone) -> Iterator[Use]:
+    """No field names this Secret, but a OneZone called ``git`` would mount ``git-ssh``."""
+    name = naming.ssh_secret_name(zone.name)
+    live = observed.objects.get(("Secret", name))
+    if live is not None and is_foreign(zone, live):
+        yield Use("The existing Secret for SSH", name, "secrets")
 
 
 def _tls_uses(spec: OneZoneSpec) -> Iterator[Use]:
