@@ -240,7 +240,7 @@ class XmlRpcSettings:
     timeout_seconds: int = _single("TIMEOUT", kinds.Integer(1), 15)
     rpc_log: bool = _single("RPC_LOG", kinds.YesNo(), False)
     message_size: int = _single("MESSAGE_SIZE", kinds.Integer(1024, 2**30), 64 * 2**20)
-    bulk_write_rate: int = _single("BULK_WRITE_RATE", kinds.Integer(0), 256)
+    bulk_write_rate: int = _single("BULK_WRITE_RATE", kinds.Integer(0), 128)
     log_call_format: str = _single(
         "LOG_CALL_FORMAT", kinds.Text(), "Req:%i UID:%u IP:%A %m invoked %l20"
     )
