@@ -43,6 +43,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--kills", type=int, default=KILLS, help="of the leader, to measure failover")
     parser.addoption("--soak-steps", type=int, default=SOAK_STEPS, help="of test_soak.py")
     parser.addoption("--soak-seed", type=int, default=SOAK_SEED, help="decides the steps")
+    parser.addoption("--soak-release", help="a commit whose daemon is soaked, for comparison")
     parser.addoption("--former-release", default=FORMER_RELEASE, help="a commit without levels")
 
 

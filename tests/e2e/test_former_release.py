@@ -10,38 +10,13 @@ import onezones
 import pyone
 import pytest
 import timeouts
+from releases import former_image, image_of
 from writer import Writer
-
-from benchmarks import history
 
 pytestmark = timeouts.limit(900)
 
 FIRST_LEVEL = 1
 """Of a zone that a release without levels has made."""
-
-DOCKERFILE = """
-FROM {image}
-USER 0
-COPY oned/src/oned /former
-RUN place=$(python3 -c 'import oned; print(oned.__path__[0])') \
-    && rm -r $place && mv /former $place && python3 -m compileall -q $place
-USER 10001:10001
-"""
-
-
-def former_image(cluster: clusters.Cluster, present: str, commit: str, folder: Path) -> str:
-    """The former release's daemon, on the nodes: this one's image with that source."""
-    try:
-        history.extract(commit, folder, "oned/src/oned")
-    except history.UnknownCommit as error:
-        pytest.skip(str(error))
-    (folder / "Dockerfile").write_text(DOCKERFILE.format(image=present))
-    name = f"{present.rpartition(':')[0]}:{commit}"
-    lab.run("docker", "build", "--quiet", "-t", name, folder, seconds=timeouts.STEP)
-    workers = ",".join(set(lab.nodes()) - {lab.entry_node()})
-    load = ("kind", "load", "docker-image", "--name", cluster.kind_name, "--nodes", workers)
-    lab.run(*load, name, seconds=timeouts.STEP)
-    return name
 
 
 def level_of(zone: onezones.Zone, server: str) -> int | None:
@@ -73,8 +48,7 @@ def test_to_this_release_and_back(
 
     The level is held at first: there is no way back for a zone whose level has risen.
     """
-    pod = lab.kubectl_json("-n", zone.namespace, "get", "pod", zone.leader())
-    present = pod["spec"]["containers"][0]["image"]
+    present = image_of(zone)
     former = former_image(cluster, present, pytestconfig.option.former_release, tmp_path)
     manifest = onezones.example("three-servers")
     manifest["spec"]["image"] = former

@@ -7,12 +7,15 @@ from __future__ import annotations
 
 import random
 from collections import Counter
+from pathlib import Path
 from typing import Any
 
+import clusters
 import lab
 import onezones
 import pytest
 import timeouts
+from releases import former_image, image_of
 from writer import Writer
 
 pytestmark = timeouts.limit(4 * 3600)
@@ -91,11 +94,17 @@ def assert_databases_equal(zone: onezones.Zone) -> None:
     lab.wait_until("all databases are equal", equal, timeouts.CATCH_UP)
 
 
-def test_no_acknowledged_write_is_lost(namespace: str, request: pytest.FixtureRequest) -> None:
+def test_no_acknowledged_write_is_lost(
+    cluster: clusters.Cluster, namespace: str, tmp_path: Path, request: pytest.FixtureRequest
+) -> None:
     """Sizes, rolls and kills; in the end all servers hold the same."""
     steps = request.config.getoption("--soak-steps", default=3)
     seed = request.config.getoption("--soak-seed", default=1)
-    zone = onezones.make(namespace, onezones.example("three-servers"), 3)
+    manifest = onezones.example("three-servers")
+    if commit := request.config.getoption("--soak-release", default=None):
+        present = image_of(request.getfixturevalue("zone"))
+        manifest["spec"]["image"] = former_image(cluster, present, commit, tmp_path)
+    zone = onezones.make(namespace, manifest, 3)
     taking = Steps(zone, seed)
     lab.step(f"soak: {steps} steps of seed {seed}")
     gaps = []

@@ -1,0 +1,43 @@
+"""Images with the daemon of an earlier commit."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import clusters
+import lab
+import onezones
+import pytest
+import timeouts
+
+from benchmarks import history
+
+DOCKERFILE = """
+FROM {image}
+USER 0
+COPY oned/src/oned /former
+RUN place=$(python3 -c 'import oned; print(oned.__path__[0])') \
+    && rm -r $place && mv /former $place && python3 -m compileall -q $place
+USER 10001:10001
+"""
+
+
+def image_of(zone: onezones.Zone) -> str:
+    """The image that its leader runs."""
+    pod = lab.kubectl_json("-n", zone.namespace, "get", "pod", zone.leader())
+    return str(pod["spec"]["containers"][0]["image"])
+
+
+def former_image(cluster: clusters.Cluster, present: str, commit: str, folder: Path) -> str:
+    """The former release's daemon, on the nodes: this one's image with that source."""
+    try:
+        history.extract(commit, folder, "oned/src/oned")
+    except history.UnknownCommit as error:
+        pytest.skip(str(error))
+    (folder / "Dockerfile").write_text(DOCKERFILE.format(image=present))
+    name = f"{present.rpartition(':')[0]}:{commit}"
+    lab.run("docker", "build", "--quiet", "-t", name, folder, seconds=timeouts.STEP)
+    workers = ",".join(set(lab.nodes()) - {lab.entry_node()})
+    load = ("kind", "load", "docker-image", "--name", cluster.kind_name, "--nodes", workers)
+    lab.run(*load, name, seconds=timeouts.STEP)
+    return name
