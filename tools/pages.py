@@ -21,6 +21,7 @@ import life_cycle
 import monitoring
 import values
 import yaml
+from pydantic import BaseModel
 
 from oned.cli import main, onedb, programs
 from oned.config import Environment, default_text
@@ -219,12 +220,16 @@ def build_environment() -> str:
     meanings = _attributes(inspect.getdoc(Environment) or "")
     special = {"auth_file": "ONE_AUTH", "ssh_directory": "ONED_SSH_DIR"}
     for each in fields(Environment):
+        if each.name == "is_located":  # derived from the others
+            continue
         variable = special.get(each.name, f"ONED_{each.name.upper()}")
         parts.append(f"| `{variable}` | {_code(meanings[each.name])} |")
     parts += ["\n## onezone-operator\n", "| variable | default | meaning |\n|---|---|---|"]
     for name, field in Settings.model_fields.items():
         is_list = isinstance(field.default, tuple)
         default = ",".join(field.default) if is_list else field.default
+        if isinstance(default, BaseModel):
+            default = default.model_dump_json(by_alias=True)
         meaning = " ".join((field.description or "").split())
         shown = f"`{default}`" if default != "" else ""
         parts.append(f"| `ONEZONE_{name.upper()}` | {shown} | {_code(meaning)} |")

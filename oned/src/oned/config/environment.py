@@ -42,8 +42,8 @@ class Environment:
         pod_ip: address of the pod, or empty.
         namespace: namespace of the pod, or empty.
         route_seconds: how long those who route to this server may take to see a change, 0 to 60.
-            When it is stopped, a leader keeps leading that long before it transfers leadership, and
-            every server keeps answering that long afterwards.
+            When it is stopped, a leader keeps leading half as long before it transfers leadership,
+            and every server keeps answering that long afterwards.
         is_located: whether somebody stated its endpoint; else that is a guess from its name.
     """
 
