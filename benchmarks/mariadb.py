@@ -1,4 +1,7 @@
-"""A MariaDB server of one's own: its data, socket and settings in one directory."""
+"""A MariaDB server of one's own: its data, socket and settings in one directory.
+
+With ``ONEZONE_MYSQL=<directory of mysqld, mysql and mysqldump>`` it is Oracle's MySQL instead.
+"""
 
 from __future__ import annotations
 
@@ -10,6 +13,7 @@ import subprocess
 import tempfile
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -21,22 +25,62 @@ from oned.cli.local_zone import LocalZone
 from oned.storage.tables import REPLICATED
 from oned.template import Template, Vector
 
-_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 _START_SECONDS = 60.0
 _MEMORY_BYTES = 512 << 20
 USER, PASSWORD = "oneadmin", "it's a \\ secret"
 
 
-def program(name: str) -> str:
-    """Where a program of MariaDB is.
+@dataclass(frozen=True, slots=True)
+class Distribution:
+    """What differs between MariaDB and MySQL: names of programs, and their options."""
 
-    Raises:
-        NotBuilt: nowhere; it says what to install.
-    """
-    found = shutil.which(name, path=_PATH)
-    if found is None:
-        raise NotBuilt(f"{name} is missing: apt-get install mariadb-server-core mariadb-client")
-    return found
+    path: str
+    server: str
+    client: str
+    dumper: str
+    installer: str
+    install_options: tuple[str, ...]
+    server_options: tuple[str, ...]
+    dump_options: tuple[str, ...] = ()
+
+    def command(self, name: str) -> tuple[str, str]:
+        """One of its programs, without this machine's settings.
+
+        Raises:
+            NotBuilt: it is missing; says what to install.
+        """
+        found = shutil.which(name, path=self.path)
+        if found is None:
+            raise NotBuilt(
+                f"{name} is not in {self.path}: apt-get install mariadb-server-core mariadb-client"
+            )
+        return found, "--no-defaults"
+
+
+if _path := os.environ.get("ONEZONE_MYSQL"):
+    DISTRIBUTION = Distribution(
+        _path,
+        server="mysqld",
+        client="mysql",
+        dumper="mysqldump",
+        installer="mysqld",
+        install_options=("--initialize-insecure", "--innodb-redo-log-capacity=32M"),
+        server_options=("--innodb-redo-log-capacity=32M", "--mysqlx=OFF"),
+        dump_options=("--set-gtid-purged=OFF",),
+    )
+else:
+    DISTRIBUTION = Distribution(
+        "/usr/sbin:/usr/bin:/sbin:/bin",
+        server="mariadbd",
+        client="mariadb",
+        dumper="mariadb-dump",
+        installer="mariadb-install-db",
+        install_options=(
+            *("--skip-test-db", "--auth-root-authentication-method=normal"),
+            *("--skip-name-resolve", "--innodb-log-file-size=32M"),
+        ),
+        server_options=("--innodb-log-file-size=32M", "--aria-pagecache-buffer-size=1M"),
+    )
 
 
 class MariaDB:
@@ -50,21 +94,19 @@ class MariaDB:
         self.socket = directory / "s"  # a socket's path has a hundred characters at most
         self._child = Child(
             [
-                program("mariadbd"),
-                "--no-defaults",
+                *DISTRIBUTION.command(DISTRIBUTION.server),
+                *DISTRIBUTION.server_options,
                 f"--datadir={directory / 'data'}",
                 f"--socket={self.socket}",
                 f"--pid-file={directory / 'pid'}",
                 "--skip-networking",
-                "--skip-log-bin",
                 "--performance-schema=OFF",
                 "--user=root",
                 "--innodb-buffer-pool-size=16M",
-                "--innodb-log-file-size=32M",
                 "--innodb-fast-shutdown=1",
                 "--key-buffer-size=64K",
-                "--aria-pagecache-buffer-size=1M",
                 "--max-connections=60",
+                "--max-allowed-packet=16M",
                 *options,
             ],
             directory / "log",
@@ -92,9 +134,8 @@ class MariaDB:
         with tempfile.TemporaryDirectory(dir=_memory()) as made:  # a disk takes ten times as long
             data = Path(made) / "data"
             command = [
-                *(program("mariadb-install-db"), "--no-defaults", "--user=root", "--skip-test-db"),
-                *("--auth-root-authentication-method=normal", f"--datadir={data}"),
-                *("--skip-name-resolve", "--innodb-log-file-size=32M"),
+                *DISTRIBUTION.command(DISTRIBUTION.installer),
+                *("--user=root", f"--datadir={data}", *DISTRIBUTION.install_options),
             ]
             done = subprocess.run(
                 command, capture_output=True, text=True, check=False, env=os.environ | _own(made)
@@ -110,34 +151,23 @@ class MariaDB:
     def _answers(self) -> bool:
         if self._child.has_ended():
             raise BenchmarkError((self.directory / "log").read_text()[-2000:])
-        done = subprocess.run(
-            [
-                program("mariadb"),
-                "--no-defaults",
-                f"--socket={self.socket}",
-                "-uroot",
-                "-e",
-                "DO 1",
-            ],
-            capture_output=True,
-            check=False,
-        )
-        return done.returncode == 0
+        try:
+            self.run("DO 1")
+        except BenchmarkError:
+            return False
+        return True
 
-    def run(self, sql: str, schema: str = "") -> str:
-        """Run statements as root; what they print, without headings."""
-        done = subprocess.run(
-            [
-                *(program("mariadb"), "--no-defaults", f"--socket={self.socket}", "-uroot"),
-                *("--default-character-set=utf8mb4", "-N", "-B", "-e", sql, schema or "mysql"),
-            ],
-            capture_output=True,
-            text=True,
-            check=False,
-        )
+    def _as_root(self, program: str, *arguments: str, given: str | None = None) -> str:
+        command = [*DISTRIBUTION.command(program), f"--socket={self.socket}", "-uroot", *arguments]
+        done = subprocess.run(command, input=given, capture_output=True, text=True, check=False)
         if done.returncode:
             raise BenchmarkError(done.stderr)
         return done.stdout
+
+    def run(self, sql: str, schema: str = "mysql") -> str:
+        """Run statements as root; what they print, without headings."""
+        options = ("--default-character-set=utf8mb4", "-N", "-B")
+        return self._as_root(DISTRIBUTION.client, *options, "-e", sql, schema)
 
     def attach(self, server: Path, schema: str) -> None:
         """Create a schema, and name it in the oned.conf in a server's directory."""
@@ -169,16 +199,11 @@ class MariaDB:
 
     def dump(self, schema: str, *options: str) -> str:
         """What ``mysqldump`` writes of a schema."""
-        command = (program("mariadb-dump"), "--no-defaults", f"--socket={self.socket}", "-uroot")
-        done = subprocess.run(
-            [*command, *options, schema], capture_output=True, text=True, check=True
-        )
-        return done.stdout
+        return self._as_root(DISTRIBUTION.dumper, *DISTRIBUTION.dump_options, *options, schema)
 
     def load(self, schema: str, dump: str) -> None:
         """Have ``mysql`` read a dump."""
-        command = (program("mariadb"), "--no-defaults", f"--socket={self.socket}", "-uroot")
-        subprocess.run([*command, schema], input=dump, text=True, check=True)
+        self._as_root(DISTRIBUTION.client, schema, given=dump)
 
     def kill(self, number: signal.Signals = signal.SIGKILL) -> None:
         """Send a signal, and after SIGKILL wait for the end."""

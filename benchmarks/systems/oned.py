@@ -180,7 +180,7 @@ class OnedWithMariaDB(Oned):
 
     def missing(self) -> str:
         try:
-            mariadb.program("mariadbd")
+            mariadb.DISTRIBUTION.command(mariadb.DISTRIBUTION.server)
         except NotBuilt as error:
             return str(error)
         return ""

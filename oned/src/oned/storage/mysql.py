@@ -6,6 +6,7 @@ Loaded with ``BACKEND = "mysql"`` alone. What it is for, and why a server does n
 
 from __future__ import annotations
 
+import hashlib
 import socket
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
@@ -27,7 +28,7 @@ from oned.storage.server_state import decode_configuration, encode_configuration
 
 PORT = 3306
 SOCKET = Path("/run/mysqld/mysqld.sock")
-"""Where Debian's and Red Hat's packages have it, and where ``localhost`` leads to."""
+"""Where Debian's packages have it. ``localhost`` means this socket if it exists, else TCP."""
 
 CONNECT_SECONDS = 5
 ANSWER_SECONDS = 60
@@ -86,8 +87,6 @@ _LABEL_EMPTY = (
     "REPLACE INTO replica (id, server, disk, zone_uuid, log_index, term, members, made)"  # noqa: S608
     f" VALUES (1, ?, ?, ?, -1, 0, '', {_MADE})"
 )
-
-_LOCK = "CONCAT('oned ', SHA1(DATABASE()))"
 
 _FULL = (ER.DISK_FULL, ER.RECORD_FILE_FULL)
 _NO_SPACE = ('"No space left on device"', "errno: 28", "error 28", "Got error 28")
@@ -235,14 +234,17 @@ class MySQL:
         A session of our own that the database has not missed yet is ended first. What it was about
         to commit is committed or undone when its lock is free.
         """
-        ((mine, holder),) = self._rows(f"SELECT GET_LOCK({_LOCK}, 0), IS_USED_LOCK({_LOCK})")
+        ((schema,),) = self._rows("SELECT DATABASE()")
+        # A lock's name has at most 64 characters. Hashed here, because MySQL 9.6 removed SHA1().
+        lock = f"oned {hashlib.sha1(schema.encode(), usedforsecurity=False).hexdigest()}"
+        ((mine, holder),) = self._rows("SELECT GET_LOCK(?, 0), IS_USED_LOCK(?)", (lock, lock))
         if mine == 1:
             return
         is_own = holder == self._former_session or (found is not None and found.disk == disk)
         if holder is not None and is_own:
             with suppress(pymysql.Error):  # it is gone
                 self._rows(f"KILL {int(holder)}")
-            if self._rows(f"SELECT GET_LOCK({_LOCK}, {LOCK_SECONDS})")[0][0] == 1:
+            if self._rows("SELECT GET_LOCK(?, ?)", (lock, LOCK_SECONDS))[0][0] == 1:
                 return
         raise InUse(found.server if found else "another server")
 
