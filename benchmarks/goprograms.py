@@ -27,6 +27,8 @@ CACHE = Path(os.environ.get("ONEZONE_CACHE", Path.home() / ".cache" / "onezone")
 KINDLAB = ROOT / "tests" / "e2e" / "kindlab" / "kindlab"
 KINDLAB_BIN = Path(os.environ.get("KINDLAB_HOME", Path.home() / ".cache" / "kindlab")) / "bin"
 SOURCES = ("go.mod", "go.sum", "main.go")
+QUICK_BUILD = ("-trimpath", "-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w")
+"""No optimisation and no debug information: these programs run for less time than they compile."""
 REPORT_SECONDS = 10
 TAIL_LINES = 20
 
@@ -84,8 +86,7 @@ class GoProgram:
             if self.path.exists():
                 return
             temporary = self.path.with_name(f".{self.path.name}")
-            options = ("-trimpath", "-ldflags=-s -w", "-o", str(temporary), self.package)
-            self._compile("go", "build", *options)
+            self._compile("go", "build", *QUICK_BUILD, "-o", str(temporary), self.package)
             temporary.replace(self.path)
 
     def module_folder(self, module: str) -> Path:
@@ -156,7 +157,7 @@ def _environment() -> dict[str, str]:
     search = f"{os.environ.get('PATH', '')}:/usr/local/go/bin"
     if shutil.which("go", path=search) is None:
         raise NotBuilt("there is no Go compiler")
-    return {**os.environ, "PATH": search, "CGO_ENABLED": "0"}
+    return {**os.environ, "PATH": search, "CGO_ENABLED": "0", "GOGC": "400"}
 
 
 def main() -> None:
