@@ -21,7 +21,7 @@ import pytest
 import structlog
 
 import oned
-from benchmarks import isolation
+from benchmarks import history, isolation
 from benchmarks.goprograms import NotBuilt
 
 assert oned.__file__ is not None, "oned is not installed: run uv sync, or pip install -e oned"
@@ -32,6 +32,23 @@ if not hasattr(operator, "__path__"):
 
 POLITE_SECONDS = 1800
 """Limit of each test under ``nice``: it may get next to nothing of the processor for a while."""
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    """Shows that a regression test fails without the fix."""
+    parser.addoption("--against", metavar="COMMIT", help="start its daemon, operator and chart")
+
+
+@pytest.fixture(scope="session", autouse=True)
+def programs_of_another_commit(
+    pytestconfig: pytest.Config, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    """Only for processes that tests start: this one has its import path already."""
+    if commit := pytestconfig.option.against:
+        folder = tmp_path_factory.mktemp("against")
+        history.extract(commit, folder, "oned/src", "operator/src", "charts")
+        os.environ["PYTHONPATH"] = f"{folder}/oned/src:{folder}/operator/src"
+        os.environ["ONEZONE_TESTED_CHART"] = f"{folder}/charts/onezone-operator"
 
 
 @pytest.hookimpl(tryfirst=True)

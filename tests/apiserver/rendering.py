@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 import subprocess
 from pathlib import Path
@@ -19,10 +20,11 @@ RENDER_SECONDS = 50
 def render(release: str, namespace: str, *settings: str) -> list[dict[str, Any]]:
     """The chart's objects."""
     helm = shutil.which("helm") or HELM.binary()
+    chart = os.environ.get("ONEZONE_TESTED_CHART", CHART)  # pytest --against
     options = [word for setting in settings for word in ("--set", setting)]
     done = subprocess.run(
         [
-            helm, "template", release, str(CHART), "-n", namespace, "--kube-version", "1.35",
+            helm, "template", release, chart, "-n", namespace, "--kube-version", "1.35",
             *options,
         ],
         capture_output=True,

@@ -13,8 +13,8 @@ from benchmarks.processes import wait_until
 from benchmarks.scale.lab import ZONES, Lab
 
 FORBIDDEN = {
-    "secrets": {"tls": {"enabled": True, "secretRef": {"name": "payments-db-password"}}},
     "images": {"image": "example.org/stranger:1"},
+    "secrets": {"tls": {"enabled": True, "secretRef": {"name": "payments-db-password"}}},
     "priorityClasses": {"scheduling": {"priorityClassName": "system-node-critical"}},
     "taints": {"scheduling": {"tolerations": [{"operator": "Exists"}]}},
 }
@@ -33,19 +33,24 @@ def test_a_onezone_gets_no_secret_image_or_node_that_is_not_allowed(lab: Lab, ch
     namespace = "tenant"
     lab.api.make_namespace(namespace)
     operator = lab.operator("defaults", namespaces=namespace, allowed=allowed)
+
+    def stateful_sets() -> list[str]:
+        made = lab.api.request("GET", f"/apis/apps/v1/namespaces/{namespace}/statefulsets")
+        return [each["metadata"]["name"] for each in made["items"]]
+
     try:
         for entry, spec in FORBIDDEN.items():
             lab.declare(namespace, entry.lower(), replicas=1, **spec)
 
             def is_rejected(entry: str = entry) -> bool:
+                assert stateful_sets() == []
                 status = lab.zone(namespace, entry.lower()).get("status")
                 return f"allowed.{entry}" in json.dumps(status)
 
             wait_until(is_rejected, f"rejected: {entry}")
         lab.declare(namespace, "plain", replicas=1)
         lab.wait_until_steady(namespace, "plain")
-        made = lab.api.request("GET", f"/apis/apps/v1/namespaces/{namespace}/statefulsets")
-        assert [each["metadata"]["name"] for each in made["items"]] == ["plain"]
+        assert stateful_sets() == ["plain"]
     finally:
         lab.end(operator)
         lab.api.request("DELETE", f"{ZONES}/namespaces/{namespace}/onezones")

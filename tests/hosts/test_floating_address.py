@@ -221,6 +221,12 @@ test "$1" = leader && ip address add "$3" dev "$2"
 """
 
 
+def test_address_expires_when_the_server_is_killed(hosts):
+    with hosts.serve("a", HOOK.format("10.4.1.9/24")):
+        wait_until(lambda: hosts.lab.has("a", "10.4.1.9"), "the hook has run")
+    wait_until(lambda: not hosts.lab.has("a", "10.4.1.9"), "the address expires", EXPIRED_SECONDS)
+
+
 def test_address_that_vip_sh_added_expires_with_the_server(hosts):
     """OpenNebula's own script is one that adds the address and ends."""
     script = hosts.lab.folder("a") / "one/var/lib/remotes/hooks/raft/vip.sh"
@@ -254,7 +260,7 @@ def test_solo_server_takes_no_address_that_a_zone_uses(hosts):
         for each in floating:
             ip = each.split("/")[0]
             refusal = f"{ip} is in use by {hosts.hardware('b')}"
-            wait_until(lambda text=refusal: text in log(), refusal)
+            wait_until(lambda ip=ip, text=refusal: text in log() or hosts.lab.has("a", ip), refusal)
             assert not hosts.lab.has("a", ip)
             hosts.ip("b", "address", "del", each, "dev", CARD)
         wait_until(lambda: all(hosts.lab.has("a", each) for each in floating), "nobody has them")

@@ -52,10 +52,10 @@ class Target:
         status = self.zone.status(self.leader)
         return (status["term"], status["state"]) if status else (-1, "dead")
 
-    def memory(self) -> int:
-        """MiB that the leader has in RAM."""
+    def memory(self, kind: str = "VmRSS") -> int:
+        """MiB that the leader has in RAM; with ``VmHWM`` the most that it ever had."""
         lines = Path(f"/proc/{self.leader['pid']}/status").read_text().splitlines()
-        (line,) = [line for line in lines if line.startswith("VmRSS:")]
+        (line,) = [line for line in lines if line.startswith(f"{kind}:")]
         return int(line.split()[1]) // 1024
 
     @contextmanager
@@ -111,9 +111,10 @@ def test_a_template_of_many_vectors_is_refused(target):
 
 
 def test_a_million_elements_without_a_login_are_refused(target):
-    started = time.monotonic()
+    started, before = time.monotonic(), target.memory("VmHWM")
     answer = target.post(b"<methodCall>" + b"<a/>" * 500_000 + b"</methodCall>")
     assert time.monotonic() - started < ANSWERED_SECONDS
+    assert target.memory("VmHWM") - before < 30
     assert b"XML tags at most" in answer
 
 

@@ -240,8 +240,8 @@ def test_a_malformed_request_leaves_no_password_in_the_log(one):
         )
         assert connection.makefile("rb").readline().startswith(b"HTTP/1.0 400")
     log = (one.directory / server["name"] / "oned.log").read_text()
-    assert "malformed request" in log
     assert "aHVzaA" not in log
+    assert "malformed request" in log
     assert "Traceback" not in log
 
 
