@@ -40,7 +40,9 @@ def main() -> int:
     for mutant in mutants:
         mutated_sources(mutant)  # one that does not apply must not pass for one that is found
     commit = current_commit()
-    report = asyncio.run(run(mutants, seeds=given.seeds, jobs=given.jobs, say=_say))
+    report = asyncio.run(
+        run(mutants, seeds=given.seeds, jobs=given.jobs, say=_say, found_after=table.found_after())
+    )
     if given.write_table:
         if given.only or not report.trials:
             parser.error("--write-table takes all mutants")

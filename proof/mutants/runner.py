@@ -6,8 +6,9 @@ import asyncio
 import json
 import sys
 import time
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 
 from proof.mutants.mutant import CLOUD, ZONE, Mutant
@@ -30,8 +31,7 @@ LINE_BYTES = 1 << 20
 ROOT = Path(__file__).parents[2]
 
 Say = Callable[[str], None]
-_Work = tuple[str, int, int, str]
-"""The arguments of ``attempt``."""
+_Work = Callable[[], Awaitable["Trial"]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,7 +40,7 @@ class Trial:
 
     Attributes:
         name: of the mutant, or ``control``.
-        seeds: how many were run, the one that broke a rule included.
+        seeds: how many there are up to the one that broke a rule, that one included.
         rule: what was broken; ``hang`` and ``crash`` are told of the process; empty when nothing.
         text: what was seen.
     """
@@ -77,10 +77,9 @@ class Report:
         killed = [trial for trial in self.trials if trial.rule]
         hardest = max(killed, key=lambda trial: trial.seeds, default=None)
         told = f", hardest {hardest.name} after {hardest.seeds} seeds" if hardest else ""
-        total = sum(trial.seeds for trial in self.trials)
         wrong = sum(1 for trial in self.control if trial.rule)
         return (
-            f"mutants: {len(killed)} of {len(self.trials)} killed{told}, {total} seeds in all;"
+            f"mutants: {len(killed)} of {len(self.trials)} killed{told};"
             f" control: {self.control_seeds} seeds, {wrong} violations;"
             f" {self.seconds:.0f} s: {'pass' if self.passed else 'FAIL'}"
         )
@@ -123,6 +122,16 @@ async def attempt(name: str, first: int, end: int, runs: str = ZONE) -> Trial:
     return Trial(name, seeds, rule, text, time.monotonic() - started)
 
 
+async def _search(mutant: Mutant, seeds: int, found_after: int) -> Trial:
+    """Try the seed that found it last time, and only then all of them: it mostly still does."""
+    end = seeds if mutant.runs in (ZONE, CLOUD) else 1
+    if 1 < found_after <= end:
+        trial = await attempt(mutant.name, found_after - 1, found_after, mutant.runs)
+        if trial.rule:
+            return replace(trial, seeds=found_after)
+    return await attempt(mutant.name, 0, end, mutant.runs)
+
+
 async def _all(work: Sequence[_Work], jobs: int, say: Say, total: int) -> list[Trial]:
     """Trials in the order of ``work``, at most ``jobs`` at a time; each is told when it ends."""
     free = asyncio.Semaphore(jobs)
@@ -131,7 +140,7 @@ async def _all(work: Sequence[_Work], jobs: int, say: Say, total: int) -> list[T
     async def one(item: _Work) -> Trial:
         nonlocal ended
         async with free:
-            trial = await attempt(*item)
+            trial = await item()
         ended += 1
         say(f"{ended:3d}/{total} {trial.line()}")
         return trial
@@ -149,21 +158,23 @@ def _controls(mutants: Sequence[Mutant], trials: Sequence[Trial], jobs: int) -> 
         passed = FIRST_CONTROL_SEEDS if runs == ZONE else 0
         step = max(FIRST_CONTROL_SEEDS, -(-(end - passed) // jobs))
         for first in range(passed, end, step):
-            yield CONTROL, first, min(first + step, end), runs
+            yield partial(attempt, CONTROL, first, min(first + step, end), runs)
 
 
-async def run(mutants: Sequence[Mutant], *, seeds: int, jobs: int, say: Say) -> Report:
+async def run(
+    mutants: Sequence[Mutant], *, seeds: int, jobs: int, say: Say, found_after: Mapping[str, int]
+) -> Report:
     """Try all, and the shipped source on every seed that any of them needed.
 
     A mutant that is found on a seed which the shipped source fails, too, would prove nothing.
+    ``found_after`` has the ``Trial.seeds`` of an earlier run, by name.
     """
     started = time.monotonic()
     control = [await attempt(CONTROL, 0, FIRST_CONTROL_SEEDS)]
     trials: list[Trial] = []
     if not control[0].rule:
-        work = [
-            (mutant.name, 0, seeds if mutant.runs in (ZONE, CLOUD) else 1, mutant.runs)
-            for mutant in mutants
+        work: list[_Work] = [
+            partial(_search, mutant, seeds, found_after.get(mutant.name, 0)) for mutant in mutants
         ]
         trials = await _all(work, jobs, say, len(work))
         work = list(_controls(mutants, trials, jobs))

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from proof.mutants.catalogue import named
 from proof.mutants.runner import Report
 from proof.table import DEVELOPMENT, today, write_between_marks
@@ -10,6 +12,13 @@ HEAD = (
     "| mutant | {} | promise that it breaks | found by the rule | after seeds |\n"
     "|---|---|---|---|---|"
 )
+_ROW = re.compile(r"^\| ([a-z0-9-]+) \|.*\| (\d+) \|$", re.MULTILINE)
+
+
+def found_after() -> dict[str, int]:
+    """After how many seeds each mutant was found in the last run."""
+    text = "".join(page.read_text(encoding="utf-8") for page in DEVELOPMENT.glob("mutants*.md"))
+    return {name: int(seeds) for name, seeds in _ROW.findall(text)}
 
 
 def write(commit: str, report: Report) -> None:

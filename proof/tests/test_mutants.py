@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from proof.mutants import runner
+from proof.mutants import runner, table
 from proof.mutants.catalogue import MUTANTS, named
 from proof.mutants.mutant import (
     CLOUD,
@@ -146,7 +146,7 @@ def test_a_run_passes_when_all_are_found_and_the_shipped_source_breaks_no_rule()
     passed = report(found, Trial("two", 12, "hang", "…", 1.0))
     assert passed.passed
     assert passed.line() == (
-        "mutants: 2 of 2 killed, hardest two after 12 seeds, 15 seeds in all;"
+        "mutants: 2 of 2 killed, hardest two after 12 seeds;"
         " control: 10 seeds, 0 violations; 3 s: pass"
     )
 
@@ -181,6 +181,9 @@ async def test_a_seed_that_does_not_end_is_a_hang(monkeypatch: pytest.MonkeyPatc
 async def test_quick_mutants_are_found_and_the_shipped_source_breaks_no_rule() -> None:
     told: list[str] = []
     mutants = [named(name) for name in QUICK]
-    done = await runner.run(mutants, seeds=QUICK_SEEDS, jobs=2, say=told.append)
+    # Seed 1 does not find the first one: the search then starts over.
+    known = table.found_after() | {QUICK[0]: 2}
+    assert known.keys() >= set(QUICK)
+    done = await runner.run(mutants, seeds=QUICK_SEEDS, jobs=2, say=told.append, found_after=known)
     assert done.passed, "\n".join(told)
     assert done.control_seeds >= runner.FIRST_CONTROL_SEEDS
