@@ -13,6 +13,7 @@ from oned.raft.types import Entry, Index
 from proof.sim.faults import DRIFT
 from proof.sim.liveness import ELECTED, HANDED_OVER, STEPPED_DOWN, TIMEOUT, refusals_of
 from proof.sim.machine import HEARTBEAT, LOG_RETENTION, Machine
+from proof.sim.network import Weather
 from proof.sim.situations import another_leads, cut_between, hand_over, others
 
 if TYPE_CHECKING:
@@ -155,15 +156,16 @@ def hand_over_in_vain(trial: Trial) -> None:
 
 
 def alike_machines(trial: Trial) -> None:
-    """Where all clocks run alike, two candidates do not stand in each other's way for ever."""
+    """With equal clocks and network delays, split votes do not repeat for ever."""
     for machine in trial.world.machines.values():
         machine.clock.set_rate(1.0, trial.world.agenda.now)
+    trial.world.network.weather = Weather(delay=(0.005, 0.005))
     trial.world.run(2 * TIMEOUT)
     leader = trial.leader()
-    leader.crash(power_lost=False)
-    trial.wait(ELECTED, trial.has_leader, "a leader is elected")
+    trial.isolate(leader)  # a killed one is succeeded before any election timeout
+    another_leads(trial, leader)
     trial.write()
-    leader.start()
+    trial.heal()
 
 
 @contextmanager
