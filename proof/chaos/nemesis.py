@@ -168,10 +168,10 @@ class RollingRestart(Fault):
         return status is not None and status["leader_id"] >= 0
 
 
-class HandOver(Fault):
+class Transfer(Fault):
     """An administrator names the next leader, again and again, whoever can take over or not."""
 
-    name = "hand-over"
+    name = "transfer"
 
     async def start(self) -> str:
         caller = Caller(self.zone.endpoints(), self.zone.session)
@@ -291,7 +291,7 @@ FAULTS: dict[str, type[Fault]] = {
         Bridge,
         SlowNetwork,
         RollingRestart,
-        HandOver,
+        Transfer,
         SlowDisk,
         FullDisk,
         BrokenDisk,

@@ -96,7 +96,7 @@ MUTANTS = (
         "forwarded-read-is-a-local-one",
         "A read that must be true now is so, too, where it is sent on to.",
         (Edit(FORWARDING, "        if linearizable:\n", "        if not headers:\n"),),
-        # The simulator found it in one seed of some hundreds, and another one after each change.
+        # The simulator reaches this situation only by chance, in fewer than one seed of a hundred.
         runs="oned/tests/api/test_api_outcomes.py"
         "::test_a_call_that_is_sent_on_keeps_its_wish_for_what_is_true_now",
     ),
