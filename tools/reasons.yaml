@@ -146,7 +146,7 @@ reasons:
     do: If it lasts, restore the servers that do not answer.
   NameTaken:
     means: An object that the zone needs exists and is not of this zone.
-    do: Delete it, or use another name for the OneZone.
+    do: Delete it, or use another name for the OneZone. To give the zone a PVC that you created for it, label it `onezone.dev/zone=<name>`.
   NoBackup:
     means: No backup has succeeded yet.
     do: '`kubectl get onezonebackups` shows errors.'

@@ -8,6 +8,7 @@ from datetime import timedelta
 import pytest
 from operator_facts import NOW, build_observed, build_pod, build_reports, build_zone
 
+from onezone_operator import naming
 from onezone_operator.models.observed import (
     ObservedApiCertificate,
     ObservedPeers,
@@ -137,6 +138,17 @@ def test_foreign_secret_is_taken_where_it_is_asked_for():
     assert isinstance(step_of(SECRET, observe(SECRET, objects=objects)), Nothing)
     taken = {**observe().objects, ("Secret", "zone-tls"): secret}
     assert step_of(OWN, observe(objects=taken)).reason == "NameTaken"
+
+
+@pytest.mark.parametrize(
+    ("labels", "is_taken"), [({}, True), (naming.object_labels("zone"), False)]
+)
+def test_cert_manager_is_given_no_foreign_secret_to_overwrite(labels: dict, *, is_taken: bool):
+    # With --enable-certificate-owner-ref the Certificate owns the Secret, not the zone.
+    metadata = {"name": "zone-tls", "labels": labels, "ownerReferences": [{"uid": "certificate"}]}
+    objects = {**observe(ISSUER).objects, ("Secret", "zone-tls"): {"metadata": metadata}}
+    step = step_of(ISSUER, observe(ISSUER, objects=objects))
+    assert (isinstance(step, Wait) and step.reason == "NameTaken") is is_taken
 
 
 def test_cert_manager_is_asked_before_there_are_servers():

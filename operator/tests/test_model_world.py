@@ -9,10 +9,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from copy import deepcopy
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from operator_cluster import Disk
 from operator_world import NAMESPACE, ZONE, World
 from structlog.contextvars import merge_contextvars
 from structlog.testing import capture_logs
@@ -264,6 +266,23 @@ async def test_foreign_object_is_left_alone():
         await world.run_pass()
     assert world.zone().status.condition("Degraded").reason == "NameTaken"
     assert set(world.objects) == {(naming.KIND, ZONE), ("Service", "zone")}
+
+
+async def test_zone_does_not_grow_onto_a_foreign_volume_until_it_is_labelled():
+    world = await grown(1)
+    world.declare(replicas=3)
+    key = ("PersistentVolumeClaim", "data-zone-2")
+    volume = deepcopy(world.objects["PersistentVolumeClaim", "data-zone-0"])
+    world.put(*key, {**volume, "metadata": {"name": key[1]}})
+    for _ in range(5):
+        await world.run_pass()
+        world.step()
+    assert world.zone().status.condition("Degraded").reason == "NameTaken"
+    assert world.objects["StatefulSet", ZONE]["spec"]["replicas"] == 1
+    world.objects[key]["metadata"]["labels"] = {naming.ZONE_LABEL: ZONE}
+    world.disks["zone-2"] = Disk()
+    await settle(world)
+    assert len(world.voters()) == 3
 
 
 async def test_object_that_someone_keeps_changing_does_not_hold_up_the_rest():

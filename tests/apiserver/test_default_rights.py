@@ -56,6 +56,32 @@ def test_a_onezone_gets_no_secret_image_or_node_that_is_not_allowed(lab: Lab, ch
         lab.api.request("DELETE", f"{ZONES}/namespaces/{namespace}/onezones")
 
 
+def test_the_name_of_a_onezone_gives_it_no_foreign_secret_or_volume(lab: Lab):
+    """No field names them: the StatefulSet and cert-manager take what has the name they expect."""
+    namespace = "neighbours"
+    lab.api.make_namespace(namespace)
+    objects = f"/api/v1/namespaces/{namespace}"
+    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    volume = {"metadata": {"name": "data-postgres-2"}, "spec": claim}
+    lab.api.request("POST", f"{objects}/persistentvolumeclaims", volume)
+    lab.api.request("POST", f"{objects}/secrets", {"metadata": {"name": "shop-tls"}})
+    operator = lab.operator("neighbours", namespaces=namespace)
+
+    def is_rejected(zone: str, taken: str) -> bool:
+        made = lab.api.request("GET", f"/apis/apps/v1/namespaces/{namespace}/statefulsets")
+        assert made["items"] == []
+        return f"{taken} exists" in json.dumps(lab.zone(namespace, zone).get("status"))
+
+    try:
+        lab.declare(namespace, "postgres", replicas=3)
+        lab.declare(namespace, "shop", tls={"enabled": True, "issuerRef": {"name": "internal"}})
+        wait_until(lambda: is_rejected("postgres", "data-postgres-2"), "rejected: the volume")
+        wait_until(lambda: is_rejected("shop", "shop-tls"), "rejected: the Secret")
+    finally:
+        lab.end(operator)
+        lab.api.request("DELETE", f"{ZONES}/namespaces/{namespace}/onezones")
+
+
 @pytest.mark.parametrize(
     ("verb", "group", "resource"),
     [

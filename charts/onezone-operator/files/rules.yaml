@@ -51,6 +51,7 @@
   resources:
   - persistentvolumeclaims
   verbs:
+  - get
   - list
   - watch
   - patch

@@ -283,7 +283,7 @@ RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
     {
         "apiGroups": [""],
         "resources": ["persistentvolumeclaims"],
-        "verbs": ["list", "watch", "patch", "delete"],
+        "verbs": ["get", "list", "watch", "patch", "delete"],
     },
     {
         "apiGroups": [GROUP],

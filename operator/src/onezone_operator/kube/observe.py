@@ -38,12 +38,13 @@ from onezone_operator.models.observed import (
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.models.onezonetask import OneZoneTask
-from onezone_operator.resources.metadata import is_foreign
+from onezone_operator.resources.metadata import has_zone_label, is_foreign
 from onezone_operator.resources.policies import POLICY, policy_names
 from onezone_operator.resources.tls import api_secret_name
 
 __all__ = ["Credentials", "Observation", "observe_kubernetes", "read_zone"]
 
+_VOLUME = "PersistentVolumeClaim"
 _RESIZE_CONDITIONS = frozenset(
     {"Resizing", "FileSystemResizePending", "ControllerResizeError", "NodeResizeError"}
 )
@@ -94,7 +95,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
     calls: list[Awaitable[Any]] = [_get(kube, zone, key) for key in keys]
     calls += [
         kube.list_objects("Pod", zone.namespace, selector=selector),
-        kube.list_objects("PersistentVolumeClaim", zone.namespace, selector=selector),
+        kube.list_objects(_VOLUME, zone.namespace, selector=selector),
         _tasks(kube, zone),
         read_backup_facts(kube, zone),
         _spare_policies(kube, zone),
@@ -107,7 +108,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         keys.append((naming.CERTIFICATE_KIND, naming.tls_secret_name(zone.name)))
         found.append(certificate)
     objects = {key: value for key, value in zip(keys, found, strict=True) if value is not None}
-    objects |= policies
+    objects |= policies | await _foreign_volumes(kube, zone, volumes)
     authority_secret = objects.get(("Secret", naming.authority_secret_name(zone.name)))
     peers_secret = objects.get(("Secret", naming.peers_secret_name(zone.name)))
     tls_secret = objects.get(("Secret", api_secret_name(zone))) if zone.spec.tls.enabled else None
@@ -166,6 +167,21 @@ async def _get(kube: KubeApi, zone: OneZone, key: ObjectKey) -> Manifest | None:
         return {"kind": key[0], **await kube.get(key[0], zone.namespace, key[1])}
     except NotFound:
         return None
+
+
+async def _foreign_volumes(
+    kube: KubeApi, zone: OneZone, own: Sequence[Manifest]
+) -> dict[ObjectKey, Manifest]:
+    """PVCs that have the name of a server's, and are not the zone's.
+
+    A StatefulSet mounts any PVC of the name that it expects, and its retention policy deletes it.
+    """
+    wanted = {naming.volume_name(zone.name, ordinal) for ordinal in range(zone.spec.replicas)}
+    missing = sorted(wanted - set(map(_name, own)))
+    found = await _all([_get(kube, zone, (_VOLUME, name)) for name in missing])
+    return {
+        (_VOLUME, _name(each)): each for each in found if each and not has_zone_label(zone, each)
+    }
 
 
 async def _certificate(kube: KubeApi, zone: OneZone) -> tuple[Manifest | None, bool]:

@@ -246,7 +246,7 @@ class ObservedZone:
     """Everything one reconciliation knows.
 
     Attributes:
-        objects: the zone's objects as they are, by kind and name; absent ones are absent.
+        objects: what exists under the zone's names, by kind and name; of PVCs only foreign ones.
         certificates: end of validity by server, of those that the present CA issued.
         peers: the Secret that these are in.
         api_certificate: of the API's port; None where that speaks http.

@@ -10,7 +10,7 @@ from __future__ import annotations
 from datetime import datetime
 
 from onezone_operator import naming
-from onezone_operator.models.observed import ObservedZone
+from onezone_operator.models.observed import Manifest, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.allowance import plan_not_allowed
 from onezone_operator.reconcile.backups import plan_backups, plan_waiting_backup
@@ -63,7 +63,7 @@ from onezone_operator.reconcile.volumes import (
 )
 from onezone_operator.resources.children import Shape, build_children
 from onezone_operator.resources.drift import find_drift
-from onezone_operator.resources.metadata import is_foreign
+from onezone_operator.resources.metadata import has_zone_label, is_foreign
 from onezone_operator.resources.tls import api_secret_name
 
 __all__ = ["plan"]
@@ -228,9 +228,7 @@ def _shape(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, address_
 
 def _plan_foreign(zone: OneZone, observed: ObservedZone) -> Step | None:
     for (kind, name), live in observed.objects.items():
-        if (kind, name) in _provided(zone):
-            continue
-        if not is_foreign(zone, live):
+        if (kind == "Secret" and _is_provided(zone, name, live)) or not is_foreign(zone, live):
             continue
         if live.get("metadata", {}).get("deletionTimestamp"):
             return Wait("OldObjectTerminating", f"Waiting until an older {kind} {name} is gone")
@@ -243,14 +241,14 @@ def _plan_foreign(zone: OneZone, observed: ObservedZone) -> Step | None:
     return None
 
 
-def _provided(zone: OneZone) -> set[tuple[str, str]]:
-    """Secrets that somebody else makes, or may make."""
-    provided = {("Secret", naming.ssh_secret_name(zone.name))}
-    if zone.spec.credentials_secret_ref is not None:
-        provided.add(("Secret", zone.spec.credentials_secret_ref.name))
-    if zone.spec.tls.enabled and not zone.spec.tls.is_own:
-        provided.add(("Secret", api_secret_name(zone)))
-    return provided
+def _is_provided(zone: OneZone, name: str, secret: Manifest) -> bool:
+    """Whether somebody else creates this Secret for the zone, or may."""
+    tls, credentials = zone.spec.tls, zone.spec.credentials_secret_ref
+    if tls.enabled and not tls.is_own and name == api_secret_name(zone):
+        # cert-manager would overwrite any Secret of that name, and the servers would mount it.
+        return tls.secret_ref is not None or has_zone_label(zone, secret)
+    is_named = credentials is not None and name == credentials.name
+    return is_named or name == naming.ssh_secret_name(zone.name)
 
 
 def _plan_without_quorum(

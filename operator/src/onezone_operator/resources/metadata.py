@@ -10,7 +10,7 @@ from onezone_operator import naming
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 
-__all__ = ["build_metadata", "build_owner", "digest", "is_foreign", "with_digest"]
+__all__ = ["build_metadata", "build_owner", "digest", "has_zone_label", "is_foreign", "with_digest"]
 
 
 def build_owner(zone: OneZone) -> dict[str, Any]:
@@ -66,4 +66,10 @@ def is_foreign(zone: OneZone, live: Manifest) -> bool:
     owners = metadata.get("ownerReferences") or []
     if owners:
         return all(owner.get("uid") != zone.metadata.uid for owner in owners)
-    return bool((metadata.get("labels") or {}).get(naming.ZONE_LABEL) != zone.name)
+    return not has_zone_label(zone, live)
+
+
+def has_zone_label(zone: OneZone, live: Manifest) -> bool:
+    """All that marks what other controllers create for a zone: PVCs, and cert-manager's Secret."""
+    labels = live.get("metadata", {}).get("labels") or {}
+    return bool(labels.get(naming.ZONE_LABEL) == zone.name)
