@@ -15,6 +15,7 @@ from oned.cli.client import (
     ApiError,
     Client,
     ClientError,
+    UnreachableError,
     client_from_environment,
     load_authorities,
 )
@@ -24,6 +25,7 @@ from oned.cli.credentials import (
     find_endpoint,
     find_session,
 )
+from oned.cli.session import Session
 from oned.pki import create_authority
 
 
@@ -83,7 +85,7 @@ def test_nobody_listens():
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
         endpoint = f"http://127.0.0.1:{probe.getsockname()[1]}/RPC2"
-        with pytest.raises(ClientError, match=r"^Cannot reach .*: Connection refused$"):
+        with pytest.raises(UnreachableError, match=r"^Cannot reach .*: Connection refused$"):
             Client(endpoint, "a:b").call("one.x")
 
 
@@ -94,6 +96,29 @@ def test_silence_is_bounded():
         with pytest.raises(ClientError, match=r"did not answer within 0\.2 s"):
             Client(endpoint, "a:b", 0.2).call("one.x")
         assert time.monotonic() - began < 5
+
+
+def test_connection_that_is_never_accepted_has_sent_nothing():
+    """Linux drops connection attempts while the backlog is full, as a dead address does."""
+    with socket.create_server(("127.0.0.1", 0), backlog=0) as full:
+        host, port = full.getsockname()
+        with (
+            socket.create_connection((host, port)),
+            pytest.raises(UnreachableError, match=r"^Cannot reach .*: timed out$"),
+        ):
+            Client(f"http://{host}:{port}/RPC2", "a:b", 0.2).call("one.x")
+
+
+def test_server_that_dies_during_a_call_leaves_its_outcome_unknown():
+    def die():
+        with server.accept()[0] as connection:
+            connection.recv(1)
+
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        threading.Thread(target=die).start()
+        client = Client(f"http://127.0.0.1:{server.getsockname()[1]}/RPC2", "a:b")
+        with pytest.raises(ClientError, match=r"did not answer: .*\. Outcome unknown: check"):
+            Session(lambda: client).call("one.x")
 
 
 def test_session_is_not_shown():

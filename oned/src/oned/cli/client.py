@@ -57,6 +57,10 @@ class UnreachableError(ClientError):
     """No connection was made: nothing was sent."""
 
 
+class NoAnswerError(ClientError):
+    """The connection broke or stayed silent: the request may have been carried out."""
+
+
 class ApiError(ClientError):
     """The front-end refused.
 
@@ -193,25 +197,33 @@ class Client:
     def answer(
         self, method: str, path: str | None, body: bytes | None, headers: dict[str, str]
     ) -> Iterator[http.client.HTTPResponse]:
-        """The answer to one request, whatever its status; ``path`` is the endpoint's if None."""
+        """The answer to one request, whatever its status; ``path`` is the endpoint's if None.
+
+        Raises:
+            UnreachableError: nothing was sent.
+            NoAnswerError: the request may have arrived.
+        """
         connection, own_path = self._connection()
-        try:
-            connection.request(method, path or own_path, body, headers)
-            yield connection.getresponse()
-        except TimeoutError:
-            raise ClientError(
-                f"{self.endpoint} did not answer within {self.timeout_seconds:g} s"
-            ) from None
-        except ConnectionRefusedError as error:
-            raise UnreachableError(f"Cannot reach {self.endpoint}: {_reason(error)}") from error
-        except OSError as error:
-            raise ClientError(f"Cannot reach {self.endpoint}: {_reason(error)}") from error
-        except http.client.HTTPException as error:
-            raise ClientError(
-                f"{self.endpoint} did not answer in HTTP: {type(error).__name__}"
-            ) from error
-        finally:
-            connection.close()
+        with contextlib.closing(connection):
+            try:
+                connection.connect()
+            except ssl.SSLError as error:
+                raise ClientError(f"No TLS with {self.endpoint}: {_reason(error)}") from error
+            except OSError as error:
+                raise UnreachableError(f"Cannot reach {self.endpoint}: {_reason(error)}") from error
+            try:
+                connection.request(method, path or own_path, body, headers)
+                yield connection.getresponse()
+            except TimeoutError:
+                raise NoAnswerError(
+                    f"{self.endpoint} did not answer within {self.timeout_seconds:g} s"
+                ) from None
+            except OSError as error:
+                raise NoAnswerError(f"{self.endpoint} did not answer: {_reason(error)}") from error
+            except http.client.HTTPException as error:
+                raise ClientError(
+                    f"{self.endpoint} did not answer in HTTP: {type(error).__name__}"
+                ) from error
 
     def _connection(self) -> tuple[http.client.HTTPConnection, str]:
         try:

@@ -10,7 +10,7 @@ from typing import Any
 import click
 from lxml import etree
 
-from oned.cli.client import ApiError, Client, ClientError, UnreachableError
+from oned.cli.client import ApiError, Client, ClientError, NoAnswerError, UnreachableError
 from oned.cli.command import EXIT_ERROR
 from oned.cli.resource import CommandError, Resource
 
@@ -52,6 +52,10 @@ class Session:
         except UnreachableError as error:
             raise UnreachableError(
                 f"{error}. Start oned there, or name another server with --endpoint or ONE_XMLRPC"
+            ) from None
+        except NoAnswerError as error:
+            raise NoAnswerError(
+                f"{error}. Outcome unknown: check whether a change took effect before you retry"
             ) from None
 
     def document(self, method: str, *parameters: str | int | bool) -> etree._Element:
