@@ -146,7 +146,7 @@ reasons:
     do: If it lasts, restore the servers that do not answer.
   NameTaken:
     means: An object that the zone needs exists and is not of this zone.
-    do: Delete it, or use another name for the OneZone. To give the zone a PVC that you created for it, label it `onezone.dev/zone=<name>`.
+    do: Use another name for the OneZone, or delete the object if nothing else uses it. To give the zone a PVC that you created for it, label it `onezone.dev/zone=<name>`.
   NoBackup:
     means: No backup has succeeded yet.
     do: '`kubectl get onezonebackups` shows errors.'
@@ -342,4 +342,4 @@ events:
   ZoneRecovered: The zone is no longer degraded.
 
 # Words in the source that look like reasons and are none.
-other: [Auto, ConfigMap, Delete, "False", FileSystemResizePending, HandOver, Normal, RecoverQuorum, ReplaceServer, Restore, Retain, Secret, Service, StatefulSet, Succeeded, "True", Warning]
+other: [Auto, ConfigMap, Delete, "False", FileSystemResizePending, HandOver, Normal, PersistentVolumeClaim, RecoverQuorum, ReplaceServer, Restore, Retain, Secret, Service, StatefulSet, Succeeded, "True", Warning]

@@ -277,7 +277,9 @@ async def test_zone_does_not_grow_onto_a_foreign_volume_until_it_is_labelled():
     for _ in range(5):
         await world.run_pass()
         world.step()
-    assert world.zone().status.condition("Degraded").reason == "NameTaken"
+    degraded = world.zone().status.condition("Degraded")
+    assert degraded.reason == "NameTaken"
+    assert f"label it {naming.ZONE_LABEL}={ZONE}" in degraded.message
     assert world.objects["StatefulSet", ZONE]["spec"]["replicas"] == 1
     world.objects[key]["metadata"]["labels"] = {naming.ZONE_LABEL: ZONE}
     world.disks["zone-2"] = Disk()

@@ -232,10 +232,15 @@ def _plan_foreign(zone: OneZone, observed: ObservedZone) -> Step | None:
             continue
         if live.get("metadata", {}).get("deletionTimestamp"):
             return Wait("OldObjectTerminating", f"Waiting until an older {kind} {name} is gone")
+        remedy = (
+            f"label it {naming.ZONE_LABEL}={zone.name} if its data are this zone's"
+            if kind == "PersistentVolumeClaim"
+            else "delete it if nothing else uses it"
+        )
         return Wait(
             "NameTaken",
-            f"{kind} {name} exists and is not of this OneZone, perhaps of an earlier one that is "
-            "still being deleted. Delete it, or use another name",
+            f"{kind} {name} exists and does not belong to this OneZone. "
+            f"Use another name, or {remedy}",
             is_trouble=True,
         )
     return None
