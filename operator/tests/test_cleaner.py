@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from onezone_operator.cleaner.decisions import (
-    SILENT_SECONDS,
+    FORGET_SECONDS,
+    SILENT_PROBES,
     UNANSWERED_SECONDS,
     Address,
     Cleaner,
     Flow,
+    State,
 )
 
 CLIENT = Address("10.244.1.9", 40000)
@@ -18,56 +21,69 @@ SERVICE = Address("10.96.0.5", 2633)
 SERVER = Address("10.244.2.7", 2633)
 LEADER = Address("10.244.3.7", 2633)
 
-calling = Flow(CLIENT, SERVICE, SERVER, is_answered=True)
-attempt = calling._replace(is_answered=False)
+calling = Flow(CLIENT, SERVICE, SERVER, State.OPEN)
+attempt = calling._replace(state=State.ATTEMPT)
+probe = attempt._replace(service=SERVER)
 
 
-def look(cleaner: Cleaner, now: float, *flows: Flow, answers: bool):
-    verdict = cleaner.look(flows, now)
-    cleaner.probed(verdict.probe if answers else (), () if answers else verdict.probe, now)
-    return verdict
-
-
-def test_attempt_without_an_answer_may_choose_again():
+def knowing(*flows: Flow) -> Cleaner:
     cleaner = Cleaner()
-    assert not look(cleaner, 0, attempt, answers=False).forget
-    assert look(cleaner, UNANSWERED_SECONDS, attempt, answers=False).forget == (attempt,)
+    cleaner.learn(flows, 0)
+    return cleaner
+
+
+def gone_at(cleaner: Cleaner, answers: list[bool]) -> list[int]:
+    """The probes of ``SERVER`` after which it is gone."""
+    return [at for at, answer in enumerate(answers) if cleaner.probed({SERVER: answer}).gone]
+
+
+@pytest.mark.parametrize(
+    "flow", [attempt, attempt._replace(server=SERVICE)], ids=["to a server", "before any rule"]
+)
+def test_attempt_without_an_answer_is_routed_again(flow: Flow):
+    cleaner = knowing(calling, flow)
+    assert not cleaner.stuck([flow], 0)
+    assert cleaner.has_attempts
+    assert cleaner.stuck([flow], UNANSWERED_SECONDS) == [flow]
 
 
 def test_attempt_that_was_answered_in_time_is_left_alone():
     cleaner = Cleaner()
-    look(cleaner, 0, attempt, answers=True)
-    verdict = look(cleaner, UNANSWERED_SECONDS, calling, answers=True)
-    assert (verdict.forget, verdict.reset) == ((), ())
+    cleaner.stuck([attempt], 0)
+    assert not cleaner.stuck([calling], UNANSWERED_SECONDS)
+    assert not cleaner.has_attempts
 
 
 def test_attempt_at_one_certain_server_stays():
     """There is no other server that it could choose."""
-    direct = attempt._replace(service=SERVER)
-    cleaner = Cleaner()
-    look(cleaner, 0, direct, answers=False)
-    assert not look(cleaner, 60, direct, answers=False).forget
+    cleaner = knowing(calling)
+    cleaner.stuck([probe], 0)
+    assert not cleaner.stuck([probe], 60)
+    assert not cleaner.has_attempts
 
 
-def test_connection_is_reset_when_its_server_falls_silent():
-    cleaner = Cleaner()
-    look(cleaner, 0, calling, answers=True)
-    look(cleaner, 1, calling, answers=False)
-    assert not look(cleaner, 1 + SILENT_SECONDS / 2, calling, answers=False).reset
-    assert look(cleaner, 1 + SILENT_SECONDS, calling, answers=False).reset == (calling,)
+@pytest.mark.parametrize("state", [State.OPEN, State.CLOSED])
+def test_server_that_falls_silent_is_gone_once(state: State):
+    """Once, since a new NetworkPolicy may keep the probes out while clients are served."""
+    cleaner = knowing(calling._replace(state=state))
+    assert gone_at(cleaner, [True] + [False] * 60) == [SILENT_PROBES]
 
 
 def test_server_that_comes_back_in_time_keeps_its_connections():
-    cleaner = Cleaner()
-    for second, answers in enumerate([True, False, True, False, True]):
-        assert not look(cleaner, second, calling, answers=answers).reset
+    assert not gone_at(knowing(calling), ([True] + [False] * (SILENT_PROBES - 1)) * 3)
 
 
 def test_server_that_cannot_be_probed_keeps_its_connections():
     """A NetworkPolicy may let clients in and not this node."""
-    cleaner = Cleaner()
-    for second in range(60):
-        assert not look(cleaner, second, calling, answers=False).reset
+    assert not gone_at(knowing(calling), [False] * 60)
+
+
+def test_probes_of_a_dead_server_are_no_reason_for_more():
+    cleaner = knowing(calling)
+    cleaner.learn([probe], FORGET_SECONDS - 1)
+    assert cleaner.servers == (SERVER,)
+    cleaner.learn([probe], FORGET_SECONDS)
+    assert not cleaner.servers
 
 
 @given(
@@ -80,20 +96,19 @@ def test_server_that_cannot_be_probed_keeps_its_connections():
                     st.just(CLIENT) | st.just(Address("10.244.1.8", 40001)),
                     st.just(SERVICE),
                     st.sampled_from([SERVER, LEADER]),
-                    st.booleans(),
+                    st.sampled_from(State),
                 )
             ),
             st.booleans(),
         )
     )
 )
-def test_answering_server_never_loses_a_connection(looks):
+def test_answering_server_never_loses_a_connection(rounds):
     """Whatever became of another server."""
     cleaner, now = Cleaner(), 0.0
-    for pause, flows, server_answers in looks:
+    for pause, flows, server_answers in rounds:
         now += pause
-        verdict = cleaner.look(flows, now)
-        assert all(flow.server == SERVER and flow.is_answered for flow in verdict.reset)
-        assert all(not flow.is_answered for flow in verdict.forget)
-        gone = set() if server_answers else {SERVER}
-        cleaner.probed(verdict.probe - gone, verdict.probe & gone, now)
+        cleaner.learn(flows, now)
+        assert all(flow.state is State.ATTEMPT for flow in cleaner.stuck(flows, now))
+        answers = {each: each == LEADER or server_answers for each in cleaner.servers}
+        assert LEADER not in cleaner.probed(answers).gone

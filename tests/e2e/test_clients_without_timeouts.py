@@ -153,7 +153,12 @@ def wait_until_watched(address: str, node: str) -> None:
     lab.wait_until(f"the cleaner of {node} knows the leader", is_watched, timeouts.STEP)
 
 
-@pytest.mark.parametrize("fault", [delete_by_force, kill_node])
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    """Each fault once, or `--repeat` times."""
+    times = metafunc.config.getoption("--repeat", default=1)
+    metafunc.parametrize("fault", [delete_by_force, kill_node] * times)
+
+
 def test_calls_are_answered_within_seconds(
     nodes: None,
     cleaner: None,

@@ -95,9 +95,8 @@ class Network:
 
         At no moment is there none, or the client would be told that there is no such address.
         """
-        table = (*self.inside("node"), "iptables", "-w", "-t", "nat")
         rule = ("-d", SERVICE, "-p", "tcp", "--dport", 2633, "-j", "DNAT", "--to", f"{server}:2633")
-        run(*table, "-I", "PREROUTING", *rule)
+        self.nat("-I", "PREROUTING", *rule)
 
     def start(self, name: str, *words: str) -> subprocess.Popen[str]:
         process = subprocess.Popen(
@@ -112,6 +111,15 @@ class Network:
     def call(self, path: str) -> subprocess.Popen[str]:
         """A client with no timeout at all."""
         return self.start("client", "-c", CLIENT, SERVICE, path)
+
+    def lose_rule(self) -> None:
+        """Packets for the Service pass the node as they are, and nobody answers them."""
+        run(*self.inside("second"), "sysctl", "-qw", "net.ipv4.ip_forward=0")
+        run(*self.inside("node"), "ip", "route", "add", SERVICE, "via", SERVERS[1])
+        self.nat("-I", "PREROUTING", "-d", SERVICE, "-j", "ACCEPT")
+
+    def nat(self, *words: object) -> str:
+        return run(*self.inside("node"), "iptables", "-w", "-t", "nat", *words)
 
     def clean(self) -> subprocess.Popen[str]:
         """The cleaner on the node."""
@@ -187,6 +195,30 @@ def test_no_client_hangs_when_its_server_is_gone(network: Network):
     for client in waiting:
         said, seconds = answer(client)
         assert said == "ConnectionResetError"
+
+
+def test_call_that_reaches_the_node_before_its_rule_gets_through(network: Network):
+    """MetalLB may announce the address from a node a moment before kube-proxy forwards it there."""
+    until_answered(network)
+    until_watched(network.clean(), SERVERS[0])
+    network.lose_rule()
+    client = network.call("/")
+    while network.nat("-vxnL", "PREROUTING", 1).split()[0] == "0":  # its first packet
+        assert client.poll() is None
+    network.lead_to(SERVERS[1])
+    said, seconds = answer(client)
+    assert (said, seconds < WITHIN_SECONDS) == ("second", True), seconds
+
+
+def test_server_of_short_calls_is_watched(network: Network):
+    """No call is open when the cleaner reads the table, until one that its server never answers."""
+    until_answered(network)
+    until_watched(network.clean(), SERVERS[0])
+    client = network.call("/slow")
+    assert client.stdout is not None
+    assert client.stdout.readline() == "connected\n"
+    lose_first_server(network)
+    assert answer(client)[0] == "ConnectionResetError"
 
 
 def test_connections_to_a_living_server_stay(network: Network):

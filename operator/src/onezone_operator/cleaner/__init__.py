@@ -6,8 +6,8 @@ client whose first packet went there repeats it to the same address for two minu
 waits for an answer waits for ever unless it has a timeout. No Service, EndpointSlice or proxy on a
 third node changes that, since the memory is the client's own node's.
 
-So this runs on every node (a DaemonSet of the chart), reads that node's table of connections
-every two seconds, more often when somebody does not answer, and
+So this runs on every node (a DaemonSet of the chart), reads that node's table of connections,
+probes the servers in it, and
 
 - removes the entry of a connection attempt that nobody answered: the client's next packet goes to
   the server that leads now;
@@ -17,5 +17,6 @@ It needs CAP_NET_ADMIN in the node's network and no access to the Kubernetes API
 
 decisions   what to do, from what was seen; pure
 conntrack   the kernel's table, and how a connection is reset
-service     the loop
+entries     one entry of that table, parsed
+service     the loops
 """

@@ -11,13 +11,15 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import socket
-from collections.abc import Iterable
+from collections.abc import Collection
 from types import TracebackType
 from typing import Any, Self
 
-from pyroute2.netlink import NLM_F_ACK, NLM_F_CREATE, NLM_F_EXCL, NLM_F_REQUEST
+from pyroute2.netlink import NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_EXCL, NLM_F_REQUEST
 from pyroute2.netlink.exceptions import NetlinkError
+from pyroute2.netlink.nfnetlink import NFNL_SUBSYS_CTNETLINK
 from pyroute2.netlink.nfnetlink.nfctsocket import (
+    IPCTNL_MSG_CT_GET,
     IPCTNL_MSG_CT_NEW,
     AsyncNFCTSocket,
     NFCTAttrTuple,
@@ -25,15 +27,9 @@ from pyroute2.netlink.nfnetlink.nfctsocket import (
 )
 
 from onezone_operator.cleaner.decisions import Address, Flow
+from onezone_operator.cleaner.entries import ANSWERED, SYN_SENT, Entry
 
 __all__ = ["Conntrack"]
-
-_SYN_SENT, _ESTABLISHED = 1, 3
-"""States of TCP in the table. In later ones a side has closed, and the kernel ends them itself."""
-
-_OPEN = (_SYN_SENT, _ESTABLISHED)
-_ANSWERED = 1 << 1
-"""IPS_SEEN_REPLY: there were packets in both directions."""
 
 RESET_SECONDS = 0.5
 """The client's kernel answers at once, or is gone."""
@@ -42,16 +38,20 @@ _ENTRY_SECONDS = 5
 
 
 class Conntrack:
-    """The table of one address family; use as an async context manager.
+    """The connections of one address family to servers on some ports; an async context manager.
+
+    The kernel gives a socket one listing at a time.
 
     Raises:
         OSError: this process may not read or change it.
     """
 
-    def __init__(self, family: socket.AddressFamily) -> None:
+    def __init__(self, family: socket.AddressFamily, ports: Collection[int]) -> None:
         self._family = family
+        self._ports = ports
         self._version = "V4" if family is socket.AF_INET else "V6"
         self._socket = AsyncNFCTSocket(nfgen_family=family)
+        self._socket.register_policy({NFNL_SUBSYS_CTNETLINK << 8 | IPCTNL_MSG_CT_NEW: Entry})
 
     async def __aenter__(self) -> Self:
         await self._socket.setup_endpoint()
@@ -65,21 +65,32 @@ class Conntrack:
     ) -> None:
         self._socket.close()
 
-    async def flows(self, ports: Iterable[int]) -> set[Flow]:
-        """Open connections to servers on these ports.
+    async def flows(self) -> set[Flow]:
+        """All connections: with closed ones, thousands on a node with busy clients."""
+        return await self._list()
 
-        The kernel filters, since a busy node knows of a hundred thousand others; a look through its
-        table still takes it some milliseconds. It is asked by the port that clients name and by the
-        server's: they differ behind a NodePort, and older kernels do not filter by the latter.
+    async def attempts(self) -> set[Flow]:
+        """Connections without an answer; a kernel before 5.15 lists the others too."""
+        return await self._list(status=0, status_mask=ANSWERED)
+
+    async def _list(self, **filters: int) -> set[Flow]:
+        """The kernel filters, since a busy node knows of a hundred thousand other connections.
+
+        A pass through its table still takes some milliseconds. It is asked by the port that clients
+        name and by the server's: they differ behind a NodePort, and older kernels do not filter by
+        the latter.
         """
         found = set()
-        for port in ports:
-            for filtered in (
-                {"tuple_orig": self._tuple(proto=socket.IPPROTO_TCP, dport=port)},
-                {"tuple_reply": self._tuple(proto=socket.IPPROTO_TCP, sport=port)},
-            ):
-                async for entry in await self._socket.dump(**filtered):
-                    flow = self._flow(entry)
+        for port in self._ports:
+            for direction, end in (("orig", "dport"), ("reply", "sport")):
+                wanted = self._tuple(proto=socket.IPPROTO_TCP, **{end: port})
+                request = nfct_msg.create_from(**{f"tuple_{direction}": wanted}, **filters)
+                flags = [f"CTA_FILTER_{direction.upper()}_FLAGS", wanted.flags]
+                request["attrs"].append(["CTA_FILTER", {"attrs": [flags]}])
+                async for entry in await self._socket.request(
+                    request, IPCTNL_MSG_CT_GET, msg_flags=NLM_F_REQUEST | NLM_F_DUMP
+                ):
+                    flow = entry.flow(self._family)
                     if flow is not None and flow.server.port == port:
                         found.add(flow)
         return found
@@ -113,7 +124,7 @@ class Conntrack:
                 ["CTA_PROTONAT_PORT_MAX", service.port],
             ]
         }
-        state = {"attrs": [["CTA_PROTOINFO_TCP_STATE", _SYN_SENT]]}
+        state = {"attrs": [["CTA_PROTOINFO_TCP_STATE", SYN_SENT]]}
         there = self._tuple(
             proto=socket.IPPROTO_TCP,
             saddr=own.ip,
@@ -158,19 +169,4 @@ class Conntrack:
             sport=flow.client.port,
             daddr=flow.service.ip,
             dport=flow.service.port,
-        )
-
-    def _flow(self, entry: Any) -> Flow | None:
-        """None for a connection that is being closed."""
-        information = entry.get_attr("CTA_PROTOINFO")
-        tcp = information.get_attr("CTA_PROTOINFO_TCP") if information else None
-        if tcp is None or tcp.get_attr("CTA_PROTOINFO_TCP_STATE") not in _OPEN:
-            return None
-        asked = NFCTAttrTuple.from_netlink(self._family, entry.get_attr("CTA_TUPLE_ORIG"))
-        answer = NFCTAttrTuple.from_netlink(self._family, entry.get_attr("CTA_TUPLE_REPLY"))
-        return Flow(
-            client=Address(asked.saddr, asked.sport),
-            service=Address(asked.daddr, asked.dport),
-            server=Address(answer.saddr, answer.sport),
-            is_answered=bool(entry.get_attr("CTA_STATUS") & _ANSWERED),
         )

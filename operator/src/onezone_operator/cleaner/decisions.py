@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from typing import NamedTuple
 
-__all__ = ["Address", "Cleaner", "Flow", "Verdict"]
+__all__ = ["Address", "Changes", "Cleaner", "Flow", "State"]
 
 UNANSWERED_SECONDS = 0.7
 """A connection attempt that had no answer for so long has met nobody: an answer takes milliseconds,
-and clients repeat themselves after a second."""
+and clients retransmit after a second."""
 
-SILENT_SECONDS = 1.5
-"""A server that answered before, and was silent for so long, is gone. A paused one still answers:
-its kernel does."""
+SILENT_PROBES = 3
+"""A server that answered before, and missed so many probes in a row, is gone. A paused one still
+answers: its kernel does."""
 
 FORGET_SECONDS = 600.0
 """A server with no connections through this node is remembered for so long."""
@@ -25,6 +26,16 @@ class Address(NamedTuple):
 
     ip: str
     port: int
+
+
+class State(Enum):
+    """How far a connection has come."""
+
+    ATTEMPT = auto()
+    """The client has had no answer."""
+    OPEN = auto()
+    CLOSED = auto()
+    """The kernel keeps it for two minutes: it tells of a server that short calls go to."""
 
 
 class Flow(NamedTuple):
@@ -38,98 +49,92 @@ class Flow(NamedTuple):
     client: Address
     service: Address
     server: Address
-    is_answered: bool
-
-    @property
-    def can_move(self) -> bool:
-        """Whether this node chose the server, and can choose another one."""
-        return self.service != self.server
+    state: State
 
 
-class Verdict(NamedTuple):
-    """What is to be done now."""
+class Changes(NamedTuple):
+    """What a round of probes found."""
 
-    forget: tuple[Flow, ...]
-    """Attempts whose next packet may choose another server."""
-    reset: tuple[Flow, ...]
-    """Connections whose client gets an error."""
-    probe: frozenset[Address]
-    """Servers to be asked whether they answer."""
+    watched: set[Address]
+    """Servers that have begun to answer: from now on their silence means something."""
+    gone: set[Address]
+    """Servers whose open connections are to be reset."""
 
 
 @dataclass(slots=True)
 class _Server:
-    """What is known of one server; times are the caller's monotonic seconds."""
+    """What is known of one server.
+
+    Attributes:
+        seen: when the table last had a connection to it, in the caller's monotonic seconds.
+        missed: probes since its last answer. None until it answers: a NetworkPolicy may let
+            clients in, and not this node.
+    """
 
     seen: float
-    answered: float | None = None
-    silent_since: float | None = None
+    missed: int | None = None
 
 
 @dataclass(slots=True)
 class Cleaner:
-    """Remembers what connections and servers did, and decides about each look at the table."""
+    """Remembers what connections and servers did, and decides which are given up."""
 
     _attempts: dict[Flow, float] = field(default_factory=dict)
     _servers: dict[Address, _Server] = field(default_factory=dict)
 
-    def look(self, flows: Iterable[Flow], now: float) -> Verdict:
-        """Judge the table of this moment."""
-        current = set(flows)
-        attempts = {flow for flow in current if not flow.is_answered and flow.can_move}
-        self._attempts = {flow: self._attempts.get(flow, now) for flow in attempts}
-        for flow in current:
-            self._servers.setdefault(flow.server, _Server(now)).seen = now
+    def stuck(self, flows: Iterable[Flow], now: float) -> list[Flow]:
+        """The attempts to remove from the table, so that their next packet is routed again."""
+        self._attempts = {
+            flow: self._attempts.get(flow, now)
+            for flow in flows
+            if flow.state is State.ATTEMPT and not self._is_direct(flow)
+        }
+        return [flow for flow, since in self._attempts.items() if now - since >= UNANSWERED_SECONDS]
+
+    def _is_direct(self, flow: Flow) -> bool:
+        """Whether the client names the server itself, as probes do: no other route exists.
+
+        That the node left the address as it was does not tell. It does so with a floating IP while
+        it has no rule for it yet, and keeps to that for the rest of the attempt.
+        """
+        return flow.service in self._servers
+
+    @property
+    def has_attempts(self) -> bool:
+        """Whether somebody waits for an answer: time to read the table more often."""
+        return bool(self._attempts)
+
+    def learn(self, flows: Iterable[Flow], now: float) -> None:
+        """Take note of the servers that have answered clients, and forget those long unused."""
+        for address in {flow.server for flow in flows if flow.state is not State.ATTEMPT}:
+            self._servers.setdefault(address, _Server(now)).seen = now
         self._servers = {
             address: server
             for address, server in self._servers.items()
             if now - server.seen < FORGET_SECONDS
         }
-        return Verdict(
-            forget=tuple(
-                flow for flow, since in self._attempts.items() if now - since >= UNANSWERED_SECONDS
-            ),
-            reset=tuple(
-                flow
-                for flow in current
-                if flow.is_answered and self._is_gone(self._servers[flow.server], now)
-            ),
-            probe=frozenset(flow.server for flow in current),
-        )
 
     @property
-    def is_suspicious(self) -> bool:
-        """Whether an attempt or a server is without an answer: time to look more often."""
-        return bool(self._attempts) or any(
-            server.answered is not None and server.silent_since is not None
-            for server in self._servers.values()
-        )
+    def servers(self) -> Collection[Address]:
+        """Those to probe."""
+        return tuple(self._servers)
 
-    def probed(
-        self, answering: Collection[Address], silent: Collection[Address], now: float
-    ) -> set[Address]:
-        """Take in which servers answered a probe that began at ``now``.
+    def probed(self, answers: Mapping[Address, bool]) -> Changes:
+        """Take in which of ``servers`` answered.
 
-        Returns:
-            Those that answered for the first time: from now on their silence means something.
+        A server is gone once, until it answers again: its address may be given to a pod that this
+        node cannot probe, or a NetworkPolicy may be new.
         """
-        new = set()
-        for address in answering:
-            if (server := self._servers.get(address)) is not None:
-                if server.answered is None:
-                    new.add(address)
-                server.answered, server.silent_since = now, None
-        for address in silent:
-            server = self._servers.get(address)
-            if server is not None and server.silent_since is None:
-                server.silent_since = now
-        return new
-
-    @staticmethod
-    def _is_gone(server: _Server, now: float) -> bool:
-        """One that never answered here may be behind a policy that lets clients in, and not us."""
-        return (
-            server.answered is not None
-            and server.silent_since is not None
-            and now - server.silent_since >= SILENT_SECONDS
-        )
+        changes = Changes(set(), set())
+        for address, has_answered in answers.items():
+            server = self._servers[address]
+            if has_answered:
+                if server.missed is None:
+                    changes.watched.add(address)
+                server.missed = 0
+            elif server.missed is not None:
+                server.missed += 1
+                if server.missed == SILENT_PROBES:
+                    server.missed = None
+                    changes.gone.add(address)
+        return changes

@@ -1,10 +1,11 @@
-"""The loop of the connection cleaner: look, judge, act."""
+"""The loops of the connection cleaner: one frees stuck attempts, the other watches servers."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
 import socket
+import struct
 import time
 from collections.abc import Collection
 from pathlib import Path
@@ -13,17 +14,26 @@ import structlog
 from prometheus_client import Counter
 
 from onezone_operator.cleaner.conntrack import Conntrack
-from onezone_operator.cleaner.decisions import Address, Cleaner
+from onezone_operator.cleaner.decisions import Address, Cleaner, State
 
 __all__ = ["clean"]
 
-LOOK_SECONDS = 2.0
-SUSPICIOUS_SECONDS = 0.25
-"""Between two looks at the table, and while somebody does not answer."""
+ATTEMPTS_SECONDS = 1.0
+URGENT_SECONDS = 0.25
+"""Between two reads of the unanswered attempts, and while there are any. A stuck one must be gone
+before its client's third packet, which comes after two seconds at the earliest."""
 
-PROBE_SECONDS = 0.5
-ACTIONS_MAX = 256
-"""Connections that are dealt with at once; the others have their turn at the next look."""
+PROBES_SECONDS = 1.0
+PROBE_TIMEOUT_SECONDS = 0.5
+
+LEARN_SECONDS = 2.0
+LEARN_SHARE = 0.05
+"""All connections are read so often, or more rarely to stay within this share of a core."""
+
+RESETS_MAX = 256
+"""Connections that are reset at once: each takes a socket."""
+
+_NO_LINGER = struct.pack("ii", 1, 0)
 
 _GLOBAL = "00"
 """Scope of an address in the kernel's list."""
@@ -44,40 +54,52 @@ async def clean(ports: Collection[int]) -> None:
     Raises:
         OSError: this process may not do it, or the node has no table of connections.
     """
-    async with contextlib.AsyncExitStack() as stack:
-        tables = [await stack.enter_async_context(Conntrack(family)) for family in _families()]
-        async with asyncio.TaskGroup() as tasks:
-            for table in tables:
-                tasks.create_task(_clean_table(table, ports))
+    async with asyncio.TaskGroup() as tasks:
+        for family in _families():
+            cleaner = Cleaner()
+            for loop in (_free_attempts, _watch_servers):
+                tasks.create_task(loop(cleaner, Conntrack(family, ports)))
 
 
-async def _clean_table(table: Conntrack, ports: Collection[int]) -> None:
-    cleaner = Cleaner()
-    while True:
-        started = time.monotonic()
-        verdict = cleaner.look(await table.flows(ports), started)
-        for flow in verdict.forget[:ACTIONS_MAX]:
-            await table.forget(flow)
-            CLEANED.labels("forgotten").inc()
-        resets = verdict.reset[:ACTIONS_MAX]
-        await asyncio.gather(*map(table.reset, resets))
-        CLEANED.labels("reset").inc(len(resets))
-        if verdict.forget or resets:
-            servers = {flow.server.ip for flow in (*verdict.forget, *resets)}
-            log.info(
-                "connections cleaned",
-                servers=sorted(servers),
-                forgotten=len(verdict.forget),
-                reset=len(resets),
-            )
-        asked = time.monotonic()
-        addresses = list(verdict.probe)
-        answers = await asyncio.gather(*map(_answers, addresses))
-        answering = {each for each, answer in zip(addresses, answers, strict=True) if answer}
-        for server in cleaner.probed(answering, set(addresses) - answering, asked):
-            log.info("server watched", server=server.ip, port=server.port)
-        pause = SUSPICIOUS_SECONDS if cleaner.is_suspicious else LOOK_SECONDS
-        await asyncio.sleep(started + pause - time.monotonic())
+async def _free_attempts(cleaner: Cleaner, table: Conntrack) -> None:
+    async with table:
+        while True:
+            started = time.monotonic()
+            if stuck := cleaner.stuck(await table.attempts(), started):
+                for flow in stuck:
+                    await table.forget(flow)
+                CLEANED.labels("forgotten").inc(len(stuck))
+                servers = sorted({flow.server.ip for flow in stuck})
+                log.info("attempts forgotten", servers=servers, attempts=len(stuck))
+            pause = URGENT_SECONDS if cleaner.has_attempts else ATTEMPTS_SECONDS
+            await asyncio.sleep(started + pause - time.monotonic())
+
+
+async def _watch_servers(cleaner: Cleaner, table: Conntrack) -> None:
+    learn_at = time.monotonic()
+    async with table:
+        while True:
+            started = time.monotonic()
+            if started >= learn_at:
+                used = time.process_time()
+                cleaner.learn(await table.flows(), started)
+                learn_at = started + max(LEARN_SECONDS, (time.process_time() - used) / LEARN_SHARE)
+            servers = cleaner.servers
+            answers = await asyncio.gather(*map(_answers, servers))
+            changes = cleaner.probed(dict(zip(servers, answers, strict=True)))
+            for server in changes.watched:
+                log.info("server watched", server=server.ip, port=server.port)
+            if changes.gone:
+                await _reset(table, changes.gone)
+            await asyncio.sleep(started + PROBES_SECONDS - time.monotonic())
+
+
+async def _reset(table: Conntrack, gone: Collection[Address]) -> None:
+    flows = [f for f in await table.flows() if f.state is State.OPEN and f.server in gone]
+    for first in range(0, len(flows), RESETS_MAX):
+        await asyncio.gather(*map(table.reset, flows[first : first + RESETS_MAX]))
+    CLEANED.labels("reset").inc(len(flows))
+    log.info("servers gone", servers=sorted(server.ip for server in gone), reset=len(flows))
 
 
 def _families() -> list[socket.AddressFamily]:
@@ -92,11 +114,13 @@ def _families() -> list[socket.AddressFamily]:
 async def _answers(server: Address) -> bool:
     """Whether anything at the address answers: that nobody listens is an answer, too."""
     try:
-        async with asyncio.timeout(PROBE_SECONDS):
+        async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
             _, writer = await asyncio.open_connection(*server)
     except ConnectionRefusedError:
         return True
     except (OSError, TimeoutError):
         return False
+    # With a reset: a probe that stayed in the table would be the reason for the next one.
+    writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _NO_LINGER)
     writer.close()
     return True

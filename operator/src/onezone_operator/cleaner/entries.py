@@ -1,0 +1,84 @@
+"""An entry of the kernel's table of connections, as netlink carries it.
+
+pyroute2 can parse these, but takes six times as long, and the table keeps every closed connection
+for two minutes: at 40 calls a second one listing took two seconds. The numbers are those of
+``linux/netfilter/nfnetlink_conntrack.h``.
+"""
+
+from __future__ import annotations
+
+import socket
+import struct
+from typing import Any
+
+from onezone_operator.cleaner.decisions import Address, Flow, State
+
+__all__ = ["ANSWERED", "SYN_SENT", "Entry"]
+
+ANSWERED = 1 << 1
+"""IPS_SEEN_REPLY: there were packets in both directions."""
+
+SYN_SENT, _ESTABLISHED, _RESET = 1, 3, 8
+"""States of TCP in the table."""
+
+_ORIGINAL, _REPLY, _STATUS, _PROTOCOL_INFO = 1, 2, 3, 4
+_TCP = _TCP_STATE = 1
+_IPS, _PORTS = 1, 2
+_SOURCE_IP = {socket.AF_INET: 1, socket.AF_INET6: 3}
+_SOURCE_PORT = 2
+"""The destination's attribute follows the source's."""
+
+_MESSAGE = struct.Struct("=IHH12x")
+"""Length, type and flags; the rest of netlink's header, and netfilter's."""
+
+_ATTRIBUTE = struct.Struct("=HH")
+_TYPE_BITS = 0x3FFF
+
+
+class Entry(dict[str, Any]):
+    """In the place of pyroute2's class for these messages, of which its socket needs the header."""
+
+    def __init__(self, data: bytes, offset: int) -> None:
+        length, kind, flags = _MESSAGE.unpack_from(data, offset)
+        self["header"] = {"type": kind, "flags": flags}
+        self._body = data[offset + _MESSAGE.size : offset + length]
+
+    def decode(self) -> None:
+        """Called by the socket, also for a request that an error quotes; ``flow`` does the work."""
+
+    def flow(self, family: socket.AddressFamily) -> Flow | None:
+        """None for another protocol, and for a connection that was reset."""
+        found = _attributes(self._body)
+        tcp = _attributes(found.get(_PROTOCOL_INFO, b"")).get(_TCP)
+        if tcp is None or (stage := _attributes(tcp)[_TCP_STATE][0]) == _RESET:
+            return None
+        if not int.from_bytes(found[_STATUS]) & ANSWERED:
+            state = State.ATTEMPT
+        else:
+            state = State.OPEN if stage in (SYN_SENT, _ESTABLISHED) else State.CLOSED
+        client, service = _ends(found[_ORIGINAL], family)
+        server, _ = _ends(found[_REPLY], family)
+        return Flow(client, service, server, state)
+
+
+def _ends(data: bytes, family: socket.AddressFamily) -> list[Address]:
+    """Source and destination of one direction."""
+    found = _attributes(data)
+    ips, ports = _attributes(found[_IPS]), _attributes(found[_PORTS])
+    return [
+        Address(
+            socket.inet_ntop(family, ips[_SOURCE_IP[family] + end]),
+            int.from_bytes(ports[_SOURCE_PORT + end]),
+        )
+        for end in (0, 1)
+    ]
+
+
+def _attributes(data: bytes) -> dict[int, bytes]:
+    """By type. Each has a length and a type, then its value, padded to four bytes."""
+    found, at = {}, 0
+    while at < len(data):
+        length, kind = _ATTRIBUTE.unpack_from(data, at)
+        found[kind & _TYPE_BITS] = data[at + _ATTRIBUTE.size : at + length]
+        at += (length + 3) & ~3
+    return found
