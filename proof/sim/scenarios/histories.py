@@ -57,6 +57,7 @@ def _is_replaced(trial: Trial, victim: Machine, disk: str) -> None:
         lambda: victim.disk.durable.disk != disk and trial.is_one(),
         "a refused server is sent the zone's data",
     )
+    victim.disk.foreign = False  # also when a snapshot has replaced it: all rules apply again
 
 
 def _has_no_vote(trial: Trial, victim: Machine) -> None:
