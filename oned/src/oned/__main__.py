@@ -1,5 +1,21 @@
-"""``python -m oned``: the same as the command ``oned``."""
+"""The command ``oned``, and ``python -m oned``."""
 
-from oned.cli.main import main
+import os
+import signal
 
-main()
+
+def main() -> None:
+    """Run it, and end on SIGTERM from the start.
+
+    The kernel drops a signal to a container's first process unless it has a handler. The server
+    installs its own after a second or two: a pod deleted before would use up its grace period.
+    """
+    if os.getpid() == 1:
+        signal.signal(signal.SIGTERM, lambda number, _: os._exit(128 + number))
+    from oned.cli import main as command  # noqa: PLC0415 (loading is most of that time)
+
+    command.main()
+
+
+if __name__ == "__main__":
+    main()
