@@ -32,12 +32,18 @@ print(hashlib.sha256(repr(rows).encode()).hexdigest())
 
 
 class Steps:
-    """What is done to a zone."""
+    """What is done to a zone.
+
+    Attributes:
+        leaders_lost: steps that took the leader's pod away, and so needed an election. Which do
+            depends on who won the one before: only the other elections compare between runs.
+    """
 
     def __init__(self, zone: onezones.Zone, seed: int) -> None:
         self.zone = zone
         self.size = 3
         self.taken: Counter[str] = Counter()
+        self.leaders_lost = 0
         self._random = random.Random(seed)
         self._memory = 64
 
@@ -45,6 +51,7 @@ class Steps:
         """One step at random, to its end."""
         chosen = self._random.choice(("size", "roll", "kill the leader", "kill a follower", "kill"))
         self.taken[chosen] += 1
+        leader = self._uids()[self.zone.leader()]
         match chosen:
             case "size":
                 before, self.size = (
@@ -61,6 +68,13 @@ class Steps:
             case _:
                 self._kill(chosen)
         self.zone.wait_until_ready(self.size, timeouts.STEP * 5)
+        self.leaders_lost += leader not in self._uids().values()
+
+    def _uids(self) -> dict[str, str]:
+        """Of the pods that are not being deleted."""
+        pods = lab.kubectl_json("-n", self.zone.namespace, "get", "pods")["items"]
+        found = [pod["metadata"] for pod in pods]
+        return {each["name"]: each["uid"] for each in found if "deletionTimestamp" not in each}
 
     def _kill(self, chosen: str) -> None:
         leader = self.zone.leader()
@@ -107,7 +121,7 @@ def test_no_acknowledged_write_is_lost(
     zone = onezones.make(namespace, manifest, 3)
     taking = Steps(zone, seed)
     lab.step(f"soak: {steps} steps of seed {seed}")
-    gaps = []
+    gaps, first_term = [], zone.server_status(zone.leader())["term"]
     with Writer(zone) as writer:
         for _ in range(steps):
             taking.take()
@@ -116,10 +130,10 @@ def test_no_acknowledged_write_is_lost(
             writer.longest_gap = 0.0
         writer.assert_nothing_lost()
     assert_databases_equal(zone)
-    elections = zone.server_status(zone.leader())["term"] - 1
+    elections = zone.server_status(zone.leader())["term"] - first_term
     lab.step(
         f"soak: {steps} steps of seed {seed} {dict(taking.taken)}, {len(writer.acknowledged)} "
         f"acknowledged writes, none lost, databases equal, longest pause {max(gaps):.2f} s, "
-        f"{elections} elections"
+        f"{elections} elections for {taking.leaders_lost} lost leaders"
     )
     assert max(gaps) <= timeouts.FAILOVER
