@@ -113,14 +113,15 @@ def _families() -> list[socket.AddressFamily]:
 
 async def _answers(server: Address) -> bool:
     """Whether anything at the address answers: that nobody listens is an answer, too."""
-    try:
-        async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
-            _, writer = await asyncio.open_connection(*server)
-    except ConnectionRefusedError:
-        return True
-    except (OSError, TimeoutError):
-        return False
-    # With a reset: a probe that stayed in the table would be the reason for the next one.
-    writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _NO_LINGER)
-    writer.close()
+    with socket.socket(socket.AF_INET6 if ":" in server.ip else socket.AF_INET) as probe:
+        probe.setblocking(False)
+        # Close with a reset: a probe that stayed in the table would be the reason for the next.
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _NO_LINGER)
+        try:
+            async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
+                await asyncio.get_running_loop().sock_connect(probe, server)
+        except (ConnectionRefusedError, ConnectionResetError):
+            return True
+        except OSError:
+            return False
     return True
