@@ -164,6 +164,14 @@ def until_answered(network: Network) -> None:
     raise AssertionError("the first server does not answer")
 
 
+def call_in_flight(network: Network) -> subprocess.Popen[str]:
+    """A client that is connected, and whose server never answers."""
+    client = network.call("/slow")
+    assert client.stdout is not None
+    assert client.stdout.readline() == "connected\n"
+    return client
+
+
 def until_watched(cleaner: subprocess.Popen[str], server: str) -> None:
     """The cleaner has seen the server answer."""
     assert cleaner.stdout is not None
@@ -180,10 +188,7 @@ def lose_first_server(network: Network) -> None:
 def test_no_client_hangs_when_its_server_is_gone(network: Network):
     until_answered(network)
     cleaner = network.clean()
-    waiting = [network.call("/slow") for _ in range(5)]
-    for client in waiting:
-        assert client.stdout is not None
-        assert client.stdout.readline() == "connected\n"
+    waiting = [call_in_flight(network) for _ in range(5)]
     until_watched(cleaner, SERVERS[0])
     lose_first_server(network)
     starting = [network.call("/") for _ in range(5)]
@@ -214,9 +219,7 @@ def test_server_of_short_calls_is_watched(network: Network):
     """No call is open when the cleaner reads the table, until one that its server never answers."""
     until_answered(network)
     until_watched(network.clean(), SERVERS[0])
-    client = network.call("/slow")
-    assert client.stdout is not None
-    assert client.stdout.readline() == "connected\n"
+    client = call_in_flight(network)
     lose_first_server(network)
     assert answer(client)[0] == "ConnectionResetError"
 
@@ -224,9 +227,7 @@ def test_server_of_short_calls_is_watched(network: Network):
 def test_connections_to_a_living_server_stay(network: Network):
     until_answered(network)
     cleaner = network.clean()
-    client = network.call("/slow")
-    assert client.stdout is not None
-    assert client.stdout.readline() == "connected\n"
+    client = call_in_flight(network)
     until_watched(cleaner, SERVERS[0])
     network.lead_to(SERVERS[1])
     assert answer(network.call("/"))[0] == "second"

@@ -35,7 +35,7 @@ class State(Enum):
     """The client has had no answer."""
     OPEN = auto()
     CLOSED = auto()
-    """The kernel keeps it for two minutes: it tells of a server that short calls go to."""
+    """The kernel keeps it for two minutes: it reveals a server that gets only short calls."""
 
 
 class Flow(NamedTuple):
@@ -77,7 +77,7 @@ class _Server:
 
 @dataclass(slots=True)
 class Cleaner:
-    """Remembers what connections and servers did, and decides which are given up."""
+    """Tracks connection attempts and servers, and decides which connections to drop."""
 
     _attempts: dict[Flow, float] = field(default_factory=dict)
     _servers: dict[Address, _Server] = field(default_factory=dict)
@@ -94,8 +94,8 @@ class Cleaner:
     def _is_direct(self, flow: Flow) -> bool:
         """Whether the client names the server itself, as probes do: no other route exists.
 
-        That the node left the address as it was does not tell. It does so with a floating IP while
-        it has no rule for it yet, and keeps to that for the rest of the attempt.
+        An untranslated address does not prove it: an attempt at a floating IP that arrives before
+        kube-proxy's rule is untranslated too, and so are its retransmissions.
         """
         return flow.service in self._servers
 
