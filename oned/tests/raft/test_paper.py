@@ -17,6 +17,7 @@ from oned.raft.messages import (
     VoteReply,
     VoteRequest,
 )
+from oned.raft.progress import WINDOW
 from oned.raft.timing import Options
 from oned.raft.types import Configuration, Entry, HardState, Index, Member, Role, ServerId, Term
 
@@ -253,6 +254,25 @@ def test_leader_is_led_back_by_no_refusal_of_its_former_term():
     server.core.receive(server.now, replace(reply, sender=A, to=ME))
     assert server.core.snapshots_wanted() == []
     assert server.core.leadership.quorum_round == 0
+
+
+def test_follower_that_lost_a_full_window_gets_a_snapshot_once_it_is_compacted():
+    server = Lone()
+    server.win()
+    core = server.core
+    server.write()
+    for follower in (A, B):
+        server.receive(AppendReply(core.term, follower, ME, True, core.log.last_index, 1))
+    for _ in range(WINDOW + 1):
+        last = core.propose([(b"x", None)])
+        server.write()
+        server.receive(AppendReply(core.term, A, ME, True, last, 1))
+    assert core.snapshots_wanted() == []
+
+    core.log.compact(core.applied, core.term)
+    core.tick(server.now + core.options.heartbeat)
+
+    assert core.snapshots_wanted() == [B]
 
 
 def test_figure_13_a_snapshot_that_overtakes_what_is_not_written_yet_leaves_the_rest_to_write():

@@ -5,15 +5,23 @@ from __future__ import annotations
 from proof.mutants.faults import LEADER_STATE, MACHINE, SNAPSHOT, SNAPSHOTS, STORE
 from proof.mutants.mutant import Edit, Mutant
 
+_COMPACTED = "progress.next <= self.log.base_index"
 _AGREES_IN_CORE = "agrees = self.log.term_at(index) == term"
 _AGREES_ON_DISK = '"SELECT 1 FROM logdb WHERE log_index=? AND term=?"'
 
 MUTANTS = (
     Mutant(
         "compacted-entry-never-sent",
-        "A server that needs what is compacted gets a snapshot by itself.",
-        (Edit(LEADER_STATE, "                progress.needs_snapshot()\n", ""),),
+        "A server that needs what is compacted gets a snapshot automatically.",
+        (Edit(LEADER_STATE, "progress.needs_snapshot()", "return"),),
         defect="N11",
+    ),
+    Mutant(
+        "full-window-hides-compaction",
+        "A server that lost a full window of requests gets a snapshot once they are compacted.",
+        (Edit(LEADER_STATE, _COMPACTED, f"progress.can_send and {_COMPACTED}"),),
+        runs="oned/tests/raft/test_paper.py"
+        "::test_follower_that_lost_a_full_window_gets_a_snapshot_once_it_is_compacted",
     ),
     Mutant(
         "older-snapshot-accepted",

@@ -156,13 +156,16 @@ class Leadership:
     def requests(self, peer: ServerId, commit: Index) -> Iterator[AppendRequest]:
         """Everything that may be sent to ``peer`` now; empty when it must wait."""
         progress = self.progress[peer]
+        # Also when the window is full: if the requests in flight were lost, only a refused
+        # heartbeat would reopen it, and a heartbeat cannot name a compacted entry.
+        if progress.next <= self.log.base_index:
+            progress.needs_snapshot()
         while progress.can_send and progress.next <= self.log.last_index:
             previous = Index(progress.next - 1)
             previous_term = self.log.term_at(previous)
             entries = self.log.slice(progress.next, BATCH_ENTRIES, BATCH_BYTES)
-            if previous_term is None or entries is None:
-                progress.needs_snapshot()
-                return
+            assert previous_term is not None
+            assert entries is not None
             progress.sent(entries[-1].index)
             progress.told_commit = commit
             yield AppendRequest(
