@@ -128,7 +128,7 @@ def written_to(zone: MixedZone) -> Iterator[Writer]:
 
 @pytest.mark.parametrize("leaders_turn", [0, 1, 2])
 def test_upgrade_in_any_order_while_the_leader_is_killed(tmp_path, source_of, leaders_turn):
-    former = source_of(FORMER)
+    former = source_of(OLDER)
     zone = MixedZone(tmp_path / "zone")
     zone.start_missing(former)
     with written_to(zone) as writer:
@@ -176,17 +176,19 @@ def test_a_zone_with_hosts_and_groups_gets_datastores(tmp_path, source_of):
             zone.until(lambda info=info, text=expected: text in info(), f"the {noun} is ready")
 
 
-@pytest.mark.parametrize("commit", [FORMER, OLDER])
-def test_downgrade_while_the_level_is_held(tmp_path, source_of, commit):
+@pytest.mark.parametrize(
+    ("commit", "leaders_turn"), [(FORMER, 2), (OLDER, 0), (OLDER, 1), (OLDER, 2)]
+)
+def test_downgrade_while_the_level_is_held(tmp_path, source_of, commit, leaders_turn):
     former = source_of(commit)
     zone = MixedZone(tmp_path / "zone")
     zone.start_missing(former)
     with written_to(zone) as writer:
-        *others, last = zone.order(2)
+        *others, last = zone.order(leaders_turn)
         for name in others:
             zone.replace(name, PRESENT)
         zone.replace(last, PRESENT, lambda: zone.call("one.zone.holdlevel", 0, True))
-        for name in zone.order(2):
+        for name in zone.order(leaders_turn):
             assert zone.call("one.zone.level") == 1
             zone.replace(name, former)
             assert time.monotonic() - writer.last_success < PAUSE_SECONDS
