@@ -9,7 +9,6 @@ from oned.raft.log import Log
 from oned.raft.machine import Raft
 from oned.raft.messages import Message
 from oned.raft.progress import Progress
-from oned.raft.timing import NEVER
 from oned.raft.types import Role
 from oned.raft.writes import Write
 from proof.exhaust.known import known
@@ -46,7 +45,7 @@ def freeze(server: Server) -> Local:
             handed_out=writes["_handed_out"],
             under_way=writes["_under_way"],
             truncate_from=writes["_truncate_from"],
-            may_campaign=core["election_deadline"] != NEVER,
+            may_campaign=server.core.may_campaign,
             pre_campaign=standing and core["pre_campaign"],
             granted=tuple(sorted(core["granted"])) if standing else (),
             messages=server.mailbox.numbers(core["outbox"]),
@@ -88,7 +87,7 @@ def thaw(mailbox: Mailbox, local: Local) -> Server:
         leader_id=value.leader_id,
         commit=value.commit,
         applied=value.applied,
-        election_deadline=AT_ELECTION if value.may_campaign else NEVER,
+        election_deadline=AT_ELECTION,
         pre_campaign=value.pre_campaign,
         granted=set(value.granted),
         outbox=list(_messages(mailbox, value.messages)),

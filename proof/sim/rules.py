@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from oned.raft.machine import Raft
 from oned.raft.messages import AppendReply, VoteReply, VoteRequest
+from oned.raft.timing import NEVER
 from oned.raft.types import Entry, Index, Member, Role, ServerId
 from oned.raft.writes import Write
 from oned.transport import codec
@@ -126,6 +127,8 @@ class Rules:
                 f"{machine.name} commits {core.commit}, no leader more than"
                 f" {self.ledger.last_committed}",
             )
+        if core.initialised and core.server_id in core.voters and core.deadline() == NEVER:
+            self.broken("a voter has a deadline", f"{machine.name} would never stand for election")
         if core.applied > core.commit:
             self.broken("applied is committed", f"{machine.name}: {core.applied} > {core.commit}")
         self._is_as_fresh_as_it_says(machine, core)

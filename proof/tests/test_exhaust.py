@@ -18,7 +18,6 @@ from oned.raft.log import Log
 from oned.raft.machine import Raft
 from oned.raft.messages import AppendReply, AppendRequest, Message, VoteReply, VoteRequest
 from oned.raft.state import State
-from oned.raft.timing import NEVER
 from oned.raft.types import NO_SERVER, Index, ServerId, Term
 from proof.exhaust import trace
 from proof.exhaust.__main__ import main
@@ -151,8 +150,7 @@ def rest(server: Server) -> None:
     """Put the moments in a running core where a thawed one has them; nothing else changes."""
     core: Any = server.core
     core.last_contact = THAWED
-    if core.election_deadline != NEVER:
-        core.election_deadline = AT_ELECTION
+    core.election_deadline = AT_ELECTION
     if core.leadership is not None:
         core.leadership.started, core.leadership.next_heartbeat = THAWED, AT_HEARTBEAT
         for progress in core.leadership.progress.values():

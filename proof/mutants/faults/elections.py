@@ -228,6 +228,17 @@ MUTANTS = (
         (Edit(STATE, "            and self.server_id in self.log.configuration.voters\n", ""),),
     ),
     Mutant(
+        "new-voter-waits-for-a-heartbeat",
+        "A learner that an entry has made a voter stands for election, even if nothing follows.",
+        (
+            Edit(
+                STATE,
+                "max(deadline, self.last_contact + self.promise)",
+                "max(deadline, self.last_contact + self.promise) if self.may_campaign else NEVER",
+            ),
+        ),
+    ),
+    Mutant(
         "timeouts-not-random",
         "Election timeouts are random, so that a split vote is not followed by another.",
         (

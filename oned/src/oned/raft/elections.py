@@ -5,7 +5,7 @@ from __future__ import annotations
 from oned.raft import quorum
 from oned.raft.messages import VoteReply, VoteRequest
 from oned.raft.state import State
-from oned.raft.timing import NEVER, NOT_YET
+from oned.raft.timing import NOT_YET
 from oned.raft.types import NO_SERVER, Role, ServerId, Term
 
 
@@ -68,7 +68,7 @@ def on_leader_gone(state: State, now: float) -> None:
     It may live, behind connections that something else closes and refuses. So whoever heard it
     keeps the promise that its lease is made of, and a leader that is heard again stays.
     """
-    if state.election_deadline == NEVER or state.hurried_until != NOT_YET:
+    if not state.may_campaign or state.hurried_until != NOT_YET:
         return
     expired = max(now, state.last_contact + state.promise)
     state.hurried_until = expired + state.options.election_timeout

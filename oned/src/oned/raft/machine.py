@@ -70,7 +70,7 @@ class Raft(State):
         """When ``tick`` must be called next, in the caller's monotonic seconds."""
         if self.leadership is not None:
             return min(self.leadership.next_heartbeat, self.leadership.tell_commit_at)
-        return min(self.election_deadline, self.reads.deadline)
+        return min(self.election_deadline if self.may_campaign else NEVER, self.reads.deadline)
 
     def staleness(self, now: float) -> float | None:
         """Everything acknowledged so many seconds ago or before is in these tables.
@@ -102,10 +102,8 @@ class Raft(State):
         if self.leadership is not None:
             replication.tick(self, self.leadership, now)
             return
-        if now >= self.election_deadline:
-            self.wait_for_leader(now)  # an entry may have taken its vote since it last did
-            if self.election_deadline != NEVER:
-                self._campaign(now, pre=True)
+        if now >= self.election_deadline and self.may_campaign:
+            self._campaign(now, pre=True)
         if now >= self.reads.deadline and self.reads.repeat(now, self.options.heartbeat):
             following.ask(self, self.reads.outstanding)
 

@@ -17,7 +17,6 @@ def begin(state: State, now: float) -> None:
     """The election is won: begin to lead."""
     state.role = Role.LEADER
     state.leader_id = state.server_id
-    state.election_deadline = NEVER
     state.reads.give_up()  # who waits reads as of a leader now
     state.leadership = Leadership(
         server_id=state.server_id,

@@ -30,7 +30,7 @@ class State:
         last_contact: when a leader was heard last.
         promise: for how many seconds after that this server helps no other candidate.
         hurried_until: until then elections follow each other quickly, for the leader is gone.
-        election_deadline: when it stands for election, unless it hears a leader before.
+        election_deadline: when it stands for election if it may, unless it hears a leader before.
         granted: who would vote for it (``pre_campaign``), or has.
         by_transfer: whether it stands because the leader has asked it to.
     """
@@ -108,26 +108,30 @@ class State:
         """Whether the newest configuration is not committed yet."""
         return self.log.configuration_index > self.commit
 
+    @property
+    def may_campaign(self) -> bool:
+        """Whether it stands for election at its deadline; each entry can give or take that."""
+        return (
+            self.initialised
+            and self.role in (Role.FOLLOWER, Role.CANDIDATE)
+            and self.server_id in self.log.configuration.voters
+        )
+
     def is_bound(self, now: float) -> bool:
         """Whether a leader may count on this server's help against other candidates."""
         return self.leadership is not None or now < self.last_contact + self.promise
 
     def wait_for_leader(self, now: float, *, patiently: bool = False) -> None:
-        """Draw a new election deadline; a server that may not campaign has none.
+        """Draw a new election deadline.
 
         Args:
             now: the time.
             patiently: an election is under way that can still be won, however slow the disks are.
         """
-        may_campaign = (
-            self.initialised
-            and self.role in (Role.FOLLOWER, Role.CANDIDATE)
-            and self.server_id in self.log.configuration.voters
-        )
         hurried = now < self.hurried_until and not patiently
         timeout = self.options.heartbeat if hurried else self.options.election_timeout
-        deadline = max(now + timeout * (1 + self.random()), self.last_contact + self.promise)
-        self.election_deadline = deadline if may_campaign else NEVER
+        deadline = now + timeout * (1 + self.random())
+        self.election_deadline = max(deadline, self.last_contact + self.promise)
 
     def commit_to(self, index: Index) -> None:
         """Everything up to ``index`` is committed."""
