@@ -163,6 +163,7 @@ def _thaw_leader_state(core: Raft, log: Log, leader_state: LeaderState) -> Leade
         server_id=core.server_id,
         term=core.term,
         log=log,
+        writes=core.writes,
         now=THAWED,
         options=OPTIONS,
     )

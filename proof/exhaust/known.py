@@ -28,7 +28,7 @@ KNOWN: dict[type, tuple[str, str]] = {
         "_tail_bytes",
     ),
     Leadership: (
-        "server_id term log started heartbeat next_heartbeat term_start progress transfer",
+        "server_id term log writes started heartbeat next_heartbeat term_start progress transfer",
         """round _round_sent quorum_round lease_start _lease_broken round_wanted questions
         tell_commit_at lease""",
     ),

@@ -52,10 +52,10 @@ class SnapshotEnded:
 
 Posted = Message | Snapshot | SnapshotEnded
 
-PROJECTED = frozenset(("round", "asks", "answers", "lease"))
-"""Fields that are nought here: they release reads and renew leases, which are not searched, and no
-decision on votes or on the log depends on them. (A lease says for how long a leader counts as heard
-lately; the search takes every vote request both ways.)"""
+PROJECTED = frozenset(("round", "asks", "answers", "lease", "promised"))
+"""Fields that are nought here: they release reads, renew leases and expose rolled-back disks, which
+are not searched, and no decision on votes or on the log depends on them. (A lease says for how long
+a leader counts as heard lately; the search takes every vote request both ways.)"""
 
 KNOWN_FIELDS: dict[type, str] = {
     VoteRequest: "term sender to last_index last_term pre transfer",

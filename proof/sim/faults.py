@@ -227,7 +227,8 @@ def _lost_disk(trial: Trial, chance: random.Random) -> Stop | None:
 def _rolled_back_disk(trial: Trial, _chance: random.Random) -> Stop | None:
     """A snapshot of a machine is restored, and its peers remember what it has promised since.
 
-    They do in memory: while one of them is down or cannot be heard, it may be the only one.
+    They do in memory: while one of them is down or cannot be heard, it may be the only one. Nor can
+    they remember a leader's commit in the milliseconds before its next message.
     """
     victim = _any(trial, _chance)
     if not victim.up or victim.disk.durable is NOTHING:
@@ -235,13 +236,20 @@ def _rolled_back_disk(trial: Trial, _chance: random.Random) -> Stop | None:
     restore = victim.snapshot()
 
     def go_back() -> None:
-        if trial.is_calm() and trial.world.can_lose(victim):
+        if trial.is_calm() and trial.world.can_lose(victim) and not _alone_knows(trial, victim):
             victim.crash(power_lost=True)
             restore()
             victim.start()
             trial.spare(REMEMBERED_SECONDS)
 
     return go_back
+
+
+def _alone_knows(trial: Trial, victim: Machine) -> bool:
+    """Whether no other server has heard of the last commit yet."""
+    world = trial.world
+    heard = max(node.core.commit for machine, node in world.nodes() if machine is not victim)
+    return heard < world.rules.ledger.last_committed
 
 
 def _lying_disk(trial: Trial, chance: random.Random) -> Stop | None:

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from oned.raft.machine import Raft
-from oned.raft.messages import AppendReply, VoteReply, VoteRequest
+from oned.raft.messages import AppendReply, AppendRequest, VoteReply, VoteRequest
 from oned.raft.timing import NEVER
 from oned.raft.types import Entry, Index, Member, Role, ServerId
 from oned.raft.writes import Write
@@ -416,6 +416,10 @@ class Rules:
                 self.broken(
                     "said is durable",
                     f"{name} acknowledges {reply.index}, durable {image.last}",
+                )
+            case AppendRequest() as append if append.promised > image.last:
+                self.broken(
+                    "said is durable", f"{name} promises {append.promised}, durable {image.last}"
                 )
 
     def _vote(self, machine: Machine, term: int, candidate: ServerId) -> None:

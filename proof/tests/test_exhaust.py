@@ -253,7 +253,7 @@ def commits_by_counting(patch: pytest.MonkeyPatch) -> None:
     """Figure 8: an entry of a former term is committed as soon as a majority has it."""
 
     def advance(state: State, leadership: Leadership, now: float) -> None:
-        index = leadership.committed(state.writes.durable, state.voters)
+        index = leadership.committed(state.voters)
         if index > state.commit:
             state.commit_to(index)
 

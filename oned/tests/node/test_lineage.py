@@ -11,7 +11,7 @@ import pytest
 from oned.errors import ForeignDatabase, Superseded
 from oned.node.lineage import Lineage, Refusal, has_diverged, is_rolled_back
 from oned.raft.log import Log
-from oned.raft.messages import AppendReply
+from oned.raft.messages import AppendReply, AppendRequest
 from oned.raft.types import Configuration, Entry, Index, Member, ServerId, Term
 from oned.sources import SYSTEM
 from oned.state import history
@@ -156,6 +156,17 @@ def test_a_peer_that_opened_less_than_it_acknowledged_is_refused():
     assert judged(own, before) == ""  # it said so before it acknowledged more
     grown = holdings(3, run="next", opened=(2, 2))
     assert judged(own, greeting(history=named("a"), holds=grown)) == Refusal.ROLLED_BACK
+
+
+def test_a_leader_that_opened_less_than_it_had_committed_on_its_disk_is_refused():
+    own = lineage("a")
+    link = greeting(history=named("a"), holds=holdings(2))
+    judged(own, link)
+    # Its followers' disks were faster than its own: entry 4 may be lost in an ordinary crash.
+    own.heard(link, AppendRequest(2, 1, 0, 4, 2, (), commit=4, round=1, promised=3))
+    assert judged(own, greeting(history=named("a"), holds=holdings(3, run="next"))) == ""
+    older = greeting(history=named("a"), holds=holdings(2, run="next"))
+    assert judged(own, older) == Refusal.ROLLED_BACK
 
 
 def test_a_refusal_ends_with_a_new_disk_that_was_announced_while_nobody_judged():

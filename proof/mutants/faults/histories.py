@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from proof.mutants.faults import CONNECTIONS, LINEAGE, MEMBERSHIP
+from proof.mutants.faults import CONNECTIONS, LEADER_STATE, LINEAGE, MEMBERSHIP
 from proof.mutants.mutant import Edit, Mutant
 
 MUTANTS = (
@@ -17,6 +17,16 @@ MUTANTS = (
                 "return False",
             ),
         ),
+    ),
+    Mutant(
+        "rolled-back-leader-not-noticed",
+        "Followers remember what their leader has committed on its own disk.",
+        (Edit(LINEAGE, "            index = message.promised\n", "            pass\n"),),
+    ),
+    Mutant(
+        "leader-promises-what-is-not-durable",
+        "A leader that crashes before its own sync is not taken for a rolled-back one.",
+        (Edit(LEADER_STATE, "promised=min(commit, self.writes.durable)", "promised=commit"),),
     ),
     Mutant(
         "changes-made-alone-not-noticed",

@@ -9,7 +9,7 @@ from oned.raft.types import Entry, Index
 from oned.raft.writes import Write
 from oned.state.entry import Change, Statement, encode
 from proof.sim.liveness import ELECTED, TIMEOUT
-from proof.sim.machine import Machine
+from proof.sim.machine import HEARTBEAT, Machine
 from proof.sim.situations import cut_between, others
 
 if TYPE_CHECKING:
@@ -90,6 +90,19 @@ def rolled_back(trial: Trial) -> None:
     _is_replaced(trial, victim, disk)
 
 
+def rolled_back_leader(trial: Trial) -> None:
+    """A leader loses its last commit to a restored snapshot, before its next greeting was due."""
+    leader = trial.leader()
+    restore = leader.snapshot()
+    trial.write()
+    trial.world.run(2 * HEARTBEAT)
+    leader.crash(power_lost=True)
+    restore()
+    disk = leader.disk.durable.disk
+    leader.start()
+    _is_replaced(trial, leader, disk)
+
+
 def wrote_alone(trial: Trial) -> None:
     """A server was started without its zone, and changed what it has in the zone's own term."""
 
@@ -119,6 +132,7 @@ def of_another_history(trial: Trial) -> None:
 
 SCENARIOS = {
     "rolled-back": rolled_back,
+    "rolled-back-leader": rolled_back_leader,
     "wrote-alone": wrote_alone,
     "of-another-history": of_another_history,
 }

@@ -21,7 +21,7 @@ import structlog
 from oned.errors import ForeignDatabase, StorageError, Superseded
 from oned.node.replica import Replica
 from oned.raft.machine import Raft
-from oned.raft.messages import AppendReply, Message
+from oned.raft.messages import AppendReply, AppendRequest, Message
 from oned.raft.types import Index, Term
 from oned.state import history
 from oned.transport.codec import AppliedEntry, Hello, Holdings, Position, Remembered
@@ -205,8 +205,12 @@ class Lineage:
         """A peer has said something that is true of its disk."""
         if getattr(message, "pre", False):
             return
-        index = message.index if isinstance(message, AppendReply) and message.success else 0
-        self._remember(link, (message.term, Index(index)))
+        index = Index(0)
+        if isinstance(message, AppendRequest):
+            index = message.promised
+        elif isinstance(message, AppendReply) and message.success:
+            index = message.index
+        self._remember(link, (message.term, index))
 
     def _remember(self, link: Link, promised: Position) -> None:
         hello = link.hello

@@ -15,7 +15,8 @@ from oned.raft.log import Log
 from oned.raft.messages import AppendReply, AppendRequest
 from oned.raft.progress import Flow, Progress
 from oned.raft.timing import NEVER, NOT_YET, Options
-from oned.raft.types import Configuration, Index, ServerId, Term
+from oned.raft.types import Configuration, Entry, Index, ServerId, Term
+from oned.raft.writes import Writes
 
 BATCH_ENTRIES = 512
 """Entries in one append request at most."""
@@ -56,11 +57,19 @@ class Leadership:
     """
 
     def __init__(
-        self, *, server_id: ServerId, term: Term, log: Log, now: float, options: Options
+        self,
+        *,
+        server_id: ServerId,
+        term: Term,
+        log: Log,
+        writes: Writes,
+        now: float,
+        options: Options,
     ) -> None:
         self.server_id = server_id
         self.term = term
         self.log = log
+        self.writes = writes
         self.started = now
         self.heartbeat = options.heartbeat
         self.lease = options.lease
@@ -86,10 +95,10 @@ class Leadership:
             for peer in wanted
         }
 
-    def committed(self, durable: Index, voters: frozenset[ServerId]) -> Index:
+    def committed(self, voters: frozenset[ServerId]) -> Index:
         """The highest index that a quorum holds durably; ours counts only once written."""
         matched: dict[ServerId, int] = {peer: p.match for peer, p in self.progress.items()}
-        matched[self.server_id] = durable
+        matched[self.server_id] = self.writes.durable
         return Index(quorum.reached(matched, voters))
 
     def quorum_contact(self, now: float, voters: frozenset[ServerId]) -> float:
@@ -167,19 +176,7 @@ class Leadership:
             assert previous_term is not None
             assert entries is not None
             progress.sent(entries[-1].index)
-            progress.told_commit = commit
-            yield AppendRequest(
-                term=self.term,
-                sender=self.server_id,
-                to=peer,
-                prev_index=previous,
-                prev_term=previous_term,
-                entries=tuple(entries),
-                commit=commit,
-                round=self.round,
-                answers=progress.answers,
-                lease=self.lease,
-            )
+            yield self._request(peer, previous, previous_term, tuple(entries), commit)
 
     def heartbeat_to(self, peer: ServerId, commit: Index) -> AppendRequest:
         """An append request with no entries, which asks whether the logs agree so far.
@@ -191,18 +188,25 @@ class Leadership:
         previous_term = self.log.term_at(previous)
         if progress.flow is Flow.SNAPSHOT or previous_term is None:
             previous, previous_term = Index(0), Term(0)
+        return self._request(peer, previous, previous_term, (), commit)
+
+    def _request(
+        self, peer: ServerId, previous: Index, term: Term, entries: tuple[Entry, ...], commit: Index
+    ) -> AppendRequest:
+        progress = self.progress[peer]
         progress.told_commit = commit
         return AppendRequest(
             term=self.term,
             sender=self.server_id,
             to=peer,
             prev_index=previous,
-            prev_term=previous_term,
-            entries=(),
+            prev_term=term,
+            entries=entries,
             commit=commit,
             round=self.round,
             answers=progress.answers,
             lease=self.lease,
+            promised=min(commit, self.writes.durable),
         )
 
     def note_reply(self, reply: AppendReply, now: float) -> bool:

@@ -49,6 +49,8 @@ class AppendRequest:
             ``oned.raft.reads``; 0 for none.
         lease: seconds for which the sender counts on the receiver's help against other
             candidates. 0 is a release that does not say so: it counts on an election timeout.
+        promised: the last committed entry on the sender's own disk; ``commit`` can be ahead of it.
+            The receiver remembers it, to notice if that disk is rolled back.
     """
 
     term: Term
@@ -61,6 +63,7 @@ class AppendRequest:
     round: int
     answers: int = 0
     lease: float = 0.0
+    promised: Index = Index(0)
 
 
 @dataclass(frozen=True, slots=True)

@@ -22,6 +22,7 @@ def begin(state: State, now: float) -> None:
         server_id=state.server_id,
         term=state.term,
         log=state.log,
+        writes=state.writes,
         now=now,
         options=state.options,
     )
@@ -128,7 +129,7 @@ def on_append_reply(state: State, now: float, reply: AppendReply) -> None:
 
 def advance_commit(state: State, leadership: Leadership, now: float) -> None:
     """Commit what a quorum holds, if the last of it is of this term (paper, 5.4.2)."""
-    index = leadership.committed(state.writes.durable, state.voters)
+    index = leadership.committed(state.voters)
     if index <= state.commit or state.log.term_at(index) != state.term:
         return
     state.commit_to(index)
