@@ -66,7 +66,7 @@ class Disk:
         lying: a sync is answered and not done; ``durable`` is what it claims, ``kept`` what is.
         rotten: what it holds is not what was written to it.
         sync_seconds: about how long a sync takes.
-        lost: what each disk held that was replaced by an empty or an older one, by its identity.
+        lost: what it held, or claimed to, each time that it became an empty or an older one.
         foreign: its content is not the zone's.
         forgetful: it holds less than it said that it held.
         altered: a row is not what was written, and nothing in the file tells.
@@ -78,7 +78,7 @@ class Disk:
         self.full = self.broken = self.doubtful = self.lying = False
         self.rotten = self.foreign = self.forgetful = self.altered = False
         self.kept = NOTHING
-        self.lost: dict[str, Image] = {}
+        self.lost: list[Image] = []
         self.sync_seconds = SYNC_SECONDS
         self.connection: Connection | None = None
         self.on_commit: Callable[[Image, Image], None] = lambda _before, _image: None
@@ -117,6 +117,7 @@ class Disk:
             self.durable = self.unsynced[survivor - 1]
         if power_lost and truly and self.lying:
             self.forgetful = self.forgetful or self.durable is not self.kept
+            self.lost.append(self.durable)
             self.durable = self.kept
         self.kept = self.durable
         self.unsynced, self.connection, self.doubtful = [], None, False
@@ -129,14 +130,14 @@ class Disk:
 
     def wipe(self) -> None:
         """An empty disk takes the place of this one."""
-        self.lost[self.durable.disk] = self.durable
+        self.lost.append(self.durable)
         self.durable = self.kept = NOTHING
         self.rotten = self.foreign = self.forgetful = self.altered = False
         self.unsynced, self.connection, self.doubtful = [], None, False
 
     def roll_back(self, image: Image) -> None:
         """An older copy takes the place of what the disk holds."""
-        self.lost[self.durable.disk] = self.durable
+        self.lost.append(self.durable)
         self.durable = self.kept = image
         self.forgetful = True
 

@@ -270,10 +270,13 @@ class Rules:
         know better.
         """
         voter = self._world.machines[member.name]
-        held, lost = voter.disk.durable, voter.disk.lost.get(member.disk)
-        if held.disk == member.disk and held.holds(entry.index, entry.term):
+
+        def holds(image: Image) -> bool:
+            return image.disk == member.disk and image.holds(entry.index, entry.term)
+
+        if holds(voter.disk.durable):
             return True
-        if lost is None or not lost.holds(entry.index, entry.term):
+        if not any(holds(image) for image in voter.disk.lost):
             return False
         assert leader.peers is not None
         link = leader.peers.link(member.name)
