@@ -228,10 +228,11 @@ class Machine(Host):
             latest_level=levels.FIRST if release is Former else LATEST,
         )
 
-    @property
-    def is_outdated(self) -> bool:
-        """Whether the zone has left this server's release behind."""
-        return self.node is not None and self.node.settings.latest_level < self.world.level()
+    def start_upgraded(self) -> None:
+        """Start the process; restart it if the zone has left its release behind."""
+        if self.node is not None and self.node.settings.latest_level < self.world.level():
+            self.crash(power_lost=False)
+        self.start()
 
     def _release(self) -> type[Options]:
         """In some worlds there are two releases, and each start of a server may be of either.

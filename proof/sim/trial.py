@@ -237,9 +237,7 @@ class Trial:
             if self.world.run(1.0, self.is_one):
                 break
             for name, machine in sorted(self.world.machines.items()):
-                if machine.is_outdated:
-                    machine.crash(power_lost=False)
-                machine.start()
+                machine.start_upgraded()
                 self.add_server(name)
         else:
             self.world.rules.broken("a healed zone becomes one", self.describe())

@@ -75,6 +75,7 @@ def stranger_leads(trial: Trial) -> None:
         member = leader.node.core.configuration.named(newcomer.name)
         return member is not None and member.voter
 
+    newcomer.start_upgraded()  # its removal may have let the zone raise its level
     trial.add_server(newcomer.name)
     trial.wait(4 * TIMEOUT, votes, "a server that was added votes")
     if former is not trial.leader():
