@@ -248,7 +248,7 @@ def _rolled_back_disk(trial: Trial, _chance: random.Random) -> Stop | None:
 def _alone_knows(trial: Trial, victim: Machine) -> bool:
     """Whether no other server has heard of the last commit yet."""
     world = trial.world
-    heard = max(node.core.commit for machine, node in world.nodes() if machine is not victim)
+    heard: int = max(node.core.commit for machine, node in world.nodes() if machine is not victim)
     return heard < world.rules.ledger.last_committed
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
+from copy import copy
 from dataclasses import replace
 from functools import cache
 from itertools import permutations
@@ -18,7 +19,8 @@ from oned.raft.log import Log
 from oned.raft.machine import Raft
 from oned.raft.messages import AppendReply, AppendRequest, Message, VoteReply, VoteRequest
 from oned.raft.state import State
-from oned.raft.types import NO_SERVER, Index, ServerId, Term
+from oned.raft.types import NO_SERVER, HardState, Index, ServerId, Term
+from oned.raft.writes import Writes
 from proof.exhaust import trace
 from proof.exhaust.__main__ import main
 from proof.exhaust.bounds import Bounds, Cost
@@ -343,8 +345,10 @@ def counts_itself_unwritten(patch: pytest.MonkeyPatch) -> None:
     """A leader counts its own entries before they are on its disk."""
     original = Leadership.committed
 
-    def committed(self: Leadership, _durable: Index, voters: frozenset[ServerId]) -> Index:
-        return original(self, self.log.last_index, voters)
+    def committed(self: Leadership, voters: frozenset[ServerId]) -> Index:
+        hasty = copy(self)
+        hasty.writes = Writes(HardState(self.term), self.log.last_index)
+        return original(hasty, voters)
 
     patch.setattr(Leadership, "committed", committed)
 
