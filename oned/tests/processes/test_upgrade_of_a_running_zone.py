@@ -189,6 +189,7 @@ def test_downgrade_while_the_level_is_held(tmp_path, source_of, commit, leaders_
             zone.replace(name, PRESENT)
         zone.replace(last, PRESENT, lambda: zone.call("one.zone.holdlevel", 0, True))
         for name in zone.order(leaders_turn):
-            assert zone.call("one.zone.level") == 1
+            # From this server: the leader may be of the former release by now, which has no levels.
+            assert zone.status(zone.named(name))["level"]["zone"] == 1
             zone.replace(name, former)
             assert time.monotonic() - writer.last_success < PAUSE_SECONDS
