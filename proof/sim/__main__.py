@@ -72,7 +72,7 @@ def _report(suite: Suite, result: Result, *, small: bool) -> None:
     command = f"{suite.command} --seeds {result.seed} --trace"
     if small:
         shrunk, kept = shrink(suite, result)
-        command += f" --keep {','.join(str(number) for number in kept)}"
+        command += f" --keep={','.join(str(number) for number in kept)}"
         print(f"with {len(kept)} faults: {shrunk.violation}")
         print("\n".join(shrunk.notes))
     print(f"again: {command}", flush=True)
