@@ -152,7 +152,7 @@ def hand_over(trial: Trial) -> None:
     trial.wait(
         HANDED_OVER,
         lambda: trial.has_leader() and trial.leader() is not leader,
-        "a hand-over needs no election timeout",
+        "a leadership transfer needs no election timeout",
     )
     trial.write()
     trial.wait(TIMEOUT * 2, lambda: not leader.up, "a server that is told to stop stops")

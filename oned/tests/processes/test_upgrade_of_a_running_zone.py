@@ -127,8 +127,9 @@ def written_to(zone: MixedZone) -> Iterator[Writer]:
 
 
 @pytest.mark.parametrize("leaders_turn", [0, 1, 2])
-def test_upgrade_in_any_order_while_the_leader_is_killed(tmp_path, source_of, leaders_turn):
-    former = source_of(OLDER)
+@pytest.mark.parametrize("commit", [FORMER, OLDER])
+def test_upgrade_in_any_order_while_the_leader_is_killed(tmp_path, source_of, commit, leaders_turn):
+    former = source_of(commit)
     zone = MixedZone(tmp_path / "zone")
     zone.start_missing(former)
     with written_to(zone) as writer:

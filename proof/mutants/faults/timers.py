@@ -26,7 +26,7 @@ MUTANTS = (
         ),
     ),
     Mutant(
-        "hand-over-to-one-that-is-behind",
+        "transfer-to-a-lagging-server",
         "A successor has the leader's whole log before it is told to stand.",
         (
             Edit(

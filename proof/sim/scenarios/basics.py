@@ -140,7 +140,7 @@ def successor_behind(trial: Trial) -> None:
     trial.wait(
         HANDED_OVER,
         lambda: trial.has_leader() and trial.leader() is not leader,
-        "a hand-over needs no election timeout",
+        "a leadership transfer needs no election timeout",
     )
 
 
