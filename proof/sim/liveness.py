@@ -145,7 +145,7 @@ def follower_hears_nothing(trial: Trial) -> None:
     trial.world.network.set_cut(set())
 
 
-def hand_over(trial: Trial) -> None:
+def leadership_transfer(trial: Trial) -> None:
     """A leader that stops has a successor before an election timeout is over."""
     leader = trial.leader()
     leader.stop()
@@ -220,7 +220,7 @@ SCENARIOS: dict[str, Callable[[Trial], None]] = {
     "diverged-leader": diverged_leader,
     "follower-cut-off": follower_cut_off,
     "follower-hears-nothing": follower_hears_nothing,
-    "hand-over": hand_over,
+    "leadership-transfer": leadership_transfer,
     "quiet-catch-up": quiet_catch_up,
     "far-behind": far_behind,
     "lost-disk": lost_disk,

@@ -26,8 +26,8 @@ def another_leads(trial: Trial, former: Machine) -> None:
     )
 
 
-def hand_over(leader: Machine, to: Machine) -> None:
-    """Have the leader begin to hand over."""
+def transfer(leader: Machine, to: Machine) -> None:
+    """Have the leader begin a leadership transfer."""
     assert leader.node is not None
     assert to.node is not None
     node, server_id = leader.node, to.node.core.server_id

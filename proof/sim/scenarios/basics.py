@@ -14,7 +14,7 @@ from proof.sim.faults import DRIFT
 from proof.sim.liveness import ELECTED, HANDED_OVER, STEPPED_DOWN, TIMEOUT, refusals_of
 from proof.sim.machine import HEARTBEAT, LOG_RETENTION, Machine
 from proof.sim.network import Weather
-from proof.sim.situations import another_leads, cut_between, hand_over, others
+from proof.sim.situations import another_leads, cut_between, others, transfer
 
 if TYPE_CHECKING:
     from proof.sim.trial import Trial
@@ -47,7 +47,7 @@ def long_divergence(trial: Trial) -> None:
     trial.burst(second, TAIL_ENTRIES)
     trial.world.run(0.3)
     third = next(m for m in others(trial, second) if m is not former)
-    hand_over(second, third)
+    transfer(second, third)
     trial.wait(
         TIMEOUT + HANDED_OVER,
         lambda: trial.has_leader() and trial.leader() is not second,
@@ -136,7 +136,7 @@ def successor_behind(trial: Trial) -> None:
         return leader.peers.link(successor.name) is not None
 
     trial.wait(2 * TIMEOUT, meet, "servers meet again")
-    hand_over(leader, successor)
+    transfer(leader, successor)
     trial.wait(
         HANDED_OVER,
         lambda: trial.has_leader() and trial.leader() is not leader,
@@ -144,12 +144,12 @@ def successor_behind(trial: Trial) -> None:
     )
 
 
-def hand_over_in_vain(trial: Trial) -> None:
+def failed_transfer(trial: Trial) -> None:
     """A leader whose successor does not take over goes on."""
     leader = trial.leader()
     successor = others(trial, leader)[0]
     successor.pause()
-    hand_over(leader, successor)
+    transfer(leader, successor)
     trial.world.run(1.2 * TIMEOUT)
     trial.write()
     successor.resume()
@@ -264,7 +264,7 @@ SCENARIOS: dict[str, Callable[[Trial], None]] = {
     "disk-of-the-leader": disk_of_the_leader,
     "purge-on-a-stuck-disk": purge_on_a_stuck_disk,
     "successor-behind": successor_behind,
-    "hand-over-in-vain": hand_over_in_vain,
+    "failed-transfer": failed_transfer,
     "alike-machines": alike_machines,
     "learner-without-a-leader": learner_without_a_leader,
     "learner-and-no-quorum": learner_and_no_quorum,

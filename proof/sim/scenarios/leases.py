@@ -11,7 +11,7 @@ from oned.raft.timing import Options
 from proof.sim.faults import DRIFT
 from proof.sim.liveness import TIMEOUT
 from proof.sim.machine import ELECTION_TIMEOUT, HEARTBEAT, Machine
-from proof.sim.situations import cut_between, hand_over, others
+from proof.sim.situations import cut_between, others, transfer
 
 if TYPE_CHECKING:
     from proof.sim.trial import Trial
@@ -86,7 +86,7 @@ def word_of_the_last_follower(trial: Trial) -> None:
 
 
 def reads_at_a_former_leader(trial: Trial) -> None:
-    """A leader that is cut off, by time, a pause or a hand-over, shows nothing that is old."""
+    """A leader that is cut off, by time, a pause or a transfer, shows nothing that is old."""
     registers = trial.crowd.records.registers
     if not registers:
         return
@@ -108,7 +108,7 @@ def _read_at_a_former_leader(trial: Trial, document: int, seed: int) -> None:
             leader.resume()
             _read_and_write(trial, leader, document, 0.5 * TIMEOUT)
         case 1:
-            hand_over(leader, others(trial, leader)[seed // 4 % 2])
+            transfer(leader, others(trial, leader)[seed // 4 % 2])
             trial.world.run(0.0003)
             trial.world.network.set_cut({(o.name, leader.name) for o in others(trial, leader)})
             _read_and_write(trial, leader, document, 1.2 * TIMEOUT)

@@ -9,7 +9,7 @@ from oned.raft.types import Term
 from oned.state.entry import Change, Statement
 from proof.sim.liveness import ELECTED, HANDED_OVER, STEPPED_DOWN, TIMEOUT
 from proof.sim.machine import Machine
-from proof.sim.situations import another_leads, cut_between, hand_over, others
+from proof.sim.situations import another_leads, cut_between, others, transfer
 
 if TYPE_CHECKING:
     from proof.sim.trial import Trial
@@ -73,7 +73,7 @@ def change_of_a_former_term(trial: Trial) -> None:
     assert leader.node is not None
     term = leader.node.core.term
     for to in (others(trial, leader)[0], leader):
-        hand_over(trial.leader(), to)
+        transfer(trial.leader(), to)
         trial.world.run(TIMEOUT, lambda to=to: trial.leads(to) and trial.has_leader())  # type: ignore[misc]
     if not trial.leads(leader):
         return
@@ -111,7 +111,7 @@ def change_that_never_was(trial: Trial) -> None:
     trial.world.network.set_cut(set())
     trial.converge()
     if trial.leader() is not former:
-        hand_over(trial.leader(), former)  # in vain when the change was made after all
+        transfer(trial.leader(), former)  # in vain when the change was made after all
         trial.world.run(TIMEOUT)
 
 
@@ -132,7 +132,7 @@ def acknowledgement_of_a_former_term(trial: Trial) -> None:
     trial.world.run(TIMEOUT)
     if trial.leader() is not second:
         return
-    hand_over(second, first)
+    transfer(second, first)
     trial.wait(TIMEOUT + HANDED_OVER, lambda: trial.leads(first), "a follower takes over")
     trial.world.network.set_cut({*cut_between([late], rest), (first.name, late.name)})
     trial.write()

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from proof.sim.liveness import ELECTED, TIMEOUT
 from proof.sim.machine import HEARTBEAT, Machine
-from proof.sim.situations import cut_between, hand_over, others
+from proof.sim.situations import cut_between, others, transfer
 
 if TYPE_CHECKING:
     from proof.sim.trial import Trial
@@ -46,7 +46,7 @@ def round_of_before(trial: Trial) -> None:
     trial.world.run(HEARTBEAT)
     trial.world.network.set_cut({(m.name, leader.name) for m in (successor, *rest)})
     trial.world.run(1.2 * HEARTBEAT)
-    hand_over(leader, successor)
+    transfer(leader, successor)
     trial.world.run(TIMEOUT / 3, lambda: trial.leads(successor) and trial.has_leader())
     if not trial.leads(successor):
         trial.world.network.set_cut(set())
@@ -71,7 +71,7 @@ def beside_a_former_leader(trial: Trial) -> None:
     successor, follower, *rest = others(trial, leader)
     trial.write()
     trial.world.run(HEARTBEAT)
-    hand_over(leader, successor)
+    transfer(leader, successor)
     trial.world.run(DELIVERED)
     trial.world.network.set_cut(cut_between([leader, follower], [successor, *rest]))
     trial.world.run(TIMEOUT / 3, lambda: trial.leads(successor) and trial.has_leader())

@@ -13,7 +13,7 @@ from proof.sim.liveness import TIMEOUT
 from proof.sim.machine import HEARTBEAT, Machine
 from proof.sim.network import Socket
 from proof.sim.scenarios.members import FIVE, is_member, remove
-from proof.sim.situations import cut_between, hand_over, others
+from proof.sim.situations import cut_between, others, transfer
 
 if TYPE_CHECKING:
     from proof.sim.trial import Trial
@@ -80,7 +80,7 @@ def stranger_leads(trial: Trial) -> None:
     trial.wait(4 * TIMEOUT, votes, "a server that was added votes")
     if former is not trial.leader():
         return
-    hand_over(former, newcomer)
+    transfer(former, newcomer)
     trial.world.run(TIMEOUT, lambda: trial.leads(newcomer))
     if not trial.leads(newcomer):
         return
