@@ -72,6 +72,10 @@ class Network:
                 if (end.host, connection.other(end).host) in healed:
                     connection.release(end)
 
+    def newest(self, one: str, other: str) -> Connection:
+        """The connection between the two that was opened last."""
+        return [c for c in self.connections if {c.near.host, c.far.host} == {one, other}][-1]
+
     def refuse(self, refused: set[tuple[str, str]]) -> None:
         """Refuse exactly these connections, given by who opens them and to whom.
 
@@ -112,11 +116,16 @@ class End:
 
 
 class Connection:
-    """Two ends; each direction has its own order and its own fate."""
+    """Two ends; each direction has its own order and its own fate.
+
+    Attributes:
+        pause: seconds between two frames that had waited in a cut.
+    """
 
     def __init__(self, network: Network, near: End, far: End) -> None:
         self.network, self.near, self.far = network, near, far
         self.open = True
+        self.pause = 0.0
 
     def other(self, end: End) -> End:
         return self.far if end is self.near else self.near
@@ -162,7 +171,9 @@ class Connection:
 
     def release(self, end: End) -> None:
         held, end.held, end.held_since = end.held, deque(), None
+        to = self.other(end)
         for data in held:
+            to.arrives_at = max(to.arrives_at, self.network.agenda.now) + self.pause
             self.send(end, data)
 
     def break_off(self, *, told: tuple[End, ...] | None = None) -> None:

@@ -67,15 +67,17 @@ class SimPeers(Peers):
             super().reach({n: a for n, a in known.items() if n in members})
 
     async def _connect(self, name: str, address: str) -> bool:
+        remembered = self._events.remembers(name)
         socket = await self._machine.open(address, self._accepted_by(), CONNECT_SECONDS)
-        return await self._converse(Link(name, socket))  # type: ignore[arg-type]
+        return await self._converse(Link(name, socket, remembered))  # type: ignore[arg-type]
 
     def _accepted_by(self) -> Callable[[Machine, Socket], Awaitable[Any]]:
         name = self._name
 
         async def accept(far: Machine, socket: Socket) -> None:
             assert far.peers is not None
-            await far.peers._converse(Link(name, socket))  # type: ignore[arg-type]
+            link = Link(name, socket, far.peers._events.remembers(name))  # type: ignore[arg-type]
+            await far.peers._converse(link)
 
         return accept
 

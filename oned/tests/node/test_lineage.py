@@ -106,7 +106,14 @@ def lineage(*beginnings: str, **more) -> Lineage:
 
 def greeting(name: str = "peer", *, holds: Holdings | None = None, **more) -> SimpleNamespace:
     hello = Hello(1, "z", ServerId(1), more.pop("disk", PEER), True, holds=holds, **more)
-    return SimpleNamespace(name=name, hello=hello, judged=None, refused="")
+    return SimpleNamespace(name=name, hello=hello, remembered=None, refused="")
+
+
+def connection(to: Lineage, holds: Holdings) -> SimpleNamespace:
+    """One that is opened now, with its first greeting."""
+    link = greeting(history=named("a"), holds=holds)
+    link.remembered = to.remembers(link.name)
+    return link
 
 
 def named(*beginnings: str) -> str:
@@ -144,35 +151,42 @@ def test_in_a_zone_rebuilt_a_former_release_must_have_got_its_data_here():
 
 def test_a_peer_that_opened_less_than_it_acknowledged_is_refused():
     own = lineage("a")
-    before = greeting(history=named("a"), holds=holdings(2, run="former"))
-    link = greeting(history=named("a"), holds=holdings(2))
-    assert judged(own, before) == judged(own, link) == ""
+    link = connection(own, holdings(2))
+    assert judged(own, link) == ""
     own.heard(link, AppendReply(Term(2), ServerId(1), ServerId(0), True, Index(3), 0))
-    # A greeting of the same run that was overtaken says nothing.
-    assert judged(own, greeting(history=named("a"), holds=holdings(2))) == ""
-    assert judged(own, greeting(history=named("a"), holds=holdings(3, run="next"))) == ""
-    older = greeting(history=named("a"), holds=holdings(2, run="next"))
-    assert judged(own, older) == Refusal.ROLLED_BACK
-    assert judged(own, before) == ""  # it said so before it acknowledged more
+    assert judged(own, connection(own, holdings(2))) == ""  # entry 3 is not committed yet
+    assert judged(own, connection(own, holdings(3, run="next"))) == ""
+    assert judged(own, connection(own, holdings(2, run="next"))) == Refusal.ROLLED_BACK
     grown = holdings(3, run="next", opened=(2, 2))
-    assert judged(own, greeting(history=named("a"), holds=grown)) == Refusal.ROLLED_BACK
+    assert judged(own, connection(own, grown)) == Refusal.ROLLED_BACK
+    link.hello = connection(own, grown).hello  # it reopened its database without a restart
+    assert judged(own, link) == Refusal.ROLLED_BACK
+
+
+@pytest.mark.parametrize("has_greeted", [True, False])
+def test_a_greeting_that_a_later_run_has_overtaken_is_no_rollback(has_greeted):
+    own = lineage("a")
+    slow = connection(own, holdings(2, run="former"))
+    if has_greeted:
+        judged(own, slow)
+    assert judged(own, connection(own, holdings(3, run="next"))) == ""
+    assert judged(own, slow) == ""
 
 
 def test_a_leader_that_opened_less_than_it_had_committed_on_its_disk_is_refused():
     own = lineage("a")
-    link = greeting(history=named("a"), holds=holdings(2))
+    link = connection(own, holdings(2))
     judged(own, link)
     # Its followers' disks were faster than its own: entry 4 may be lost in an ordinary crash.
     own.heard(link, AppendRequest(2, 1, 0, 4, 2, (), commit=4, round=1, promised=3))
-    assert judged(own, greeting(history=named("a"), holds=holdings(3, run="next"))) == ""
-    older = greeting(history=named("a"), holds=holdings(2, run="next"))
-    assert judged(own, older) == Refusal.ROLLED_BACK
+    assert judged(own, connection(own, holdings(3, run="next"))) == ""
+    assert judged(own, connection(own, holdings(2, run="next"))) == Refusal.ROLLED_BACK
 
 
 def test_a_refusal_ends_with_a_new_disk_that_was_announced_while_nobody_judged():
     own = lineage("a")
-    judged(own, greeting(history=named("a"), holds=holdings(3)))
-    links = [greeting(history=named("a"), holds=holdings(2, run="next")) for _ in ("in", "out")]
+    judged(own, connection(own, holdings(3)))
+    links = [connection(own, holdings(2, run="next")) for _ in ("in", "out")]
     assert {judged(own, link) for link in links * 2} == {Refusal.ROLLED_BACK}
     for link in links:
         link.hello = greeting(history=named("a"), holds=holdings(3, run="third"), disk="new").hello

@@ -1,4 +1,4 @@
-"""What a connection does when it is closed."""
+"""What a connection does when it is closed, and when its peer is slow."""
 
 from __future__ import annotations
 
@@ -6,9 +6,10 @@ import asyncio
 
 import pytest
 
-from oned.raft.types import ServerId
-from oned.transport.codec import Hello
-from oned.transport.links import Link
+from oned.raft.types import ServerId, Term
+from oned.transport import codec
+from oned.transport.codec import Adopt, Hello
+from oned.transport.links import QUEUE_FRAMES, Link
 
 
 class Slow:
@@ -38,3 +39,17 @@ async def test_whoever_is_cancelled_while_it_closes_a_connection_is_cancelled():
     closing.cancel()
     with pytest.raises(asyncio.CancelledError):
         await closing
+
+
+async def test_a_full_queue_drops_other_frames_but_no_greeting():
+    sent: asyncio.Queue[bytes] = asyncio.Queue()
+    socket = Slow()
+    socket.send_bytes = sent.put
+    link = Link("peer", socket)
+    other = Adopt("zone", ServerId(1), Term(1), ServerId(0))
+    hello = Hello(1, "", ServerId(1), "another disk", True)
+    assert [link.send(other) for _ in range(QUEUE_FRAMES + 1)] == [True] * QUEUE_FRAMES + [False]
+    assert link.send(hello)
+    assert link.send(other)
+    assert [codec.decode(await sent.get()) for _ in range(2)] == [hello, other]
+    await link.close()

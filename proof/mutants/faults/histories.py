@@ -29,6 +29,11 @@ MUTANTS = (
         (Edit(LEADER_STATE, "promised=min(commit, self.writes.durable)", "promised=commit"),),
     ),
     Mutant(
+        "late-greeting-taken-for-a-rollback",
+        "A greeting is compared only with what was promised before it was sent.",
+        (Edit(LINEAGE, "known = link.remembered", "known = self._remembered.get(link.name)"),),
+    ),
+    Mutant(
         "changes-made-alone-not-noticed",
         "A server that has applied what the zone has not is sent the zone's data.",
         (

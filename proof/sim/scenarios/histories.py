@@ -10,7 +10,7 @@ from oned.raft.writes import Write
 from oned.state.entry import Change, Statement, encode
 from proof.sim.liveness import ELECTED, TIMEOUT
 from proof.sim.machine import HEARTBEAT, Machine
-from proof.sim.situations import cut_between, others
+from proof.sim.situations import another_leads, cut_between, others
 
 if TYPE_CHECKING:
     from oned.storage.store import Store
@@ -103,6 +103,29 @@ def rolled_back_leader(trial: Trial) -> None:
     _is_replaced(trial, leader, disk)
 
 
+def late_greetings(trial: Trial) -> None:
+    """A leader that nobody hears reopens its database; an earlier greeting arrives last."""
+    victim, network = trial.leader(), trial.world.network
+    disk = victim.disk.durable.disk
+    trial.write()
+    trial.write()  # its next greeting has news, and waits in the cut
+    network.set_cut({(victim.name, each.name) for each in others(trial, victim)})
+    victim.disk.broken = True
+    another_leads(trial, victim)
+    trial.world.run(GREETING_SECONDS)
+    victim.disk.mend()
+    trial.world.run(3 * GREETING_SECONDS)
+    # Of its two connections, the new leader acts on the newer one.
+    slow = network.newest(victim.name, trial.leader().name)
+    slow.pause = HEARTBEAT / 10
+    network.set_cut(set())
+    slow.pause = 0.0
+    trial.world.run(GREETING_SECONDS)
+    trial.wait(REPLACED, trial.is_one, "a healed zone becomes one")
+    if victim.disk.durable.disk != disk:
+        trial.world.rules.broken("nobody is refused for nothing", f"{victim.name} was rebuilt")
+
+
 def wrote_alone(trial: Trial) -> None:
     """A server was started without its zone, and changed what it has in the zone's own term."""
 
@@ -133,6 +156,7 @@ def of_another_history(trial: Trial) -> None:
 SCENARIOS = {
     "rolled-back": rolled_back,
     "rolled-back-leader": rolled_back_leader,
+    "late-greetings": late_greetings,
     "wrote-alone": wrote_alone,
     "of-another-history": of_another_history,
 }

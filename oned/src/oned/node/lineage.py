@@ -47,6 +47,13 @@ def is_rolled_back(disk: str, held: Position, remembered: Remembered | None) -> 
     return remembered is not None and remembered.disk == disk and held < remembered.promised
 
 
+def _greater(known: Remembered | None, new: Remembered) -> Remembered:
+    """The greater promise; what another disk promised is forgotten."""
+    if known is None or known.disk != new.disk or known.promised < new.promised:
+        return new
+    return known
+
+
 def has_diverged(core: Raft, holds: Holdings) -> bool:
     """Whether a server has applied an entry that this one knows not to be the zone's."""
     applied = holds.applied
@@ -154,8 +161,7 @@ class Lineage:
             )
         if not hello.initialised:
             self._empty[link.name] = hello.disk
-        refused = self._judge(link, hello, again=hello is link.judged)
-        link.judged = hello
+        refused = self._judge(link, hello)
         if refused != link.refused:
             link.refused = refused
             if refused:
@@ -163,19 +169,18 @@ class Lineage:
         if hello.holds is not None and refused is not Refusal.ROLLED_BACK:
             self._remember(link, hello.holds.promised)
 
-    def _judge(self, link: Link, hello: Hello, *, again: bool) -> Refusal:
+    def _judge(self, link: Link, hello: Hello) -> Refusal:
         if not (hello.initialised and self.history):
             return Refusal.NONE
         if not self._is_of_this_history(link.name, hello):
             return Refusal.HISTORY
         if hello.holds is None:
             return Refusal.NONE
-        if link.refused == Refusal.ROLLED_BACK and again:
-            return Refusal.ROLLED_BACK
-        known = self._remembered.get(link.name)
-        # What was said before may be of a former run, and less than was promised since.
-        is_other_run = known is not None and known.run != hello.holds.run and not again
-        if is_other_run and is_rolled_back(hello.disk, hello.holds.opened, known):
+        # Only earlier promises count: a greeting may arrive long after those of a later run have
+        # come over another connection.
+        known = link.remembered
+        is_later_run = known is not None and known.run != hello.holds.run
+        if is_later_run and is_rolled_back(hello.disk, hello.holds.opened, known):
             return Refusal.ROLLED_BACK
         return Refusal.DIVERGED if has_diverged(self._replica.core, hello.holds) else Refusal.NONE
 
@@ -216,6 +221,6 @@ class Lineage:
         hello = link.hello
         if hello is None or hello.holds is None:
             return
-        known = self._remembered.get(link.name)
-        if known is None or known.disk != hello.disk or known.promised < promised:
-            self._remembered[link.name] = Remembered(hello.disk, hello.holds.run, promised)
+        new = Remembered(hello.disk, hello.holds.run, promised)
+        link.remembered = _greater(link.remembered, new)
+        self._remembered[link.name] = _greater(self._remembered.get(link.name), new)

@@ -27,6 +27,7 @@ from oned.transport.codec import (
     DigestVerdict,
     Frame,
     Hello,
+    Remembered,
 )
 from oned.transport.links import Link
 
@@ -85,9 +86,12 @@ class PeerHandler:
             supports=(*codec.SUPPORTS, *levels.supports(self._settings.latest_level)),
             history=lineage.history,
             holds=lineage.holdings(),
-            remembers=lineage.remembers(name),
+            remembers=self.remembers(name),
             proofs=self._admission.prove(name),
         )
+
+    def remembers(self, name: str) -> Remembered | None:
+        return self._lineage.remembers(name)
 
     def is_listed(self, name: str) -> bool:
         return self._admission.is_listed(name)

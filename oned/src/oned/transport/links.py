@@ -11,7 +11,7 @@ from aiohttp import web
 
 from oned.errors import PeerError
 from oned.transport import codec
-from oned.transport.codec import Frame, Hello
+from oned.transport.codec import Frame, Hello, Remembered
 
 QUEUE_FRAMES = 1024
 """Frames that may wait for a slow connection; beyond that they are lost, which Raft expects."""
@@ -31,14 +31,15 @@ class Link:
     Attributes:
         name: the peer's name, from its certificate.
         hello: what the peer last said of itself; None until its first frame.
-        judged: the greeting that ``refused`` is about.
+        remembered: the most that the peer is known to have promised before it sent what arrives
+            next: before this connection was opened, or on it. Other connections may be ahead.
         refused: why its word does not count, see ``oned.node.lineage``; empty when it does.
     """
 
-    def __init__(self, name: str, socket: WebSocket) -> None:
+    def __init__(self, name: str, socket: WebSocket, remembered: Remembered | None = None) -> None:
         self.name = name
         self.hello: Hello | None = None
-        self.judged: Hello | None = None
+        self.remembered = remembered
         self.refused = ""
         self._socket = socket
         self._queue: deque[bytes] = deque()
@@ -54,7 +55,11 @@ class Link:
         """Queue a frame; False when it was dropped because the peer is too slow."""
         data = codec.encode(frame)
         if len(self._queue) >= QUEUE_FRAMES or self._queued_bytes + len(data) > QUEUE_BYTES:
-            return False
+            if not isinstance(frame, Hello):
+                return False
+            # Without the greeting, later frames would count for the former disk or run.
+            self._queue.clear()
+            self._queued_bytes = 0
         self._queue.append(data)
         self._queued_bytes += len(data)
         self._wake.set()

@@ -22,7 +22,7 @@ from oned.errors import PeerError
 from oned.listener import Listener
 from oned.sources import SYSTEM, Sources
 from oned.transport import codec
-from oned.transport.codec import Frame, Hello
+from oned.transport.codec import Frame, Hello, Remembered
 from oned.transport.links import Link
 from oned.transport.sockets import AcceptedSocket, PeerConnector, authenticate
 
@@ -60,6 +60,10 @@ class PeerEvents(Protocol):
 
     def hello(self, name: str) -> Hello:
         """What this server says of itself to the peer of this name."""
+        ...
+
+    def remembers(self, name: str) -> Remembered | None:
+        """The most that the peer of this name is known to have promised."""
         ...
 
     def is_listed(self, name: str) -> bool:
@@ -282,6 +286,7 @@ class Peers:
 
     async def _connect(self, name: str, address: str) -> bool:
         """Connect and stay until the connection ends; whether the peer has greeted."""
+        remembered = self._events.remembers(name)
         async with self._session(name) as session:
             async with asyncio.timeout(CONNECT_SECONDS):
                 socket = await session.ws_connect(
@@ -289,7 +294,7 @@ class Peers:
                     max_msg_size=codec.FRAME_BYTES,
                     heartbeat=IDLE_SECONDS,
                 )
-            return await self._converse(Link(name, socket))
+            return await self._converse(Link(name, socket, remembered))
 
     def _session(self, name: str) -> aiohttp.ClientSession:
         """What reaches this peer and nobody else."""
@@ -299,10 +304,11 @@ class Peers:
 
     async def _accept(self, request: web.Request) -> web.StreamResponse:
         peer = self._peer(request)
+        remembered = self._events.remembers(peer)
         socket = AcceptedSocket(request, max_msg_size=codec.FRAME_BYTES, heartbeat=IDLE_SECONDS)
         await socket.prepare(request)
         if not self._stopping:
-            await self._converse(Link(peer, socket))
+            await self._converse(Link(peer, socket, remembered))
         return socket
 
     async def _converse(self, link: Link) -> bool:
