@@ -185,7 +185,10 @@ class World:
             return False
         voters = [m for m in core.configuration.members if m.voter]
         disks = [(self.machines[m.name].disk, m.disk) for m in voters]
-        whole = sum(disk.durable.disk == bound and not disk.rotten for disk, bound in disks)
+        whole = sum(
+            disk.durable.disk == bound and not (disk.rotten or disk.forgetful)
+            for disk, bound in disks
+        )
         return whole - 1 > len(voters) // 2
 
     def note(self, text: str) -> None:

@@ -238,3 +238,26 @@ def test_followers_that_lost_each_other_reconnect_at_once_when_the_leader_dies()
     """They waited for their next attempt to connect, up to a second, before they could elect."""
     done = run(code=RECONNECT)
     assert done.returncode == 0, done.stderr
+
+
+TWO_ROLLBACKS = """
+from proof.sim.run import run_world
+from proof.sim.trial import Trial
+from proof.sim.world import World
+
+def live(trial):
+    trial.wait(5, trial.is_one, "a leader is elected")
+    one, other = (m for m in trial.world.machines.values() if m is not trial.leader())
+    assert trial.world.can_lose(other)
+    one.disk.roll_back(one.disk.durable)
+    assert not trial.world.can_lose(other)
+
+_, result = run_world(1, lambda place: Trial(World(1, 3, place)), live, verbose=False)
+assert result.violation is None, result.violation
+"""
+
+
+def test_no_second_disk_of_three_is_lost_while_one_is_rolled_back() -> None:
+    """Without a majority of disks no leader is elected, which is no violation."""
+    done = run(code=TWO_ROLLBACKS)
+    assert done.returncode == 0, done.stderr
