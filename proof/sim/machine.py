@@ -266,6 +266,7 @@ class Machine(Host):
         """The process is gone at once; its connections break, as others soon learn."""
         if not self.up:
             return
+        self.world.level()  # noted now: this process may be the last one that knows it
         self.loop.kill()
         self.listening, self.node, self.peers, self._dispatcher = False, None, None, None
         network = self.world.network

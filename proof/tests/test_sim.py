@@ -261,3 +261,31 @@ def test_no_second_disk_of_three_is_lost_while_one_is_rolled_back() -> None:
     """Without a majority of disks no leader is elected, which is no violation."""
     done = run(code=TWO_ROLLBACKS)
     assert done.returncode == 0, done.stderr
+
+
+ALL_DOWN = """
+from oned.raft.timing import Options
+from oned.state import levels
+from proof.sim.run import run_world
+from proof.sim.trial import Trial
+from proof.sim.world import World
+
+def live(trial):
+    for machine in trial.world.machines.values():
+        machine.release = Options
+        machine.crash(power_lost=False)
+        machine.start()
+    trial.world.run(5)
+    for machine in trial.world.machines.values():
+        machine.crash(power_lost=False)
+    assert trial.world.level() > levels.FIRST
+
+_, result = run_world(1, lambda place: Trial(World(1, 3, place)), live, verbose=False)
+assert result.violation is None, result.violation
+"""
+
+
+def test_a_raised_level_is_known_while_all_servers_are_down() -> None:
+    """Else one of them may be started with the former release, which no administrator can do."""
+    done = run(code=ALL_DOWN)
+    assert done.returncode == 0, done.stderr
