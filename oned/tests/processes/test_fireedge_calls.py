@@ -11,7 +11,6 @@ import base64
 import hashlib
 import time
 import xmlrpc.client
-from collections.abc import Callable
 from pathlib import Path
 from xml.etree import ElementTree as ET
 
@@ -94,16 +93,23 @@ class FireEdge:
         assert self.call(session, "group.info", int(user.findtext("GID")), False) is not None
 
 
-def until_logged_in(log_in: Callable[[], str]) -> str:
-    """A follower knows a new user, and has its files, a moment later than the leader."""
+def until_first_page(fireedge: FireEdge, name: str, password: str) -> str:
+    """Log in and load the first page; returns the session.
+
+    A follower knows a new user, and has its files, a moment later than the leader. At the zone's
+    shared port, any call may reach a follower, also one that follows a successful login.
+    """
     end = time.monotonic() + SECONDS
     while True:
         try:
-            return log_in()
+            session = fireedge.log_in(name, password)
+            fireedge.first_page(session)
         except (LoginFailed, OSError):
             if time.monotonic() > end:
                 raise
             time.sleep(0.05)
+        else:
+            return session
 
 
 @pytest.fixture
@@ -122,16 +128,12 @@ def test_users_log_in_and_work_on_every_server_and_after_a_failover(zone):
     sessions = {}
     for name, fireedge in everywhere.items():
         own = fireedge.endpoint
-        sessions[name] = until_logged_in(lambda fireedge=fireedge: fireedge.log_in(*oneadmin))
-        fireedge.first_page(sessions[name])
+        sessions[name] = until_first_page(fireedge, *oneadmin)
         # Its own server answers as well as the zone's endpoint does.
         zones, fireedge.endpoint = fireedge.endpoint, own
         fireedge.first_page(sessions[name])
         fireedge.call(sessions[name], "user.allocate", f"new-{name}", "secret", "core")
-        session = until_logged_in(
-            lambda fireedge=fireedge, name=name: fireedge.log_in(f"new-{name}", "secret")
-        )
-        fireedge.first_page(session)
+        until_first_page(fireedge, f"new-{name}", "secret")
         fireedge.endpoint = zones
     assert {len(key(fireedge.var)) for fireedge in everywhere.values()} == {32}
     assert len({key(fireedge.var) for fireedge in everywhere.values()}) == 1
@@ -145,10 +147,7 @@ def test_users_log_in_and_work_on_every_server_and_after_a_failover(zone):
             continue
         fireedge.first_page(sessions[name])
         fireedge.call(sessions[name], "user.allocate", f"later-{name}", "secret", "core")
-        session = until_logged_in(
-            lambda fireedge=fireedge, name=name: fireedge.log_in(f"later-{name}", "secret")
-        )
-        fireedge.first_page(session)
+        until_first_page(fireedge, f"later-{name}", "secret")
 
 
 def key(var: Path) -> str:
