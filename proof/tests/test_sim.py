@@ -240,30 +240,7 @@ def test_followers_that_lost_each_other_reconnect_at_once_when_the_leader_dies()
     assert done.returncode == 0, done.stderr
 
 
-TWO_ROLLBACKS = """
-from proof.sim.run import run_world
-from proof.sim.trial import Trial
-from proof.sim.world import World
-
-def live(trial):
-    trial.wait(5, trial.is_one, "a leader is elected")
-    one, other = (m for m in trial.world.machines.values() if m is not trial.leader())
-    assert trial.world.can_lose(other)
-    one.disk.roll_back(one.disk.durable)
-    assert not trial.world.can_lose(other)
-
-_, result = run_world(1, lambda place: Trial(World(1, 3, place)), live, verbose=False)
-assert result.violation is None, result.violation
-"""
-
-
-def test_no_second_disk_of_three_is_lost_while_one_is_rolled_back() -> None:
-    """Without a majority of disks no leader is elected, which is no violation."""
-    done = run(code=TWO_ROLLBACKS)
-    assert done.returncode == 0, done.stderr
-
-
-ALL_DOWN = """
+IN_A_WORLD = """
 from oned.raft.timing import Options
 from oned.state import levels
 from proof.sim.run import run_world
@@ -271,21 +248,39 @@ from proof.sim.trial import Trial
 from proof.sim.world import World
 
 def live(trial):
-    for machine in trial.world.machines.values():
-        machine.release = Options
-        machine.crash(power_lost=False)
-        machine.start()
-    trial.world.run(5)
-    for machine in trial.world.machines.values():
-        machine.crash(power_lost=False)
-    assert trial.world.level() > levels.FIRST
-
+    world, machines = trial.world, trial.world.machines.values()
+{}
 _, result = run_world(1, lambda place: Trial(World(1, 3, place)), live, verbose=False)
 assert result.violation is None, result.violation
 """
 
 
+def run_in_a_world(steps: str) -> None:
+    """Run these lines with three servers of mixed releases, in a process of their own."""
+    done = run(code=IN_A_WORLD.format(steps))
+    assert done.returncode == 0, done.stderr
+
+
+def test_no_second_disk_of_three_is_lost_while_one_is_rolled_back() -> None:
+    """Without a majority of disks no leader is elected, which is no violation."""
+    run_in_a_world("""
+    trial.wait(5, trial.is_one, "a leader is elected")
+    one, other = (m for m in machines if m is not trial.leader())
+    assert world.can_lose(other)
+    one.disk.roll_back(one.disk.durable)
+    assert not world.can_lose(other)
+    """)
+
+
 def test_a_raised_level_is_known_while_all_servers_are_down() -> None:
     """Else one of them may be started with the former release, which no administrator can do."""
-    done = run(code=ALL_DOWN)
-    assert done.returncode == 0, done.stderr
+    run_in_a_world("""
+    for machine in machines:
+        machine.release = Options
+        machine.crash(power_lost=False)
+        machine.start()
+    world.run(5)
+    for machine in machines:
+        machine.crash(power_lost=False)
+    assert world.level() > levels.FIRST
+    """)

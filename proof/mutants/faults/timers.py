@@ -1,4 +1,4 @@
-"""Clocks, hand-overs, and what a leader does when its disk does not."""
+"""Clocks, leadership transfers, and what a leader does when its disk does not."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ MUTANTS = (
         defect="N6",
     ),
     Mutant(
-        "hand-over-hindered-by-voters",
-        "A hand-over that the leader asked for costs no election timeout.",
+        "transfer-hindered-by-voters",
+        "A leadership transfer costs no election timeout.",
         (
             Edit(
                 ELECTIONS,
@@ -27,7 +27,7 @@ MUTANTS = (
     ),
     Mutant(
         "transfer-to-a-lagging-server",
-        "A successor has the leader's whole log before it is told to stand.",
+        "A successor has the leader's whole log before it is told to campaign.",
         (
             Edit(
                 REPLICATION,
@@ -37,8 +37,8 @@ MUTANTS = (
         ),
     ),
     Mutant(
-        "hand-over-never-given-up",
-        "A leader goes on when nobody takes over.",
+        "transfer-never-aborted",
+        "A leader resumes when its transfer times out.",
         (Edit(REPLICATION, "now >= leadership.transfer.deadline:", "now >= NEVER:"),),
     ),
     Mutant(
