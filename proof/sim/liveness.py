@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from oned.node.corruption import ANSWER_SECONDS
 from oned.raft.messages import AppendReply
 from oned.transport import codec
 from proof.sim.faults import DRIFT
@@ -40,6 +41,7 @@ REFUSALS_MAX = 12
 
 
 _APPEND_REPLY = codec.encode(AppendReply(0, 0, 0, False, 0, 0))[:1]  # type: ignore[arg-type]
+_DIGEST_REPLY = codec.encode(codec.DigestReply(0, ""))[:1]
 
 
 def _followers(trial: Trial) -> list[Machine]:
@@ -203,6 +205,18 @@ def altered_row(trial: Trial) -> None:
     trial.wait(15.0, trial.is_one, "an altered database is replaced")
 
 
+def lost_digest_request(trial: Trial) -> None:
+    """In a quiet zone, a request that is lost delays the corruption check by one timeout only."""
+    leader, network = trial.leader(), trial.world.network
+    network.set_cut({(leader.name, follower.name) for follower in _followers(trial)})
+    trial.world.run(DIGEST_PASS_SECONDS / 10)  # longer than the pause between two ranges
+    network.reset(lambda _connection: True)
+    network.set_cut(set())
+    trial.world.run(HEARTBEAT)
+    replies = trial.count(lambda data: data.startswith(_DIGEST_REPLY))
+    trial.wait(2 * ANSWER_SECONDS + TIMEOUT, lambda: replies() > 0, "digests are compared")
+
+
 def power_cut(trial: Trial) -> None:
     """All servers at once: they come back and serve."""
     for machine in trial.world.machines.values():
@@ -225,5 +239,6 @@ SCENARIOS: dict[str, Callable[[Trial], None]] = {
     "far-behind": far_behind,
     "lost-disk": lost_disk,
     "altered-row": altered_row,
+    "lost-digest-request": lost_digest_request,
     "power-cut": power_cut,
 }

@@ -203,6 +203,14 @@ def test_a_server_finds_out_from_its_peers_that_it_was_rolled_back():
             own.greeted(more)
 
 
+def test_a_log_truncated_in_a_term_that_is_not_durable_yet_is_not_an_older_copy():
+    truncated = core(b"a", term=3)
+    truncated.writes.durable_term = Term(2)
+    own = Lineage(SimpleNamespace(core=truncated, store=Content("a")), secrets.token_hex)
+    longer = greeting(history=named("a"), remembers=Remembered(OWN, own.run, (2, 4)))
+    assert judged(own, longer) == ""
+
+
 def test_what_may_be_cut_off_is_not_promised():
     own = lineage("a")
     assert own.holdings().promised == (2, 3)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from proof.mutants.faults import CONNECTIONS, LEADER_STATE, LINEAGE, MEMBERSHIP
+from proof.mutants.faults import CONNECTIONS, CORRUPTION, LEADER_STATE, LINEAGE, MEMBERSHIP
 from proof.mutants.mutant import Edit, Mutant
 
 MUTANTS = (
@@ -32,6 +32,11 @@ MUTANTS = (
         "late-greeting-taken-for-a-rollback",
         "A greeting is compared only with what was promised before it was sent.",
         (Edit(LINEAGE, "known = link.remembered", "known = self._remembered.get(link.name)"),),
+    ),
+    Mutant(
+        "truncation-taken-for-a-rollback",
+        "A log that a new leader has shortened is no sign of a rollback.",
+        (Edit(LINEAGE, "current = core.term, core.writes.durable", "current = self._held"),),
     ),
     Mutant(
         "changes-made-alone-not-noticed",
@@ -66,5 +71,10 @@ MUTANTS = (
         "refused-server-keeps-its-data",
         "A server whose data is not the zone's is sent the zone's.",
         (Edit(MEMBERSHIP, 'discard=hello.disk if link.refused else ""', 'discard=""'),),
+    ),
+    Mutant(
+        "digests-asked-at-an-index-never-reached",
+        "A lost request for digests delays the corruption check by one timeout only.",
+        (Edit(CORRUPTION, "if all(self._round.digests.values()):", "if False:"),),
     ),
 )

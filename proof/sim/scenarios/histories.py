@@ -126,6 +126,25 @@ def late_greetings(trial: Trial) -> None:
         trial.world.rules.broken("nobody is refused for nothing", f"{victim.name} was rebuilt")
 
 
+def truncated_on_a_slow_disk(trial: Trial) -> None:
+    """A follower's log is truncated in a term not yet durable; the former leader remembers more."""
+    leader = trial.leader()
+    victim, *rest = others(trial, leader)
+    if len(rest) < THREE:
+        return  # what the two hold would be committed
+    disk, network = victim.disk.durable.disk, trial.world.network
+    network.set_cut(cut_between([leader, victim], rest))
+    trial.burst(leader, 3)
+    another_leads(trial, leader)
+    victim.disk.sync_seconds = 4 * GREETING_SECONDS
+    network.set_cut(set())
+    trial.world.run(2 * GREETING_SECONDS)
+    victim.disk.mend()
+    trial.wait(REPLACED, trial.is_one, "a healed zone becomes one")
+    if victim.disk.durable.disk != disk:
+        trial.world.rules.broken("nobody is refused for nothing", f"{victim.name} was rebuilt")
+
+
 def wrote_alone(trial: Trial) -> None:
     """A server was started without its zone, and changed what it has in the zone's own term."""
 
@@ -157,6 +176,7 @@ SCENARIOS = {
     "rolled-back": rolled_back,
     "rolled-back-leader": rolled_back_leader,
     "late-greetings": late_greetings,
+    "truncated-on-a-slow-disk": truncated_on_a_slow_disk,
     "wrote-alone": wrote_alone,
     "of-another-history": of_another_history,
 }

@@ -284,6 +284,8 @@ class CorruptionCheck:
             judgement = judge(digests, core.voters)
             if judgement is not None:
                 return index, judgement
+            if all(self._round.digests.values()):
+                break  # nobody was past the index, and a quiet zone would never reach a later one
         return None
 
     def _conclude(self, which: Range, index: Index, judgement: Judgement) -> None:

@@ -151,9 +151,11 @@ class Lineage:
         """
         hello = link.hello
         assert hello is not None
-        state = self._replica.store.state
+        state, core = self._replica.store.state, self._replica.core
         known = hello.remembers
-        held = self._held if known is not None and known.run == self.run else self._opened
+        # Not the term on the disk: a new leader shortens the log before its term is durable.
+        current = core.term, core.writes.durable
+        held = current if known is not None and known.run == self.run else self._opened
         if is_rolled_back(state.disk, held, known):
             raise ForeignDatabase(
                 f"the database is an older copy: {link.name} has seen more of this disk than it"
