@@ -89,6 +89,9 @@ class Loop(asyncio.AbstractEventLoop):
         clock: of the machine.
         work_seconds: how long a piece of work in another thread takes, asked for each.
         failed: told of exceptions that nobody caught.
+
+    Attributes:
+        works_until: when the work that other threads have begun ends.
     """
 
     def __init__(
@@ -103,6 +106,7 @@ class Loop(asyncio.AbstractEventLoop):
         self.clock = clock
         self.dead = False
         self.owner: Any = None
+        self.works_until = 0.0
         self._paused: list[Callback] | None = None
         self._work_seconds = work_seconds
         self._failed = failed
@@ -240,6 +244,7 @@ class Loop(asyncio.AbstractEventLoop):
 
     def _begin_work(self, work: Callable[[], None]) -> None:
         ends = self.agenda.now + self._work_seconds()
+        self.works_until = max(self.works_until, ends)
         self.agenda.at(ends, self, Callback(work))
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:

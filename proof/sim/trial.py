@@ -246,9 +246,11 @@ class Trial:
             self.world.rules.compare(machine, machine.node.core.applied)
 
     def settle(self) -> None:
-        """Clients finish, and the zone becomes one."""
+        """Clients finish, so does what a stuck disk had begun, and the zone becomes one."""
         self.crowd.stop()
         self.wait(CONVERGE_SECONDS, lambda: self.crowd.done, "a call is answered")
+        busy_until = max(machine.loop.works_until for machine in self.world.machines.values())
+        self.world.run(max(busy_until - self.world.agenda.now, 0.0))
         self.converge()
 
     def judge(self) -> None:
