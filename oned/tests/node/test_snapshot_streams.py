@@ -7,7 +7,7 @@ import random
 from zone_of_nodes import attributes, running_zone, until
 
 from oned.state.entry import Change, Statement
-from oned.transport import peers
+from oned.transport import snapshot_streams
 
 PATIENT = 2.0
 """Election timeout in seconds: these tests need one leader all along, on a busy machine too."""
@@ -47,8 +47,8 @@ def received(zone, name: str) -> int:
 
 
 async def test_broken_stream_goes_on_where_it_ended(tmp_path, monkeypatch):
-    monkeypatch.setattr(peers, "SNAPSHOT_BYTES_A_SECOND", SLOWLY)
-    monkeypatch.setattr(peers, "SNAPSHOT_BLOCK", 20_000)
+    monkeypatch.setattr(snapshot_streams, "BYTES_A_SECOND", SLOWLY)
+    monkeypatch.setattr(snapshot_streams, "BLOCK", 20_000)
     async with running_zone(tmp_path, retention=10, election_timeout=PATIENT) as zone:
         name, leader = await falls_behind(zone)
         await zone.start(name)
@@ -66,8 +66,8 @@ async def test_broken_stream_goes_on_where_it_ended(tmp_path, monkeypatch):
 
 
 async def test_stream_under_way_is_told_by_both_and_counted_at_its_end(tmp_path, monkeypatch):
-    monkeypatch.setattr(peers, "SNAPSHOT_BYTES_A_SECOND", SLOWLY)
-    monkeypatch.setattr(peers, "SNAPSHOT_BLOCK", 20_000)
+    monkeypatch.setattr(snapshot_streams, "BYTES_A_SECOND", SLOWLY)
+    monkeypatch.setattr(snapshot_streams, "BLOCK", 20_000)
     async with running_zone(tmp_path, retention=10, election_timeout=PATIENT) as zone:
         name, leader = await falls_behind(zone)
         node = await zone.start(name)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import errno
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Protocol
 
@@ -21,7 +21,7 @@ from oned import pki, tls
 from oned.errors import PeerError
 from oned.listener import Listener
 from oned.sources import SYSTEM, Sources
-from oned.transport import codec
+from oned.transport import codec, snapshot_streams
 from oned.transport.codec import Frame, Hello, Remembered
 from oned.transport.links import Link
 from oned.transport.sockets import AcceptedSocket, PeerConnector, authenticate
@@ -45,17 +45,10 @@ REFUSALS_KNOWN = 100
 REFUSED_AGAIN_SECONDS = 600.0
 """A refusal is logged again after that long; as many peers' are remembered."""
 
-SNAPSHOT_BLOCK = 128 << 10
-SNAPSHOT_BYTES_A_SECOND = 48 << 20
-"""A stream takes no more than this of the leader's time, network and disk."""
-
-STALL_SECONDS = 30.0
-"""A snapshot stream that moves nothing for so long is given up."""
-
 _log = structlog.get_logger()
 
 
-class PeerEvents(Protocol):
+class PeerEvents(snapshot_streams.SnapshotEvents, Protocol):
     """What happens at the port; all are called on the event loop."""
 
     def hello(self, name: str) -> Hello:
@@ -85,24 +78,6 @@ class PeerEvents(Protocol):
         ...
 
     def frame_received(self, link: Link, frame: Frame) -> None: ...
-
-    def snapshot_offset(self, name: str, checksum: str) -> int:
-        """How many bytes of this snapshot are here already.
-
-        Raises:
-            PeerError: it is refused.
-        """
-        ...
-
-    async def snapshot_received(
-        self, name: str, headers: Mapping[str, str], offset: int, blocks: AsyncIterator[bytes]
-    ) -> int:
-        """Store and install a streamed snapshot; the index it ends with.
-
-        Raises:
-            PeerError: it is refused or damaged.
-        """
-        ...
 
 
 class Peers:
@@ -154,8 +129,7 @@ class Peers:
         """
         app = web.Application()
         app.router.add_get("/raft", self._accept)
-        app.router.add_get("/snapshot/{checksum:[0-9a-f]{64}}", self._tell_offset)
-        app.router.add_put("/snapshot/{checksum:[0-9a-f]{64}}", self._take_snapshot)
+        app.add_routes(snapshot_streams.routes(self._events, self._peer))
         self._runner = web.AppRunner(app, access_log=None, shutdown_timeout=0.5)
         await self._runner.setup()
         assert self._runner.server is not None
@@ -240,22 +214,11 @@ class Peers:
             PeerError: it was refused, or the stream broke; try again later.
         """
         url = f"https://{address}/snapshot/{checksum}"
-        timeout = aiohttp.ClientTimeout(
-            total=None, sock_connect=CONNECT_SECONDS, sock_read=10 * STALL_SECONDS
-        )
         try:
             async with self._session(name) as session:
-                async with session.get(url, timeout=timeout, allow_redirects=False) as response:
-                    offset = await _answer(response, "offset")
-                async with session.put(
-                    url,
-                    params={"offset": str(offset)},
-                    data=_blocks(path, offset),
-                    headers=dict(headers),
-                    timeout=timeout,
-                    allow_redirects=False,
-                ) as response:
-                    return await _answer(response, "index")
+                return await snapshot_streams.send(
+                    session, url, path, headers, connect_seconds=CONNECT_SECONDS
+                )
         except (aiohttp.ClientError, OSError, TimeoutError, ValueError, KeyError) as error:
             raise PeerError(f"the snapshot stream to {name} broke: {error!r}") from error
 
@@ -392,49 +355,3 @@ class Peers:
         if self._listener is not None:
             self._listener.is_at_work(request.protocol, at_work=True)
         return name
-
-    # --- snapshots -----------------------------------------------------------------
-
-    async def _tell_offset(self, request: web.Request) -> web.Response:
-        name = self._peer(request)
-        try:
-            offset = self._events.snapshot_offset(name, request.match_info["checksum"])
-        except PeerError as error:
-            return web.json_response({"error": str(error)}, status=409)
-        return web.json_response({"offset": offset})
-
-    async def _take_snapshot(self, request: web.Request) -> web.Response:
-        name = self._peer(request)
-        headers = {**request.headers, "checksum": request.match_info["checksum"]}
-        try:
-            offset = int(request.query.get("offset", "0"))
-            index = await self._events.snapshot_received(
-                name, headers, offset, request.content.iter_chunked(SNAPSHOT_BLOCK)
-            )
-        except (PeerError, ValueError) as error:
-            return web.json_response({"error": str(error)}, status=409)
-        return web.json_response({"index": index})
-
-
-async def _answer(response: aiohttp.ClientResponse, name: str) -> int:
-    """A number in a peer's answer.
-
-    Raises:
-        PeerError: it refuses.
-    """
-    answer = await response.json()
-    if response.status != 200:  # noqa: PLR2004
-        raise PeerError(str(answer.get("error", response.reason)))
-    return int(answer[name])
-
-
-async def _blocks(path: Path, offset: int) -> AsyncIterator[bytes]:
-    """The rest of a file, no faster than a stream may be."""
-    loop = asyncio.get_running_loop()
-    started, sent = loop.time(), 0
-    with path.open("rb") as file:
-        file.seek(offset)
-        while block := await loop.run_in_executor(None, file.read, SNAPSHOT_BLOCK):
-            yield block
-            sent += len(block)
-            await asyncio.sleep(started + sent / SNAPSHOT_BYTES_A_SECOND - loop.time())

@@ -1,0 +1,121 @@
+"""Snapshots between peers, over HTTP: a stream that breaks resumes where it stopped."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Callable, Mapping
+from pathlib import Path
+from typing import Protocol
+
+import aiohttp
+from aiohttp import web
+
+from oned.errors import PeerError
+
+BLOCK = 128 << 10
+BYTES_A_SECOND = 48 << 20
+"""A stream takes no more than this of the leader's time, network and disk."""
+
+ANSWER_SECONDS = 300.0
+"""How long the sender waits for an answer: the receiver installs the snapshot first."""
+
+
+class SnapshotEvents(Protocol):
+    """What the receiver does with a snapshot."""
+
+    def snapshot_offset(self, name: str, checksum: str) -> int:
+        """How many bytes of this snapshot are here already.
+
+        Raises:
+            PeerError: it is refused.
+        """
+        ...
+
+    async def snapshot_received(
+        self, name: str, headers: Mapping[str, str], offset: int, blocks: AsyncIterator[bytes]
+    ) -> int:
+        """Store and install a streamed snapshot; the index it ends with.
+
+        Raises:
+            PeerError: it is refused or damaged.
+        """
+        ...
+
+
+def routes(events: SnapshotEvents, peer: Callable[[web.Request], str]) -> list[web.RouteDef]:
+    """The receiving end; ``peer`` authenticates a request and returns the sender's name."""
+
+    async def tell_offset(request: web.Request) -> web.Response:
+        name = peer(request)
+        try:
+            offset = events.snapshot_offset(name, request.match_info["checksum"])
+        except PeerError as error:
+            return web.json_response({"error": str(error)}, status=409)
+        return web.json_response({"offset": offset})
+
+    async def receive(request: web.Request) -> web.Response:
+        name = peer(request)
+        headers = {**request.headers, "checksum": request.match_info["checksum"]}
+        try:
+            offset = int(request.query.get("offset", "0"))
+            blocks = request.content.iter_chunked(BLOCK)
+            index = await events.snapshot_received(name, headers, offset, blocks)
+        except (PeerError, ValueError) as error:
+            return web.json_response({"error": str(error)}, status=409)
+        return web.json_response({"index": index})
+
+    path = "/snapshot/{checksum:[0-9a-f]{64}}"
+    return [web.get(path, tell_offset), web.put(path, receive)]
+
+
+async def send(
+    session: aiohttp.ClientSession,
+    url: str,
+    path: Path,
+    headers: Mapping[str, str],
+    *,
+    connect_seconds: float,
+) -> int:
+    """Send what the receiver lacks of a file; returns the index that it holds then.
+
+    Raises:
+        PeerError: it refuses.
+    """
+    timeout = aiohttp.ClientTimeout(
+        total=None, sock_connect=connect_seconds, sock_read=ANSWER_SECONDS
+    )
+    async with session.get(url, timeout=timeout, allow_redirects=False) as response:
+        offset = await _answer(response, "offset")
+    async with session.put(
+        url,
+        params={"offset": str(offset)},
+        data=_blocks(path, offset),
+        headers=dict(headers),
+        timeout=timeout,
+        allow_redirects=False,
+    ) as response:
+        return await _answer(response, "index")
+
+
+async def _answer(response: aiohttp.ClientResponse, name: str) -> int:
+    """A number in a peer's answer.
+
+    Raises:
+        PeerError: it refuses.
+    """
+    answer = await response.json()
+    if response.status != 200:  # noqa: PLR2004
+        raise PeerError(str(answer.get("error", response.reason)))
+    return int(answer[name])
+
+
+async def _blocks(path: Path, offset: int) -> AsyncIterator[bytes]:
+    """The rest of a file, no faster than a stream may be."""
+    loop = asyncio.get_running_loop()
+    started, sent = loop.time(), 0
+    with path.open("rb") as file:
+        file.seek(offset)
+        while block := await loop.run_in_executor(None, file.read, BLOCK):
+            yield block
+            sent += len(block)
+            await asyncio.sleep(started + sent / BYTES_A_SECOND - loop.time())
