@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Protocol
 
@@ -15,6 +16,10 @@ from oned.errors import PeerError
 BLOCK = 128 << 10
 BYTES_A_SECOND = 48 << 20
 """A stream takes no more than this of the leader's time, network and disk."""
+
+STALL_SECONDS = 10.0
+"""A stream that moves nothing for so long is aborted. A frozen or disconnected peer closes no
+connection, and would block every later stream to the same server."""
 
 ANSWER_SECONDS = 300.0
 """How long the sender waits for an answer: the receiver installs the snapshot first."""
@@ -58,8 +63,7 @@ def routes(events: SnapshotEvents, peer: Callable[[web.Request], str]) -> list[w
         headers = {**request.headers, "checksum": request.match_info["checksum"]}
         try:
             offset = int(request.query.get("offset", "0"))
-            blocks = request.content.iter_chunked(BLOCK)
-            index = await events.snapshot_received(name, headers, offset, blocks)
+            index = await events.snapshot_received(name, headers, offset, _received(request))
         except (PeerError, ValueError) as error:
             return web.json_response({"error": str(error)}, status=409)
         return web.json_response({"index": index})
@@ -80,21 +84,21 @@ async def send(
 
     Raises:
         PeerError: it refuses.
+        TimeoutError: the stream has stalled.
     """
-    timeout = aiohttp.ClientTimeout(
-        total=None, sock_connect=connect_seconds, sock_read=ANSWER_SECONDS
-    )
-    async with session.get(url, timeout=timeout, allow_redirects=False) as response:
-        offset = await _answer(response, "offset")
-    async with session.put(
-        url,
-        params={"offset": str(offset)},
-        data=_blocks(path, offset),
-        headers=dict(headers),
-        timeout=timeout,
-        allow_redirects=False,
-    ) as response:
-        return await _answer(response, "index")
+    timeout = aiohttp.ClientTimeout(total=None, sock_connect=connect_seconds)
+    async with asyncio.timeout(STALL_SECONDS) as deadline:
+        async with session.get(url, timeout=timeout, allow_redirects=False) as response:
+            offset = await _answer(response, "offset")
+        async with session.put(
+            url,
+            params={"offset": str(offset)},
+            data=_blocks(path, offset, deadline),
+            headers=dict(headers),
+            timeout=timeout,
+            allow_redirects=False,
+        ) as response:
+            return await _answer(response, "index")
 
 
 async def _answer(response: aiohttp.ClientResponse, name: str) -> int:
@@ -109,13 +113,38 @@ async def _answer(response: aiohttp.ClientResponse, name: str) -> int:
     return int(answer[name])
 
 
-async def _blocks(path: Path, offset: int) -> AsyncIterator[bytes]:
-    """The rest of a file, no faster than a stream may be."""
+async def _received(request: web.Request) -> AsyncIterator[bytes]:
+    """The blocks of a stream.
+
+    Raises:
+        PeerError: it has stalled.
+    """
+    while True:
+        try:
+            async with asyncio.timeout(STALL_SECONDS):
+                block = await request.content.read(BLOCK)
+        except TimeoutError:
+            raise PeerError("the snapshot stream has stalled") from None
+        if not block:
+            return
+        yield block
+
+
+async def _blocks(path: Path, offset: int, deadline: asyncio.Timeout) -> AsyncIterator[bytes]:
+    """The rest of a file, no faster than a stream may be; each block extends the deadline."""
     loop = asyncio.get_running_loop()
     started, sent = loop.time(), 0
     with path.open("rb") as file:
         file.seek(offset)
         while block := await loop.run_in_executor(None, file.read, BLOCK):
+            _extend(deadline, STALL_SECONDS)
             yield block
             sent += len(block)
             await asyncio.sleep(started + sent / BYTES_A_SECOND - loop.time())
+    _extend(deadline, ANSWER_SECONDS)
+
+
+def _extend(deadline: asyncio.Timeout, seconds: float) -> None:
+    # aiohttp reads the blocks in a task of its own, which may run once more after the deadline.
+    with suppress(RuntimeError):
+        deadline.reschedule(asyncio.get_running_loop().time() + seconds)
