@@ -42,7 +42,7 @@ LONG_CALL_SECONDS = 0.025
 GREEDY_SECONDS = 2.0
 """How long it stays greedy: its next burst is not to be taken for a modest caller's."""
 
-GREEDY_SHARE = 1 / 3
+GREEDY_SHARE = 1 / 6
 FAVOUR_SECONDS = 0.1
 """What greedy callers get of the loop together, for so long after a modest user's turn."""
 
