@@ -60,6 +60,12 @@ def _is_replaced(trial: Trial, victim: Machine, disk: str) -> None:
     victim.disk.foreign = False  # also when a snapshot has replaced it: all rules apply again
 
 
+def _is_kept(trial: Trial, victim: Machine, disk: str) -> None:
+    trial.wait(REPLACED, trial.is_one, "a healed zone becomes one")
+    if victim.disk.durable.disk != disk:
+        trial.world.rules.broken("nobody is refused for nothing", f"{victim.name} was rebuilt")
+
+
 def _has_no_vote(trial: Trial, victim: Machine) -> None:
     if trial.world.leader() is not None:
         trial.world.rules.broken("who leads has the zone's data", f"{victim.name} has a vote")
@@ -121,9 +127,7 @@ def late_greetings(trial: Trial) -> None:
     network.set_cut(set())
     slow.pause = 0.0
     trial.world.run(GREETING_SECONDS)
-    trial.wait(REPLACED, trial.is_one, "a healed zone becomes one")
-    if victim.disk.durable.disk != disk:
-        trial.world.rules.broken("nobody is refused for nothing", f"{victim.name} was rebuilt")
+    _is_kept(trial, victim, disk)
 
 
 def truncated_on_a_slow_disk(trial: Trial) -> None:
@@ -140,9 +144,7 @@ def truncated_on_a_slow_disk(trial: Trial) -> None:
     network.set_cut(set())
     trial.world.run(2 * GREETING_SECONDS)
     victim.disk.mend()
-    trial.wait(REPLACED, trial.is_one, "a healed zone becomes one")
-    if victim.disk.durable.disk != disk:
-        trial.world.rules.broken("nobody is refused for nothing", f"{victim.name} was rebuilt")
+    _is_kept(trial, victim, disk)
 
 
 def wrote_alone(trial: Trial) -> None:
