@@ -238,6 +238,11 @@ class Loop(asyncio.AbstractEventLoop):
                 self._begin_work(work)
         return done
 
+    @property
+    def is_working(self) -> bool:
+        """Whether an executor has work that is not done."""
+        return any(self._queues.values())
+
     def _next_work(self, executor: Executor) -> None:
         if self._queues[executor]:
             self._begin_work(self._queues[executor][0])

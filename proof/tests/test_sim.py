@@ -284,3 +284,18 @@ def test_a_raised_level_is_known_while_all_servers_are_down() -> None:
         machine.crash(power_lost=False)
     assert world.level() > levels.FIRST
     """)
+
+
+def test_a_purge_that_began_on_the_healthy_disk_is_not_expected_to_hang() -> None:
+    run_in_a_world("""
+    from proof.sim.machine import LOG_RETENTION
+    from proof.sim.scenarios.basics import purge_on_a_stuck_disk
+
+    trial.wait(5, trial.is_one, "a leader is elected")
+    leader = trial.leader()
+    while leader.loop.is_working or not leader.node.store.has_records_beyond(LOG_RETENTION):
+        trial.write()
+    leader.run(leader.node.commits.purge)
+    assert world.run(0.1, lambda: leader.loop.is_working)
+    purge_on_a_stuck_disk(trial)
+    """)

@@ -110,7 +110,8 @@ def purge_on_a_stuck_disk(trial: Trial) -> None:
     leader = trial.leader()
     assert leader.node is not None
     node = leader.node
-    while not node.store.has_records_beyond(LOG_RETENTION):
+    # A purge that has begun on the healthy disk would leave nothing to purge.
+    while leader.loop.is_working or not node.store.has_records_beyond(LOG_RETENTION):
         trial.write()
     leader.disk.sync_seconds = 4.0
     leader.run(node.commits.purge)
