@@ -312,7 +312,10 @@ class Nemesis:
     def __init__(
         self, zone: Zone, faults: list[str], seed: int, say: Callable[[str], None]
     ) -> None:
-        self._random = random.Random(f"nemesis of {seed}")
+        self._zone = zone
+        self._plan = random.Random(f"nemesis of {seed}")
+        # Seeded for each fault: what one draws depends on the zone, and must not shift the next.
+        self._random = random.Random()
         self._faults = []
         for name in faults:
             if FAULTS[name].needs_machine and not zone.machines:
@@ -329,15 +332,18 @@ class Nemesis:
         started = time.monotonic()
         end = started + seconds
         while time.monotonic() < end:
-            for fault in self._random.sample(self._faults, len(self._faults)):
+            for fault in self._plan.sample(self._faults, len(self._faults)):
                 if time.monotonic() >= end:
                     return
+                self._random.seed(self._plan.random())
+                term = await self._zone.term()
                 did = await fault.start()
                 self.counts[fault.name] += 1
-                hold = self._random.uniform(*HOLD_SECONDS)
-                self._say(f"{time.monotonic() - started:7.1f} s  {fault.name}: {did}, {hold:.1f} s")
+                hold = self._plan.uniform(*HOLD_SECONDS)
+                at = time.monotonic() - started
+                self._say(f"{at:7.1f} s  term {term}  {fault.name}: {did}, {hold:.1f} s")
                 await asyncio.sleep(hold)
                 if time.monotonic() >= end:
                     return
                 await fault.stop()
-                await asyncio.sleep(self._random.uniform(*CALM_SECONDS))
+                await asyncio.sleep(self._plan.uniform(*CALM_SECONDS))
