@@ -240,7 +240,7 @@ class Loop(asyncio.AbstractEventLoop):
 
     @property
     def is_working(self) -> bool:
-        """Whether an executor has work that is not done."""
+        """Whether the database's thread is busy; ``works_until`` counts the readers', too."""
         return any(self._queues.values())
 
     def _next_work(self, executor: Executor) -> None:
