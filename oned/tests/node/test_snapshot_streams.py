@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import gzip
 import random
 
+import pytest
 from zone_of_nodes import attributes, running_zone, until
 
+from oned.errors import NewerRelease
 from oned.state.entry import Change, Statement
+from oned.storage import snapshot
 from oned.transport import snapshot_streams
 
 PATIENT = 2.0
@@ -125,3 +129,33 @@ async def test_two_servers_share_one_export(tmp_path):
             await until(lambda name=name: attributes(zone.nodes[name]) == attributes(leader))
         assert 1 <= len(made) <= 2
         await until(lambda: not list((zone.directory / "server-0" / "snapshots").iterdir()))
+
+
+@pytest.mark.parametrize(
+    ("known", "newer", "reason"),
+    [(b'"format":1', b'"format":2', "format 2"), (b'"table":"acl"', b'"table":"new"', "table new")],
+)
+async def test_a_snapshot_of_a_newer_release_stops_the_server(tmp_path, known, newer, reason):
+    async with running_zone(tmp_path, retention=10, election_timeout=PATIENT) as zone:
+        await zone.write("before")
+        await until(lambda: all("before" in attributes(node) for node in zone.nodes.values()))
+        name, leader = await falls_behind(zone)
+        peers, changed = leader.snapshots._connections.peers, tmp_path / "newer.gz"
+        send = peers.send_snapshot
+
+        async def send_newer(to, address, path, _checksum, headers):
+            content = gzip.decompress(path.read_bytes()).replace(known, newer, 1)
+            changed.write_bytes(gzip.compress(content, 1))
+            return await send(to, address, changed, snapshot.checksum(changed), headers)
+
+        peers.send_snapshot = send_newer
+        node = await zone.start(name)
+        before = node.store.state.disk, attributes(node)
+        await until(node.failed.done)
+        with pytest.raises(NewerRelease, match=reason):
+            node.failed.result()
+        await zone.stop(name)
+        for other in list(zone.nodes):  # so that no snapshot replaces what the disk holds
+            await zone.stop(other)
+        node = await zone.start(name)
+        assert (node.store.state.disk, attributes(node)) == before
