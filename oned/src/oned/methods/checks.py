@@ -5,13 +5,43 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from typing import TypeVar
 
-from oned.methods.failures import Code, Failure, internal, later
-from oned.template import Template
+from oned.methods.failures import Code, Failure, action, internal, later
+from oned.template import Template, types
+from oned.template.schema import InvalidAttribute, Schema, UnsupportedAttribute, refusal
+
+T = TypeVar("T")
+D = TypeVar("D")
 
 Values = Mapping[str, str] | Template
 
-INT_MAX = 2**31 - 1
+INT_MAX = types.INT_MAX
+
+
+def validate(schema: Schema, values: Values, *stored: Values) -> None:
+    """Fail the call if the schema refuses a value that is not in ``stored`` already."""
+    try:
+        schema.check(values, *stored)
+    except InvalidAttribute as error:
+        raise _failure(error) from None
+
+
+def required(values: Values, key: str, kind: types.Type[T]) -> T:
+    """Read a mandatory value, or fail the call."""
+    try:
+        return kind.parse(values.get(key, ""))
+    except types.BadValue as error:
+        raise _failure(refusal(key, error)) from None
+
+
+def optional(values: Values, key: str, kind: types.Type[T], default: D) -> T | D:
+    """Read a value that may be missing or empty; a bad one fails the call."""
+    return default if kind.is_empty(values.get(key, "")) else required(values, key, kind)
+
+
+def _failure(error: InvalidAttribute) -> Failure:
+    return action(str(error)) if isinstance(error, UnsupportedAttribute) else internal(str(error))
 
 
 def given(vector: Mapping[str, str] | None, *, without: Iterable[str] = ()) -> dict[str, str]:
@@ -21,8 +51,8 @@ def given(vector: Mapping[str, str] | None, *, without: Iterable[str] = ()) -> d
 
 
 def is_yes(values: Values, key: str, *, default: bool = False) -> bool:
-    value = values.get(key, "")
-    return value.upper() == "YES" if value else default
+    """Read a boolean that is stored, or was validated."""
+    return types.BOOLEAN.read(values.get(key, ""), default)
 
 
 def integer(values: Values, key: str, least: int = 1, most: int = INT_MAX) -> int:

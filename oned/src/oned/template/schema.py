@@ -1,0 +1,179 @@
+"""The declared attributes of a template or vector, and the check of input against them.
+
+Only what a call adds or changes is checked, so objects that an older release stored can still be
+updated. The check changes nothing: clients get back what they sent.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, TypeAlias
+
+from oned.errors import TemplateError
+from oned.template.attributes import Value, Vector
+from oned.template.model import Template
+from oned.template.types import BadValue, NotSupported, Type, Unsupported, bare
+
+Values: TypeAlias = Mapping[str, str] | Template
+
+
+class InvalidAttribute(TemplateError):
+    """An attribute is refused. The text names it and the allowed forms."""
+
+
+class UnsupportedAttribute(InvalidAttribute):
+    """An attribute asks for a feature that this release lacks."""
+
+
+def refusal(name: str, error: BadValue) -> InvalidAttribute:
+    """Turn a type's complaint into a sentence about the attribute ``name``."""
+    if not isinstance(error, NotSupported):
+        return InvalidAttribute(f"{name} must be {error}")
+    other = f" other than {' and '.join(error.supported)}" if error.supported else ""
+    return UnsupportedAttribute(f"{name}{other} is not supported yet")
+
+
+@dataclass(frozen=True)
+class Repeated:
+    """An attribute that may occur several times, with different values."""
+
+    each: Type[Any] | Schema
+    most: int | None = None
+
+
+@dataclass(frozen=True)
+class Schema:
+    """The attributes of a template. Inside another schema, the items of a vector.
+
+    Attributes:
+        fields: the type of each name. Only a ``Repeated`` one may have several values.
+        closed: refuse other names. By default they are the user's own, and are kept.
+        guarded: names whose misspellings are refused although the schema is open, because
+            ignoring one would silently drop a limit or a protection.
+    """
+
+    fields: Mapping[str, Type[Any] | Schema | Repeated]
+    closed: bool = False
+    guarded: tuple[str, ...] = ()
+
+    def check(self, given: Values, *stored: Values) -> None:
+        """Check the values of ``given`` that none of ``stored`` has. Empty values always pass.
+
+        Raises:
+            InvalidAttribute: for the first value that is refused.
+        """
+        self._check(given, _by_name(stored))
+
+    def canonical(self, values: Mapping[str, str]) -> dict[str, str]:
+        """Rewrite declared items with ``Type.canonical``; others stay as they are."""
+        return {
+            name: kind.canonical(text) if isinstance(kind := self.fields.get(name), Type) else text
+            for name, text in values.items()
+        }
+
+    def _check(self, given: Values, stored: Mapping[str, _Stored]) -> None:
+        for name, new in _by_name([given]).items():
+            old = stored.get(name, _NOTHING)
+            if new.values == old.values:
+                continue
+            field = self.fields.get(name)
+            if field is not None:
+                _check_field(name, field, new.values, old)
+            elif not old.values and not all(map(_is_empty, new.values)):
+                self._check_unknown(name)
+
+    def _check_unknown(self, name: str) -> None:
+        if meant := near_miss(name, self.fields if self.closed else self.guarded):
+            raise InvalidAttribute(f"Unknown attribute {name}. Did you mean {meant}?")
+        if self.closed:
+            raise InvalidAttribute(f"Unknown attribute {name}. Known are {', '.join(self.fields)}")
+
+
+@dataclass(frozen=True)
+class _Stored:
+    """The values of one name, in order and as a set, which keeps the check linear."""
+
+    values: Sequence[Value]
+    distinct: frozenset[Value]
+
+
+_NOTHING = _Stored((), frozenset())
+
+
+def _by_name(sources: Iterable[Values]) -> dict[str, _Stored]:
+    found: dict[str, list[Value]] = {}
+    for source in sources:
+        for pair in source if isinstance(source, Template) else source.items():
+            found.setdefault(pair[0], []).append(pair[1])
+    return {name: _Stored(values, frozenset(values)) for name, values in found.items()}
+
+
+def _is_empty(value: Value) -> bool:
+    return not bare(value) if isinstance(value, str) else not any(map(bare, value.values()))
+
+
+def _check_field(
+    name: str, field: Type[Any] | Schema | Repeated, values: Sequence[Value], old: _Stored
+) -> None:
+    kind = field.each if isinstance(field, Repeated) else field
+    old_items = None
+    for number, value in enumerate(values):
+        if value in old.distinct or _is_empty(value):
+            continue
+        if isinstance(kind, Type):
+            _check_plain(name, kind, value)
+            continue
+        if isinstance(value, str):
+            raise InvalidAttribute(f"{name} must be a vector: {name} = [ KEY = value, ... ]")
+        if old_items is None:
+            old_items = _by_name(each for each in old.values if isinstance(each, Vector))
+        try:
+            kind._check(value, old_items)  # noqa: SLF001 - the other half of Schema's recursion
+        except InvalidAttribute as error:
+            place = f"{name} {number}" if isinstance(field, Repeated) else name
+            raise type(error)(f"{place}: {error}") from None
+    if isinstance(field, Repeated):
+        count = sum(not _is_empty(value) for value in values)
+        if field.most is not None and count > max(field.most, len(old.values)):
+            raise InvalidAttribute(f"Too many {name} attributes: {field.most} at most")
+    elif len(values) > 1 and not isinstance(kind, Unsupported):
+        _check_single(name, kind, values)
+
+
+def _check_plain(name: str, kind: Type[Any], value: Value) -> None:
+    if isinstance(value, Vector):
+        if isinstance(kind, Unsupported):
+            raise refusal(name, NotSupported(kind.neutral))
+        raise InvalidAttribute(f"{name} must be a single value, not a vector")
+    try:
+        kind.parse(value)
+    except BadValue as error:
+        raise refusal(name, error) from None
+
+
+def _check_single(name: str, kind: Type[Any] | Schema, values: Sequence[Value]) -> None:
+    """Readers take the first value, so the others must be empty or mean the same."""
+    first, *others = (
+        kind.canonical(value) if isinstance(kind, Type) and isinstance(value, str) else value
+        for value in values
+    )
+    if any(other != first and not _is_empty(other) for other in others):
+        raise InvalidAttribute(f"Only one {name} attribute can be defined.")
+
+
+def near_miss(name: str, known: Iterable[str]) -> str | None:
+    """The known name that ``name`` misspells: by underscores, and by one letter or one swap."""
+    letters = name.replace("_", "")
+    for candidate in known:
+        if _within_one_edit(letters, candidate.replace("_", "")):
+            return candidate
+    return None
+
+
+def _within_one_edit(one: str, other: str) -> bool:
+    if abs(len(one) - len(other)) > 1:
+        return False
+    while one and other and one[0] == other[0]:
+        one, other = one[1:], other[1:]
+    return one[1:] in {other, other[1:]} or one in {other[1:], other[1::-1] + other[2:]}

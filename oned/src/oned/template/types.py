@@ -1,0 +1,333 @@
+"""Types of attribute values, shared by templates, quotas and oned.conf.
+
+A type reads text as its author obviously meant it, or refuses it. It never rounds, cuts or guesses.
+``oned.template.schema`` applies types to whole templates.
+"""
+
+from __future__ import annotations
+
+import re
+from abc import ABC, abstractmethod
+from dataclasses import dataclass
+from decimal import Decimal
+from fractions import Fraction
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, ip_address
+from typing import Generic, Literal, TypeVar
+
+T = TypeVar("T")
+D = TypeVar("D")
+
+INT_MAX = 2**31 - 1
+
+_BLANKS = " \t\r\n\u00a0\u2009\u200b\u202f\u3000\ufeff"
+_QUOTES = "\"'\u2018\u2019\u201a\u201c\u201d\u201e\u00ab\u00bb"
+# Terraform prints large numbers with an exponent: 1e+06.
+_NUMBER = r"[+-]?(?:[0-9]{1,20}(?:\.[0-9]{0,20})?|\.[0-9]{1,20})(?:[eE][+-]?[0-9]{1,2})?"
+_UNITS = "BKMGTP"
+_YES = frozenset({"yes", "y", "true", "on", "1", "enable", "enabled"})
+_NO = frozenset({"no", "n", "false", "off", "0", "disable", "disabled"})
+
+
+class BadValue(ValueError):
+    """A refused value. The text completes "NAME must be ..." and never quotes the value."""
+
+
+class NotSupported(BadValue):
+    """The value asks for a feature of OpenNebula that this release lacks.
+
+    Attributes:
+        supported: the values that work, if any.
+    """
+
+    def __init__(self, supported: tuple[str, ...] = ()) -> None:
+        super().__init__(
+            f"{' or '.join(supported) or 'left out'} (anything else is not supported yet)"
+        )
+        self.supported = supported
+
+
+def bare(text: str) -> str:
+    """Strip surrounding blanks and one pair of single, double or typographic quotes."""
+    text = text.strip(_BLANKS)
+    if len(text) > 1 and text[0] in _QUOTES and text[-1] in _QUOTES:
+        inner = text[1:-1]
+        if not any(quote in inner for quote in _QUOTES):
+            return inner.strip(_BLANKS)
+    return text
+
+
+class Type(ABC, Generic[T]):
+    """The type of a plain value."""
+
+    @abstractmethod
+    def parse(self, text: str) -> T:
+        """Read new input.
+
+        Raises:
+            BadValue: with the allowed forms.
+        """
+
+    def format(self, value: T) -> str:
+        """Write a value in the form that OpenNebula, guests and older releases read."""
+        return str(value)
+
+    def is_empty(self, text: str) -> bool:
+        """Whether the text counts as not given: forms send fields that nobody filled in."""
+        return not bare(text)
+
+    def read(self, text: str, default: D) -> T | D:
+        """Read a stored value. Older releases checked less: a bad one gives ``default``."""
+        try:
+            return default if self.is_empty(text) else self.parse(text)
+        except BadValue:
+            return default
+
+    def canonical(self, text: str) -> str:
+        """Rewrite the text with ``format``; a bad value stays as it is."""
+        try:
+            return "" if self.is_empty(text) else self.format(self.parse(text))
+        except BadValue:
+            return text
+
+
+@dataclass(frozen=True)
+class Text(Type[str]):
+    """Free text, taken exactly as given; ``most`` is in bytes of UTF-8."""
+
+    most: int | None = None
+
+    def parse(self, text: str) -> str:
+        if self.most is not None and len(text.encode()) > self.most:
+            raise BadValue(f"at most {self.most} bytes long")
+        return text
+
+    def is_empty(self, text: str) -> bool:
+        return not text
+
+
+@dataclass(frozen=True)
+class Pattern(Type[str]):
+    """A word that matches a regular expression, which ``meaning`` describes."""
+
+    expression: str
+    meaning: str
+    lower: bool = False
+
+    def parse(self, text: str) -> str:
+        word = bare(text).lower() if self.lower else bare(text)
+        if not re.fullmatch(self.expression, word, re.ASCII):
+            raise BadValue(self.meaning)
+        return word
+
+
+@dataclass(frozen=True)
+class Boolean(Type[bool]):
+    """YES or NO, also as true/false, on/off, y/n, 1/0 or enabled/disabled, in any case."""
+
+    def parse(self, text: str) -> bool:
+        word = bare(text).lower()
+        if word not in _YES and word not in _NO:
+            raise BadValue("YES or NO")
+        return word in _YES
+
+    def format(self, value: bool) -> str:
+        return "YES" if value else "NO"
+
+
+def _number(text: str) -> Decimal | None:
+    word = bare(text)
+    return Decimal(word) if re.fullmatch(_NUMBER, word) else None
+
+
+def _whole(text: str) -> int | None:
+    number = _number(text)
+    # In much of the world 2.000 is two thousand.
+    if number is None or number != int(number) or re.fullmatch(r"[1-9]\d{0,2}\.000", bare(text)):
+        return None
+    return int(number)
+
+
+@dataclass(frozen=True)
+class Integer(Type[int]):
+    """A whole number; ``4.0`` is one, ``4.5`` is not."""
+
+    least: int = 0
+    most: int = INT_MAX
+
+    def parse(self, text: str) -> int:
+        number = _whole(text)
+        if number is None or not self.least <= number <= self.most:
+            raise BadValue(f"an integer from {self.least} to {self.most}")
+        return number
+
+
+@dataclass(frozen=True)
+class Number(Type[Decimal]):
+    """An exact decimal number; ``positive`` excludes zero."""
+
+    least: int = 0
+    most: int = INT_MAX
+    positive: bool = False
+
+    def parse(self, text: str) -> Decimal:
+        number = _number(text)
+        if (
+            number is None
+            or not self.least <= number <= self.most
+            or (self.positive and not number)
+        ):
+            start = "above 0 and up" if self.positive else f"from {self.least}"
+            raise BadValue(f"a number {start} to {self.most}, such as 2 or 0.5")
+        return number
+
+    def format(self, value: Decimal) -> str:
+        text = f"{value:f}"
+        return text.rstrip("0").rstrip(".") if "." in text else text
+
+
+@dataclass(frozen=True)
+class Size(Type[int]):
+    """A whole number of ``unit``, or a number with its own unit: 2G, 1.5 GB, 512Mi.
+
+    All units are powers of 1024, as in OpenNebula's command line.
+    """
+
+    least: int = 0
+    most: int = INT_MAX
+    unit: Literal["B", "KB", "MB", "GB"] = "MB"
+
+    def parse(self, text: str) -> int:
+        size = _whole(text)
+        if found := re.fullmatch(rf"({_NUMBER})[{_BLANKS}]?(B|[KMGTP]I?B?)", bare(text).upper()):
+            steps = _UNITS.index(found[2][0]) - _UNITS.index(self.unit[0])
+            exact = Fraction(Decimal(found[1])) * Fraction(1024) ** steps
+            size = int(exact) if exact.denominator == 1 else None
+        if size is None or not self.least <= size <= self.most:
+            unit = "bytes" if self.unit == "B" else self.unit
+            raise BadValue(
+                f"a whole number of {unit} from {self.least} to {self.most}"
+                " (units such as 64M or 2G are allowed)"
+            )
+        return size
+
+
+class Choice(Type[str]):
+    """One of a few words, in any case. The result is spelt as declared.
+
+    Args:
+        words: the words that work.
+        later: words that OpenNebula knows and this release does not support.
+    """
+
+    def __init__(self, *words: str, later: tuple[str, ...] = ()) -> None:
+        self.words = words
+        self.later = later
+
+    def parse(self, text: str) -> str:
+        given = bare(text).lower()
+        for word in self.words:
+            if word.lower() == given:
+                return word
+        if given in map(str.lower, self.later):
+            raise NotSupported(self.words)
+        raise BadValue(self.words[0] if len(self.words) == 1 else f"one of {', '.join(self.words)}")
+
+
+class Unsupported(Type[str]):
+    """A feature that this release lacks. Values that do not ask for it are accepted.
+
+    Args:
+        neutral: those values, in any case. Without any, every spelling of NO is neutral.
+    """
+
+    def __init__(self, *neutral: str) -> None:
+        self.neutral = neutral
+
+    def parse(self, text: str) -> str:
+        given = bare(text)
+        if not given or (not self.neutral and (given.lower() in _NO or _number(given) == 0)):
+            return given
+        for word in self.neutral:
+            if word.upper() in {given.upper(), BOOLEAN.canonical(given)}:
+                return word
+        raise NotSupported(self.neutral)
+
+
+@dataclass(frozen=True)
+class Ip(Type[IPv4Address | IPv6Address]):
+    """An IP address, of either version unless one is named."""
+
+    version: Literal[4, 6] | None = None
+
+    def parse(self, text: str) -> IPv4Address | IPv6Address:
+        try:
+            # A zone (fe80::1%text) is free text, which must not reach a command line.
+            address = ip_address(bare(text).replace("%", " "))
+        except ValueError:
+            address = None
+        if address is None or self.version not in {None, address.version}:
+            raise BadValue(f"an IPv{self.version} address" if self.version else "an IP address")
+        return address
+
+
+@dataclass(frozen=True)
+class Mac(Type[int]):
+    """A MAC address: six bytes, separated by colons or hyphens."""
+
+    def parse(self, text: str) -> int:
+        word = bare(text).lower().replace("-", ":")
+        if not re.fullmatch(r"[0-9a-f]{1,2}(:[0-9a-f]{1,2}){5}", word):
+            raise BadValue("a MAC address such as 02:00:c0:00:02:01")
+        return int.from_bytes(bytes(int(part, 16) for part in word.split(":")), "big")
+
+    def format(self, value: int) -> str:
+        return value.to_bytes(6, "big").hex(":")
+
+
+@dataclass(frozen=True)
+class Mask(Type[IPv4Address]):
+    """An IPv4 network mask: 255.255.252.0, /22 or 22."""
+
+    def parse(self, text: str) -> IPv4Address:
+        word = bare(text).removeprefix("/")
+        try:
+            mask = IPv4Network(f"0.0.0.0/{word}").netmask
+        except ValueError:
+            mask = None
+        # IPv4Network also takes host masks such as 0.0.0.255.
+        if mask is None or ("." in word and str(mask) != word):
+            raise BadValue("a network mask such as 255.255.255.0 or /24")
+        return mask
+
+
+@dataclass(frozen=True)
+class ListOf(Type[tuple[T, ...]]):
+    """Values separated by commas, semicolons or blanks; ``format`` joins them by ``separator``."""
+
+    item: Type[T]
+    separator: str = ","
+    most: int = 1024
+
+    def parse(self, text: str) -> tuple[T, ...]:
+        words = [word for word in re.split(r"[\s,;]+", bare(text), maxsplit=self.most + 1) if word]
+        if len(words) > self.most:
+            raise BadValue(f"a list of at most {self.most} items")
+        try:
+            return tuple(self.item.parse(word) for word in words)
+        except NotSupported:
+            raise
+        except BadValue as error:
+            raise BadValue(f"a list in which each item is {error}") from None
+
+    def format(self, value: tuple[T, ...]) -> str:
+        return self.separator.join(map(self.item.format, value))
+
+
+TEXT = Text()
+BOOLEAN = Boolean()
+UNSUPPORTED = Unsupported()
+IP = Ip()
+IP4 = Ip(4)
+IP6 = Ip(6)
+MAC = Mac()
+MASK = Mask()
