@@ -17,7 +17,7 @@ RUN python3 -m venv /opt/build \
 FROM build AS oned-build
 RUN python3 -m venv --without-pip /opt/onezone \
     && /opt/build/bin/pip --python /opt/onezone/bin/python install --require-hashes -r /packages/oned.txt
-COPY oned/pyproject.toml oned/README.md /src/
+COPY oned/pyproject.toml oned/README.md oned/LICENSE /src/
 COPY oned/src /src/src
 RUN /opt/build/bin/pip wheel --no-build-isolation --no-deps -w /src/dist /src \
     && /opt/build/bin/pip --python /opt/onezone/bin/python install --no-deps /src/dist/*.whl
@@ -36,7 +36,7 @@ ENTRYPOINT ["oned"]
 FROM build AS operator-build
 RUN python3 -m venv --without-pip /opt/onezone \
     && /opt/build/bin/pip --python /opt/onezone/bin/python install --require-hashes -r /packages/operator.txt
-COPY operator/pyproject.toml operator/README.md /src/
+COPY operator/pyproject.toml operator/README.md operator/LICENSE /src/
 COPY operator/src /src/src
 RUN /opt/build/bin/pip wheel --no-build-isolation --no-deps -w /src/dist /src \
     && /opt/build/bin/pip --python /opt/onezone/bin/python install --no-deps /src/dist/*.whl

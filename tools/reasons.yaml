@@ -137,7 +137,7 @@ reasons:
     do: Nothing.
   LevelNotHeld:
     means: "The zone's only server runs a release whose level cannot be held: there would be no way back."
-    do: '[Upgrade with three servers, or without `holdLevel`](../how-to/upgrade.md#go-back-to-the-former-release).'
+    do: '[Upgrade with three servers, or without `holdLevel`](../how-to/upgrade.md#roll-back-a-zone).'
   MaintenanceWindow:
     means: An update waits for the next maintenance window.
     do: Nothing.
@@ -224,7 +224,7 @@ reasons:
     do: '`kubectl onezone status ZONE`, then `kubectl describe pod SERVER`: [Troubleshooting](../how-to/troubleshooting.md).'
   ServerNotStarting:
     means: The pod of a new server does not start.
-    do: 'The message says why, for example `Unschedulable`: [Scale a zone](../how-to/grow-and-shrink.md).'
+    do: 'The message says why, for example `Unschedulable`: [Scale a zone](../how-to/operate-on-kubernetes.md#scale).'
   ServerStarting:
     means: A server is starting.
     do: Nothing.
@@ -297,7 +297,7 @@ reasons:
     do: Nothing.
   WindowNeverOpens:
     means: A maintenance window has an invalid schedule or time zone.
-    do: 'Correct it: [Maintenance windows](../how-to/maintenance-windows.md).'
+    do: 'Correct it: [Maintenance windows](../how-to/operate-on-kubernetes.md#maintenance-windows).'
   ZoneMismatch:
     means: The first server's volume contains another zone.
     do: Delete this PVC if you do not need it, or use another name.

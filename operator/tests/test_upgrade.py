@@ -11,7 +11,7 @@ from operator_facts import NOW, build_observed, build_pod, build_reports, build_
 from operator_world import World
 
 from onezone_operator import naming
-from onezone_operator.models.observed import ObservedStatefulSet
+from onezone_operator.models.observed import ObservedStatefulSet, ReportedLevel
 from onezone_operator.reconcile import build_status, plan, upgrade
 from onezone_operator.reconcile.steps import ApplyObjects, RegisterMember, Wait
 from onezone_operator.reconcile.upgrade import Version, judge_path
@@ -66,7 +66,8 @@ NUMBERS = st.builds(Version, st.integers(0, 3), st.integers(0, 5), st.integers(0
 @given(running=NUMBERS, wanted=NUMBERS)
 def test_no_path_skips_a_version_or_goes_back(running, wanted):
     if judge_path(running, wanted) is None and running.major == wanted.major:
-        assert 0 <= wanted.minor - running.minor <= 1
+        same_format = (running.major, running.minor, wanted.minor) == (0, 3, 2)
+        assert same_format or 0 <= wanted.minor - running.minor <= 1
 
 
 @pytest.mark.parametrize(
@@ -99,6 +100,27 @@ def asked(image, *, annotations=None, versions=("0.1.0", "0.1.0", "0.1.0"), **sp
     metadata = before.metadata.model_copy(update={"annotations": annotations or {}})
     after = before.spec.model_copy(update={"image": image})
     return before.model_copy(update={"spec": after, "metadata": metadata}), observed
+
+
+@pytest.mark.parametrize(
+    ("reported", "has_level", "tag", "is_blocked"),
+    [
+        ("0.1.0", False, "0.3.0-dev", True),
+        ("0.1.0", True, "0.3.0-dev", False),
+        ("0.1.0", True, "0.1.1", False),
+        ("0.1.0", True, "0.4.0", True),
+        ("0.3.0.dev0", True, "0.1.0", False),
+        ("0.3.0.dev0", True, "0.2.0", False),
+        ("0.3.0.dev0", True, "0.4.0", False),
+        ("0.3.0.dev0", True, "0.5.0", True),
+    ],
+)
+def test_release_0_2_is_recognised_although_it_reports_0_1(reported, has_level, tag, is_blocked):
+    zone, observed = asked(f"example.org/other:{tag}", versions=(reported,) * 3)
+    level = ReportedLevel(3, 3) if has_level else None
+    reports = {name: replace(each, level=level) for name, each in observed.reports.items()}
+    blocked = upgrade.find_blocked(zone, replace(observed, reports=reports))
+    assert (blocked is not None) == is_blocked
 
 
 def test_blocked_image_is_not_written():

@@ -1,3 +1,3 @@
 """OpenNebula front-end daemon in Python, kept available by Raft."""
 
-__version__ = "0.1.0"
+__version__ = "0.3.0.dev0"

@@ -78,7 +78,7 @@ class Settings(BaseSettings):
         env_prefix="ONEZONE_", extra="forbid", frozen=True, use_attribute_docstrings=True
     )
 
-    oned_image: str = "onezone/oned:0.1.0"
+    oned_image: str = "localhost/onezone/oned:0.3.0-dev"
     """Image of a zone that names none."""
 
     namespaces: Annotated[tuple[str, ...], NoDecode] = ()

@@ -1,6 +1,6 @@
 """``KubeApi`` that reads from a ``Store`` and writes to the API server.
 
-Three rules make old facts harmless (docs/explanation/operator-scale.md has the argument):
+Three rules make old facts harmless (docs/explanation/operator.md has the argument):
 
 - What this process wrote it reads: a read waits until the store has heard of the last write.
 - What the store does not know is asked for. It holds only objects with a zone's label, so that a

@@ -12,14 +12,14 @@ import re
 from dataclasses import dataclass
 
 from onezone_operator import naming
-from onezone_operator.models.observed import Manifest, ObservedZone
+from onezone_operator.models.observed import Manifest, ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone
 
 __all__ = ["LAST_MINORS", "LOG_FORMATS", "Version", "find_blocked", "hold_image", "judge_path"]
 
-_VERSION = re.compile(r"^v?(\d{1,4})\.(\d{1,4})\.(\d{1,6})(?:[-+][0-9A-Za-z.+-]*)?$")
+_VERSION = re.compile(r"^v?(\d{1,4})\.(\d{1,4})\.(\d{1,6})(?:(?:[-+]|\.dev)[0-9A-Za-z.+-]*)?$")
 
-LOG_FORMATS: dict[tuple[int, int], int] = {(0, 1): 1}
+LOG_FORMATS: dict[tuple[int, int], int] = {(0, 1): 1, (0, 2): 2, (0, 3): 2}
 """The format of log and database that a minor version writes. A server goes back to an older minor
 version only within one format; a version that is not listed is taken to have one of its own."""
 
@@ -50,6 +50,10 @@ class Version:
         """The version in an image's tag; a digest that follows it does not matter."""
         path = image.partition("@")[0].rpartition("/")[2]
         return cls.parse(path.partition(":")[2])
+
+
+_AMBIGUOUS, _RELEASE_0_2 = Version(0, 1, 0), Version(0, 2, 0)
+"""Releases 0.1 and 0.2 both report 0.1.0, and the charts of both use it as the image's tag."""
 
 
 def judge_path(running: Version, wanted: Version) -> str | None:
@@ -90,7 +94,11 @@ def find_blocked(zone: OneZone, observed: ObservedZone) -> str | None:
         return None
     if Version.parse(zone.metadata.annotations.get(naming.ALLOW_VERSION_ANNOTATION, "")) == wanted:
         return None
+    if _is_patch(observed, wanted):
+        return None
     for running in _running(observed, live):
+        if wanted == _AMBIGUOUS and judge_path(running, _RELEASE_0_2) is None:
+            continue  # If it is 0.1 after all, the first pod refuses its data and the roll stops.
         reason = judge_path(running, wanted)
         if reason is not None:
             return reason
@@ -107,12 +115,24 @@ def hold_image(zone: OneZone, observed: ObservedZone) -> OneZone:
 
 def _running(observed: ObservedZone, live: Manifest) -> list[Version]:
     """The versions that servers say they are, the oldest and the newest of them."""
-    told = [Version.parse(report.version) for report in observed.reports.values()]
+    told = [_release(report) for report in observed.reports.values()]
     known = sorted(version for version in told if version is not None)
     if known:
         return [known[0], known[-1]]
     given = Version.of_image(_live_image(live))
     return [] if given is None else [given]
+
+
+def _release(report: ServerReport) -> Version | None:
+    """The release that a server runs. Unlike 0.1, release 0.2 reports a zone level."""
+    version = Version.parse(report.version)
+    return _RELEASE_0_2 if version == _AMBIGUOUS and report.level is not None else version
+
+
+def _is_patch(observed: ObservedZone, wanted: Version) -> bool:
+    """Whether all servers report the wanted minor version, as 0.2 does for a tag of 0.1.x."""
+    told = [Version.parse(report.version) for report in observed.reports.values()]
+    return {(each.major, each.minor) for each in told if each} == {(wanted.major, wanted.minor)}
 
 
 def _live_image(live: Manifest) -> str:

@@ -51,7 +51,7 @@ def build_server_template(*, name: str, endpoint: str, peer: str) -> str:
 
 
 def parse_report(data: Any) -> ServerReport:
-    """The facts in the JSON of ``/status`` (ARCHITECTURE.md).
+    """The facts in the JSON of ``/status`` (docs/reference/admin-api.md).
 
     Raises:
         ZoneError: something is missing or of another type.
