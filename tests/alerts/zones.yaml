@@ -739,3 +739,27 @@ tests:
       - expr: ALERTS{alertname="OneZonePasswordsGuessed", alertstate="firing"}
         eval_time: 12m
         exp_samples: []
+  - name: "OneZoneCertificateEndsSoon fires for a certificate that ends in 5 days"
+    interval: 15s
+    input_series:
+      - series: 'oned_certificate_not_after_seconds{which="api", namespace="n", pod="z-0", zone="z"}'
+        values: '432000+0x120'
+      - series: 'oned_certificate_not_before_seconds{which="api", namespace="n", pod="z-0", zone="z"}'
+        values: '-31104000+0x120'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneCertificateEndsSoon", alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneCertificateEndsSoon", alertstate="firing", which="api", namespace="n", pod="z-0", zone="z", severity="critical"}'
+            value: 1
+  - name: "OneZoneCertificateEndsSoon does not fire for one that ends in 20 days"
+    interval: 15s
+    input_series:
+      - series: 'oned_certificate_not_after_seconds{which="api", namespace="n", pod="z-0", zone="z"}'
+        values: '1728000+0x120'
+      - series: 'oned_certificate_not_before_seconds{which="api", namespace="n", pod="z-0", zone="z"}'
+        values: '-29808000+0x120'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneCertificateEndsSoon", alertstate="firing"}
+        eval_time: 20m
+        exp_samples: []

@@ -241,6 +241,18 @@ groups:
           summary: Certificate {{ $labels.which }} of {{ $labels.namespace }}/{{ $labels.pod }} expires within days
           description: It expires in {{ $value | humanizeDuration }}. After that no new connection can use it.
           runbook_url: docs/runbooks/OneZoneCertificateExpiresSoon.md
+      # The name in release 0.1, kept for the routes and silences that use it.
+      - alert: OneZoneCertificateEndsSoon
+        expr: |
+          oned_certificate_not_after_seconds - time()
+            < clamp_max((oned_certificate_not_after_seconds - oned_certificate_not_before_seconds) / 12, 7 * 86400)
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: Certificate {{ $labels.which }} of {{ $labels.namespace }}/{{ $labels.pod }} expires within days
+          description: It expires in {{ $value | humanizeDuration }}. This is the old name of OneZoneCertificateExpiresSoon; both fire.
+          runbook_url: docs/runbooks/OneZoneCertificateEndsSoon.md
       - alert: OneZoneHookFailing
         expr: |
           sum by (namespace, zone, pod, role) (increase(oned_hook_runs_total{outcome="failed"}[10m])) > 2
