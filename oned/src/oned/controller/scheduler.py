@@ -29,7 +29,7 @@ class Scheduler:
         self._zone_changed = asyncio.Event()
         self._one_at_a_time = asyncio.Lock()  # each sees the capacity that the last one took
 
-    def follow(self, oid: int, state: object) -> None:
+    def follow(self, oid: int, state: object, uid: int = 0) -> None:
         """A VM was written with this STATE."""
         if state in scheduling.WAITING:
             self._waiting.add(oid)
