@@ -12,12 +12,19 @@ CPUS := $(shell nproc)
 # Servers and tests start hundreds of times, each time faster when Python keeps what it compiled.
 unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
-.PHONY: help deps prepare up cloud hosts cloud-down down test test-databases lint unit integration e2e sim mutants exhaust chaos chaos-cloud bench bench-compare bench-cloud bench-operator image package sbom lock crds tables docs check-generated failover soak
+.PHONY: help run stop test-all deps prepare up cloud hosts cloud-down down test test-databases lint unit integration e2e sim mutants exhaust chaos chaos-cloud bench bench-compare bench-cloud bench-operator image package sbom lock crds tables docs check-generated failover soak
 
 help:             ## list the verbs
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-deps: .venv/.installed  ## make .venv from the locked, hashed requirements
+run:              ## a cloud to try, in ./zone: three servers, simulated hosts and running VMs; needs no root
+	@$(PYTHON) tools/deps --runtime
+	@$(BIN)/oned demo --dir zone
+
+stop:             ## stop the servers of `make run`; their data stays
+	@$(BIN)/oned zone down --dir zone
+
+deps: .venv/.installed  ## create .venv with the locked development requirements; installs no system package
 .venv/.installed: tools/deps requirements/dev.txt oned/pyproject.toml operator/pyproject.toml
 	$(PYTHON) tools/deps
 
@@ -37,16 +44,16 @@ down: deps        ## take away what `make up` and `make cloud` made
 	-$(BIN)/python tools/cloud down
 	$(BIN)/python tools/cluster down
 
-test: prepare     ## everything that CI runs; a few failures are tried once more
-	-$(BIN)/python tools/cluster build
-	$(BIN)/python tools/test
+test: deps        ## what CI runs, in under 20 minutes (PARTS="unit processes" for some of it)
+	$(BIN)/python tools/test $(or $(PARTS),quick)
 
-prepare: deps     ## compile the programs that tests run, once: some minutes for each of four; a Debian for hosts; the lab's guests
-	$(BIN)/python -m benchmarks.goprograms
-	$(BIN)/python -m tests.hosts.debian
-	$(BIN)/python -m proof.hostlab prepare
+test-all: deps    ## the other tests, the sweep and the mutants, in parts of under 30 minutes (PARTS="guests sweep")
+	$(BIN)/python tools/test $(or $(PARTS),slow)
 
-lint: deps        ## format, lint, types, import contracts
+prepare: deps     ## install and build what tests need, to run pytest yourself (PARTS=apiserver)
+	$(BIN)/python tools/test --prepare $(or $(PARTS),quick slow)
+
+lint: deps        ## format, lint, types, import contracts, generated files
 	$(BIN)/python tools/lint
 
 unit: deps        ## tests that only compute
@@ -56,12 +63,12 @@ integration: prepare  ## tests on real servers, network namespaces and clients
 	$(BIN)/pytest $(SUITES) -m "integration and not e2e" -q -n $(shell expr 2 \* $(CPUS)) $(PYTEST_ARGS)
 
 test-databases: deps  ## tests with MariaDB, and those of real zones and chaos again with it
+	$(BIN)/python -m benchmarks.apt ip mariadbd mariadb-dump
 	ONEZONE_RANDOM_CALLS=10000 $(BIN)/pytest oned/tests/storage/test_mysql.py oned/tests/processes/test_zone_with_mysql.py -q $(PYTEST_ARGS)
 	ONEZONE_BACKEND=mysql $(BIN)/pytest $(shell grep -l "import LocalZone" oned/tests/processes/test_*.py) -q -n $(CPUS) $(PYTEST_ARGS)
 	$(BIN)/python -m proof.chaos --mariadb --servers 3 --seconds $(or $(SECONDS_OF_CHAOS),240)
 
 e2e: prepare      ## tests on a real Kubernetes; skipped loudly where none can be had, a failure with CI=true
-	-$(BIN)/python tools/cluster build
 	$(BIN)/pytest tests/e2e -m e2e -v -s -n $(E2E_WORKERS) $(PYTEST_ARGS)
 
 sim: deps         ## the simulator: 2,000 seeds without VMs and with them, then the sweep (SEEDS=A:B)
@@ -98,7 +105,8 @@ bench-cloud: deps ## how soon an order continues after a failover, and a VM answ
 	$(BIN)/python -m proof.hostlab prepare
 	$(BIN)/python -m benchmarks.cloud $(BENCH_ARGS)
 
-bench-operator: prepare ## 300 zones on one operator: a real API server, simulated servers (BENCH_ARGS=--write-table)
+bench-operator: deps ## 300 zones on one operator: a real API server, simulated servers (BENCH_ARGS=--write-table)
+	$(BIN)/python -m benchmarks.goprograms kube helm
 	$(BIN)/python -m benchmarks.scale $(BENCH_ARGS)
 
 image: deps       ## build the images whose sources changed

@@ -23,6 +23,7 @@ import structlog
 import oned
 from benchmarks import history, isolation
 from benchmarks.goprograms import NotBuilt
+from tests import parts
 
 assert oned.__file__ is not None, "oned is not installed: run uv sync, or pip install -e oned"
 
@@ -30,12 +31,14 @@ if not hasattr(operator, "__path__"):
     operator.__path__ = []
 
 
+SLOWEST_FILES = 15
 POLITE_SECONDS = 1800
 """Limit of each test under ``nice``: it may get next to nothing of the processor for a while."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Shows that a regression test fails without the fix."""
+    """``--against`` shows that a regression test fails without its fix."""
+    parser.addoption("--part", choices=parts.PARTS, help="only this part of tests/parts.py")
     parser.addoption("--against", metavar="COMMIT", help="start its daemon, operator and chart")
 
 
@@ -53,7 +56,13 @@ def programs_of_another_commit(
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Keep a file's tests together, and begin with what takes longest."""
+    """Select the part, keep a file's tests together, and begin with what takes longest."""
+    if part := config.option.part:
+        items[:] = [
+            item
+            for item in items
+            if parts.part_of(item.nodeid, {mark.name for mark in item.iter_markers()}) == part
+        ]
     for item in items:
         if item.get_closest_marker("alone"):
             item.add_marker(pytest.mark.xdist_group("alone"))
@@ -83,6 +92,20 @@ def _sort(items: list[pytest.Item]) -> None:
 def _group(item: pytest.Item) -> str:
     marker = item.get_closest_marker("xdist_group")
     return str(marker.args[0]) if marker else item.nodeid
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """List the files on which a part spent most of its time."""
+    if not terminalreporter.config.option.part:
+        return
+    seconds: dict[str, float] = defaultdict(float)
+    for reports in terminalreporter.stats.values():
+        for report in reports:
+            if isinstance(report, pytest.TestReport):
+                seconds[report.fspath] += report.duration
+    terminalreporter.section("slowest files")
+    for file in sorted(seconds, key=seconds.__getitem__, reverse=True)[:SLOWEST_FILES]:
+        terminalreporter.line(f"{seconds[file]:6.0f} s  {file}")
 
 
 def pytest_collection_finish(session: pytest.Session) -> None:

@@ -161,8 +161,9 @@ def _environment() -> dict[str, str]:
 
 
 def main() -> None:
-    """Compile all of them."""
-    for program in (KUBERNETES, HELM, S3_SERVER, CERT_MANAGER):
+    """Compile the programs that the command line names, or all."""
+    known = {program.name: program for program in (KUBERNETES, HELM, S3_SERVER, CERT_MANAGER)}
+    for program in (known[name] for name in sys.argv[1:] or known):
         try:
             program.build()
         except NotBuilt as error:

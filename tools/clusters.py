@@ -13,6 +13,10 @@ import fcntl
 import json
 import os
 import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import commands
@@ -29,6 +33,7 @@ LOCK = KUBECONFIG.parent / "lock"
 LAB_HOME = Path(os.environ.get("KINDLAB_HOME", Path.home() / ".cache" / "kindlab"))
 LAB_KUBECONFIG = LAB_HOME / "kubeconfig"
 LAB_BIN = LAB_HOME / "bin"
+LAB_NAME = os.environ.get("KINDLAB_CLUSTER", "kindlab")
 PROGRAMS = ("kind", "kubectl", "helm")
 LAB_NEEDS = ("dockerd", "mmdebstrap", "go")
 ALLOWED = json.loads((CHART / "values.schema.json").read_text())["properties"]["allowed"][
@@ -101,8 +106,14 @@ def find() -> Cluster | None:
     return None
 
 
+def install_lab_packages() -> None:
+    """Install the Debian packages of an engine and of node images; without root, name them."""
+    commands.run(sys.executable, images.KINDLAB, "deps")
+
+
 def can_start_engine() -> bool:
-    """Whether this user can start one that is installed."""
+    """Whether this user can start a Docker engine. For root on Debian, one is installed."""
+    install_lab_packages()
     return os.geteuid() == 0 and shutil.which("dockerd") is not None
 
 
@@ -140,6 +151,10 @@ def build() -> None:
         return
     engine()
     if "KUBECONFIG" not in os.environ and not has_own_nodes():
+        install_lab_packages()
+        if os.geteuid() != 0 or not all(map(shutil.which, LAB_NEEDS)):
+            commands.say(f"no node image: building one needs root and {', '.join(LAB_NEEDS)}")
+            return
         commands.run(images.KINDLAB, "build")
     images.build()
 
@@ -155,6 +170,7 @@ def create() -> Cluster:
             "--kubeconfig", KUBECONFIG, "--wait", CREATE_SECONDS,
         )  # fmt: skip
         return Cluster(kubeconfig=str(KUBECONFIG), ours=True)
+    install_lab_packages()
     missing = [name for name in LAB_NEEDS if not shutil.which(name)]
     if missing or os.geteuid() != 0:
         commands.fail(
@@ -257,7 +273,7 @@ def metallb(cluster: Cluster) -> None:
     if cluster.kubeconfig != str(LAB_KUBECONFIG):
         commands.fail(
             "MetalLB is not installed on this cluster",
-            next_command="see docs/how-to/floating-address.md",
+            next_command="see docs/how-to/clients.md",
         )
     commands.say("running MetalLB")
     commands.run(images.KINDLAB, "metallb", quiet=True)
@@ -271,6 +287,28 @@ def policies(cluster: Cluster, *, wanted: bool) -> None:
     if cluster.kubeconfig != str(LAB_KUBECONFIG):
         return
     commands.run(images.KINDLAB, "policies" if wanted else "no-policies", quiet=True)
+
+
+@contextmanager
+def deleted_afterwards() -> Iterator[None]:
+    """Delete a cluster that is created in this block, even one that never became ready."""
+    find_programs()
+    before = _kind_clusters()
+    if not reachable(str(LAB_KUBECONFIG)):
+        before.discard(LAB_NAME)  # kindlab replaces a cluster that does not answer
+    try:
+        yield
+    finally:
+        created = _kind_clusters() - before
+        for name, kubeconfig in ((NAME, KUBECONFIG), (LAB_NAME, LAB_KUBECONFIG)):
+            if name in created:
+                delete = ["kind", "delete", "cluster", "--quiet", "--name", name]
+                subprocess.run([*delete, "--kubeconfig", str(kubeconfig)], check=False)
+
+
+def _kind_clusters() -> set[str]:
+    listing = ("kind", "get", "clusters")
+    return set(commands.output(*listing).split()) if commands.answers(*listing) else set()
 
 
 def down(example: Path) -> None:

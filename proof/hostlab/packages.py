@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import os
 import platform
-from pathlib import Path
 
+from benchmarks import apt
 from benchmarks.goprograms import NotBuilt
 from proof.hostlab.processes import run
 
@@ -41,25 +41,10 @@ def require() -> None:
 
 
 def install() -> None:
-    """Install what is missing, and turn off the services that came with it."""
-    if not (missing := _missing()):
-        return
-    print(f"installing {' '.join(missing)}", flush=True)
-    before = _enabled_units()
-    apt = ("env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "-qy", "-oDPkg::Lock::Timeout=600")
-    try:
-        run(*apt, "update")
-        run(*apt, "install", "--no-install-recommends", *missing)
-    finally:
-        added = sorted(_enabled_units() - before)
-        if added and Path("/run/systemd/system").exists():
-            run("systemctl", "disable", "--now", *added)
+    """Install what is missing."""
+    apt.install(_missing())
 
 
 def _missing() -> list[str]:
     lines = run("dpkg-query", "-Wf", "${Package} ${db:Status-Status}\n").splitlines()
     return [package for package in PACKAGES if f"{package} installed" not in lines]
-
-
-def _enabled_units() -> set[str]:
-    return {link.name for link in Path("/etc/systemd/system").glob("*.wants/*")}

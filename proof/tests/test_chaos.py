@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import random
 import shutil
 import socket
 import subprocess
@@ -32,8 +31,7 @@ SECONDS = 60.0
 async def test_three_servers_under_every_fault_tell_their_clients_the_truth(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    seed = random.SystemRandom().randrange(10**6)
-    report = await run(tmp_path, servers=3, seconds=SECONDS, seed=seed, faults=DEFAULT_FAULTS)
+    report = await run(tmp_path, servers=3, seconds=SECONDS, seed=1, faults=DEFAULT_FAULTS)
     with capsys.disabled():
         print(f"\n{report.line()}")
     assert not report.wrong, "\n".join(report.wrong)

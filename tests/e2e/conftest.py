@@ -77,6 +77,14 @@ Lend = Callable[[str, pytest.FixtureRequest], contextlib.AbstractContextManager[
 
 def _prepare() -> str:
     """The cluster, the images and the operator of these sources; what went wrong."""
+    if "KUBECONFIG" in os.environ and os.environ.get("ONEZONE_E2E_ANY_CONTEXT") != "1":
+        clusters.find_programs()
+        context = lab.kubectl("config", "current-context").strip()
+        if not context.startswith("kind-"):
+            return (
+                f"the kube-context {context} is not a kind cluster, and these tests break nodes "
+                "and delete zones. ONEZONE_E2E_ANY_CONTEXT=1 runs them anyway."
+            )
     lab.step("preparing the cluster, the images and the operator")
     try:
         subprocess.run(
@@ -90,11 +98,6 @@ def _prepare() -> str:
     found = clusters.find()
     assert found is not None
     found.use()
-    if not found.context.startswith("kind-") and os.environ.get("ONEZONE_E2E_ANY_CONTEXT") != "1":
-        return (
-            f"the kube-context {found.context} is not one of kind's: these tests break nodes and "
-            "delete zones. ONEZONE_E2E_ANY_CONTEXT=1 runs them all the same."
-        )
     # What a run that was interrupted may have left.
     if found.kind_name is not None:
         for node in lab.nodes():

@@ -40,11 +40,11 @@ FAILOVER = 20
 """The longest time without an acknowledged write around the death of a leader's process."""
 
 FLOATING_FAILOVER = 3
-"""Half of the failovers through a floating address, as promised in docs/explanation/routing.md."""
+"""Half of the failovers through a floating address, as promised in docs/reference/performance.md."""
 
 DRAIN_GAP = 3
 """The longest time without an acknowledged write when the leader's node is drained, and while all
-servers are replaced: late told from never. docs/explanation/routing.md has what was measured; on
+servers are replaced: late told from never. docs/reference/performance.md has what was measured; on
 a busy machine the network's own parts move an address up to two seconds later.
 """
 

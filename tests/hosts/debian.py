@@ -12,6 +12,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+from benchmarks import apt
 from benchmarks.goprograms import NotBuilt
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -42,6 +43,7 @@ def main() -> None:
     """Unpack it where that is still to be done."""
     path = _place()
     if not path.exists():
+        apt.provide(["mmdebstrap"])
         if os.geteuid() != 0 or not shutil.which("mmdebstrap"):
             print("note: tests of the Debian package need root and mmdebstrap")
             return

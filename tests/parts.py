@@ -1,0 +1,158 @@
+"""Divides the tests into named parts: `make test` runs QUICK, and `make test-all` runs SLOW.
+
+Every test is in exactly one part: the one that lists the longest prefix of its ID. A test that no
+part lists goes by its marker, so a new test always runs somewhere.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass
+
+SUITES = ("oned/tests", "operator/tests", "proof/tests", "tests")
+
+PREPARATIONS = {
+    "network tools": "-m benchmarks.apt ip arping ping iptables cc",
+    "HAProxy": "-m benchmarks.apt haproxy",
+    "MariaDB": "-m benchmarks.apt mariadbd mariadb-dump",
+    "Prometheus": "-m benchmarks.apt promtool",
+    "host lab": "-m proof.hostlab prepare",
+    "Debian guest": "-m proof.hostlab prepare-debian",
+    "Debian machines": "-m tests.hosts.debian",
+    "cluster images": "tools/cluster build",
+    "Helm": "-m benchmarks.goprograms helm",
+    "API server": "-m benchmarks.goprograms kube",
+    "S3 server": "-m benchmarks.goprograms versitygw",
+    "cert-manager": "-m benchmarks.goprograms certmanager",
+}
+"""Arguments of Python that install or build something once, in the order in which they run."""
+
+
+@dataclass(frozen=True)
+class Part:
+    """Tests that run together.
+
+    Attributes:
+        tests: prefixes of test IDs.
+        command: arguments of Python, for a part that is not run by pytest.
+        needs: keys of PREPARATIONS.
+        workers_per_cpu: pytest processes; 0 runs one test at a time.
+        background: it only computes, and runs on the CPU time that the other parts leave.
+    """
+
+    name: str
+    tests: tuple[str, ...] = ()
+    command: str = ""
+    needs: tuple[str, ...] = ()
+    workers_per_cpu: int = 2
+    background: bool = False
+
+    @property
+    def needs_cluster(self) -> bool:
+        return "cluster images" in self.needs
+
+    @property
+    def paths(self) -> list[str]:
+        """The files and directories from which pytest has to collect."""
+        if self.needs_cluster:
+            return ["tests/e2e"]
+        return sorted({test.partition("::")[0] for test in self.tests}) or list(SUITES)
+
+
+def _files(directory: str, names: str) -> tuple[str, ...]:
+    return tuple(f"{directory}/test_{name}.py" for name in names.split())
+
+
+def _on_kind(name: str, tests: tuple[str, ...], *needs: str) -> Part:
+    # On two cores, a second worker makes tests miss deadlines of a few seconds.
+    return Part(name, tests, needs=("network tools", "cluster images", *needs), workers_per_cpu=0)
+
+
+QUICK = (
+    Part("lint", command="tools/lint", background=True),
+    Part(
+        "samples",
+        (
+            *_files("proof/tests", "sim sim_cloud mutants exhaust linearizability"),
+            *_files("operator/tests", "interruption cache_interruption"),
+        ),
+        workers_per_cpu=1,
+        background=True,
+    ),
+    Part("unit", needs=("Helm", "Prometheus"), workers_per_cpu=1),
+    Part("processes", needs=("network tools", "host lab")),
+    _on_kind(
+        "kind",
+        (
+            *_files("tests/e2e", "ready_zone leader_pod_killed"),
+            "tests/e2e/test_rolling_update.py::test_roll_changes_the_leader_once",
+        ),
+    ),
+)
+
+SLOW = (
+    Part("sweep", command="-m proof.sim.cloud.sweep"),
+    Part("mutants", command="-m proof.mutants"),
+    Part(
+        "faults",
+        (
+            *_files("proof/tests", "chaos fuzz hostile benchmarks"),
+            *_files("oned/tests/processes", "disk_trouble leader_killed_twenty_times"),
+            *_files("oned/tests/processes", "certificates_rotate upgrade_of_a_running_zone"),
+        ),
+        needs=("network tools", "MariaDB"),
+    ),
+    Part(
+        "services",
+        (
+            "oned/tests/processes/test_zone_with_mysql.py",
+            "oned/tests/storage/test_mysql.py",
+            "tests/alerts/test_scraped.py",
+            "tests/docs/test_commands_run.py",
+            "tests/routing/",
+            "tests/s3/",
+        ),
+        needs=("network tools", "HAProxy", "MariaDB", "Prometheus", "API server", "S3 server"),
+    ),
+    Part(
+        "guests",
+        _files("tests/cloud", "debian_guest first_vm host_trouble hostlab"),
+        needs=("host lab", "Debian guest"),
+        workers_per_cpu=1,
+    ),
+    Part("bare-metal", ("tests/hosts/",), needs=("network tools", "MariaDB", "Debian machines")),
+    Part("apiserver", ("tests/apiserver/",), needs=("Helm", "API server", "cert-manager")),
+    _on_kind(
+        "kind-faults",
+        _files(
+            "tests/e2e",
+            """api_server_stopped clients_without_timeouts drain failover_time floating_address
+            leader_node_cut_off leader_node_killed lost_volume operator_away operator_interrupted
+            operator_node_cut_off soak""",
+        ),
+    ),
+    _on_kind(
+        "kind-data",
+        _files(
+            "tests/e2e",
+            "backup_and_restore backup_to_s3 former_release operator_upgrade tasks volumes_grow",
+        ),
+        "S3 server",
+    ),
+    _on_kind("kind-features", ("tests/e2e/",), "Prometheus", "host lab", "cert-manager"),
+)
+
+PARTS = {part.name: part for part in (*QUICK, *SLOW)}
+
+
+def part_of(test_id: str, markers: Collection[str]) -> str:
+    """Return the name of the part that runs a test."""
+    matches = [
+        (len(prefix), part.name)
+        for part in PARTS.values()
+        for prefix in part.tests
+        if test_id.startswith(prefix)
+    ]
+    if matches:
+        return max(matches)[1]
+    return "processes" if "integration" in markers else "unit"
