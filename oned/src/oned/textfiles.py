@@ -1,7 +1,7 @@
 """Decodes the files that people write, whatever editor or shell saved them.
 
 UTF-8, UTF-16 and UTF-32 are read with or without a byte order mark. Other encodings cannot be
-told apart, so they are refused rather than guessed.
+told apart, so they are refused rather than guessed, unless an XML declaration names them.
 """
 
 import codecs
@@ -28,6 +28,10 @@ _OTHER_FORMATS: Final = (
 _LINE_END: Final = re.compile(r"\r\r?\n|\r")
 # `cat a b` leaves the mark of the second file at the start of a line.
 _LEADING_MARKS: Final = re.compile(r"^\ufeff+", re.MULTILINE)
+_DECLARED: Final = re.compile(
+    rb"""\s*<\?xml [^>]{0,40}encoding=["'](iso-8859-(?:[1-9]|15)|windows-125[0-8]|latin-?1)["']""",
+    re.IGNORECASE,
+)
 _ADVICE: Final = "save it as plain text in UTF-8"
 
 
@@ -72,6 +76,11 @@ def decode(content: bytes) -> str:
     return _normalised(text)
 
 
+def first_line(text: str) -> str:
+    """Returns the first line that is not blank, stripped: the content of a file like one_auth."""
+    return text.lstrip().partition("\n")[0].rstrip()
+
+
 def _normalised(text: str) -> str:
     return _LEADING_MARKS.sub("", _LINE_END.sub("\n", text))
 
@@ -90,4 +99,8 @@ def _encoding_of(content: bytes) -> str:
             return "UTF-16LE"
         case [False, True, *_]:
             return "UTF-16BE"
+    declared = _DECLARED.match(content)
+    # An editor that saves as UTF-8 leaves the old declaration in place.
+    if declared and content.decode(errors="ignore").encode() != content:
+        return declared[1].decode()
     return "UTF-8"

@@ -108,8 +108,6 @@ def test_reads_xml_whatever_its_root_is_called():
         "<A>",
         "<A></B>",
         "<A><B>1</B></A><C/>",
-        "<A><B>text<C>1</C></B></A>",
-        "<A><B><C><D>1</D></C></B></A>",
         '<!DOCTYPE A [<!ENTITY x "y">]><A><B>&x;</B></A>',
         '<!DOCTYPE A SYSTEM "file:///etc/passwd"><A><B>1</B></A>',
         "<!DOCTYPE A><A><B>1</B></A>",

@@ -81,6 +81,7 @@ def test_tags_are_counted_but_not_what_is_only_text(data, tags):
 
 def test_a_declared_encoding_hides_no_tags():
     hidden = '<?xml version="1.0" encoding="UTF-7"?><T>+ADw-A+AD4-1+ADw-/A+AD4-</T>'
-    assert len(Template.parse(hidden)) == 0
+    with pytest.raises(TemplateError, match="T has text where elements are expected"):
+        Template.parse(hidden)
     latin = '<?xml version="1.0" encoding="ISO-8859-1"?><T><A>é</A></T>'
     assert Template.parse(latin).get("A") == "é"

@@ -44,8 +44,8 @@ def test_keeps_repeated_names_in_order():
     assert [attribute.line for attribute in template.attributes("A")] == [1, 3, 5]
 
 
-def test_first_of_a_repeated_name_in_a_vector_counts():
-    assert Template.parse("A=[X=1, x=2]").vector("A") == Vector({"X": "1"})
+def test_first_of_a_repeated_name_in_a_vector_counts_in_configuration_files():
+    assert Template.parse("A=[X=1, x=2]", literal=True).vector("A") == Vector({"X": "1"})
 
 
 def test_quoted_value_spans_lines():

@@ -13,7 +13,8 @@ from oned.template.attributes import (
     normal_name,
     too_many_names,
 )
-from oned.template.text import parse_text, quoted
+from oned.template.headroom import ceiling
+from oned.template.text import WHITESPACE, assignment, parse_text
 from oned.template.xml import element, parse_xml
 
 
@@ -28,25 +29,31 @@ class Template:
             self.add(attribute.name, attribute.value, line=attribute.line)
 
     @classmethod
-    def parse(cls, text: str) -> Template:
-        """Read a template; text that begins with ``<`` is taken for XML.
+    def parse(cls, text: str, *, literal: bool = False) -> Template:
+        """Read a template; it is XML if its first visible character is ``<``.
+
+        Args:
+            text: in either form.
+            literal: read the text form as OpenNebula does, so that existing configuration files
+                keep their meaning. Single and typographic quotes are part of a value, ``#`` ends
+                any unquoted value, and the first of a vector's repeated items counts.
 
         Raises:
             TemplateError: with OpenNebula's text: what was found and expected, line and columns.
         """
         template = cls()
-        for _ in template.read(text):
+        for _ in template.read(text, literal=literal):
             pass
         return template
 
-    def read(self, text: str) -> Iterator[None]:
+    def read(self, text: str, *, literal: bool = False) -> Iterator[None]:
         """Add what ``parse`` finds, an attribute a step, so that others can go on in between."""
-        if text.startswith("<"):
+        if text.lstrip(WHITESPACE).startswith("<"):
             for name, value, line in parse_xml(text):
                 self.add(name, value, line=line)
                 yield
             return
-        for name, value, line in parse_text(text):  # which has checked the values
+        for name, value, line in parse_text(text, literal=literal):  # which has checked the values
             self._append(normal_name(name), value, line)
             yield
 
@@ -156,7 +163,8 @@ class Template:
             for attribute in other.attributes(name):
                 if attribute.value != Vector():
                     self.add(name, attribute.value, line=attribute.line)
-        if self.count() > max(before, NAMES_MAX):
+        # The margin keeps what the server adds to a full template from raising its limit.
+        if self.count() > max(before, ceiling(before - NAMES_MAX // 8, NAMES_MAX)):
             raise too_many_names()
 
     def count(self) -> int:
@@ -177,16 +185,15 @@ class Template:
     def to_text(self) -> str:
         """The text form as the command lines print it, without a newline at the end.
 
-        A quoted value that ends in a backslash cannot be expressed in the grammar; such a value
-        is written bare where that is possible.
+        ``parse`` reads it back as an equal template, and it has no control characters.
         """
         lines = []
         for name in sorted(self._attributes):
             for value in self.values(name):
                 if isinstance(value, str):
-                    lines.append(f"{name}={quoted(value)}")
+                    lines.append(assignment(name, value))
                 elif value:
-                    items = (f"  {key}={quoted(value[key])}" for key in sorted(value))
+                    items = (f"  {assignment(key, value[key])}" for key in sorted(value))
                     lines.append(f"{name}=[\n" + ",\n".join(items) + " ]")
                 else:
                     lines.append(f"{name}=[ ]")

@@ -1,11 +1,19 @@
-"""The text form: ``NAME = VALUE`` and ``NAME = [ NAME = VALUE, … ]``."""
+r"""The text form: ``NAME = VALUE`` and ``NAME = [ NAME = VALUE, … ]``.
+
+OpenNebula's only escape is ``\"``, so it cannot quote a value that ends in a backslash. Such
+values, and those with control characters, are written as ``NAME := "JSON string"``. Earlier
+releases refuse that form rather than misread it.
+"""
 
 from __future__ import annotations
 
+import json
 import re
+import unicodedata
 from collections.abc import Iterable, Iterator
 
 from oned.errors import TemplateError
+from oned.printable import CONTROLS, printable
 from oned.template.attributes import (
     NAME,
     NAMES_MAX,
@@ -17,19 +25,63 @@ from oned.template.attributes import (
     too_many_names,
 )
 
-_BLANKS = re.compile(r"(?:[ \t\n]+|#[^\n]*)*")
-_EQUAL = re.compile(r"=[ \t]*")
+_INVISIBLE = "\u200b\u2060\ufeff"
+_SPACES = " \t\u00a0\u202f\u205f\u3000" + "".join(map(chr, range(0x2000, 0x200B))) + _INVISIBLE
+WHITESPACE = f"{_SPACES}\r\n"
+"""Includes the no-break and zero-width spaces of text copied from web pages."""
+
+_BLANKS = re.compile(rf"[{WHITESPACE}]*(?:#[^\n]*[{WHITESPACE}]*)*")
+_EQUAL = re.compile(rf'=[{_SPACES}]*|(?P<json>:=)[{_SPACES}]*(?=")')
 BARE = re.compile(r"[^=#\s,\[\]]+")
+_VALUE_END = re.compile(rf"[{WHITESPACE},\]#]|\Z")
+_CLOSING_QUOTE = re.compile(r'"(?<!\\")')
+_ATTACHED_HASH = re.compile(r"#+(?![# \t])")
+_NUMBER = re.compile(r"-?[0-9.]+")
+_JSON = json.JSONDecoder(strict=False)
+
+_SINGLE_QUOTES = "'\u2018\u2019\u201a\u201b\u2039\u203a"
+_DOUBLE_QUOTES = "\u201c\u201d\u201e\u201f\u00ab\u00bb\uff02"
+_OTHER_QUOTES = {
+    **dict.fromkeys(_SINGLE_QUOTES, re.compile(f"[{_SINGLE_QUOTES}]")),
+    **dict.fromkeys(_DOUBLE_QUOTES, re.compile(f'["{_DOUBLE_QUOTES}]')),
+}
+"""Opening quotes and what closes each. Languages and word processors pair them differently."""
+
+_USE_QUOTES = 'put the value in straight double quotes (")'
+_HINTS = (
+    (
+        re.compile(rf"\A[{''.join(_OTHER_QUOTES)}]|[{_DOUBLE_QUOTES}] *(?:[\n,\]]|\Z)"),
+        f"A value has single or typographic quotes: {_USE_QUOTES}",
+    ),
+    (
+        re.compile(r'\\"[\s,\]]'),
+        'A backslash escapes the quote after it: write a final one as NAME:="C:\\\\dir\\\\"',
+    ),
+)
+"""Likely causes of a syntax error, by the source text of the value before it."""
 
 
-def quoted(value: str) -> str:
-    if value.endswith("\\") and BARE.fullmatch(value):
-        return value
-    escaped = value.replace('"', '\\"')
-    return f'"{escaped}"'
+def assignment(name: str, value: str) -> str:
+    """``NAME="value"``, written so that it reads back unchanged whatever follows it."""
+    if not CONTROLS.search(value):
+        if not value.endswith("\\"):
+            escaped = value.replace('"', '\\"')
+            return f'{name}="{escaped}"'
+        if BARE.fullmatch(value) and value[0] not in {'"', *_OTHER_QUOTES, *_INVISIBLE}:
+            return f"{name}={value}"
+    body = printable(json.dumps(value, ensure_ascii=False))[1:-1]
+    if value.endswith("\\"):
+        # OpenNebula skips the colon, and would read \\" as an escaped quote.
+        body = body.removesuffix("\\\\") + "\\u005c"
+    return f'{name}:="{body}"'
 
 
-def parse_text(text: str) -> Iterator[Attribute]:
+def repeated_item(vector: str, name: str) -> str:
+    """The message for a vector that gives one item two values."""
+    return f"{vector.upper()} has two different values for {name}; remove one"
+
+
+def parse_text(text: str, *, literal: bool = False) -> Iterator[Attribute]:
     """Attributes in the order of the text.
 
     Line ends are folded as XML readers fold them, so that a value does not depend on its form.
@@ -37,7 +89,8 @@ def parse_text(text: str) -> Iterator[Attribute]:
     Raises:
         TemplateError: with what was found and expected, line and columns.
     """
-    return (attribute for attribute, _, _ in _TextParser(_folded(text)).attributes())
+    parser = _TextParser(_folded(text), literal=literal)
+    return (attribute for attribute, _, _ in parser.attributes())
 
 
 def with_attributes(text: str, source: str, names: Iterable[str]) -> str:
@@ -51,11 +104,11 @@ def with_attributes(text: str, source: str, names: Iterable[str]) -> str:
     text, source = _folded(text), _folded(source)
     wanted = {name.upper(): "" for name in names}
     kept = frozenset(wanted)
-    for attribute, start, end in _TextParser(source).attributes():
+    for attribute, start, end in _TextParser(source, literal=True).attributes():
         if (name := attribute.name.upper()) in kept:
             wanted[name] += f"{source[start:end]}\n"
     made, at = [], 0
-    for attribute, start, end in _TextParser(text).attributes():
+    for attribute, start, end in _TextParser(text, literal=True).attributes():
         if (name := attribute.name.upper()) in kept:
             made += [text[at:start], wanted.pop(name, "").removesuffix("\n")]
             at = end
@@ -73,8 +126,10 @@ def _folded(text: str) -> str:
 class _TextParser:
     """Recursive descent over the text form; one instance reads one text."""
 
-    def __init__(self, text: str) -> None:
+    def __init__(self, text: str, *, literal: bool) -> None:
         self._text = text
+        self._literal = literal
+        self._last_value = slice(0, 0)
         self._at = 0
         self._counted = (0, 1)
         self._names = 0
@@ -86,55 +141,52 @@ class _TextParser:
             # Before the value moves on: lines are counted forward, once.
             start, line = self._at, self._line(self._at)
             name = self._name("VARIABLE")
-            value = self._value() if self._equal() else ""
+            value = self._value(name)
             yield Attribute(name, value, line), start, self._at
             self._skip_blanks()
 
-    def _value(self) -> Value:
+    def _value(self, name: str) -> Value:
+        is_json = self._equal("EQUAL or EQUAL_EMPTY")
+        if self._text[self._at : self._at + 1] in {"", "\n"}:
+            return ""
         if not self._text.startswith("[", self._at):
-            return self._plain_value("STRING or OBRACKET")
+            return self._plain_value(name, "STRING or OBRACKET", is_json=is_json)
         self._at += 1
         self._skip_blanks()
-        pairs: list[tuple[str, str]] = []
+        items: dict[str, str] = {}
         lines: dict[str, int] = {}
-        if not self._text.startswith("]", self._at):
-            self._vector_item(pairs, lines, "VARIABLE or CBRACKET")
-            while not self._text.startswith("]", self._at):
+        while not self._text.startswith("]", self._at):
+            if items:
                 if not self._text.startswith(",", self._at):
                     raise self._unexpected("COMMA or CBRACKET")
                 self._at += 1
                 self._skip_blanks()
-                self._vector_item(pairs, lines, "VARIABLE")
+            self._vector_item(name, items, lines)
         self._at += 1
-        return Vector(pairs, lines=lines)
+        return Vector(items, lines=lines)
 
-    def _vector_item(
-        self, pairs: list[tuple[str, str]], lines: dict[str, int], expected: str
-    ) -> None:
-        line = self._line(self._at)
-        name = self._name(expected)
-        self._skip_blanks()
-        equal = _EQUAL.match(self._text, self._at)
-        if not equal:
-            raise self._unexpected("EQUAL")
-        self._at = equal.end()
-        pairs.append((name, self._plain_value("STRING")))
-        lines.setdefault(normal_item_name(name), line)
+    def _vector_item(self, vector: str, items: dict[str, str], lines: dict[str, int]) -> None:
+        start, line = self._at, self._line(self._at)
+        name = normal_item_name(self._name("VARIABLE" if items else "VARIABLE or CBRACKET"))
+        value = self._plain_value(name, "STRING", is_json=self._equal("EQUAL"))
+        if items.setdefault(name, value) != value and not self._literal:
+            raise self._error(repeated_item(vector, name), start, self._at)
+        lines.setdefault(name, line)
         self._skip_blanks()
 
-    def _plain_value(self, expected: str) -> str:
+    def _plain_value(self, name: str, expected: str, *, is_json: bool) -> str:
         start = self._at
-        if self._text.startswith('"', start):
-            value = self._quoted_value()
-            following = self._text[self._at : self._at + 1]
-            if following == '"' or NAME.match(following):
-                raise self._unexpected("a blank after the closing quote")
+        first = self._text[start : start + 1]
+        if first == '"':
+            value = self._json_value() if is_json else self._quoted_value()
+        elif first in _OTHER_QUOTES and not self._literal:
+            value = self._value_in_other_quotes(name)
         else:
-            bare = BARE.match(self._text, start)
-            if not bare:
-                raise self._unexpected(expected)
-            self._at = bare.end()
-            value = bare.group()
+            value = self._bare_value(name, expected)
+        self._last_value = slice(start, self._at)
+        following = self._text[self._at : self._at + 1]
+        if following == '"' or NAME.match(following):
+            raise self._unexpected("a blank after the closing quote")
         try:
             check_value(value)
         except TemplateError as error:
@@ -142,19 +194,52 @@ class _TextParser:
             raise self._error(message, start, self._at) from None
         return value
 
+    def _bare_value(self, name: str, expected: str) -> str:
+        bare = BARE.match(self._text, self._at)
+        if not bare:
+            raise self._unexpected(expected)
+        self._at = bare.end()
+        if self._literal:
+            return bare[0]
+        # CPU=1#cores has a comment, but PASSWORD=12#ab or URL=a#b would lose their end.
+        if _ATTACHED_HASH.match(self._text, self._at) and (
+            "PASS" in name.upper() or not _NUMBER.fullmatch(bare[0])
+        ):
+            raise self._error(
+                f"# would cut off the value of {name}",
+                self._at,
+                self._at + 1,
+                f"Put a space before a comment, or {_USE_QUOTES}",
+            )
+        return bare[0].rstrip(_INVISIBLE)
+
     def _quoted_value(self) -> str:
         r"""Read up to the closing quote; ``\"`` is a quote, and closes only when none follows."""
         start = self._at + 1
-        close, escaped_close = self._text.find('"', start), -1
-        while close > start and self._text[close - 1] == "\\":
-            escaped_close = close
-            close = self._text.find('"', close + 1)
+        found = _CLOSING_QUOTE.search(self._text, start)
+        close = found.start() if found else self._text.rfind('"', start)
         if close == -1:
-            close = escaped_close
-        if close == -1:
-            raise self._error("syntax error, unterminated string", self._at, self._at + 1)
+            hint = _hint(self._text[self._at :])
+            raise self._error("syntax error, unterminated string", self._at, start, hint)
         self._at = close + 1
         return self._text[start:close].replace('\\"', '"')
+
+    def _json_value(self) -> str:
+        try:
+            value, self._at = _JSON.raw_decode(self._text, self._at)
+        except json.JSONDecodeError as error:
+            raise self._error(":= needs a valid JSON string", error.pos, error.pos + 1) from None
+        return str(value)
+
+    def _value_in_other_quotes(self, name: str) -> str:
+        """Read a value in single or typographic quotes, which have no escapes."""
+        start = self._at + 1
+        close = _OTHER_QUOTES[self._text[self._at]].search(self._text, start)
+        if not close or not _VALUE_END.match(self._text, close.end()):
+            message = f"the single or typographic quotes of {name} do not pair up"
+            raise self._error(message, self._at, start, _USE_QUOTES.capitalize())
+        self._at = close.end()
+        return self._text[start : close.start()]
 
     def _name(self, expected: str) -> str:
         match = NAME.match(self._text, self._at)
@@ -166,14 +251,14 @@ class _TextParser:
         self._at = match.end()
         return match.group()
 
-    def _equal(self) -> bool:
-        """Read the equal sign; False when nothing follows it on its line: an empty value."""
+    def _equal(self, expected: str) -> bool:
+        """Read the equal sign, and return whether it announces a JSON string."""
         self._skip_blanks()
         equal = _EQUAL.match(self._text, self._at)
         if not equal:
-            raise self._unexpected("EQUAL or EQUAL_EMPTY")
+            raise self._unexpected(expected)
         self._at = equal.end()
-        return not (self._at == len(self._text) or self._text[self._at] == "\n")
+        return bool(equal["json"])
 
     def _skip_blanks(self) -> None:
         match = _BLANKS.match(self._text, self._at)
@@ -189,7 +274,8 @@ class _TextParser:
 
     def _unexpected(self, expected: str) -> TemplateError:
         found, end = self._token()
-        return self._error(f"syntax error, unexpected {found}, expecting {expected}", self._at, end)
+        message = f"syntax error, unexpected {found}, expecting {expected}"
+        return self._error(message, self._at, end, _hint(self._text[self._last_value]))
 
     def _token(self) -> tuple[str, int]:
         """Name and end of what stands where something else was expected."""
@@ -199,15 +285,23 @@ class _TextParser:
         character = self._text[self._at]
         if character in names:
             return names[character], self._at + 1
+        if not (character.isascii() and character.isprintable()):
+            described = f"U+{ord(character):04X} {unicodedata.name(character, '')}"
+            return described.rstrip(), self._at + 1
         for pattern, name in ((NAME, "VARIABLE"), (BARE, "STRING")):
             match = pattern.match(self._text, self._at)
             if match:
                 return name, match.end()
         return repr(character), self._at + 1
 
-    def _error(self, message: str, start: int, end: int) -> TemplateError:
+    def _error(self, message: str, start: int, end: int, hint: str = "") -> TemplateError:
         line_start = self._text.rfind("\n", 0, start) + 1
         first, last = start - line_start + 1, end - line_start + 1
         return TemplateError(
             f"Parse error: {message} at line {self._line(start)}, columns {first}:{last}"
+            + (f". {hint}" if hint else "")
         )
+
+
+def _hint(source: str) -> str:
+    return next((hint for pattern, hint in _HINTS if pattern.search(source)), "")

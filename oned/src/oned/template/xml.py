@@ -8,12 +8,23 @@ from typing import Any
 from lxml import etree
 
 from oned.errors import TemplateError
-from oned.template.attributes import NAMES_MAX, Attribute, Value, Vector, too_many_names
+from oned.template.attributes import (
+    NAMES_MAX,
+    Attribute,
+    Value,
+    Vector,
+    normal_item_name,
+    too_many_names,
+)
 from oned.template.markup import has_more_tags
+from oned.template.text import WHITESPACE, repeated_item
 
 _MALFORMED_XML = "Parse error: XML Template malformed."
 _TAGS_MAX = 4 * NAMES_MAX
 """Each attribute has two and often a CDATA section; some have comments."""
+
+_TYPE_NOTES = frozenset({"str", "int", "float", "bool", "dict", "list", "null", "integer"})
+"""Values of ``type="…"`` that serialisers such as dicttoxml add. They carry no data."""
 
 
 def element(name: str, value: Value) -> str:
@@ -26,6 +37,22 @@ def element(name: str, value: Value) -> str:
 
 def parse_xml(text: str) -> Iterator[Attribute]:
     """Attributes of an XML template: children with text, or with one level of elements."""
+    root = _document(text)
+    _refuse_unread(root, has_value=False)
+    names = 0
+    for child in root:
+        names += 1 + len(child)
+        if names > NAMES_MAX:
+            raise too_many_names()
+        line: Any = child.sourceline
+        yield Attribute(_name(child), _vector(child) if len(child) else _text(child), line or 0)
+
+
+def _document(text: str) -> etree._Element:
+    # Nothing may precede an XML declaration. Blank lines move behind it to keep line numbers.
+    body = text.lstrip(WHITESPACE)
+    blank_lines = "\n" * text.count("\n", 0, len(text) - len(body))
+    declaration, end, rest = body.partition("?>") if body.startswith("<?xml") else ("", "", body)
     parser = etree.XMLParser(
         resolve_entities=False,
         no_network=True,
@@ -37,32 +64,58 @@ def parse_xml(text: str) -> Iterator[Attribute]:
         encoding="utf-8",
     )
     try:
-        data = text.encode()
+        data = f"{declaration}{end}{blank_lines}{rest.rstrip(WHITESPACE)}".encode()
         if has_more_tags(data, _TAGS_MAX):
             raise too_many_names()
         root = etree.fromstring(data, parser)
-    except (etree.XMLSyntaxError, UnicodeEncodeError, ValueError) as error:
-        raise TemplateError(_MALFORMED_XML) from error
+    except etree.XMLSyntaxError as error:
+        # Programs send one line, and get OpenNebula's exact message. People need the place.
+        raise _malformed(error.msg if "\n" in text else "") from error
+    except ValueError as error:
+        raise _malformed() from error
     document: Any = root.getroottree().docinfo
     if document.doctype:
-        raise TemplateError(_MALFORMED_XML)
-    names = 0
-    for child in root:
-        names += 1 + len(child)
-        if names > NAMES_MAX:
-            raise too_many_names()
-        name = str(child.tag)
-        value = (
-            Vector((str(item.tag), _text(item)) for item in child) if len(child) else _text(child)
-        )
-        if len(child) and (child.text or "").strip():
-            raise TemplateError(_MALFORMED_XML)
-        line: Any = child.sourceline
-        yield Attribute(name, value, line or 0)
+        raise _malformed("Remove the DOCTYPE" if "\n" in text else "")
+    return root
+
+
+def _vector(parent: etree._Element) -> Vector:
+    _refuse_unread(parent, has_value=False)
+    items: dict[str, str] = {}
+    for item in parent:
+        name, value = normal_item_name(_name(item)), _text(item)
+        if items.setdefault(name, value) != value:
+            raise _malformed_at(item, repeated_item(_name(parent), name))
+    return Vector(items)
 
 
 def _text(element: etree._Element) -> str:
     """Text of an element that may hold nothing else."""
     if len(element):
-        raise TemplateError(_MALFORMED_XML)
+        raise _malformed_at(element, f"{_name(element)} is in a vector, and cannot hold elements")
+    _refuse_unread(element, has_value=True)
     return element.text or ""
+
+
+def _name(element: etree._Element) -> str:
+    return str(element.tag).rpartition("}")[2]
+
+
+def _refuse_unread(element: etree._Element, *, has_value: bool) -> None:
+    """Refuse content for which a template has no place, rather than drop it."""
+    if not has_value and (element.text or "").strip(WHITESPACE):
+        raise _malformed_at(element, f"{_name(element)} has text where elements are expected")
+    if (element.tail or "").strip(WHITESPACE):
+        raise _malformed_at(element, f"the text after {_name(element)} belongs to no attribute")
+    for key in map(str, element.attrib):
+        if not key.startswith("{") and not (key == "type" and element.get(key) in _TYPE_NOTES):
+            cause = f'the XML attribute "{key}" of {_name(element)} is not read; use an element'
+            raise _malformed_at(element, cause)
+
+
+def _malformed_at(element: etree._Element, cause: str) -> TemplateError:
+    return _malformed(f"Line {element.sourceline}: {cause}")
+
+
+def _malformed(cause: str = "") -> TemplateError:
+    return TemplateError(f"{_MALFORMED_XML} {cause}".rstrip())

@@ -1,0 +1,21 @@
+"""Escapes the characters that control a terminal or reorder the text around them."""
+
+import re
+from typing import Final
+
+CONTROLS: Final = re.compile(
+    r"[\x00-\x08\x0b-\x1f\x7f-\x9f"  # C0 except tab and newline, DEL, C1
+    r"\u061c\u200e\u200f\u202a-\u202e\u2066-\u206f"  # bidirectional formatting
+    r"\u2028\u2029\ufeff"  # line and paragraph separators, byte order mark
+    r"\ud800-\udfff]"  # bytes of arguments and file names that could not be decoded
+)
+
+
+def printable(text: str) -> str:
+    r"""Replaces each control character with its JSON escape, such as ``\u009b``."""
+    return CONTROLS.sub(lambda found: f"\\u{ord(found[0]):04x}", text)
+
+
+def one_line(text: str) -> str:
+    """Also escapes newlines and tabs, which could forge a row or a column."""
+    return printable(text).replace("\n", "\\n").replace("\t", "\\t")
