@@ -20,7 +20,7 @@ from urllib.parse import urlsplit
 
 import msgspec
 
-from oned import pki
+from oned import pki, textfiles
 from oned.bootstrap import forced_bootstrap_change, server_id_for
 from oned.config import Config, Environment
 from oned.endpoint import located
@@ -224,7 +224,7 @@ def read_credentials(path: Path) -> tuple[str, str]:
         ConfigError: the file is not there, or holds something else.
     """
     try:
-        name, colon, password = path.read_text().strip().partition(":")
+        name, colon, password = textfiles.first_line(textfiles.read_text(path)).partition(":")
     except OSError as error:
         raise ConfigError(
             f"{path}: {error.strerror}. A new zone needs oneadmin's credentials there: "

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import structlog
 
+from oned import textfiles
 from oned.errors import StorageError
 from oned.state import services
 from oned.state.entry import Reader
@@ -77,7 +78,7 @@ def _give_to_owner(path: Path, var: Path) -> None:
 def _logs_in(path: Path, reader: Reader) -> bool:
     """Whether the credentials in a file are good in this zone, or somebody chose another user."""
     try:
-        name, _, password = path.read_text(encoding="utf-8").strip().partition(":")
-    except (FileNotFoundError, UnicodeDecodeError):
+        name, _, password = textfiles.first_line(textfiles.read_text(path)).partition(":")
+    except (FileNotFoundError, textfiles.NotText):
         return False
     return bool(name) and (name != services.NAME or services.is_right(reader, password))

@@ -5,6 +5,7 @@ import json
 import pytest
 import yaml
 
+from oned import __version__
 from oned.cli.onezone import onezone
 from oned.template import Template, Vector
 
@@ -373,4 +374,4 @@ def test_nothing_asked_for_is_answered_with_help(run):
 def test_version(run, arguments):
     result = run(onezone, *arguments)
     assert result.code == 0
-    assert result.out.startswith("onezone 0.1.0")
+    assert result.out.startswith(f"onezone {__version__}")

@@ -10,6 +10,7 @@ import base64
 import contextlib
 import hashlib
 import http.client
+import re
 import socket
 import ssl
 import time
@@ -22,6 +23,7 @@ from typing import Any
 from urllib.parse import urlsplit
 from xml.parsers.expat import ExpatError
 
+from oned import textfiles
 from oned.errors import OnedError
 
 DEFAULT_TIMEOUT_SECONDS = 60.0
@@ -47,6 +49,7 @@ _REACH_PAUSE_SECONDS = 0.5
 
 _BLOCK = 2**20
 _SAID_BYTES = 1000
+_NOT_IN_XML = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]")
 
 
 class ClientError(OnedError):
@@ -120,8 +123,7 @@ class Client:
             ApiError: the front-end refused.
             ClientError: no answer in time, or one that is no OpenNebula answer.
         """
-        request = xmlrpc.client.dumps((self.session, *parameters), method).encode()
-        body = self._post(request)
+        body = self._post(_request(method, self.session, *parameters))
         try:
             answer: Any = xmlrpc.client.loads(body)[0][0]
         except xmlrpc.client.Fault as fault:
@@ -227,11 +229,11 @@ class Client:
 
     def _connection(self) -> tuple[http.client.HTTPConnection, str]:
         try:
-            url = urlsplit(self.endpoint)
-            host, port = url.hostname, url.port
+            url = urlsplit(self.endpoint.strip())
+            host, port = (url.hostname or "").encode("idna").decode(), url.port
         except ValueError:
-            host = None
-        if not host or url.scheme not in {"http", "https"}:
+            host = ""
+        if not host or url.scheme not in {"http", "https"} or re.search("[^!-~]", host + url.path):
             raise ClientError(
                 f'The endpoint "{self.endpoint}" is no URL such as http://192.0.2.1:2633/RPC2'
             )
@@ -243,6 +245,21 @@ class Client:
             )
             return secure, path
         return http.client.HTTPConnection(host, port, timeout=self.timeout_seconds), path
+
+
+def _request(method: str, *parameters: str | int | bool) -> bytes:
+    """Encode a call. Errors quote no value, since it may be a password."""
+    try:
+        text = xmlrpc.client.dumps(parameters, method)
+        if found := _NOT_IN_XML.search(text):
+            raise ClientError(f"The input has the control character U+{ord(found[0]):04X}.")
+        return text.encode()
+    except OverflowError:
+        raise ClientError(f"A number is above the limit of {xmlrpc.client.MAXINT}.") from None
+    except UnicodeEncodeError:
+        raise ClientError(
+            "An argument is not valid UTF-8. Check the terminal's encoding."
+        ) from None
 
 
 def client_from_environment(environ: Mapping[str, str], endpoint: str, session: str) -> Client:
@@ -261,9 +278,20 @@ def client_from_environment(environ: Mapping[str, str], endpoint: str, session: 
     return Client(endpoint, session, timeout, _tls(environ))
 
 
+def _is_on(environ: Mapping[str, str], name: str) -> bool:
+    if not environ.get(name):
+        return False
+    from oned.template.types import BOOLEAN, BadValue  # noqa: PLC0415 (rarely needed)
+
+    try:
+        return BOOLEAN.parse(environ[name])
+    except BadValue as error:
+        raise ClientError(f'{name}="{environ[name]}": must be {error}') from None
+
+
 def _tls(environ: Mapping[str, str]) -> ssl.SSLContext | None:
     directory = environ.get("ONE_CERT_DIR")
-    unverified = environ.get("ONE_DISABLE_SSL_VERIFY", "").lower() in {"1", "yes", "true"}
+    unverified = _is_on(environ, "ONE_DISABLE_SSL_VERIFY")
     if not directory and not unverified:
         return None
     context = ssl.create_default_context(capath=directory or None)
@@ -287,8 +315,8 @@ def load_authorities(context: ssl.SSLContext, directory: Path) -> None:
         raise ClientError(f"{directory}: {_reason(error)}") from None
     for text in texts:
         # Beside certificates there may be anything: what is none is left out.
-        with contextlib.suppress(ssl.SSLError, ValueError):
-            context.load_verify_locations(cadata=text.decode("ascii"))
+        with contextlib.suppress(ssl.SSLError, ValueError, textfiles.NotText):
+            context.load_verify_locations(cadata=textfiles.decode(text))
 
 
 def _read_files(directory: Path) -> list[bytes]:

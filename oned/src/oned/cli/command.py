@@ -16,6 +16,7 @@ from typing import Any, NoReturn
 import click
 
 from oned import __version__
+from oned.cli.terminal import drop_unwritable_output, echo, prepare_streams
 from oned.constants import OPENNEBULA_VERSION
 from oned.errors import OnedError
 
@@ -29,7 +30,7 @@ def version_text(program: str) -> str:
 
 def _print_version(context: click.Context, _parameter: click.Parameter, given: bool) -> None:
     if given and not context.resilient_parsing:
-        click.echo(version_text(context.find_root().info_name or "oned"))
+        echo(version_text(context.find_root().info_name or "oned"))
         context.exit()
 
 
@@ -159,9 +160,28 @@ def argument(name: str, *, required: bool = True, metavar: str | None = None) ->
     return click.argument(name, required=required, metavar=f"<{shown}>")
 
 
-def run(command: click.Command, program: str, arguments: Sequence[str] | None = None) -> NoReturn:
-    """Run a program and end the process with its exit code."""
-    sys.exit(exit_code(command, program, arguments))
+def run(
+    command: click.Command,
+    program: str,
+    arguments: Sequence[str] | None = None,
+    *,
+    failure: int = EXIT_ERROR,
+) -> NoReturn:
+    """Run a program and end the process with its exit code. Even a bug ends in a message."""
+    try:
+        sys.exit(exit_code(command, program, arguments, failure=failure))
+    except Exception as error:
+        if _wants_traceback():
+            raise
+        echo(f"{program} failed unexpectedly: {type(error).__name__}: {error}", err=True)
+        echo("To report this, run it again with ONE_DEBUG=1.", err=True)
+        sys.exit(failure)
+
+
+def _wants_traceback() -> bool:
+    from oned.template.types import BOOLEAN  # noqa: PLC0415 (--help needs no XML parser)
+
+    return BOOLEAN.read(os.environ.get("ONE_DEBUG", ""), False)
 
 
 def exit_code(
@@ -172,26 +192,37 @@ def exit_code(
     failure: int = EXIT_ERROR,
 ) -> int:
     """Run a program; whatever is expected to go wrong is printed, and becomes ``failure``."""
+    prepare_streams()
     try:
         result = command.main(arguments, prog_name=program, standalone_mode=False)
     except click.exceptions.NoArgsIsHelpError as error:
-        click.echo(error.ctx.get_help())
+        echo(error.ctx.get_help())
         return 0
     except ArityError as error:
-        click.echo(error.text(), err=True)
+        echo(error.text(), err=True)
         return failure
     except click.ClickException as error:
-        click.echo(error.format_message(), err=True)
+        echo(error.format_message(), err=True)
         return failure
     except click.Abort:
-        click.echo("", err=True)
+        echo("", err=True)
         return failure
-    except BrokenPipeError:
-        # The reader of the output went away (a pager, head): nobody is left to be told. What
-        # is still buffered must not be flushed into the closed pipe when the process ends.
-        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+    except (OSError, UnicodeError) as error:
+        if _wants_traceback():
+            raise
+        drop_unwritable_output()
+        if not isinstance(error, BrokenPipeError):
+            echo(f"{program}: {_cause(error)}", err=True)
         return failure
     except OnedError as error:
-        click.echo(str(error), err=True)
+        echo(str(error), err=True)
         return failure
     return result if isinstance(result, int) else 0
+
+
+def _cause(error: OSError | UnicodeError) -> str:
+    if isinstance(error, UnicodeEncodeError | UnicodeDecodeError):
+        return f"an argument, a variable or an input is not valid {error.encoding.upper()}"
+    if isinstance(error, OSError) and error.strerror:
+        return f"{error.filename}: {error.strerror}" if error.filename else error.strerror
+    return str(error) or type(error).__name__

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
+from oned import textfiles
 from oned.constants import RPC_PORT
 from oned.errors import OnedError
 
@@ -36,14 +37,14 @@ def find_session(
     )
     for path in candidates:
         try:
-            lines = path.read_text(encoding="utf-8").splitlines()
+            line = textfiles.first_line(textfiles.read_text(path))
         except FileNotFoundError:
             continue
-        except (OSError, UnicodeDecodeError) as error:
-            raise CredentialsError(f"{path} cannot be read: {_reason(error)}") from None
-        if not lines or ":" not in lines[0]:
+        except OSError as error:
+            raise CredentialsError(f"{path} cannot be read: {error.strerror}") from None
+        if ":" not in line:
             raise CredentialsError(f"{path} does not hold user:password on its first line")
-        return lines[0].strip()
+        return line
     places = ", ".join(map(str, candidates))
     raise CredentialsError(f"No credentials: give --user, or put user:password into {places}")
 
@@ -56,11 +57,13 @@ def find_endpoint(environ: Mapping[str, str], *, endpoint: str | None = None) ->
         return environ["ONE_XMLRPC"]
     for path in _places(environ, "one_endpoint"):
         try:
-            text = path.read_text(encoding="utf-8").strip()
-        except (OSError, UnicodeDecodeError):
+            text = textfiles.first_line(textfiles.read_text(path))
+        except textfiles.NotText as error:
+            raise CredentialsError(f"{path} cannot be read: {error}") from None
+        except OSError:
             continue
         if text:
-            return text.splitlines()[0]
+            return text
     return DEFAULT_ENDPOINT
 
 
@@ -68,7 +71,3 @@ def _places(environ: Mapping[str, str], name: str) -> list[Path]:
     home = environ.get("HOME")
     own = [Path(home) / ".one" / name] if home else []
     return [*own, SYSTEM_DIRECTORY / name]
-
-
-def _reason(error: Exception) -> str:
-    return error.strerror or "" if isinstance(error, OSError) else "not UTF-8"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 import json
 from collections.abc import Collection, Iterable
 from typing import Any
@@ -10,7 +9,8 @@ from typing import Any
 import click
 from lxml import etree
 
-from oned.template import Template
+from oned.printable import CONTROLS, printable
+from oned.template import Attribute, Template, Value, Vector
 
 
 def print_document(element: etree._Element, form: str, *, lists: Iterable[str] = ()) -> None:
@@ -22,22 +22,37 @@ def print_document(element: etree._Element, form: str, *, lists: Iterable[str] =
         lists: elements that become a list even when there is one only, as ``ID`` or ``GROUPS/ID``.
     """
     if form == "xml":
-        etree.indent(element)
-        click.echo(etree.tostring(element, encoding="unicode"))
-        return
-    content = {str(element.tag): as_data(element, lists=frozenset(lists))}
-    if form == "json":
-        click.echo(json.dumps(content, indent=2, ensure_ascii=False))
+        text = _as_xml(element)
     else:
-        import yaml  # noqa: PLC0415 (slow to load, and few want it)
+        content = {str(element.tag): as_data(element, lists=frozenset(lists))}
+        if form == "json":
+            text = printable(json.dumps(content, indent=2, ensure_ascii=False))
+        else:
+            import yaml  # noqa: PLC0415 (slow to load, and few want it)
 
-        click.echo(yaml.safe_dump(content, sort_keys=False, allow_unicode=True), nl=False)
+            # PyYAML escapes bidirectional controls only together with all else beyond ASCII.
+            is_plain = not any(CONTROLS.search(each.text or "") for each in element.iter())
+            text = yaml.safe_dump(content, sort_keys=False, allow_unicode=is_plain)
+    # These formats are UTF-8 whatever the locale.
+    click.echo(text.encode(), nl=form != "yaml")
+
+
+def _as_xml(element: etree._Element) -> str:
+    etree.indent(element)
+    for each in element.iter():
+        if (text := each.text) and CONTROLS.search(text):
+            each.text = text  # Replaces the CDATA section, which cannot hold character references.
+    xml = etree.tostring(element, encoding="unicode")
+    return CONTROLS.sub(lambda found: f"&#x{ord(found[0]):X};", xml)
 
 
 def as_data(element: etree._Element, *, lists: frozenset[str] = frozenset()) -> Any:
-    """XML as nested dictionaries; repeated elements become lists, empty ones ``{}``."""
+    """XML as nested dictionaries; repeated elements become lists.
+
+    As in OpenNebula, an empty CDATA section is ``""`` and an element without content is ``{}``.
+    """
     if not len(element):
-        return element.text or {}
+        return {} if element.text is None else element.text
     data: dict[str, Any] = {}
     for child in element:
         name, value = str(child.tag), as_data(child, lists=lists)
@@ -56,6 +71,12 @@ def shown_as_template(found: etree._Element, path: str, hidden: Collection[str] 
     template = found.find(path)
     if template is None:
         return ""
-    shown = copy.deepcopy(template)
-    shown[:] = [each for each in shown if each.tag not in hidden]
-    return Template.parse(etree.tostring(shown, encoding="unicode", with_tail=False)).to_text()
+    return Template.stored(
+        Attribute(str(each.tag), _value(each)) for each in template if each.tag not in hidden
+    ).to_text()
+
+
+def _value(element: etree._Element) -> Value:
+    if len(element):
+        return Vector.stored({str(item.tag): item.text or "" for item in element})
+    return element.text or ""

@@ -9,9 +9,8 @@ import urllib.request
 from contextlib import suppress
 from typing import Any
 
-import click
-
 from oned.cli.client import Client, ClientError
+from oned.cli.terminal import echo
 from oned.config import AdminSettings, Config, Environment
 from oned.forced_bootstrap import read_credentials
 from oned.state.zones import LOCAL_ZONE
@@ -41,7 +40,7 @@ def drain(config: Config, environment: Environment, seconds: float) -> bool:
         except ClientError as error:
             if str(error) != reason:
                 reason = str(error)
-                click.echo(reason)
+                echo(reason)
         else:
             if status["state"] == "leader":
                 with suppress(ClientError):  # it also transfers leadership when it stops

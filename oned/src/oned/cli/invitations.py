@@ -8,11 +8,11 @@ from collections.abc import Callable
 from pathlib import Path
 from urllib.parse import urlsplit
 
-import click
 from lxml import etree
 
 from oned import identity, pki
 from oned.cli.resource import CommandError
+from oned.cli.terminal import echo
 from oned.config import DEFAULT_PATH, load_config, load_environment
 from oned.enrolment.invitations import VALID_SECONDS, Invitation, Invitations
 from oned.enrolment.tokens import Token
@@ -39,14 +39,14 @@ def offer(read_zone: Callable[[], etree._Element], server: str) -> None:
     zone = read_zone()
     if load_config(path, os.environ).federation.solo:
         number = _servers(zone)[server].findtext("ID")
-        click.echo(_ALONE.format(server=server, number=number, path=path))
+        echo(_ALONE.format(server=server, number=number, path=path))
         return
     try:
         text = invite(zone, server)
     except OnedError:
         key = path.with_name("ca") / pki.AUTHORITY_KEY
         text = _ELSEWHERE.format(key=key, zone=zone.findtext("ID"), server=server)
-    click.echo(text)
+    echo(text)
 
 
 def invite(zone: etree._Element, server: str) -> str:

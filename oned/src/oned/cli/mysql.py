@@ -14,6 +14,7 @@ from typing import Any, TypeVar
 
 import click
 
+from oned.cli.terminal import echo
 from oned.errors import StorageError
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -60,7 +61,7 @@ def mysql_options(function: F) -> F:
             if kwargs.pop(_parameter(names)) is not None:
                 given.append(names[0])
         if given:
-            click.echo(
+            echo(
                 f"{', '.join(given)} not used, and not needed: the server's own database has all.",
                 err=True,
             )

@@ -5,11 +5,10 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-import click
-
 from oned.cli.command import argument
 from oned.cli.programs import build
 from oned.cli.resource import CommandError, connected
+from oned.cli.terminal import echo
 from oned.resources.oneacl import PROGRAM, RIGHTS, TYPES
 
 if TYPE_CHECKING:
@@ -41,7 +40,7 @@ def create(
     """
     words = " ".join(filter(None, (user_or_rule, resource, rights, zone)))
     rule = encode_rule(words)
-    click.echo(f"ID: {session.call('one.acl.addrule', *rule)}")
+    echo(f"ID: {session.call('one.acl.addrule', *rule)}")
 
 
 def encode_rule(text: str) -> tuple[str, ...]:

@@ -22,6 +22,7 @@ from oned.cli.credentials import find_session
 from oned.cli.main import config_option, settings
 from oned.cli.mysql import mysql_options, refuse_dump
 from oned.cli.scratch import ends_in_order, examine
+from oned.cli.terminal import echo
 from oned.errors import ConfigError, OnedError, StorageError
 from oned.forced_bootstrap import Task
 from oned.state.entry import Value, decode
@@ -156,8 +157,10 @@ def write_backup(  # noqa: PLR0917 - an option each
         if report is None:
             raise
         said = error.format_message() if isinstance(error, click.ClickException) else str(error)
-        _report(report, {"error": said.encode()[:_ERROR_BYTES].decode(errors="ignore")})
-        click.echo(said, err=True)
+        _report(
+            report, {"error": said.encode(errors="replace")[:_ERROR_BYTES].decode(errors="ignore")}
+        )
+        echo(said, err=True)
         return FAILED
     _report(
         report,
@@ -173,7 +176,7 @@ def write_backup(  # noqa: PLR0917 - an option each
             "completed": f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}",
         },
     )
-    click.echo(
+    echo(
         f"Backup of {source} up to entry {header.index} stored in {location} ({size} bytes)\n"
         f"Use 'onedb restore {location}' to make a database of it."
     )
@@ -204,6 +207,7 @@ def _asked_for_a_location() -> str:
     raise click.UsageError("With --server, say where the backup is to be stored")
 
 
+_INDEX_MAX = 2**62
 _ERROR_BYTES = 2000
 _SHOWN = 200
 """Characters of a value in the log, unless all are asked for."""
@@ -224,7 +228,7 @@ def verify_backup(location: str, scratch: Path, *, start: bool) -> None:
     with ends_in_order(), tempfile.TemporaryDirectory(prefix="verify-", dir=scratch) as made:
         path = _fetch(location, made)
         header = examine(path, Path(made)).header if start else backup.verify(path)
-    click.echo(
+    echo(
         f"{location} is whole{', and a server works with it' if start else ''}:"
         f" zone {header.zone_uuid or 'solo'}, entry {header.index}"
     )
@@ -238,11 +242,11 @@ def list_backups(folder: str, *, as_json: bool) -> None:
     found = locations.place(folder).listed()
     if as_json:
         rows = [asdict(each) | {"modified": each.modified.isoformat()} for each in found]
-        click.echo(json.dumps(rows, indent=2))
+        echo(json.dumps(rows, indent=2))
         return
-    click.echo(f"{'SIZE':>14}  {'STORED':<20}  LOCATION")
+    echo(f"{'SIZE':>14}  {'STORED':<20}  LOCATION")
     for each in found:
-        click.echo(f"{each.size:>14}  {each.modified:%Y-%m-%d %H:%M:%SZ}  {each.location}")
+        echo(f"{each.size:>14}  {each.modified:%Y-%m-%d %H:%M:%SZ}  {each.location}")
 
 
 @onedb.command("backup-delete")
@@ -252,7 +256,7 @@ def delete_backup(location: str) -> None:
     if not location.endswith(locations.SUFFIX):
         raise StorageError(f"{location} is no backup: its name does not end in {locations.SUFFIX}")
     locations.place(location).delete()
-    click.echo(f"{location} deleted.")
+    echo(f"{location} deleted.")
 
 
 for _name, _command in (("list", list_backups), ("delete", delete_backup)):
@@ -279,7 +283,7 @@ def prepare(config_path: Path, *, preview: bool) -> None:
     asked = forced_bootstrap.parse(forced_bootstrap.requested(os.environ))
     if preview:
         found = forced_bootstrap.held(environment.var / "one.db")
-        click.echo(json.dumps(asdict(found) if found else None))
+        echo(json.dumps(asdict(found) if found else None))
         return
     try:
         done = forced_bootstrap.prepare(asked, config, environment)
@@ -292,7 +296,7 @@ def prepare(config_path: Path, *, preview: bool) -> None:
         Task.BEGIN_WITH_BACKUP: "The zone was rebuilt from the backup.",
         Task.MAKE_WAY: "This server starts with an empty database.",
     }
-    click.echo(said[done])
+    echo(said[done])
 
 
 @onedb.command("restore")
@@ -334,11 +338,11 @@ def restore_backup(
             header = backup.restore(path, place, finish=finish, replace=force)
         finally:
             private.give_back(place)
-    click.echo(f"{place} restored up to entry {header.index}.")
+    echo(f"{place} restored up to entry {header.index}.")
     if first_server:
-        click.echo("Start oned; add the other servers with 'onezone server-add'.")
+        echo("Start oned; add the other servers with 'onezone server-add'.")
     else:
-        click.echo(_what_next(header, config_path))
+        echo(_what_next(header, config_path))
 
 
 def _fetch(location: str, directory: str) -> Path:
@@ -384,9 +388,9 @@ def show_version(database: Path | None, config_path: Path) -> int:
     with read_only(place) as connection:
         found = connection.execute("SELECT version, comment FROM db_versioning").fetchone()
     if found is None:
-        click.echo(f"{place} holds no zone yet.", err=True)
+        echo(f"{place} holds no zone yet.", err=True)
         return NOT_BOOTSTRAPPED
-    click.echo(f"Version: {found[0]}\nComment: {found[1]}")
+    echo(f"Version: {found[0]}\nComment: {found[1]}")
     return 0
 
 
@@ -394,9 +398,12 @@ def show_version(database: Path | None, config_path: Path) -> int:
 @_database_option
 @config_option
 @click.option(
-    "--first", type=click.IntRange(1), metavar="INDEX", help="First entry; default: the last 20"
+    "--first",
+    type=click.IntRange(1, _INDEX_MAX),
+    metavar="INDEX",
+    help="First entry; default: the last 20",
 )
-@click.option("--last", type=click.IntRange(1), metavar="INDEX", help="Last entry")
+@click.option("--last", type=click.IntRange(1, _INDEX_MAX), metavar="INDEX", help="Last entry")
 @click.option("--full", is_flag=True, help="Print long values to their end")
 def show_log(
     database: Path | None, config_path: Path, first: int | None, last: int | None, *, full: bool
@@ -408,13 +415,13 @@ def show_log(
     place = _database(database, config_path)
     for entry, is_applied in logged(place, first, last):
         said = "applied" if is_applied else "not applied"
-        click.echo(f"-- {entry.index}, term {entry.term}, {said}")
+        echo(f"-- {entry.index}, term {entry.term}, {said}")
         if entry.configuration is not None:
             members = ", ".join(member.name for member in entry.configuration.members)
-            click.echo(f"-- servers: {members}")
+            echo(f"-- servers: {members}")
         for statement in decode(entry.data).statements if entry.data else ():
             shown = literal if full else _shortened
-            click.echo(f"{written_out(statement.sql, statement.parameters, shown)};")
+            echo(f"{written_out(statement.sql, statement.parameters, shown)};")
 
 
 def _shortened(value: Value) -> str:

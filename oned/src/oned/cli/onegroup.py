@@ -10,6 +10,7 @@ from oned.cli.command import argument
 from oned.cli.oneacl import encode_rule
 from oned.cli.programs import build
 from oned.cli.resource import CommandError, connected
+from oned.cli.terminal import echo
 from oned.resources.onegroup import PROGRAM
 
 if TYPE_CHECKING:
@@ -79,4 +80,4 @@ def create(
         for noun, number in reversed(made):
             session.call(f"one.{noun}.delete", number)
         raise
-    click.echo(f"ID: {group}")
+    echo(f"ID: {group}")

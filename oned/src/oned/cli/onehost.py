@@ -5,11 +5,10 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
-import click
-
 from oned.cli import inputs
 from oned.cli.programs import build
 from oned.cli.resource import Resource, connected
+from oned.cli.terminal import echo
 from oned.commands.parameters import Argument, Flag, Option
 from oned.commands.program import CLUSTER
 from oned.commands.values import number
@@ -50,7 +49,7 @@ def create(session: Session, typed: inputs.Words) -> None:
     from oned.cli.client import ClientError  # noqa: PLC0415 (help needs no client)
 
     oid = session.call("one.host.allocate", *inputs.values(session, _ALLOCATE, typed))
-    click.echo(f"ID: {oid}")
+    echo(f"ID: {oid}")
     if _NO_WAIT.name in typed:
         return
     try:
@@ -58,7 +57,7 @@ def create(session: Session, typed: inputs.Words) -> None:
     except ClientError as error:
         lines = [f"The result of the check is unknown: {error}", f"See: onehost show {oid}"]
     for line in lines:
-        click.echo(line, err=True)
+        echo(line, err=True)
 
 
 def _wait_until_checked(session: Session, oid: int) -> _Element:
@@ -112,4 +111,4 @@ def forceupdate(session: Session, typed: inputs.Words) -> None:
 )
 def sync(_session: Session, **_ignored: inputs.Words) -> None:
     """Do nothing; accepted for scripts that were written for OpenNebula."""
-    click.echo("Nothing to do: the leader updates a host's agent when it connects.", err=True)
+    echo("Nothing to do: the leader updates a host's agent when it connects.", err=True)

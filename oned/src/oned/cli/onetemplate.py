@@ -5,22 +5,24 @@ from __future__ import annotations
 import functools
 from typing import TYPE_CHECKING
 
-import click
-
 from oned.cli import inputs
 from oned.cli.command import argument
 from oned.cli.programs import build
 from oned.cli.resource import CommandError, Resource, connected
+from oned.cli.terminal import echo
 from oned.cli.user_inputs import answer
 from oned.commands import vm_options
 from oned.commands.parameters import Flag, Option, TemplateFile, integer
 from oned.resources.onetemplate import PROGRAM
 
 if TYPE_CHECKING:
+    from lxml.etree import _Element
+
     from oned.cli.session import Session
 
 _TEMPLATE = Resource("template")
 _INDEX = "%i"
+_ONEADMIN = "0"
 _FIRST = Option("", "--prefix", "n", "First number for %i, such as 007", default=0, convert=integer)
 _OPTIONS = (
     Option("", "--name", "name", "Name of the VM; %i in it counts the VMs of --multiple"),
@@ -55,7 +57,7 @@ def instantiate(session: Session, templateid: str, multiple: int, typed: inputs.
     def create(template: int) -> None:
         called = str(name).replace(_INDEX, next(indexes))
         vm = session.call("one.template.instantiate", template, called, hold, extra, persistent)
-        click.echo(f"VM ID: {vm}")
+        echo(f"VM ID: {vm}")
 
     for _ in range(multiple):
         session.act(_TEMPLATE, oid, "instantiated", create)
@@ -73,7 +75,22 @@ def _extra_attributes(session: Session, oid: int, typed: inputs.Words) -> str:
     compose = functools.partial(vm_options.compose, context=vector("CONTEXT"))
     declared = TemplateFile(vm_options.OPTIONS, compose)
     extra = Template.parse(inputs.template(session, declared, typed, required=False))
-    for name, definition in vector("USER_INPUTS").items():
-        if name not in extra and (value := answer(name, definition)):
+    open_inputs = {name: each for name, each in vector("USER_INPUTS").items() if name not in extra}
+    privileged = _privileged_attributes(session, found) if open_inputs else set()
+    for name, definition in open_inputs.items():
+        if value := answer(name, definition):
+            if name in privileged:
+                raise CommandError(
+                    f"A user input of this template of {found.findtext('UNAME')} would set {name}"
+                    f" with your rights. If you want that, add: --user-inputs {name}=VALUE"
+                )
             extra.add(name, value)
     return extra.to_text()
+
+
+def _privileged_attributes(session: Session, template: _Element) -> set[str]:
+    """Attributes that the template's owner must not set through another user's call."""
+    if _ONEADMIN in {template.findtext("UID"), template.findtext("GID")}:
+        return set()
+    restricted = session.document("one.system.config").iterfind("VM_RESTRICTED_ATTR")
+    return {"AS_UID", "AS_GID", *((each.text or "").upper() for each in restricted)}

@@ -9,11 +9,14 @@ from urllib.parse import quote
 
 import click
 
+from oned import textfiles
 from oned.cli import tokens
 from oned.cli.command import argument
 from oned.cli.programs import build
 from oned.cli.resource import GROUP, USER, CommandError, connected
 from oned.cli.tables import ListOptions, Table
+from oned.cli.terminal import echo, has_terminal, read_stdin
+from oned.commands.parameters import template_text
 from oned.resources.oneuser import PROGRAM
 
 if TYPE_CHECKING:
@@ -54,7 +57,7 @@ def create(
 ) -> None:
     """Create a user.
 
-    Without a password it is asked for, or read from a pipe:
+    Without a password it is asked for, or read from a pipe if there is no terminal:
         oneuser create my_user my_password
         oneuser create my_user -r /tmp/my_password
         oneuser create my_user my_password --group users,102
@@ -63,7 +66,7 @@ def create(
     parameters: list[Any] = [username, secret, driver or CORE]
     if group:
         parameters.append(session.identify_all(GROUP, group))
-    click.echo(f"ID: {session.call('one.user.allocate', *parameters)}")
+    echo(f"ID: {session.call('one.user.allocate', *parameters)}")
 
 
 @oneuser.command("passwd")
@@ -132,15 +135,12 @@ def umask(session: Session, identities: str, mask: str | None) -> None:
 
     def change(user: int) -> None:
         if mask:
-            session.call("one.user.update", user, f'UMASK="{mask}"', 1)
+            session.call("one.user.update", user, template_text(("UMASK", mask)), 1)
             return
         from oned.cli.documents import shown_as_template  # noqa: PLC0415 (as in ``programs``)
-        from oned.template import Template  # noqa: PLC0415
 
         found = session.document("one.user.info", user)
-        template = Template.parse(shown_as_template(found, "TEMPLATE"))
-        template.remove("UMASK")
-        session.call("one.user.update", user, template.to_text(), 0)
+        session.call("one.user.update", user, shown_as_template(found, "TEMPLATE", ["UMASK"]), 0)
 
     session.act(USER, session.identify_all(USER, identities), "umask changed", change)
 
@@ -151,7 +151,7 @@ def umask(session: Session, identities: str, mask: str | None) -> None:
 @connected
 def encode(_session: Session, username: str, password: str | None) -> None:
     """Print name and password as they stand in one_auth with special characters."""
-    click.echo(":".join(_escape([username, *([password] if password else [])])))
+    echo(":".join(_escape([username, *([password] if password else [])])))
 
 
 def _escape(words: Iterable[str]) -> list[str]:
@@ -166,23 +166,24 @@ def key(_session: Session, key: str | None) -> None:
     # Imported late: nothing else here needs it.
     import base64  # noqa: PLC0415
 
+    from cryptography.exceptions import UnsupportedAlgorithm  # noqa: PLC0415
     from cryptography.hazmat.primitives import serialization  # noqa: PLC0415
 
     path = Path(key) if key else Path("~/.ssh/id_rsa").expanduser()
     try:
-        content = path.read_bytes()
+        content = textfiles.read_text(path).encode()
     except OSError as error:
         raise CommandError(f"Cannot read {path}: {error.strerror}") from None
     is_openssh = b"BEGIN OPENSSH" in content
     load = serialization.load_ssh_private_key if is_openssh else serialization.load_pem_private_key
     try:
         public = load(content, None).public_key()
-    except (ValueError, TypeError) as error:
+    except (ValueError, TypeError, UnsupportedAlgorithm) as error:
         raise CommandError(f"{path} is no private key that can be used: {error}") from None
     der = public.public_bytes(
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
     )
-    click.echo(base64.b64encode(der).decode())
+    echo(base64.b64encode(der).decode())
 
 
 @oneuser.command("passwdsearch")
@@ -205,18 +206,25 @@ def passwdsearch(
         print_document(pool, "xml")
         return
     options = ListOptions(columns=("ID", "NAME", "AUTH", "PASSWORD"), csv=as_csv)
-    click.echo(Table(PROGRAM.columns).render(pool.findall("USER"), options))
+    echo(Table(PROGRAM.columns).render(pool.findall("USER"), options))
 
 
 def _password(given: str | None, *, read_file: bool, sha256: bool) -> str:
     """The password from the argument, from the file that it names, or from the user."""
-    if given is None:
+    if given is None and not has_terminal() and (piped := _lines(read_stdin())):
+        # Scripts that answer the prompt send the password twice.
+        if len(set(piped)) > 1:
+            raise CommandError("Standard input has different lines; expected one password.")
+        secret = piped[0]
+    elif given is None:
         secret = click.prompt("Password", hide_input=True, confirmation_prompt=True, err=True)
     elif read_file:
         try:
-            lines = Path(given).read_text(encoding="utf-8").splitlines()
-        except (OSError, UnicodeDecodeError):
+            lines = _lines(textfiles.read_text(Path(given)))
+        except FileNotFoundError:
             raise CommandError(f"Cannot read file: {given}") from None
+        except OSError as error:
+            raise CommandError(f"Cannot read file: {given}: {error.strerror}") from None
         if not lines:
             raise CommandError(f"Cannot read file: {given} is empty")
         secret = lines[0]
@@ -227,3 +235,7 @@ def _password(given: str | None, *, read_file: bool, sha256: bool) -> str:
 
         return hashlib.sha256(secret.encode()).hexdigest()
     return str(secret)
+
+
+def _lines(text: str) -> list[str]:
+    return [line for line in text.split("\n") if line.strip()]

@@ -5,11 +5,10 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
-import click
-
 from oned.cli.command import argument
 from oned.cli.programs import build
 from oned.cli.resource import Resource, connected, document_options
+from oned.cli.terminal import echo
 from oned.commands.values import number
 from oned.resources.onevm import PROGRAM
 
@@ -36,4 +35,4 @@ def log(session: Session, vmid: str, form: str | None) -> None:
         return
     for entry in entries:
         message = (entry.findtext("MESSAGE") or "").rstrip().replace("\n", "\n    ")
-        click.echo(f"{time.ctime(number(entry, 'TIME'))} [{entry.findtext('SEVERITY')}]: {message}")
+        echo(f"{time.ctime(number(entry, 'TIME'))} [{entry.findtext('SEVERITY')}]: {message}")

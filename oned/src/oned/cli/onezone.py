@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -17,6 +18,7 @@ from oned.cli.programs import build
 from oned.cli.resource import ZONE, CommandError, connected
 from oned.cli.serversync import serversync
 from oned.cli.session import Session
+from oned.cli.terminal import echo
 from oned.resources.onezone import PROGRAM
 from oned.template import Template, Vector
 
@@ -132,7 +134,7 @@ def server_add(
     servers = session.document("one.zone.info", zone).findall("SERVER_POOL/SERVER")
     add_status(session.client, servers)
     for warning in zone_advice.after_adding(servers, name):
-        click.echo(warning, err=True)
+        echo(warning, err=True)
     from oned.cli import invitations  # noqa: PLC0415
 
     invitations.offer(lambda: session.document("one.zone.info", zone), name)
@@ -152,7 +154,7 @@ def server_invite(session: Session, zoneid: str, serverid: str) -> None:
     from oned.cli import invitations  # noqa: PLC0415
 
     zone = session.document("one.zone.info", session.identify(ZONE, zoneid))
-    click.echo(invitations.invite(zone, serverid))
+    echo(invitations.invite(zone, serverid))
 
 
 @onezone.command("server-del")
@@ -172,7 +174,7 @@ def server_del(session: Session, zoneid: str, serverid: str) -> None:
         "server deleted",
         lambda number: session.call("one.zone.delserver", number, server),
     )
-    click.echo(_SECRETS.format(server=serverid), err=True)
+    echo(_SECRETS.format(server=serverid), err=True)
 
 
 @onezone.command("server-reset")
@@ -204,7 +206,7 @@ def server_promote(session: Session, zoneid: str, serverid: str | None) -> None:
     server = BEST_SERVER if serverid is None else _server_id(session, zone, serverid)
 
     leader = session.call("one.zone.transferleader", zone, server)
-    click.echo(f"Server {leader} leads zone {zone}.")
+    echo(f"Server {leader} leads zone {zone}.")
 
 
 @onezone.command("level")
@@ -219,9 +221,9 @@ def level(session: Session, zoneid: str, held: bool | None) -> None:
     """
     zone = session.identify(ZONE, zoneid)
     if held is None:
-        click.echo(session.call("one.zone.level"))
+        echo(session.call("one.zone.level"))
     else:
-        click.echo(session.call("one.zone.holdlevel", zone, held))
+        echo(session.call("one.zone.holdlevel", zone, held))
 
 
 onezone.add_command(serversync)
@@ -238,7 +240,8 @@ def set_endpoint(session: Session, zoneid: str, keep: bool) -> None:
     if not endpoint:
         raise CommandError(f"Zone {zone.findtext('NAME')} has no ENDPOINT.")
     if keep:
-        click.echo(f'export ONE_XMLRPC="{endpoint}"')
+        escaped = re.sub(r'["$`\\]', r"\\\g<0>", endpoint)
+        echo(f'export ONE_XMLRPC="{escaped}"')
         return
     path = Path(os.environ.get("HOME", "/")) / ".one" / "one_endpoint"
     try:
@@ -246,7 +249,7 @@ def set_endpoint(session: Session, zoneid: str, keep: bool) -> None:
         path.write_text(f"{endpoint}\n", encoding="utf-8")
     except OSError as error:
         raise CommandError(f"{path} cannot be written: {error.strerror}") from None
-    click.echo(f'Endpoint changed to "{endpoint}" in {path}')
+    echo(f'Endpoint changed to "{endpoint}" in {path}')
 
 
 def _check(option: str, text: str, kind: kinds.Kind) -> None:
@@ -258,7 +261,7 @@ def _check(option: str, text: str, kind: kinds.Kind) -> None:
 
 def _server_id(session: Session, zone: int, text: str) -> int:
     """Id of a server, given as id or by its name in the zone."""
-    if text.isdecimal():
+    if re.fullmatch(r"[0-9]{1,9}", text):
         return int(text)
     document = session.document("one.zone.info", zone)
     for server in document.iterfind("SERVER_POOL/SERVER"):

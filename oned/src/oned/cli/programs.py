@@ -23,6 +23,7 @@ from oned.cli import inputs, layouts
 from oned.cli.command import ResourceCommand, ResourceGroup, argument, run
 from oned.cli.resource import Resource, connected, document_options, edited
 from oned.cli.tables import ListOptions, Table, list_options
+from oned.cli.terminal import echo
 from oned.commands.parameters import Flag, Placeholder, TemplateFile
 from oned.commands.program import Command, Edit, On, Program
 
@@ -109,7 +110,7 @@ def _add_list(group: click.Group, program: Program, prepare: Prepare) -> None:
             return found
 
         if form is None:
-            wanted = layouts.read(str(group.name), options.layout).table(program.columns)
+            wanted = layouts.read(str(group.name), options.layout, program.columns)
             wanted.show(lambda: rows(session.document(method, *parameters)), options)
             return
         # Loaded late, as all that knows XML: a help text needs none of it.
@@ -156,7 +157,7 @@ def _add_orphans(group: click.Group, program: Program, vector: str, attribute: s
         used = {each.findtext(attribute) for each in devices}
         for each in session.pool(Resource(program.noun)):
             if each.findtext("ID") not in ids and each.findtext("NAME") not in used:
-                click.echo(each.findtext("ID"))
+                echo(each.findtext("ID"))
 
     about = f"Print the ids of {program.plural} that no VM template refers to."
     _register(group, "orphans", about, command)
@@ -205,18 +206,18 @@ def _add_command(group: click.Group, program: Program, declared: Command) -> Non
         session: Session, typed: inputs.Words, identity: str | None = None, multiple: int = 1
     ) -> None:
         if _DRY.name in typed:
-            click.echo(inputs.template(session, templates[0], typed))
+            echo(inputs.template(session, templates[0], typed))
             return
         values = inputs.values(session, parameters, typed)
         if identity is None:
             for _ in range(multiple):
-                click.echo(f"ID: {session.call(method, *values)}")
+                echo(f"ID: {session.call(method, *values)}")
             return
 
         def call(number: int) -> None:
             answer = session.call(method, *values[:id_at], number, *values[id_at:])
             if declared.prints:
-                click.echo(f"{declared.prints}: {answer}")
+                echo(f"{declared.prints}: {answer}")
 
         ids = session.identify_all(resource, identity, many=declared.on is On.EACH)
         session.act(resource, ids, declared.done, call)

@@ -13,7 +13,9 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from oned import textfiles
 from oned.cli.credentials import find_endpoint, find_session
+from oned.cli.terminal import ask_password, read_stdin
 from oned.errors import OnedError
 
 if TYPE_CHECKING:
@@ -86,7 +88,7 @@ def connected(function: Callable[..., Any]) -> Callable[..., Any]:
 
         def connect(name: str | None = caller, password: str | None = secret) -> Client:
             if name is not None and password is None:
-                password = click.prompt("Password", hide_input=True, err=True)
+                password = ask_password()
             return client_from_environment(
                 os.environ,
                 find_endpoint(os.environ, endpoint=endpoint),
@@ -121,11 +123,9 @@ def read_template(path: str | None) -> str:
     if path is None:
         if sys.stdin.isatty():
             raise CommandError("A file is needed, or a template on standard input.")
-        return sys.stdin.read()
+        return read_stdin()
     try:
-        return Path(path).read_text(encoding="utf-8")
-    except UnicodeDecodeError:
-        raise CommandError(f"{path} is not UTF-8.") from None
+        return textfiles.read_text(Path(path))
     except OSError as error:
         raise CommandError(f"{path} cannot be read: {error.strerror}") from None
 
@@ -141,7 +141,7 @@ def edited(path: str | None, current: Callable[[], str], *, comment: str = "") -
     if path is not None:
         return read_template(path)
     if not sys.stdin.isatty():
-        text = sys.stdin.read()
+        text = read_stdin()
         if text.strip():
             return text
     head = "".join(f"# {line}".rstrip() + "\n" for line in comment.splitlines())
@@ -149,12 +149,21 @@ def edited(path: str | None, current: Callable[[], str], *, comment: str = "") -
     return _edit(f"{head}{text}\n" if text else head)
 
 
-def _edit(text: str) -> str:
+def program_from(variable: str, default: str) -> list[str]:
+    """The command line in an environment variable such as EDITOR."""
     import shlex  # noqa: PLC0415 (as above)
-    import subprocess  # noqa: PLC0415
+
+    try:
+        return shlex.split(os.environ.get(variable, "")) or [default]
+    except ValueError as error:
+        raise CommandError(f"{variable} is not a valid command line: {error}.") from None
+
+
+def _edit(text: str) -> str:
+    import subprocess  # noqa: PLC0415 (as above)
     import tempfile  # noqa: PLC0415
 
-    editor = shlex.split(os.environ.get("EDITOR") or "/usr/bin/vi")
+    editor = program_from("EDITOR", "/usr/bin/vi")
     with tempfile.TemporaryDirectory(prefix="one-") as directory:
         path = Path(directory) / "template"
         path.write_text(text, encoding="utf-8")
@@ -164,4 +173,4 @@ def _edit(text: str) -> str:
             raise CommandError(f"The editor {editor[0]} does not start: {error.strerror}") from None
         if finished.returncode != 0:
             raise CommandError(f"The editor ended with {finished.returncode}; nothing is changed.")
-        return path.read_text(encoding="utf-8")
+        return read_template(str(path))

@@ -12,8 +12,10 @@ from oned.cli.client import ClientError
 from oned.cli.documents import shown_as_template
 from oned.cli.resource import Resource
 from oned.cli.tables import Table
+from oned.cli.terminal import echo
 from oned.commands.program import Section
 from oned.commands.values import number
+from oned.printable import one_line
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
@@ -37,12 +39,12 @@ def print_sections(session: Session, found: _Element, sections: Iterable[Section
             if section.beside and (rows or section.facts):
                 found.append(session.pool(Resource(section.beside)))
             if not is_first:
-                click.echo("\n" * section.apart, nl=False)
+                echo("\n" * section.apart, nl=False)
             if section.title:
                 click.secho(_title(section, subject), bold=True, underline=is_first)
             is_first = False
             _print_content(section, subject, rows)
-            if section.lists_vms:
+            if section.lists_vms and (rows or section.keeps_header):
                 _print_vms(session, rows)
 
 
@@ -52,7 +54,7 @@ def _subjects(session: Session, found: _Element, section: Section) -> list[_Elem
         try:
             found = session.within(_METHOD_SECONDS).document(section.method, number(found, "ID"))
         except ClientError as error:
-            click.echo(
+            echo(
                 f"\nLeft out the answer of {section.method}: {error}\n"
                 "Check that the zone has a leader: onezone show 0",
                 err=True,
@@ -63,7 +65,7 @@ def _subjects(session: Session, found: _Element, section: Section) -> list[_Elem
 
 def _title(section: Section, subject: _Element) -> str:
     title = re.sub(r"\{(\w+)\}", lambda tag: subject.findtext(tag[1]) or "", section.title)
-    return title.ljust(_TITLE_WIDTH)
+    return one_line(title).ljust(_TITLE_WIDTH)
 
 
 def _print_content(section: Section, subject: _Element, rows: list[_Element]) -> None:
@@ -71,15 +73,15 @@ def _print_content(section: Section, subject: _Element, rows: list[_Element]) ->
         shown = value(subject)
         if shown is not None:
             indented = shown.rstrip("\n").replace("\n", "\n  " + " " * section.width)
-            click.echo(f"{name:<{section.width}}: {indented.ljust(section.padding)}")
+            echo(f"{name:<{section.width}}: {indented.ljust(section.padding)}")
     # A table without a title is one of those whose header is the title.
     if section.columns and (rows or not section.title):
-        click.echo("\n" * bool(section.facts) + Table(section.columns).render(rows))
+        echo("\n" * bool(section.facts) + Table(section.columns).render(rows))
     if section.template:
-        click.echo(shown_as_template(subject, section.template, section.hidden))
+        echo(shown_as_template(subject, section.template, section.hidden))
 
 
 def _print_vms(session: Session, rows: list[_Element]) -> None:
     ids = ",".join(row.text or "" for row in rows)
     vms = list(session.document("one.vmpool.infoset", ids, False)) if ids else []
-    click.echo(f"\n{Table(Resource('vm').program.columns).render(vms)}")
+    echo(f"\n{Table(Resource('vm').program.columns).render(vms)}")

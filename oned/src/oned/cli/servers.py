@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -14,6 +15,7 @@ from pathlib import Path
 import click
 
 from oned.cli.draining import local_status
+from oned.cli.terminal import echo, read_stdin_line
 from oned.config import Config, Environment
 from oned.constants import CA_PORT
 from oned.endpoint import located
@@ -29,6 +31,7 @@ CAUGHT_UP_SECONDS = 120.0
 """How long to watch a new server catch up: a large database takes longer, and goes on."""
 
 _POLL_SECONDS = 0.5
+_PORT_MAX = 65535
 
 
 def address(text: str) -> Address:
@@ -40,7 +43,7 @@ def address(text: str) -> Address:
     host, colon, port = text.rpartition(":")
     if not colon or (":" in host and not host.endswith("]")):
         host, port = text, str(CA_PORT)
-    if not host or not port.isdecimal():
+    if not host or not re.fullmatch(r"[0-9]{1,5}", port) or int(port) > _PORT_MAX:
         raise JoinError(f'"{text}": must be the address of the server with the CA')
     return Address(host.strip("[]"), int(port))
 
@@ -49,27 +52,27 @@ def join(place: str, config_path: Path, *, force: bool, start: bool) -> None:
     """Read the token from standard input, join, and start the server where systemd has its unit."""
     where = address(place)
     is_typed = sys.stdin.isatty()
-    text = click.prompt("Token", hide_input=True) if is_typed else sys.stdin.readline()
+    text = click.prompt("Token", hide_input=True) if is_typed else read_stdin_line()
     token = Token.parse(text)
     if force and start:
         _systemctl("stop", UNIT)
     server = joining.join(where, token, config_path, os.environ, force=force)
     for path in server.kept:
-        click.echo(f"Kept: {path}")
+        echo(f"Kept: {path}")
     if server.config.api_tls is not None:
         renewal.renew(
             server.config,
             server.environment,
             renewal.There(where, server.config.peer.directory, server.name),
         )
-    click.echo(f"This machine is {server.name}. Its settings: {server.config.path}")
+    echo(f"This machine is {server.name}. Its settings: {server.config.path}")
     if not (start and _systemctl("enable", UNIT) and _systemctl("restart", UNIT)):
-        click.echo("Start it with: oned serve")
+        echo("Start it with: oned serve")
         return
     if _votes(server.config, server.name):
-        click.echo("It has copied the database, and votes. See: onezone show 0")
+        echo("It has copied the database, and votes. See: onezone show 0")
     else:
-        click.echo(
+        echo(
             "It is running, and has not caught up with the leader yet. Watch it with"
             " 'onezone show 0', and see its log if it stays behind"
         )
@@ -89,7 +92,7 @@ def setup(config: Config, environment: Environment, authority: Path) -> None:
         first.Step.DATABASE: f"database of a new zone, with this server: {environment.server_name}",
     }
     for step in steps:
-        click.echo(f"Created {made[step]}")
+        echo(f"Created {made[step]}")
 
 
 def serve_ca(config: Config, environment: Environment, authority: Path, port: int) -> None:
@@ -102,15 +105,15 @@ def serve_ca(config: Config, environment: Environment, authority: Path, port: in
 def renew(config: Config, environment: Environment, authority: Path, place: str | None) -> None:
     """Renew the certificates that are due."""
     if config.federation.solo:
-        click.echo("This server is in no zone (SERVER_ID = -1): it has no certificates to renew")
+        echo("This server is in no zone (SERVER_ID = -1): it has no certificates to renew")
         return
     where = address(place) if place else None
     source = renewal.find_source(config, environment, authority, where)
     renewed = renewal.renew(config, environment, source)
     for path in renewed:
-        click.echo(f"Renewed: {path}")
+        echo(f"Renewed: {path}")
     if not renewed:
-        click.echo("No certificate is due")
+        echo("No certificate is due")
 
 
 def _systemctl(verb: str, unit: str) -> bool:

@@ -29,8 +29,10 @@ from oned.cli.shared_files import (
     Change,
     File,
     changes,
+    configuration,
     services,
 )
+from oned.cli.terminal import echo
 from oned.errors import OnedError
 
 USERS = ("root", "oneadmin")
@@ -89,20 +91,20 @@ def serversync(session: Session, server: str, *, db: bool, keep_ha: bool, dry_ru
     found = changes(read(directory, remote), remote, keep=(*OWN, *OWN_HA) if keep_ha else OWN)
     for change in found:
         if change.path == ONED_CONF:
-            parse_config(change.new.content.decode(), path=Path(f"{server}:/etc/one", ONED_CONF))
+            parse_config(configuration(change.new), path=Path(f"{server}:/etc/one", ONED_CONF))
     differing = len(found) + _sync_ssh_files(server, dry_run=dry_run)
     if dry_run:
         for change in found:
-            click.echo("\n".join(change.difference()))
-        click.echo(f"Files that differ: {differing}. Nothing was changed." if differing else _SAME)
+            echo("\n".join(change.difference()))
+        echo(f"Files that differ: {differing}. Nothing was changed." if differing else _SAME)
         return
     if found:
         kept = write(directory, found)
-        click.echo("\n".join(f"{change.path} replaced" for change in found))
-        click.echo(f"The files that were there are in {kept}.")
+        echo("\n".join(f"{change.path} replaced" for change in found))
+        echo(f"The files that were there are in {kept}.")
         restart(services(found))
     elif not differing:
-        click.echo(_SAME)
+        echo(_SAME)
     if db:
         _renew_database(session)
 
@@ -122,7 +124,7 @@ def _sync_ssh_files(server: str, *, dry_run: bool) -> int:
     if not dry_run:
         ssh.install(directory, files, backup_suffix=f".{_backup_name()}")
     for name in names:
-        click.echo(f"{directory / name} {'differs' if dry_run else 'replaced'}")
+        echo(f"{directory / name} {'differs' if dry_run else 'replaced'}")
     return len(names)
 
 
@@ -245,9 +247,9 @@ def restart(names: Iterable[str]) -> None:
         except (OSError, subprocess.TimeoutExpired) as error:
             said = str(error)
         if said:
-            click.echo(f"Restart {name} yourself: {said}", err=True)
+            echo(f"Restart {name} yourself: {said}", err=True)
         else:
-            click.echo(f"{name} restarted, if it was running")
+            echo(f"{name} restarted, if it was running")
 
 
 def _renew_database(session: Session) -> None:
@@ -284,4 +286,4 @@ def _renew_database(session: Session) -> None:
         raise CommandError(
             f"The database was not copied: {error}. The leader sends what is missing once oned runs"
         ) from None
-    click.echo("The leader sends this server its database; until it has arrived the old one stays.")
+    echo("The leader sends this server its database; until it has arrived the old one stays.")

@@ -13,8 +13,9 @@ from lxml import etree
 from oned.cli.client import ApiError, Client, ClientError, NoAnswerError, UnreachableError
 from oned.cli.command import EXIT_ERROR
 from oned.cli.resource import CommandError, Resource
+from oned.cli.terminal import echo
 
-RANGE = re.compile(r"(\d+)\.\.(\d+)")
+RANGE = re.compile(r"(\d{1,18})\.\.(\d{1,18})")
 
 MAXIMUM_IDS = 100_000
 """Ids in one list: a mistyped range must not run for hours."""
@@ -105,6 +106,10 @@ class Session:
             span = RANGE.fullmatch(item)
             if span:
                 first, last = int(span[1]), int(span[2])
+                if last < first:
+                    raise CommandError(
+                        f"The range {item} names no {resource.word}: it is reversed."
+                    )
                 if last - first >= MAXIMUM_IDS:
                     raise CommandError(f"The range {item} has more than {MAXIMUM_IDS} ids.")
                 ids.extend(range(first, last + 1))
@@ -134,10 +139,10 @@ class Session:
             except ApiError as error:
                 if len(numbers) == 1:
                     raise
-                click.echo(str(error), err=True)
+                echo(str(error), err=True)
                 refused = True
                 continue
             if self.verbose:
-                click.echo(f"{resource.word} {number}: {message}")
+                echo(f"{resource.word} {number}: {message}")
         if refused:
             raise click.exceptions.Exit(EXIT_ERROR)

@@ -11,6 +11,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
+from oned import textfiles
+from oned.errors import ConfigError
 from oned.template import with_attributes
 
 ONED_CONF = "oned.conf"
@@ -76,14 +78,23 @@ class Change:
         """Lines of a unified diff, without the values of what is called a password or the like."""
         try:
             old, new = (
-                file.content.decode().splitlines() if file else [] for file in (self.old, self.new)
+                textfiles.decode(file.content).splitlines() if file else []
+                for file in (self.old, self.new)
             )
-        except UnicodeDecodeError:
+        except textfiles.NotText:
             yield f"{self.path}: binary files differ"
             return
         here = f"{self.path} (here)" if self.old else "/dev/null"
         for line in difflib.unified_diff(old, new, here, self.path, lineterm=""):
             yield _SECRET.sub(r"\1***", line)
+
+
+def configuration(file: File) -> str:
+    """The text of an oned.conf; raises ConfigError if it is not text."""
+    try:
+        return textfiles.decode(file.content)
+    except textfiles.NotText as error:
+        raise ConfigError(f"{ONED_CONF} of one of the servers cannot be read: {error}") from None
 
 
 def service(path: str) -> str | None:
@@ -113,7 +124,7 @@ def changes(
             continue
         old, new = local.get(path), file
         if path == ONED_CONF and old is not None:
-            text = with_attributes(file.content.decode(), old.content.decode(), keep)
+            text = with_attributes(configuration(file), configuration(old), keep)
             new = File(text.encode(), file.mode)
         if old is None or old.content != new.content:
             found.append(Change(path, old, new))

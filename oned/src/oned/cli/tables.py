@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import functools
 import operator
-import os
 import re
 import shutil
 import sys
@@ -19,8 +18,9 @@ from typing import Any
 
 import click
 
-from oned.cli.resource import CommandError
+from oned.cli.resource import CommandError, program_from
 from oned.commands.program import Column
+from oned.printable import one_line
 
 _FILTER = re.compile(r"([A-Za-z0-9_]+)\s*(!=|<=|>=|=|<|>|~)\s*(.*)")
 _COMPARISONS: Mapping[str, Callable[[Any, Any], bool]] = {
@@ -37,6 +37,10 @@ _COLOURS = {
     **dict.fromkeys(("on", "rdy", "runn"), "green"),
     **dict.fromkeys(("err", "error", "fail"), "red"),
 }
+
+_FORMULA = re.compile(r"\s*[=+@\uff1d\uff0b\uff20\uff0d-]")
+_AMOUNT = re.compile(r"\s*(?:-|[+-][0-9]+(?:\.[0-9]+)?[KMGT%]?)")
+_DELAY_SECONDS_MAX = 86_400
 
 _FOR_TABLES = {"columns": "--list", "layout": "--listconf", "csv": "--csv"}
 
@@ -88,7 +92,7 @@ class Table:
 
     def _named(self, name: str) -> Column:
         for known, column in self.columns.items():
-            if known.upper() == name.upper():
+            if name and name.upper() in {known.upper(), column.alias}:
                 return column
         raise CommandError(f"Column {name} is not one of {', '.join(self.columns)}.")
 
@@ -122,9 +126,13 @@ class Table:
             columns = [each._replace(value=each.numeric or each.value) for each in columns]
         if options.kilobytes:
             columns = [each._replace(value=each.unitless or each.value) for each in columns]
-        cells = [[column.value(row) for column in columns] for row in self.filtered(rows, options)]
+        cells = [
+            [one_line(column.value(row)) for column in columns]
+            for row in self.filtered(rows, options)
+        ]
         titles = [column.name for column in columns]
         if options.csv:
+            cells = [list(map(_without_formula, columns, row)) for row in cells]
             return _csv([titles, *cells] if options.header else cells, options.csv_delimiter)
         sizes = self._sizes(columns, cells, options, width)
         lines = []
@@ -197,10 +205,9 @@ class Table:
         for word in options.expand:
             name, _, share = word.partition("=")
             column = self._named(name)
-            try:
-                asked[column.name] = float(share or column.size)
-            except ValueError:
-                raise CommandError(f'The share of {name} is a number, not "{share}".') from None
+            if not re.fullmatch(r"[0-9]{0,6}(?:\.[0-9]+)?", share):
+                raise CommandError(f'The share of {name} is a number, not "{share}".')
+            asked[column.name] = float(share or column.size)
         return [
             asked.get(column.name, 0.0) if asked else column.size * column.expands
             for column in columns
@@ -220,6 +227,10 @@ def list_options(columns: Iterable[Column]) -> Callable[[Callable[..., Any]], Ca
         def wrapper(*args: Any, operator: str, csv_delimiter: str, **given: Any) -> Any:
             if len(csv_delimiter) != 1:
                 raise CommandError("The delimiter of CSV is one character.")
+            if csv_delimiter in '"\r\n':
+                raise CommandError("The delimiter of CSV cannot be a quote or a line break.")
+            if not (given["delay_seconds"] or 0) <= _DELAY_SECONDS_MAX:
+                raise CommandError(f"The delay is at most {_DELAY_SECONDS_MAX} seconds.")
             for name in ("columns", "filters", "adjust", "sizes", "expand"):
                 given[name] = _words(given[name])
             known = [each.name for each in fields(ListOptions) if each.name in given]
@@ -315,6 +326,12 @@ def _cell(column: Column, text: str, size: int) -> str:
     return text[:size].ljust(size) if column.left else text[:size].rjust(size)
 
 
+def _without_formula(column: Column, text: str) -> str:
+    """Put an apostrophe before text that a spreadsheet would evaluate."""
+    is_formula = _FORMULA.match(text) and not _AMOUNT.fullmatch(text) and not column.symbolic
+    return f"'{text}" if is_formula else text
+
+
 def _csv(rows: Sequence[Sequence[str]], delimiter: str) -> str:
     import csv  # noqa: PLC0415 (a command starts for each call: what few need is loaded late)
     import io  # noqa: PLC0415
@@ -342,11 +359,10 @@ def _page(text: str, options: ListOptions) -> None:
     if fits or not options.pager or options.csv:
         click.echo(text)
         return
-    import shlex  # noqa: PLC0415 (as above)
-    import subprocess  # noqa: PLC0415
+    import subprocess  # noqa: PLC0415 (as above)
 
-    pager = shlex.split(os.environ.get("ONE_PAGER") or "more")
+    pager = program_from("ONE_PAGER", "more")
     try:
-        subprocess.run(pager, input=f"{text}\n", text=True, check=False)  # noqa: S603
+        subprocess.run(pager, input=f"{text}\n", errors="backslashreplace", check=False)  # noqa: S603
     except OSError:
         click.echo(text)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import sys
 import time
 from pathlib import Path
@@ -12,6 +13,7 @@ import click
 
 from oned.cli.command import ResourceCommand, argument
 from oned.cli.resource import GROUP, USER, CommandError, connected
+from oned.cli.terminal import ask_password, echo, read_stdin
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
@@ -34,11 +36,7 @@ def _as(session: Session, username: str | None, *, from_pipe: bool) -> Session:
         return session
     if username.isdecimal():
         raise CommandError("The argument should be the username, not the ID.")
-    if from_pipe:
-        password = sys.stdin.read().strip()
-    else:
-        password = click.prompt("Password", hide_input=True, err=True)
-    return session.of(username, password)
+    return session.of(username, read_stdin().strip() if from_pipe else ask_password())
 
 
 def _own(session: Session) -> _Element:
@@ -64,14 +62,14 @@ def _create(
     egid = caller.identify(GROUP, group) if group else NO_EGID
     token = caller.call("one.user.login", name, "", seconds, egid)
     if seconds == 0:
-        click.echo("Tokens deleted.")
+        echo("Tokens deleted.")
         return
     path = Path(os.environ.get("ONE_AUTH") or Path("~/.one/one_auth").expanduser())
     if force or not path.exists() or _may_overwrite(path):
         _write(path, f"{name}:{token}")
     else:
-        click.echo(f"File {path} exists, use --force to overwrite.")
-    click.echo(f"Authentication Token is:\n{name}:{token}")
+        echo(f"File {path} exists, use --force to overwrite.")
+    echo(f"Authentication Token is:\n{name}:{token}")
 
 
 def _may_overwrite(path: Path) -> bool:
@@ -150,7 +148,7 @@ def token_set(
     chosen = max(found, key=_expiration)
     path, content = _file_of(user, chosen)
     _write(path, content)
-    click.echo(f"export ONE_AUTH={path}; export ONE_EGID={chosen.findtext('EGID')}")
+    echo(f"export ONE_AUTH={shlex.quote(str(path))}; export ONE_EGID={chosen.findtext('EGID')}")
 
 
 @click.command("token-delete", cls=ResourceCommand)
@@ -171,11 +169,11 @@ def token_delete(
     if len(found) > 1:
         raise CommandError(f"More than one token starting with '{hint}' found.")
     caller.call("one.user.login", user.findtext("NAME") or "", found[0].findtext("TOKEN") or "", 0)
-    click.echo("Token removed.")
+    echo("Token removed.")
     path, _ = _file_of(user, found[0])
     if path.exists():
         path.unlink()
-        click.echo(f"Removing {path}")
+        echo(f"Removing {path}")
 
 
 @click.command("token-delete-all", cls=ResourceCommand)

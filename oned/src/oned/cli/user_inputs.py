@@ -8,6 +8,7 @@ import sys
 import click
 
 from oned.cli.resource import CommandError
+from oned.printable import one_line
 
 
 def answer(name: str, definition: str) -> str:
@@ -16,22 +17,28 @@ def answer(name: str, definition: str) -> str:
     Raises:
         CommandError: it is mandatory, has no default, and there is no terminal.
     """
-    fields = [field.strip() for field in f"{definition}||||".split("|")]
-    need, kind, description, choices, default = fields[:5]
+    fields = [field.strip() for field in definition.split("|", maxsplit=4)]
+    need, kind, description, choices, default = [*fields, "", "", "", ""][:5]
     is_mandatory = need != "O"
 
     def checked(word: str) -> str:
+        if kind == "boolean":
+            from oned.template.types import BOOLEAN  # noqa: PLC0415 (--help needs no XML parser)
+
+            word = BOOLEAN.canonical(word)
         if (word or is_mandatory) and not is_valid(word, kind, choices):
-            raise click.UsageError(f"Expected: {kind} {'YES,NO' if kind == 'boolean' else choices}")
+            allowed = "YES,NO" if kind == "boolean" else choices
+            raise click.UsageError(one_line(f"Expected: {kind} {allowed}"))
         return word
 
     value = default
     if kind != "fixed" and sys.stdin.isatty():
+        offered = f" [{default}]" if default and kind != "password" else ""
         value = click.prompt(
-            f"({name}) {description} {choices}".rstrip(),
+            one_line(f"({name}) {description} {choices}".rstrip() + offered),
             default,
             hide_input=kind == "password",
-            show_default=bool(default) and kind != "password",
+            show_default=False,
             value_proc=checked,
             err=True,
         )

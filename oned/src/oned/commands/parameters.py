@@ -112,10 +112,12 @@ def integer(word: str) -> int:
 
 def megabytes(word: str) -> int:
     """A size, in megabytes unless it has a unit."""
-    match = re.fullmatch(r"([0-9]{1,12}(?:\.[0-9]+)?)(?:([mgt])b?)?", word.strip().lower())
-    if not match:
-        raise ValueError("expected a size such as 512, 512m or 0.5g")
-    return int(float(match[1]) * 1024 ** "mgt".index(match[2] or "m"))
+    from oned.template.types import BadValue, Size  # noqa: PLC0415 (--help needs no XML parser)
+
+    try:
+        return Size().parse(word)
+    except BadValue as error:
+        raise ValueError(f"expected a size that is {error}") from None
 
 
 def permission_bits(word: str) -> tuple[int, ...]:

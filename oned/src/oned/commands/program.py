@@ -27,6 +27,8 @@ class Column(NamedTuple):
         extra: shown only when it is asked for.
         numeric: what it shows with ``--numeric``.
         unitless: what it shows with ``--kilobytes``.
+        alias: another name that options accept.
+        symbolic: it holds symbols such as ``@1`` and no text of users, so CSV leaves it as it is.
     """
 
     name: str
@@ -39,6 +41,8 @@ class Column(NamedTuple):
     extra: bool = False
     numeric: Value | None = None
     unitless: Value | None = None
+    alias: str = ""
+    symbolic: bool = False
 
 
 def identity(size: int = 4) -> Column:
@@ -70,6 +74,7 @@ class Section(NamedTuple):
         each: path of elements; the section is repeated for each, and is about that element.
         method: full name of a method whose answer the section is about, instead of the object.
         lists_vms: ``rows`` are ids of VMs, and the table is that of ``onevm list``.
+        keeps_header: that table is printed even without VMs.
         padding: width of the facts' values. It is OpenNebula's, since scripts compare them.
         hidden: attributes of the template that only ``--all`` shows.
         flag: the section is shown only with this option.
@@ -90,6 +95,7 @@ class Section(NamedTuple):
     padding: int = 20
     hidden: tuple[str, ...] = ()
     flag: Flag | None = None
+    keeps_header: bool = True
 
 
 def id_list(title: str, path: str) -> Section:

@@ -37,6 +37,10 @@ def _decimal(amount: str) -> str:
     return f"{float(amount):.1f}"
 
 
+def _hundredths(amount: str) -> str:
+    return f"{float(amount):.2f}"
+
+
 def _megabytes(amount: str) -> str:
     return in_units(float(amount), "M")
 
@@ -132,7 +136,7 @@ SECTIONS = (
             *_columns(
                 ("VMS", 9, "VMS", 3, _whole),
                 ("MEMORY", 15, "MEMORY", 6, _megabytes),
-                ("CPU", 15, "CPU", 6, _decimal),
+                ("CPU", 15, "CPU", 6, _hundredths),
                 ("PCI DEV", 9, "PCI_DEV", 3, _whole),
                 ("PCI NIC", 9, "PCI_NIC", 3, _whole),
                 ("DISK SIZE", 15, "SYSTEM_DISK_SIZE", 6, _megabytes),
@@ -147,7 +151,7 @@ SECTIONS = (
             *_columns(
                 ("RUN VMS", 9, "RUNNING_VMS", 3, _whole),
                 ("RUN MEMORY", 15, "RUNNING_MEMORY", 6, _megabytes),
-                ("RUN CPU", 15, "RUNNING_CPU", 6, _decimal),
+                ("RUN CPU", 15, "RUNNING_CPU", 6, _hundredths),
                 ("RUN PCI", 12, "RUNNING_PCI_DEV", 3, _whole),
                 ("RUN PCI NIC", 12, "RUNNING_PCI_NIC", 3, _whole),
             ),

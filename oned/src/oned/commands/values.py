@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, TypeAlias
@@ -13,6 +14,7 @@ Value: TypeAlias = "Callable[[_Element], str]"
 
 _UNITS = "KMGT"
 _UNIT_STEP = 1024
+_WHOLE = re.compile(r"-?[0-9]{1,19}")
 
 
 def text(path: str, *, missing: str = "") -> Value:
@@ -62,8 +64,13 @@ def word(path: str, words: dict[str, str], *, other: str = "-") -> Value:
 
 
 def size(path: str, unit: str = "K") -> Value:
-    """An amount of memory or disk."""
-    return lambda element: in_units(number(element, path), unit)
+    """An amount of memory or disk. One that is not a plain number, such as 2G, stays as it is."""
+
+    def value(element: _Element) -> str:
+        found = element.findtext(path) or "0"
+        return in_units(int(found), unit) if _WHOLE.fullmatch(found) else found
+
+    return value
 
 
 def local_time(path: str) -> Value:
@@ -91,7 +98,7 @@ def share(used: str, total: str, show: Callable[[int], str] = str) -> Value:
 def number(element: _Element, path: str) -> int:
     """A whole number; 0 when there is none."""
     found = element.findtext(path) or "0"
-    return int(found) if found.lstrip("-").isdecimal() else 0
+    return int(found) if _WHOLE.fullmatch(found) else 0
 
 
 def in_units(amount: float, unit: str = "K") -> str:

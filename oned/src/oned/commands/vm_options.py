@@ -86,7 +86,7 @@ def compose(given: Given, context: Mapping[str, str] | None = None) -> str:
     """The template that the options describe. Context options are added to ``context``."""
     values = attributes(given, NAME="--name", CPU="--cpu", VCPU="--vcpu", MEMORY="--memory")
     values |= attributes(given, AS_UID="--as_uid", AS_GID="--as_gid")
-    values |= _assignments(given.get(USER_INPUTS.name, ""), ",")
+    values = _combined(*values.items(), *_assignments(given.get(USER_INPUTS.name, ""), ",").items())
     video = attributes(given, TYPE="--video", IOMMU="--video-iommu", ATS="--video-ats")
     video |= attributes(given, VRAM="--video-vram", RESOLUTION="--video-resolution")
     variables = _context(given)
@@ -107,12 +107,20 @@ TEMPLATE = TemplateFile((NAME, *OPTIONS), compose)
 
 def _assignments(text: str, separator: str) -> dict[str, str]:
     """``a=1:b=2`` as attributes. A value may contain the separator, as a MAC address does."""
-    found = {}
+    found = []
     for part in filter(None, re.split(rf"{separator}(?=\s*\w+\s*=)", text)):
         name, equals, value = part.partition("=")
         if not equals:
             raise ValueError(f'Expected key=value instead of "{part}".')
-        found[name.strip().upper()] = value
+        found.append((name.strip().upper(), value))
+    return _combined(*found)
+
+
+def _combined(*pairs: tuple[str, str]) -> dict[str, str]:
+    found: dict[str, str] = {}
+    for name, value in pairs:
+        if found.setdefault(name, value) != value:
+            raise ValueError(f"The options give two different values for {name}.")
     return found
 
 
@@ -145,8 +153,10 @@ def _console(given: Given, kind: str) -> dict[str, str]:
 def _context(given: Given) -> dict[str, str]:
     from oned.template import Template  # noqa: PLC0415 (--help needs no XML parser)
 
-    typed = Template.parse(f"CONTEXT=[{given.get('--context', '')}]").vector("CONTEXT")
-    return dict(typed or {}) | attributes(
+    typed = Template.parse(f"CONTEXT=[{given.get('--context', '')}]")
+    if len(typed) != 1:
+        raise ValueError("Expected A=1,B=2 after --context. Put values with ] in double quotes.")
+    return dict(typed.vector("CONTEXT") or {}) | attributes(
         given,
         SSH_PUBLIC_KEY="--ssh",
         NETWORK="--net_context",

@@ -85,6 +85,8 @@ def disk_image(disk: _Element) -> str:
     """The image of a disk, or what a disk without one is."""
     if disk.tag == "CONTEXT":
         return "CONTEXT"
+    if text("TYPE")(disk).lower() == "swap":
+        return size("SIZE", "M")(disk)
     return (
         disk.findtext("IMAGE")
         or f"{text('FORMAT', missing='raw')(disk)} - {size('SIZE', 'M')(disk)}"

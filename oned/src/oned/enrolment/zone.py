@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from oned import identity, pki
+from oned import identity, pki, textfiles
 from oned.config import Config, Environment, for_member
 from oned.enrolment.messages import CertificateRequest, Certified
 from oned.errors import JoinError
@@ -59,8 +59,8 @@ class Zone:
     def settings(self) -> str:
         """oned.conf for another server: the same, but for its id, which it learns from the zone."""
         try:
-            return for_member(self.config.path.read_text(encoding="utf-8"))
-        except (OSError, UnicodeDecodeError) as error:
+            return for_member(textfiles.read_text(self.config.path))
+        except OSError as error:
             raise JoinError(f"{self.config.path} cannot be read: {error}") from error
 
     def credentials(self) -> dict[str, str]:
@@ -73,7 +73,7 @@ class Zone:
         small = [path for path in files if path.stat().st_size <= CREDENTIAL_BYTES]
         # oneadmin's may have another name here, by ONE_AUTH.
         named = {path.name: path for path in small} | {"one_auth": own}
-        return {name: read_file(path).decode() for name, path in named.items()}
+        return {name: _credential(name, path) for name, path in named.items()}
 
     def _hosts_of(self, name: str) -> tuple[str, ...] | None:
         """Where a member is reached."""
@@ -88,3 +88,12 @@ class Zone:
         """Where clients reach a server: its own addresses, and the zone's floating one."""
         floating = urlsplit(identity.zone_endpoint(self.database)).hostname
         return own if floating in (None, "localhost", *own) else (*own, str(floating))
+
+
+def _credential(name: str, path: Path) -> str:
+    """A login as text. Anything else is a key, and must arrive byte for byte."""
+    content = read_file(path)
+    try:
+        return textfiles.decode(content) if name.endswith("_auth") else content.decode()
+    except (textfiles.NotText, UnicodeDecodeError):
+        raise JoinError(f"{path} on the CA's server is not UTF-8") from None

@@ -49,20 +49,20 @@ def _mask(number: int, letters: dict[str, str]) -> Value:
     return value
 
 
+_COLUMNS = (
+    identity(),
+    Column("USER", "Whom the rule is for", 8, lambda rule: _words(rule)[0]),
+    Column(f"RES_{''.join(TYPES.values())}", "Types of resources", 23, _mask(1, TYPES)),
+    Column("RID", "Resource", 5, lambda rule: _words(rule)[1].partition("/")[2]),
+    Column("OPE_UMAC", "Rights", 8, _mask(2, RIGHTS)),
+    Column("ZONE", "Zone", 5, lambda rule: _words(rule)[3]),
+    Column("STRING", "The rule as text", 5, text("STRING"), left=True, adjusts=True, extra=True),
+)
+
 PROGRAM = Program(
     noun="acl",
     plural="access rules",
-    columns=(
-        identity(),
-        Column("USER", "Whom the rule is for", 8, lambda rule: _words(rule)[0]),
-        Column(f"RES_{''.join(TYPES.values())}", "Types of resources", 23, _mask(1, TYPES)),
-        Column("RID", "Resource", 5, lambda rule: _words(rule)[1].partition("/")[2]),
-        Column("OPE_UMAC", "Rights", 8, _mask(2, RIGHTS)),
-        Column("ZONE", "Zone", 5, lambda rule: _words(rule)[3]),
-        Column(
-            "STRING", "The rule as text", 5, text("STRING"), left=True, adjusts=True, extra=True
-        ),
-    ),
+    columns=tuple(column._replace(symbolic=True) for column in _COLUMNS),
     commands=(Command("delete", "Delete {plural}.", "deleted", method="delrule"),),
     pool="one.acl.info",
 )

@@ -110,7 +110,7 @@ PROGRAM = Program(
         ),
         ownership.permissions(),
         Section("IMAGE TEMPLATE", template="TEMPLATE"),
-        Section("VIRTUAL MACHINES", rows="VMS/ID", lists_vms=True),
+        Section("VIRTUAL MACHINES", rows="VMS/ID", lists_vms=True, keeps_header=False),
     ),
     commands=(
         create(

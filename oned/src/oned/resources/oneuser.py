@@ -67,7 +67,14 @@ PROGRAM = Program(
     columns=(
         identity(),
         name(10),
-        Column("ENABLED", "May log in", 4, word("ENABLED", {"1": "yes"}, other="no"), left=True),
+        Column(
+            "ENABLED",
+            "May log in",
+            4,
+            word("ENABLED", {"1": "yes"}, other="no"),
+            left=True,
+            alias="ENAB",
+        ),
         Column("GROUP", "Primary group", 8, text("GNAME"), left=True, numeric=text("GID")),
         Column("AUTH", "Authentication driver", 8, text("AUTH_DRIVER"), left=True),
         *quotas.columns(cpu=10),

@@ -1,0 +1,76 @@
+"""Standard input and output of the commands.
+
+Names and attributes come from other users, so commands print with ``echo``, not ``click.echo``.
+"""
+
+from __future__ import annotations
+
+import io
+import os
+import sys
+from pathlib import Path
+
+import click
+
+from oned import textfiles
+from oned.printable import printable
+
+_LINE_BYTES = 2**16
+
+
+def echo(text: str = "", *, err: bool = False, nl: bool = True) -> None:
+    """Print text with its control characters escaped."""
+    click.echo(printable(text), err=err, nl=nl)
+
+
+def prepare_streams() -> None:
+    """Tolerate closed streams, and characters that the locale's encoding lacks."""
+    for name, mode in (("stdin", "r"), ("stdout", "w"), ("stderr", "w")):
+        if getattr(sys, name) is None:
+            setattr(sys, name, Path(os.devnull).open(mode, encoding="utf-8"))  # noqa: SIM115
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(errors="backslashreplace")
+
+
+def drop_unwritable_output() -> None:
+    """Keep Python from failing again at exit, when it flushes to a full disk or a closed pipe."""
+    try:
+        sys.stdout.flush()
+    except OSError:
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+
+
+def read_stdin() -> str:
+    """Read and decode all of standard input."""
+    try:
+        return textfiles.read_stream(sys.stdin.buffer)
+    except OSError as error:
+        raise click.ClickException(f"Standard input cannot be read: {error.strerror}") from None
+
+
+def read_stdin_line() -> str:
+    """Read and decode one line of standard input, without waiting for the rest."""
+    try:
+        line = io.BytesIO(sys.stdin.buffer.readline(_LINE_BYTES + 1))
+        return textfiles.read_stream(line, _LINE_BYTES).rstrip("\n")
+    except OSError as error:
+        raise click.ClickException(f"Standard input cannot be read: {error.strerror}") from None
+
+
+def ask_password() -> str:
+    """Ask on the terminal. Without one, read a line of standard input and leave the rest."""
+    if has_terminal():
+        return str(click.prompt("Password", hide_input=True, err=True))
+    password = read_stdin_line()
+    if not password:
+        raise click.ClickException("A password is needed, and there is no terminal to ask on.")
+    return password
+
+
+def has_terminal() -> bool:
+    """Whether a person can be asked, even while standard input is redirected."""
+    try:
+        os.close(os.open(os.ctermid(), os.O_RDWR | os.O_NOCTTY))
+    except OSError:
+        return sys.stdin.isatty()
+    return True
