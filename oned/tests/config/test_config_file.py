@@ -104,7 +104,7 @@ def test_a_server_is_solo_unless_told_otherwise():
         (
             'DB = [\n  BACKEND = "postgresql" ]',
             (
-                '2: DB/BACKEND = "postgresql": must be one of sqlite, mysql (postgresql is not'
+                '2: DB/BACKEND = "postgresql": must be sqlite or mysql (anything else is not'
                 " supported yet)"
             ),
         ),
@@ -112,8 +112,8 @@ def test_a_server_is_solo_unless_told_otherwise():
         (
             "FEDERATION = [ MODE = SLAVE ]",
             (
-                '1: FEDERATION/MODE = "SLAVE": must be one of STANDALONE, MASTER '
-                "(SLAVE is not supported yet)"
+                '1: FEDERATION/MODE = "SLAVE": must be STANDALONE or MASTER '
+                "(anything else is not supported yet)"
             ),
         ),
         (
@@ -193,12 +193,12 @@ def test_unknown_attributes_are_kept_and_named():
     assert config.port == 1
     assert config.warnings == (
         f"{PATH}:1: PRT is not used by this server; it is kept; did you mean PORT?",
-        f"{PATH}:2: VM_MAD is not used by this server; it is kept",
         (
             f"{PATH}:4: RAFT/ELECTION_TIMEOUT is not used by this server; it is kept; "
             "did you mean ELECTION_TIMEOUT_MS?"
         ),
         f"{PATH}:6: PORT is given on lines 5, 6; the first counts",
+        f"{PATH}:2: VM_MAD is not used by this server; it is kept",
     )
     assert config.attributes.vector("VM_MAD") == Vector({"NAME": "kvm"})
 
@@ -210,7 +210,9 @@ def test_lists_of_restricted_and_encrypted_attributes_replace_the_default():
     assert config.restricted_attributes["VM"] == ("NIC/MAC", "PCI")
     assert config.restricted_attributes["GROUP"] == Config().restricted_attributes["GROUP"]
     assert config.encrypted_attributes["USER"] == ()
-    assert config.warnings == ()
+    assert config.slips == ()
+    (warning,) = config.warnings
+    assert "lacks EMULATOR" in warning
 
 
 def test_template_shows_effective_settings_and_what_is_not_known():
@@ -258,9 +260,10 @@ def test_missing_file_names_the_command_that_makes_one(tmp_path):
 @pytest.mark.parametrize(
     ("content", "expected"),
     [
-        (b"PORT = \xff", "not UTF-8 at byte 7"),
+        (b"PORT = \xff", "line 1 is not valid UTF-8"),
         (b"#" * (MAXIMUM_SIZE + 1), "larger than"),
     ],
+    ids=["Latin-1", "large"],
 )
 def test_file_that_is_no_text_is_refused(tmp_path, content, expected):
     path = tmp_path / "oned.conf"

@@ -1,7 +1,8 @@
 """oned.conf and the environment as frozen settings.
 
 ``settings`` says what can be configured, ``kinds`` which values are right, ``reader`` reads the
-file and ``environment`` the process's variables. Nothing here opens a database or a socket.
+file (``guards`` its lists) and ``environment`` the process's variables. Nothing here opens a
+database or a socket.
 """
 
 from oned.config.environment import Environment, load_environment

@@ -1,4 +1,4 @@
-"""Kinds of values in oned.conf: what each accepts, and how it says what it accepts.
+"""The kinds of values that only oned.conf has; the others are in ``oned.template.types``.
 
 A kind turns text into a value and back. ``parse`` raises ``ValueError`` whose text completes the
 sentence "must be …", so that the reader can put file, line and attribute before it.
@@ -13,6 +13,8 @@ from pathlib import Path
 from typing import Any, Literal, Protocol
 from urllib.parse import urlsplit
 
+from oned.template.types import BOOLEAN, Choice, Integer, ListOf, Pattern
+
 AUTO: Literal["AUTO"] = "AUTO"
 """SERVER_ID of a server that learns its id from the zone, by its name."""
 
@@ -20,7 +22,6 @@ SOLO = -1
 """SERVER_ID of a server that belongs to no HA zone."""
 
 _HOST_NAME = re.compile(r"(?=.{1,253}$)[A-Za-z0-9_]([A-Za-z0-9_.-]*[A-Za-z0-9])?")
-_INT32_MAX = 2**31 - 1
 
 
 class Kind(Protocol):
@@ -33,24 +34,6 @@ class Kind(Protocol):
     def format(self, value: Any) -> str:
         """The text that ``parse`` reads as ``value``."""
         ...
-
-
-@dataclass(frozen=True, slots=True)
-class Integer:
-    """A whole number, in decimal."""
-
-    minimum: int
-    maximum: int = _INT32_MAX
-
-    def parse(self, text: str) -> int:
-        if not re.fullmatch(r"[+-]?[0-9]{1,20}", text) or not (
-            self.minimum <= int(text) <= self.maximum
-        ):
-            raise ValueError(f"an integer from {self.minimum} to {self.maximum}")
-        return int(text)
-
-    def format(self, value: int) -> str:
-        return str(value)
 
 
 PORT = Integer(1, 65535)
@@ -76,60 +59,55 @@ class ServerNumber:
 
 
 @dataclass(frozen=True, slots=True)
-class Choice:
-    """One word of a few; ``later`` are words that OpenNebula knows and this server does not yet."""
-
-    words: tuple[str, ...]
-    later: tuple[str, ...] = ()
+class YesNoOrEmpty:
+    """A boolean that may be left open; the value is YES, NO or empty."""
 
     def parse(self, text: str) -> str:
-        for word in self.words:
-            if word.lower() == text.lower():
-                return word
-        allowed = self.words[0] if len(self.words) == 1 else f"one of {', '.join(self.words)}"
-        if text.lower() in [word.lower() for word in self.later]:
-            allowed += f" ({text} is not supported yet)"
-        raise ValueError(allowed)
+        try:
+            return text and BOOLEAN.format(BOOLEAN.parse(text))
+        except ValueError:
+            raise ValueError("YES, NO or empty") from None
 
     def format(self, value: str) -> str:
         return value
 
 
 @dataclass(frozen=True, slots=True)
-class YesNo:
-    """YES or NO, in any case."""
-
-    def parse(self, text: str) -> bool:
-        if text.upper() not in {"YES", "NO"}:
-            raise ValueError("YES or NO")
-        return text.upper() == "YES"
-
-    def format(self, value: bool) -> str:
-        return "YES" if value else "NO"
-
-
-@dataclass(frozen=True, slots=True)
-class Pattern:
-    """Text that matches a regular expression; ``meaning`` says it in words."""
-
-    expression: str
-    meaning: str
+class Rights:
+    """The rights of an access rule, joined by plus signs."""
 
     def parse(self, text: str) -> str:
-        if not re.fullmatch(self.expression, text):
-            raise ValueError(self.meaning)
-        return text
+        right = Choice("USE", "MANAGE", "ADMIN", "CREATE")
+        try:
+            return text if text in {"", "-"} else "+".join(map(right.parse, text.split("+")))
+        except ValueError:
+            raise ValueError("rights such as USE+MANAGE, or - for none") from None
 
     def format(self, value: str) -> str:
         return value
 
 
-YES_NO_OR_EMPTY = Pattern("(?i)yes|no|", "YES, NO or empty")
+@dataclass(frozen=True, slots=True)
+class PortRanges:
+    """Ports and inclusive ranges of ports. OpenNebula's default ends at 65536."""
+
+    def parse(self, text: str) -> tuple[range, ...]:
+        ranges = []
+        for word in ListOf(Pattern(r"\d{1,5}([:-]\d{1,5})?", "a port or FIRST:LAST")).parse(text):
+            bounds = [int(bound) for bound in re.split("[:-]", word)]
+            if not bounds[0] <= bounds[-1] <= PORT.most + 1:
+                raise ValueError("ports and ascending ranges of ports, such as 6800, 6810:6820")
+            ranges.append(range(bounds[0], bounds[-1] + 1))
+        return tuple(ranges)
+
+    def format(self, value: tuple[range, ...]) -> str:
+        return ", ".join(f"{it[0]}:{it[-1]}" if len(it) > 1 else str(it[0]) for it in value)
+
+
+YES_NO_OR_EMPTY = YesNoOrEmpty()
+RIGHTS = Rights()
 MAC_PREFIX = Pattern("(?i)[0-9a-f][02468ace]:[0-9a-f]{2}", "two bytes, the first even: 02:00")
-RIGHTS = Pattern(
-    r"-|(USE|MANAGE|ADMIN|CREATE)(\+(USE|MANAGE|ADMIN|CREATE))*|",
-    "rights such as USE+MANAGE, or - for none",
-)
+CPU_MODEL = Pattern(r"\w[\w.-]{0,63}", "a CPU model of libvirt, host-model or host-passthrough")
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,7 +115,7 @@ class Umask:
     """Permission bits that new objects do not get, in octal."""
 
     def parse(self, text: str) -> int:
-        if not re.fullmatch(r"[0-7]{1,3}", text):
+        if not re.fullmatch(r"0?[0-7]{1,3}", text):
             raise ValueError("three octal digits (owner, group, other), for example 177")
         return int(text, 8)
 
@@ -165,6 +143,8 @@ class Host:
     """An IP address or a host name."""
 
     def parse(self, text: str) -> str:
+        if text.startswith("[") and text.endswith("]") and ":" in text:
+            text = text[1:-1]
         if not is_host(text):
             raise ValueError("an IP address or a host name, without a port")
         return text
@@ -229,7 +209,7 @@ class HostPort:
         host, _, port = text.rpartition(":")
         bracketed = host.startswith("[") and host.endswith("]")
         try:
-            PORT.parse(port)
+            PORT.parse(port if port.removeprefix("+").isdecimal() else "")  # It goes into URLs.
             valid = is_host(host[1:-1] if bracketed else host) and (bracketed or ":" not in host)
         except ValueError:
             valid = False

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-import difflib
 import functools
 import re
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field, fields, replace
+from collections.abc import Mapping
+from dataclasses import Field, dataclass, field, fields, replace
 from pathlib import Path
 from typing import Any
 
+from oned import textfiles
+from oned.config import guards, kinds, names
+from oned.config.findings import Findings
 from oned.config.settings import (
     DEFAULT_ENCRYPTED,
     DEFAULT_RESTRICTED,
@@ -23,13 +25,19 @@ from oned.config.settings import (
 )
 from oned.errors import ConfigError, TemplateError
 from oned.template import Template, Vector
+from oned.template.types import bare
 
 DEFAULT_PATH = Path("/etc/one/oned.conf")
 
 MAXIMUM_SIZE = 4 * 2**20
 """Bytes; OpenNebula's own file has some 60 thousand."""
 
-_SERVER_ID = re.compile(r'^([^#\n]*?\bSERVER_ID\s*=\s*)("[^"\n]*"|[^\s,\]]+)', re.MULTILINE)
+_SERVER_ID = re.compile(
+    r'^((?:[^#\n"]|"[^"\n]*")*?\bSERVER_ID\s*=\s*)("[^"\n]*"|[^\s,\]]+)',
+    re.MULTILINE | re.IGNORECASE,
+)
+
+_FREE_TEXT, _NAME = kinds.Text(), kinds.Text(required=True)
 
 _PACKAGED = Path(__file__).with_name("oned.conf")
 _DRIVERS = Path(__file__).with_name("drivers.conf")
@@ -62,14 +70,9 @@ def load_config(path: Path, environ: Mapping[str, str] | None = None) -> Config:
         ConfigError: with file, line, attribute, the given value and what is allowed.
     """
     try:
-        size = path.stat().st_size
-        if size > MAXIMUM_SIZE:
-            raise ConfigError(f"{path}: larger than {MAXIMUM_SIZE} bytes: not an oned.conf")
-        text = path.read_text(encoding="utf-8")
+        text = textfiles.read_text(path, MAXIMUM_SIZE)
     except FileNotFoundError:
         raise ConfigError(f"{path}: no such file; make one with: oned config > {path}") from None
-    except UnicodeDecodeError as error:
-        raise ConfigError(f"{path}: not UTF-8 at byte {error.start}") from None
     except OSError as error:
         raise ConfigError(f"{path}: {error.strerror}") from error
     return parse_config(text, path=path, environ=environ)
@@ -86,14 +89,29 @@ def parse_config(
     if text.lstrip().startswith("<"):
         raise ConfigError(f"{path}:1: XML is not read here; write NAME = VALUE lines")
     try:
-        attributes = Template.parse(text)
+        attributes = Template.parse(text, literal=True)
     except TemplateError as error:
         raise ConfigError(f"{path}: {error}") from error
-    reader = _Reader(path, attributes)
+    findings = Findings(path)
+    try:
+        Template.parse(text)
+    except TemplateError as error:  # The literal reading has cut or dropped something.
+        findings.slip(0, str(error).removeprefix("Parse error: "))
+    reader = _Reader(text, attributes, findings)
     values = reader.read(Config)
-    values |= _lists(reader)
+    values["vm_operations"] = guards.read_operations(values["vm_operations"], attributes, findings)
+    restricted = guards.read_lists(attributes, RESTRICTED_SUFFIX, DEFAULT_RESTRICTED, findings)
+    encrypted = guards.read_lists(attributes, ENCRYPTED_SUFFIX, DEFAULT_ENCRYPTED, findings)
+    reader.report_unknown_names()
+    slips = findings.messages(findings.slips)
     config = Config(
-        **values, attributes=attributes, warnings=tuple(reader.all_warnings()), path=path
+        **values,
+        restricted_attributes=restricted,
+        encrypted_attributes=encrypted,
+        attributes=attributes,
+        slips=slips,
+        warnings=slips + findings.messages(findings.notes),
+        path=path,
     )
     _check(config, reader)
     location = (environ or {}).get("ONE_LOCATION")
@@ -107,10 +125,12 @@ def parse_config(
 class _Reader:
     """One pass over the attributes of a file."""
 
-    path: Path
+    source: str
     attributes: Template
-    warnings: list[tuple[int, str]] = field(default_factory=list)
-    known: set[str] = field(default_factory=set)
+    findings: Findings
+    known: set[str] = field(default_factory=lambda: set(guards.LIST_NAMES))
+    items: dict[str, str] = field(default_factory=dict)
+    """The names of items, each with the first section that has it."""
 
     def read(self, settings: type[Any]) -> dict[str, Any]:
         """Values for the fields of ``settings`` that the file gives."""
@@ -118,7 +138,7 @@ class _Reader:
         for item in fields(settings):
             match item.metadata.get(METADATA):
                 case Single() as single:
-                    self._read_single(single, item.name, values)
+                    self._read_single(single, item, values)
                 case Section() as section:
                     self._read_section(section, item.name, values)
                 case Group(group):
@@ -127,49 +147,77 @@ class _Reader:
                     pass
         return values
 
-    def _read_single(self, single: Single, name: str, values: dict[str, Any]) -> None:
+    def _read_single(self, single: Single, item: Field[Any], values: dict[str, Any]) -> None:
         self.known.add(single.name)
         if single.name not in self.attributes:
             return
         self._note_repetition(single.name)
         attribute = self.attributes.attributes(single.name)[0]
         if isinstance(attribute.value, Vector):
-            raise self.error(attribute.line, single.name, "[ … ]", "a plain value")
-        values[name] = self._value(single, single.name, attribute.value, attribute.line)
+            self._refuse(item, attribute.line, single.name, "[ … ]", "a plain value")
+            return
+        values[item.name] = self._value(item, single.name, attribute.value, attribute.line)
 
     def _read_section(self, section: Section, name: str, values: dict[str, Any]) -> None:
+        items = {item.metadata[METADATA].name: item for item in fields(section.settings)}
         self.known.add(section.name)
+        self.items = dict.fromkeys(items, section.name) | self.items
         if section.name not in self.attributes:
             return
         self._note_repetition(section.name)
         attribute = self.attributes.attributes(section.name)[0]
         given = attribute.value
         if not isinstance(given, Vector):
-            raise self.error(attribute.line, section.name, given, "[ NAME = VALUE, … ]")
-        singles = {item.name: item.metadata[METADATA] for item in fields(section.settings)}
+            raise self.findings.error(attribute.line, section.name, given, "[ NAME = VALUE, … ]")
         inner: dict[str, Any] = {}
-        for field_name, single in singles.items():
-            label = f"{section.name}/{single.name}"
-            if single.name in given:
-                line = given.line(single.name) or attribute.line
-                inner[field_name] = self._value(single, label, given[single.name], line)
-            elif single.name in section.required:
-                raise ConfigError(f"{self.path}:{attribute.line}: {label} must be given")
-        names = [single.name for single in singles.values()]
-        for unknown in given:
-            if unknown not in names:
-                self._note_unknown(given.line(unknown), unknown, names, section.name)
+        for key, item in items.items():
+            label = f"{section.name}/{key}"
+            if key in given:
+                line = given.line(key) or attribute.line
+                inner[item.name] = self._value(item, label, given[key], line)
+            elif key in section.required:
+                raise ConfigError(f"{self.findings.path}:{attribute.line}: {label} must be given")
+        for key in given:
+            if key not in items:
+                meant = names.closest(key, items) or f"one of {', '.join(items)}"
+                self._report_unknown(given.line(key), f"{section.name}/{key}", meant)
         values[name] = section.settings(**inner)
 
-    def _value(self, single: Single, label: str, text: str, line: int) -> Any:
+    def _value(self, item: Field[Any], label: str, text: str, line: int) -> Any:
         try:
-            return single.kind.parse(text)
+            value = item.metadata[METADATA].kind.parse(self._as_meant(item, label, text, line))
         except ValueError as error:
-            raise self.error(line, label, text, str(error)) from None
+            self._refuse(item, line, label, text, str(error))
+            return item.default
+        if label in names.WITHOUT_EFFECT and value != item.default:
+            self.findings.note(line, f"{label} has no effect on this server")
+        return value
 
-    def error(self, line: int, label: str, given: str, allowed: str) -> ConfigError:
-        """The complaint about one value."""
-        return ConfigError(f'{self.path}:{line}: {label} = "{given}": must be {allowed}')
+    def _refuse(self, item: Field[Any], line: int, label: str, text: str, allowed: str) -> None:
+        if not item.metadata[METADATA].lenient:
+            raise self.findings.error(line, label, text, allowed) from None
+        self.findings.slip(line, f'{label} = "{text}": must be {allowed}; the default applies')
+
+    def _as_meant(self, item: Field[Any], label: str, text: str, line: int) -> str:
+        """Strip stray quotes and spaces, except where a working setup may depend on them."""
+        kind, stripped = item.metadata[METADATA].kind, bare(text)
+        if stripped == text:
+            return text
+        if '"{}"'.format(text.replace('"', '\\"')) not in self.source:
+            is_secret = not item.repr
+            outcome = "count as part of the value" if is_secret else "are ignored"
+            self.findings.slip(
+                line,
+                f"{label} has single or typographic quotes, which {outcome};"
+                ' use straight double quotes (")',
+            )
+            return text if is_secret or (kind == _NAME and not stripped) else stripped
+        if kind == _FREE_TEXT:
+            return text
+        if kind == _NAME or text.startswith("/"):
+            self.findings.slip(line, f'{label} = "{text}" has stray spaces or quotes; remove them')
+            return text if text.startswith("/") else stripped or text
+        return stripped
 
     def line(self, section: str, name: str) -> int:
         """Line of an item of a section, or of the section."""
@@ -181,58 +229,39 @@ class _Reader:
         return name in (self.attributes.vector(section) or ())
 
     def _note_repetition(self, name: str) -> None:
-        lines = [attribute.line for attribute in self.attributes.attributes(name)]
-        if len(lines) > 1:
-            text = ", ".join(map(str, lines))
-            self.warnings.append((lines[1], f"{name} is given on lines {text}; the first counts"))
+        given = self.attributes.attributes(name)
+        if len(given) > 1:
+            lines = ", ".join(str(attribute.line) for attribute in given)
+            differ = any(attribute.value != given[0].value for attribute in given)
+            report = self.findings.slip if differ else self.findings.note
+            report(given[1].line, f"{name} is given on lines {lines}; the first counts")
 
-    def _note_unknown(
-        self, line: int, name: str, names: list[str], section: str | None = None
-    ) -> None:
-        label = f"{section}/{name}" if section else name
-        similar = difflib.get_close_matches(name, names, n=1, cutoff=0.8)
-        hint = f"; did you mean {similar[0]}?" if similar else ""
-        self.warnings.append((line, f"{label} is not used by this server; it is kept{hint}"))
+    def _report_unknown(self, line: int, label: str, meant: str | None) -> None:
+        text = f"{label} is not used by this server; it is kept"
+        if meant is None or label in names.UNUSED:
+            self.findings.note(line, text)
+        else:
+            self.findings.slip(line, f"{text}; did you mean {meant}?")
 
-    def all_warnings(self) -> Iterator[str]:
-        """What has no effect, in the order of the lines."""
+    def report_unknown_names(self) -> None:
+        """Report the attributes that ``read`` did not ask for."""
         for name in self.attributes.names():
             if name not in self.known:
-                self._note_unknown(self.attributes.line(name), name, sorted(self.known))
-        for line, text in sorted(self.warnings):
-            yield f"{self.path}:{line}: {text}"
+                self._report_unknown(self.attributes.line(name), name, self._meant_by(name))
 
-
-def _lists(reader: _Reader) -> dict[str, Any]:
-    """Restricted and encrypted attributes: a list in the file replaces the default of a resource.
-
-    An empty value makes the list empty.
-    """
-    values = {}
-    for key, suffix, defaults in (
-        ("restricted_attributes", RESTRICTED_SUFFIX, DEFAULT_RESTRICTED),
-        ("encrypted_attributes", ENCRYPTED_SUFFIX, DEFAULT_ENCRYPTED),
-    ):
-        lists: dict[str, tuple[str, ...]] = dict(defaults)
-        for name in reader.attributes.names():
-            if not name.endswith(suffix):
-                continue
-            reader.known.add(name)
-            items = []
-            for attribute in reader.attributes.attributes(name):
-                if isinstance(attribute.value, Vector):
-                    raise reader.error(attribute.line, name, "[ … ]", "an attribute's name")
-                items.append(attribute.value.upper())
-            lists[name.removesuffix(suffix)] = tuple(item for item in items if item)
-        values[key] = lists
-    return values
+    def _meant_by(self, name: str) -> str | None:
+        if name in self.items:
+            return f"{self.items[name]} = [ {name} = … ]"
+        if name.endswith((RESTRICTED_SUFFIX, ENCRYPTED_SUFFIX)):
+            return f"the list of one of {', '.join(guards.RESOURCES)}"
+        return names.closest(name, self.known)
 
 
 def _check(config: Config, reader: _Reader) -> None:
     """What no single value can be blamed for alone."""
     raft = config.raft
     if raft.broadcast_timeout_ms >= raft.election_timeout_ms:
-        raise reader.error(
+        raise reader.findings.error(
             reader.line("RAFT", "BROADCAST_TIMEOUT_MS"),
             "RAFT/BROADCAST_TIMEOUT_MS",
             str(raft.broadcast_timeout_ms),
@@ -240,7 +269,7 @@ def _check(config: Config, reader: _Reader) -> None:
         )
     federation = config.federation
     if federation.mode == "STANDALONE" and federation.zone_id != 0:
-        raise reader.error(
+        raise reader.findings.error(
             reader.line("FEDERATION", "ZONE_ID"),
             "FEDERATION/ZONE_ID",
             str(federation.zone_id),
@@ -254,9 +283,9 @@ def _check_ports(config: Config, reader: _Reader) -> None:
     for section, port in (("PEER", config.peer.port), ("ADMIN", config.admin.port)):
         if port in taken:
             line = reader.line(section, "PORT") or reader.attributes.line("PORT")
-            raise reader.error(line, f"{section}/PORT", str(port), f"unlike {taken[port]}")
+            raise reader.findings.error(line, f"{section}/PORT", str(port), f"unlike {taken[port]}")
         taken[port] = f"{section}/PORT"
     shared = config.shared_port
     if shared in taken:
         line = reader.attributes.line("SHARED_PORT")
-        raise reader.error(line, "SHARED_PORT", str(shared), f"unlike {taken[shared]}")
+        raise reader.findings.error(line, "SHARED_PORT", str(shared), f"unlike {taken[shared]}")

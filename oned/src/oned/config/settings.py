@@ -13,7 +13,7 @@ from typing import Any, Literal
 
 from oned.config import kinds, restricted
 from oned.constants import ADMIN_PORT, PEER_PORT, RPC_PORT
-from oned.template import Template, Vector
+from oned.template import Template, Vector, types
 
 METADATA = "oned.conf"
 
@@ -24,6 +24,8 @@ class Single:
 
     name: str
     kind: kinds.Kind
+    lenient: bool = False
+    """A wrong value is a slip, not an error, because earlier releases ignored the attribute."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,6 +48,10 @@ class Group:
 
 def _single(name: str, kind: kinds.Kind, default: Any, *, repr: bool = True) -> Any:  # noqa: A002
     return field(default=default, repr=repr, metadata={METADATA: Single(name, kind)})
+
+
+def _lenient(name: str, kind: kinds.Kind, default: Any) -> Any:
+    return field(default=default, metadata={METADATA: Single(name, kind, lenient=True)})
 
 
 def _section(name: str, settings: type[Any]) -> Any:
@@ -74,8 +80,8 @@ class LogSettings:
         debug_level: 0 error, 1 warning, 2 info, 3 to 5 debug.
     """
 
-    system: str = _single("SYSTEM", kinds.Choice(("std", "file", "syslog")), "std")
-    debug_level: int = _single("DEBUG_LEVEL", kinds.Integer(0, 5), 2)
+    system: str = _single("SYSTEM", types.Choice("std", "file", "syslog"), "std")
+    debug_level: int = _single("DEBUG_LEVEL", types.Integer(0, 5), 2)
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,7 +91,7 @@ class DatabaseSettings:
     Attributes:
         backend: kind of database; sqlite is the file ``one.db`` in the state directory, and mysql
             has the tables in MySQL or MariaDB as well: see ``oned.storage.mirror``.
-        timeout_ms: how long a statement waits for a lock of another process.
+        timeout_ms: has no effect.
         server: host of MySQL, or the path of its socket.
         port: TCP port; 0 is the usual one, or for ``localhost`` the socket.
         user: who may do everything with the schema.
@@ -95,15 +101,17 @@ class DatabaseSettings:
         compare_binary: accepted; names are compared by their bytes.
     """
 
-    backend: str = _single("BACKEND", kinds.Choice(("sqlite", "mysql"), ("postgresql",)), "sqlite")
+    backend: str = _single(
+        "BACKEND", types.Choice("sqlite", "mysql", later=("postgresql",)), "sqlite"
+    )
     timeout_ms: int = _single("TIMEOUT", kinds.MILLISECONDS, 2500)
     server: str = _single("SERVER", kinds.Text(required=True), "localhost")
-    port: int = _single("PORT", kinds.Integer(0, 65535), 0)
+    port: int = _single("PORT", types.Integer(0, 65535), 0)
     user: str = _single("USER", kinds.Text(required=True), "oneadmin")
     password: str = _single("PASSWD", kinds.Text(), "oneadmin", repr=False)
     schema: str = _single("DB_NAME", kinds.Text(required=True), "opennebula")
-    connections: int = _single("CONNECTIONS", kinds.Integer(1), 25)
-    compare_binary: bool = _single("COMPARE_BINARY", kinds.YesNo(), False)
+    connections: int = _single("CONNECTIONS", types.Integer(1), 25)
+    compare_binary: bool = _single("COMPARE_BINARY", types.BOOLEAN, False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,9 +126,9 @@ class FederationSettings:
     """
 
     mode: str = _single(
-        "MODE", kinds.Choice(("STANDALONE", "MASTER"), ("SLAVE", "CACHE")), "STANDALONE"
+        "MODE", types.Choice("STANDALONE", "MASTER", later=("SLAVE", "CACHE")), "STANDALONE"
     )
-    zone_id: int = _single("ZONE_ID", kinds.Integer(0), 0)
+    zone_id: int = _single("ZONE_ID", types.Integer(0), 0)
     server_id: int | Literal["AUTO"] = _single("SERVER_ID", kinds.ServerNumber(), kinds.SOLO)
     master_oned: str = _single("MASTER_ONED", kinds.Endpoint(required=False), "")
 
@@ -144,17 +152,16 @@ class RaftSettings:
         broadcast_timeout_ms: time between heartbeats.
         corruption_check_seconds: shortest time in which all tables are compared with those of
             the other servers; 0 means never.
-        xmlrpc_timeout_ms: bound on a call between servers; 0 means none is set here, and the
-            server's own bound holds.
+        xmlrpc_timeout_ms: has no effect.
     """
 
-    limit_purge: int = _single("LIMIT_PURGE", kinds.Integer(1), 100_000)
-    log_retention: int = _single("LOG_RETENTION", kinds.Integer(1), 250_000)
-    log_purge_timeout_seconds: int = _single("LOG_PURGE_TIMEOUT", kinds.Integer(1), 60)
+    limit_purge: int = _single("LIMIT_PURGE", types.Integer(1), 100_000)
+    log_retention: int = _single("LOG_RETENTION", types.Integer(1), 250_000)
+    log_purge_timeout_seconds: int = _single("LOG_PURGE_TIMEOUT", types.Integer(1), 60)
     election_timeout_ms: int = _single("ELECTION_TIMEOUT_MS", kinds.MILLISECONDS, 1000)
     broadcast_timeout_ms: int = _single("BROADCAST_TIMEOUT_MS", kinds.MILLISECONDS, 150)
-    corruption_check_seconds: int = _single("CORRUPTION_CHECK", kinds.Integer(0), 60)
-    xmlrpc_timeout_ms: int = _single("XMLRPC_TIMEOUT_MS", kinds.Integer(0), 1000)
+    corruption_check_seconds: int = _single("CORRUPTION_CHECK", types.Integer(0), 60)
+    xmlrpc_timeout_ms: int = _single("XMLRPC_TIMEOUT_MS", types.Integer(0), 1000)
 
 
 @dataclass(frozen=True, slots=True)
@@ -221,30 +228,29 @@ class XmlRpcSettings:
             server of the zone, which forwards calls on up to 256.
         max_conn_backlog: connections that the kernel queues on top.
         keepalive_timeout_seconds: an idle connection is closed after this.
-        keepalive_max_conn: calls on one connection before it is closed.
+        keepalive_max_conn: has no effect.
         timeout_seconds: bound on reading one request.
-        rpc_log: whether calls are logged with their whole request.
-        message_size: bytes of a request. OpenNebula allows 1 GiB; a request is held in memory,
-            parsed, by each server that sees it.
+        rpc_log: has no effect.
+        message_size: bytes of a request; it can only lower the fixed limit of 2 MiB.
         bulk_write_rate: KiB a second for changes of more than 128 KiB, shared by all users outside
             the group oneadmin. It applies only while another user writes; 0 is unlimited.
-        log_call_format: OpenNebula's format of the line for a call.
-        log_result_length: characters of a result in the log.
+        log_call_format: has no effect.
+        log_result_length: characters of each parameter of a call in the log.
     """
 
-    max_conn: int = _single("MAX_CONN", kinds.Integer(1), 1024)
-    max_conn_per_address: int = _single("MAX_CONN_PER_ADDRESS", kinds.Integer(1), 512)
-    max_conn_backlog: int = _single("MAX_CONN_BACKLOG", kinds.Integer(1), 128)
-    keepalive_timeout_seconds: int = _single("KEEPALIVE_TIMEOUT", kinds.Integer(1), 15)
-    keepalive_max_conn: int = _single("KEEPALIVE_MAX_CONN", kinds.Integer(1), 1_000_000)
-    timeout_seconds: int = _single("TIMEOUT", kinds.Integer(1), 15)
-    rpc_log: bool = _single("RPC_LOG", kinds.YesNo(), False)
-    message_size: int = _single("MESSAGE_SIZE", kinds.Integer(1024, 2**30), 64 * 2**20)
-    bulk_write_rate: int = _single("BULK_WRITE_RATE", kinds.Integer(0), 128)
+    max_conn: int = _single("MAX_CONN", types.Integer(1), 1024)
+    max_conn_per_address: int = _single("MAX_CONN_PER_ADDRESS", types.Integer(1), 512)
+    max_conn_backlog: int = _single("MAX_CONN_BACKLOG", types.Integer(1), 128)
+    keepalive_timeout_seconds: int = _single("KEEPALIVE_TIMEOUT", types.Integer(1), 15)
+    keepalive_max_conn: int = _single("KEEPALIVE_MAX_CONN", types.Integer(1), 1_000_000)
+    timeout_seconds: int = _single("TIMEOUT", types.Integer(1), 15)
+    rpc_log: bool = _single("RPC_LOG", types.BOOLEAN, False)
+    message_size: int = _single("MESSAGE_SIZE", types.Size(1024, 2**30, "B"), 64 * 2**20)
+    bulk_write_rate: int = _single("BULK_WRITE_RATE", types.Size(unit="KB"), 128)
     log_call_format: str = _single(
         "LOG_CALL_FORMAT", kinds.Text(), "Req:%i UID:%u IP:%A %m invoked %l20"
     )
-    log_result_length: int = _single("LOG_RESULT_LENGTH", kinds.Integer(0), 20)
+    log_result_length: int = _single("LOG_RESULT_LENGTH", types.Integer(0), 20)
 
 
 @dataclass(frozen=True, slots=True)
@@ -258,8 +264,8 @@ class DocumentQuotaSettings:
         size_mb: megabytes of all together; -1 is unlimited.
     """
 
-    documents: int = _single("DOCUMENTS", kinds.Integer(-1), 10_000)
-    size_mb: int = _single("SIZE", kinds.Integer(-1), 256)
+    documents: int = _single("DOCUMENTS", types.Integer(-1), 10_000)
+    size_mb: int = _single("SIZE", types.Size(-1), 256)
 
 
 @dataclass(frozen=True, slots=True)
@@ -273,10 +279,10 @@ class ImageSettings:
         capacity_check: whether an image that does not fit into its datastore is refused.
     """
 
-    type: str = _single("DEFAULT_IMAGE_TYPE", kinds.Choice(("OS", "CDROM", "DATABLOCK")), "OS")
+    type: str = _single("DEFAULT_IMAGE_TYPE", types.Choice("OS", "CDROM", "DATABLOCK"), "OS")
     persistent_new: str = _single("DEFAULT_IMAGE_PERSISTENT_NEW", kinds.YES_NO_OR_EMPTY, "")
     persistent_clone: str = _single("DEFAULT_IMAGE_PERSISTENT", kinds.YES_NO_OR_EMPTY, "")
-    capacity_check: bool = _single("DATASTORE_CAPACITY_CHECK", kinds.YesNo(), True)
+    capacity_check: bool = _single("DATASTORE_CAPACITY_CHECK", types.BOOLEAN, True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -300,9 +306,11 @@ class VncPortSettings:
 
     Attributes:
         start: a VM gets this port plus its ID, or the next one that is free on its host.
+        reserved: ports that no VM gets.
     """
 
-    start: int = _single("START", kinds.Integer(1024, 64000), 5900)
+    start: int = _single("START", types.Integer(1024, 64000), 5900)
+    reserved: tuple[range, ...] = _lenient("RESERVED", kinds.PortRanges(), ())
 
 
 @dataclass(frozen=True, slots=True)
@@ -347,37 +355,39 @@ class Config:
             ``NIC/*`` means every item of the vector.
         encrypted_attributes: by resource: what is stored encrypted.
         attributes: the file itself, with what this server does not know.
-        warnings: what is in the file and has no effect, one sentence each.
+        slips: mistakes that the server starts with, and that fail ``oned check``.
+        warnings: the slips, followed by notes on what has no effect; one sentence each.
         path: where the file was.
     """
 
     port: int = _single("PORT", kinds.PORT, RPC_PORT)
     listen_address: str = _single("LISTEN_ADDRESS", kinds.Host(), "0.0.0.0")  # noqa: S104
-    shared_port: int = _single("SHARED_PORT", kinds.Integer(0, 65535), 0)
-    session_expiration_time_seconds: int = _single("SESSION_EXPIRATION_TIME", kinds.Integer(0), 900)
+    shared_port: int = _single("SHARED_PORT", types.Integer(0, 65535), 0)
+    session_expiration_time_seconds: int = _single("SESSION_EXPIRATION_TIME", types.Integer(0), 900)
     default_auth: str = _single("DEFAULT_AUTH", kinds.Text(required=True), "default")
     mac_prefix: str = _single("MAC_PREFIX", kinds.MAC_PREFIX, "02:00")
     default_umask: int = _single("DEFAULT_UMASK", kinds.Umask(), 0o177)
-    enable_other_permissions: bool = _single("ENABLE_OTHER_PERMISSIONS", kinds.YesNo(), True)
+    enable_other_permissions: bool = _single("ENABLE_OTHER_PERMISSIONS", types.BOOLEAN, True)
     api_tls: ApiTlsSettings | None = _optional("API_TLS", ApiTlsSettings, "CERTIFICATE", "KEY")
-    api_list_order: str = _single("API_LIST_ORDER", kinds.Choice(("DESC", "ASC")), "DESC")
+    api_list_order: str = _single("API_LIST_ORDER", types.Choice("DESC", "ASC"), "DESC")
     document_quota: DocumentQuotaSettings = _section("DOCUMENT_QUOTA", DocumentQuotaSettings)
     datastore_location: Path = _single(
         "DATASTORE_LOCATION", kinds.Directory(), Path("/var/lib/one/datastores")
     )
     default_device_prefix: str = _single(
-        "DEFAULT_DEVICE_PREFIX", kinds.Choice(("sd", "vd", "hd")), "sd"
+        "DEFAULT_DEVICE_PREFIX", types.Choice("sd", "vd", "hd"), "sd"
     )
+    default_cpu_model: str = _lenient("DEFAULT_CPU_MODEL", kinds.CPU_MODEL, "Nehalem")
     images: ImageSettings = _group(ImageSettings)
     group_rights: GroupRightsSettings = _group(GroupRightsSettings)
     monitoring_interval_host_seconds: int = _single(
-        "MONITORING_INTERVAL_HOST", kinds.Integer(1), 30
+        "MONITORING_INTERVAL_HOST", types.Integer(1), 30
     )
     monitoring_interval_datastore_seconds: int = _single(
-        "MONITORING_INTERVAL_DATASTORE", kinds.Integer(1), 300
+        "MONITORING_INTERVAL_DATASTORE", types.Integer(1), 300
     )
-    shutdown_timeout_seconds: int = _single("SHUTDOWN_TIMEOUT", kinds.Integer(1), 180)
-    vm_submit_on_hold: bool = _single("VM_SUBMIT_ON_HOLD", kinds.YesNo(), False)
+    shutdown_timeout_seconds: int = _single("SHUTDOWN_TIMEOUT", types.Integer(1), 180)
+    vm_submit_on_hold: bool = _single("VM_SUBMIT_ON_HOLD", types.BOOLEAN, False)
     vm_operations: VmOperationSettings = _group(VmOperationSettings)
     vnc_ports: VncPortSettings = _section("VNC_PORTS", VncPortSettings)
     log: LogSettings = _section("LOG", LogSettings)
@@ -396,6 +406,7 @@ class Config:
         default_factory=lambda: dict(DEFAULT_ENCRYPTED)
     )
     attributes: Template = field(default_factory=Template, compare=False)
+    slips: tuple[str, ...] = field(default=(), compare=False)
     warnings: tuple[str, ...] = field(default=(), compare=False)
     path: Path = field(default=Path("oned.conf"), compare=False)
 

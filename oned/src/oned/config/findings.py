@@ -1,0 +1,40 @@
+"""Collects what is wrong with an oned.conf, by file and line.
+
+An error stops the server. A slip is a mistake that must not, because earlier releases started
+with it: the server logs it, and ``oned check`` fails. A note is only a warning.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from oned.errors import ConfigError
+
+
+@dataclass
+class Findings:
+    """The slips and notes of one file, each with its line; 0 if the text names the line."""
+
+    path: Path
+    slips: list[tuple[int, str]] = field(default_factory=list)
+    notes: list[tuple[int, str]] = field(default_factory=list)
+
+    def slip(self, line: int, text: str) -> None:
+        """Record a mistake."""
+        self.slips.append((line, text))
+
+    def note(self, line: int, text: str) -> None:
+        """Record something that may be intended."""
+        self.notes.append((line, text))
+
+    def error(self, line: int, label: str, given: str, allowed: str) -> ConfigError:
+        """Build the error for a refused value."""
+        return ConfigError(f'{self.path}:{line}: {label} = "{given}": must be {allowed}')
+
+    def messages(self, found: list[tuple[int, str]]) -> tuple[str, ...]:
+        """Format slips or notes, in the order of the file."""
+        return tuple(
+            f"{self.path}:{line}: {text}" if line else f"{self.path}: {text}"
+            for line, text in sorted(found)
+        )

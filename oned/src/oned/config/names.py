@@ -1,0 +1,43 @@
+"""Tells misspelt attribute names from those that this server merely does not use."""
+
+from __future__ import annotations
+
+import difflib
+from collections.abc import Collection
+
+from oned.template.schema import near_miss
+
+_OF_OPENNEBULA = """
+    ACTION_TIMEOUT AUTH_MAD AUTH_MAD_CONF COLD_MIGRATE_MODE CONTEXT_ALLOW_ETH_UPDATES
+    CONTEXT_RESTRICTED_DIRS CONTEXT_SAFE_DIRS DATASTORE_MAD DEFAULT_CDROM_DEVICE_PREFIX DEFAULT_COST
+    DEFAULT_VDC_DATASTORE_ACL DEFAULT_VDC_HOST_ACL DEFAULT_VDC_VNET_ACL DRS_INTERVAL DS_MAD_CONF
+    DS_MONITOR_VM_DISK GRPC_LISTEN_ADDRESS GRPC_PORT HM_MAD HOOK_LOG_CONF HOSTNAME HOST_HOOK
+    HOST_MONITORING_EXPIRATION_TIME HOST_PER_INTERVAL IM_MAD INHERIT_DATASTORE_ATTR
+    INHERIT_IMAGE_ATTR INHERIT_VNET_ATTR IPAM_MAD LIVE_RESCHEDS MAC_GLOBAL_SPACE MANAGER_TIMER
+    MARKET_MAD MARKET_MAD_CONF MAX_ACTIONS_PER_CLUSTER MAX_ACTIONS_PER_HOST MAX_BACKUPS
+    MAX_BACKUPS_HOST MONITORING_INTERVAL MONITORING_INTERVAL_DB_UPDATE MONITORING_INTERVAL_MARKET
+    MONITORING_INTERVAL_VM MONITORING_THREADS NETWORK_SIZE ONEGATE_ENDPOINT PCI_PASSTHROUGH_BUS
+    QUOTA_VM_ATTRIBUTE SCHED_MAD SCHED_MAX_WND_LENGTH SCHED_MAX_WND_TIME SCHED_RETRY_TIME
+    SCRIPTS_REMOTE_DIR SHOWBACK_ONLY_RUNNING TM_MAD TM_MAD_CONF VLAN_IDS VM_HOOK
+    VM_INDIVIDUAL_MONITORING VM_MAD VM_MONITORING_EXPIRATION_TIME VM_PER_INTERVAL VM_SNAPSHOT_FACTOR
+    VNET_HOOK VN_MAD_CONF VXLAN_IDS
+    DB/ENCODING DB/ERRORS_LIMIT FEDERATION/MASTER_ONED_GRPC LOG/USE_VMS_LOCATION
+"""
+UNUSED = frozenset(_OF_OPENNEBULA.split())
+"""Attributes of OpenNebula 5 to 7. A file that has them passes ``oned check``, with warnings."""
+
+WITHOUT_EFFECT = frozenset(
+    {
+        *("DEFAULT_AUTH", "KEEPALIVE_MAX_CONN", "LOG_CALL_FORMAT", "RPC_LOG"),
+        *("DB/COMPARE_BINARY", "DB/CONNECTIONS", "DB/TIMEOUT", "RAFT/XMLRPC_TIMEOUT_MS"),
+    }
+)
+"""Settings that are validated and reported by ``one.system.config``, but change nothing."""
+
+
+def closest(name: str, known: Collection[str]) -> str | None:
+    """The known name that ``name`` probably misspells, or spells out (MAX_CONNECTIONS)."""
+    ordered = sorted(known)
+    similar = difflib.get_close_matches(name, ordered, n=1, cutoff=0.8)
+    extended = [each for each in ordered if "_" in each and name.startswith(each)]
+    return near_miss(name, ordered) or next(iter(similar + extended), None)
