@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
+import shlex
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
-
-import click
 
 from oned.cli.local_server import stop
 from oned.cli.local_zone import GRACE_SECONDS, ZONE_ID, Entry, LocalZone, Status, leads, members
 from oned.cli.resource import CommandError
 from oned.cli.tables import Table
+from oned.cli.terminal import echo
 from oned.commands.program import Column
 
 DEFAULT_SERVERS = 3
@@ -33,10 +33,7 @@ def up(
         CommandError: what is asked for cannot be done.
         ServerFailed: a server did not come up.
     """
-    directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-    with _locked(directory):
-        zone = LocalZone(directory)
-        zone.load()
+    with opened(directory) as zone:
         count = servers or len(zone.servers) or DEFAULT_SERVERS
         if count < len(zone.servers):
             raise CommandError(
@@ -44,17 +41,45 @@ def up(
                 "with onezone server-del"
             )
         zone.prepare(count, base_port=base_port, election_timeout_ms=election_timeout_ms, tls=tls)
-        try:
-            if zone.founded:
-                for name in list(zone.entries):
-                    zone.start(name)
-            else:
-                _found(zone)
-            _join_all(zone)
-        finally:
-            if zone.founded:
-                zone.save()
+        start_all(zone)
         _report(zone)
+
+
+@contextlib.contextmanager
+def opened(directory: Path) -> Iterator[LocalZone]:
+    """Lock and load the zone in a directory, which is created if it is missing."""
+    directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+    with _locked(directory):
+        zone = LocalZone(directory)
+        zone.load()
+        yield zone
+
+
+def start_all(zone: LocalZone) -> None:
+    """Start the servers of a prepared zone, and wait until all of them vote; raises as ``up``."""
+    _check_ports(zone)
+    try:
+        if zone.founded:
+            for name in list(zone.entries):
+                zone.start(name)
+        else:
+            _found(zone)
+        _join_all(zone)
+    finally:
+        if zone.founded:
+            zone.save()
+
+
+def _check_ports(zone: LocalZone) -> None:
+    """Start nothing if a port was taken meanwhile: the zone knows its servers by their ports."""
+    for name, server in zone.servers.items():
+        entry = zone.entries.get(name)
+        if not (entry and server.is_running(entry.pid)) and (port := server.busy_port()):
+            raise CommandError(
+                f"{name} cannot start: another program uses its port {port}. Stop that program"
+                f" (see: ss -ltnp sport = :{port}), or start a new zone on free ports: give"
+                f" another --dir, or stop this zone and remove {zone.directory}"
+            )
 
 
 def _found(zone: LocalZone) -> None:
@@ -69,7 +94,7 @@ def _found(zone: LocalZone) -> None:
         raise
     zone.founded = True
     zone.save()
-    click.echo(f"{seed}: leads the zone in term {status['term']}")
+    echo(f"{seed}: leads the zone in term {status['term']}")
 
 
 def _join_all(zone: LocalZone) -> None:
@@ -79,17 +104,24 @@ def _join_all(zone: LocalZone) -> None:
         zone.start(name)
         zone.wait_until_voter(name)
         zone.save()
-        click.echo(f"{name}: voter, server id {zone.entries[name].id}")
+        echo(f"{name}: voter, server id {zone.entries[name].id}")
+
+
+def export_line(zone: LocalZone) -> str:
+    """The shell command that points OpenNebula's clients at a running zone."""
+    endpoint = zone.servers[zone.wait_for_leader()[0]].shared_endpoint
+    line = f"export ONE_XMLRPC={endpoint} ONE_AUTH={shlex.quote(str(zone.auth_file))}"
+    if endpoint.startswith("https:"):
+        line += f" ONE_CERT_DIR={shlex.quote(str(zone.trusted))}"
+    return line
 
 
 def _report(zone: LocalZone) -> None:
     leader, status = zone.wait_for_leader()
-    endpoint = zone.servers[leader].shared_endpoint
-    trust = f" ONE_CERT_DIR={zone.trusted}" if endpoint.startswith("https:") else ""
-    click.echo(
+    echo(
         f"The zone has {len(members(status))} servers; {leader} leads in term {status['term']}. "
         "To use it:\n"
-        f"    export ONE_XMLRPC={endpoint} ONE_AUTH={zone.auth_file}{trust}\n"
+        f"    {export_line(zone)}\n"
         f"    onezone show {ZONE_ID}"
     )
 
@@ -109,7 +141,7 @@ def down(directory: Path) -> None:
         ]
         killed = stop(running, grace_seconds=GRACE_SECONDS)
         for server, _ in running:
-            click.echo(f"{server.name}: {'killed' if server.name in killed else 'stopped'}")
+            echo(f"{server.name}: {'killed' if server.name in killed else 'stopped'}")
         zone.entries = {name: replace(entry, pid=-1) for name, entry in zone.entries.items()}
         zone.save()
 
@@ -127,7 +159,7 @@ def show(directory: Path) -> bool:
         status = (zone.servers[name].status() if running else None) or {}
         state = status.get("state", "starting" if running else "down")
         rows.append((entry, state, status))
-    click.echo(_TABLE.render(rows))
+    echo(_TABLE.render(rows))
     states = [state for _, state, _ in rows]
     return "leader" in states and not {"down", "starting"} & set(states)
 
@@ -165,6 +197,8 @@ def _locked(directory: Path) -> Iterator[None]:
     """Let one command at a time change a zone's directory."""
     try:
         file = (directory / ".lock").open("w")
+    except FileNotFoundError:
+        raise CommandError(f"There is no zone in {directory}: no such directory") from None
     except OSError as error:
         raise CommandError(f"{directory}: {error.strerror}") from None
     with file:

@@ -56,6 +56,9 @@ _ATTEMPTS = 200
 _ENDED = (b"Z", b"X")
 """States in /proc of a process that has ended, collected or not."""
 
+_KERNEL_THREAD = 0x00200000
+"""PF_KTHREAD. After a reboot, a kernel thread may have the process ID that a server had."""
+
 _INHERITED_NOT = ("ONED_", "ONE_")
 
 
@@ -146,17 +149,31 @@ class LocalServer:
             return False
         process = Path(f"/proc/{pid}")
         try:
-            state = (process / "stat").read_bytes().rpartition(b")")[2].split()[0]
+            stat = (process / "stat").read_bytes().rpartition(b")")[2].split()
             command = (process / "cmdline").read_bytes()
             # Killed, it has its ports and files until the last thread's sync has returned.
             threads = [*(process / "task").iterdir()]
         except OSError:
             return False
-        if state in _ENDED and len(threads) <= 1:
+        state, flags = stat[0], int(stat[6])
+        if flags & _KERNEL_THREAD or (state in _ENDED and len(threads) <= 1):
             return False
         # Between exec and its first instruction a process has no command line yet, nor has one that
         # is about to end.
-        return not command or os.fsencode(self.config.path) in command.split(b"\0")
+        if not command:
+            return True
+        # It may have been started through another path to the same directory.
+        words = os.fsdecode(command).split("\0")
+        paths = (word for word in words if word.startswith("/") and word.endswith("/oned.conf"))
+        return os.path.realpath(self.config.path) in map(os.path.realpath, paths)
+
+    def busy_port(self) -> int | None:
+        """One of its ports that it could not listen on now."""
+        config = self.config
+        if config.shared_port and not _is_free(config.shared_port, is_shared=True):
+            return config.shared_port
+        ports = (config.port, config.peer.port, config.admin.port)
+        return next((port for port in ports if not _is_free(port)), None)
 
     def signal(self, pid: int, number: signal.Signals) -> None:
         """Send a signal to the server, unless ``pid`` is no longer its own."""
@@ -307,9 +324,10 @@ def _free_ports(count: int, used: set[int]) -> list[int]:
     raise CommandError("No free ports were found; give --base-port")
 
 
-def _is_free(port: int) -> bool:
+def _is_free(port: int, *, is_shared: bool = False) -> bool:
     with socket.socket() as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, int(is_shared))
         try:
             probe.bind((ADDRESS, port))
         except (OSError, OverflowError):

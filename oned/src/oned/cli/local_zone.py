@@ -24,9 +24,9 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
 
-import click
+import msgspec
 
-from oned import pki
+from oned import pki, textfiles
 from oned.cli.client import ApiError, Client, load_authorities
 from oned.cli.local_server import (
     LocalServer,
@@ -38,6 +38,7 @@ from oned.cli.local_server import (
     ssh_directory,
 )
 from oned.cli.resource import CommandError
+from oned.cli.terminal import echo
 from oned.pki import ssh
 from oned.template import Template, Vector
 
@@ -103,7 +104,10 @@ class LocalZone:
         if endpoint.startswith("https:"):
             context = ssl.create_default_context()
             load_authorities(context, self.trusted)
-        session = self.auth_file.read_text(encoding="utf-8").strip()
+        try:
+            session = textfiles.read_text(self.auth_file).strip()
+        except OSError as error:
+            raise CommandError(f"{self.auth_file}: {error.strerror}") from None
         return Client(endpoint, session, WAIT_SECONDS, context)
 
     def load(self) -> bool:
@@ -114,12 +118,13 @@ class LocalZone:
         """
         path = self.directory / "zone.json"
         try:
-            content = json.loads(path.read_text(encoding="utf-8"))
+            content = json.loads(textfiles.read_text(path))
             self.zone_uuid = str(content["zone_uuid"])
-            self.entries = {item["name"]: Entry(**item) for item in content["servers"]}
+            entries = msgspec.convert(content["servers"], list[Entry])
+            self.entries = {entry.name: entry for entry in entries}
         except FileNotFoundError:
             return False
-        except (OSError, ValueError, KeyError, TypeError) as error:
+        except (OSError, ValueError, KeyError, TypeError, msgspec.ValidationError) as error:
             raise CommandError(f"{path} is not readable as a zone: {error}") from None
         self.servers = {name: load_server(self.directory / name) for name in self.entries}
         self.founded = True
@@ -211,7 +216,7 @@ class LocalZone:
         )
         known = entry.id if entry else -1
         self.entries[name] = Entry(name, known, server.endpoint, server.admin_endpoint, pid)
-        click.echo(f"{name}: started, process {pid}, {server.endpoint}")
+        echo(f"{name}: started, process {pid}, {server.endpoint}")
 
     def wait(self, name: str, awaited: str, condition: Callable[[Status], bool]) -> Status:
         """Poll a server's ``/status`` until ``condition`` holds.

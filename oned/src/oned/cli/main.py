@@ -9,7 +9,8 @@ from pathlib import Path
 import click
 
 from oned import pki
-from oned.cli.command import exit_code, version_text
+from oned.cli.command import exit_code, run, version_text
+from oned.cli.terminal import echo
 from oned.config import (
     DEFAULT_PATH,
     Config,
@@ -19,6 +20,7 @@ from oned.config import (
     load_environment,
 )
 from oned.constants import CA_PORT
+from oned.errors import ConfigError
 
 EXIT_FAILURE = 1
 
@@ -88,30 +90,38 @@ def init(config_path: Path) -> None:
     from oned import daemon  # noqa: PLC0415
 
     daemon.init(config, environment)
-    click.echo(f"Database created: {environment.var / 'one.db'}")
+    echo(f"Database created: {environment.var / 'one.db'}")
 
 
 @oned.command()
 @config_option
-def check(config_path: Path) -> None:
+@click.option("--config-only", is_flag=True, help="Check only oned.conf, as on another machine")
+def check(config_path: Path, *, config_only: bool) -> None:
     """Check oned.conf, credentials, certificates and database, as 'serve' does when it starts.
 
-    Warns of settings that have no effect.
+    Also fails on slips in oned.conf that 'serve' only logs, such as misspelt names and wrong
+    quotes. Warns of settings that have no effect.
     """
+    config = load_config(config_path.absolute(), os.environ)
+    for warning in config.warnings[len(config.slips) :]:
+        echo(warning, err=True)
+    if config.slips:
+        raise ConfigError("\n".join(config.slips))
+    if config_only:
+        echo(f"{config.path}: valid")
+        return
     # Imported late: it loads the database's package, which no other command here needs.
     from oned import identity  # noqa: PLC0415
 
-    config, environment = settings(config_path)
-    for warning in config.warnings:
-        click.echo(warning, err=True)
+    environment = identity.named(config, load_environment(config))
     identity.check(config, environment)
-    click.echo(f"{config.path}: valid (server name: {environment.server_name})")
+    echo(f"{config.path}: valid (server name: {environment.server_name})")
 
 
 @oned.command("config")
 def print_config() -> None:
     """Print an oned.conf with the defaults, each explained."""
-    click.echo(default_text(), nl=False)
+    echo(default_text(), nl=False)
 
 
 @oned.command()
@@ -133,9 +143,9 @@ def drain(config_path: Path, seconds: float) -> int:
     from oned.cli import draining  # noqa: PLC0415
 
     if draining.drain(*settings(config_path), seconds):
-        click.echo("This server can stop now")
+        echo("This server can stop now")
         return 0
-    click.echo("This server cannot stop without harm to its zone: see 'onezone show 0'", err=True)
+    echo("This server cannot stop without harm to its zone: see 'onezone show 0'", err=True)
     return EXIT_FAILURE
 
 
@@ -199,7 +209,7 @@ def certificates() -> None:
 def create_authority(directory: Path, zone_uuid: str | None) -> None:
     """Create the CA of a new zone."""
     authority = pki.create_authority(directory, zone_uuid)
-    click.echo(f"CA of zone {authority.zone_uuid} in {directory}")
+    echo(f"CA of zone {authority.zone_uuid} in {directory}")
 
 
 @certificates.command("server")
@@ -230,7 +240,7 @@ def issue_server(name: str, ca_directory: Path, hosts: tuple[str, ...], director
     """Issue or renew the certificate of server NAME."""
     authority = pki.load_authority(ca_directory)
     path = pki.issue_server(authority, name, hosts=hosts or (name,), directory=directory)
-    click.echo(f"Certificate of {name} in zone {authority.zone_uuid}: {path}")
+    echo(f"Certificate of {name} in zone {authority.zone_uuid}: {path}")
 
 
 @certificates.command("serve")
@@ -302,7 +312,7 @@ def issue_api(ca_directory: Path, hosts: tuple[str, ...], directory: Path) -> No
     """
     authority = pki.load_authority(ca_directory)
     path = pki.issue_api(authority, hosts=hosts, directory=directory)
-    click.echo(f"Certificate for {', '.join(hosts)}: {path}")
+    echo(f"Certificate for {', '.join(hosts)}: {path}")
 
 
 _STAGES = {
@@ -330,16 +340,36 @@ def rotate_authority(ca_directory: Path) -> None:
     with a stolen ca.key.
     """
     stage = pki.rotate(ca_directory)
-    click.echo(f"{_STAGES[stage]} Now, for every server of the zone:")
-    click.echo(f"  oned pki server NAME --ca {ca_directory} --out DIRECTORY")
-    click.echo("and copy the files to its PEER/DIRECTORY. The same with 'oned pki api', if used,")
-    click.echo("and ca.crt for its clients. Where 'oned pki serve' runs, 'oned pki renew' on each")
-    click.echo("server does all of this.")
+    echo(f"{_STAGES[stage]} Now, for every server of the zone:")
+    echo(f"  oned pki server NAME --ca {ca_directory} --out DIRECTORY")
+    echo("and copy the files to its PEER/DIRECTORY. The same with 'oned pki api', if used,")
+    echo("and ca.crt for its clients. Where 'oned pki serve' runs, 'oned pki renew' on each")
+    echo("server does all of this.")
     if stage is not pki.Stage.ALONE:
-        click.echo(
+        echo(
             "Once /status of every server shows the new files under 'certificates', run this"
             " command again."
         )
+
+
+@oned.command()
+@click.option(
+    "--dir",
+    "directory",
+    type=click.Path(path_type=Path, file_okay=False),
+    default="zone",
+    show_default=True,
+    help="Directory of the zone",
+)
+def demo(directory: Path) -> None:
+    """Start a cloud on this machine: three servers, simulated hosts and running VMs.
+
+    It needs no root, and listens on free loopback ports. Run it again to restart stopped servers;
+    "oned zone down" stops them.
+    """
+    from oned.cli import local_demo  # noqa: PLC0415
+
+    local_demo.run(directory)
 
 
 @oned.group("zone")
@@ -418,4 +448,6 @@ def zone_status(directory: Path) -> int:
 
 def main() -> None:
     """Run ``oned``."""
-    sys.exit(exit_code(oned, "oned", failure=EXIT_FAILURE))
+    if sys.argv[1:2] == ["serve"]:  # A server's log needs the traceback of a bug.
+        sys.exit(exit_code(oned, "oned", failure=EXIT_FAILURE))
+    run(oned, "oned", failure=EXIT_FAILURE)
