@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import ipaddress
 import socket
+from contextlib import suppress
 from dataclasses import replace
 from urllib.parse import urlsplit
 
 from oned.config import Config, Environment
 from oned.config.environment import peer_address
 
-_NOWHERE = ("192.0.2.1", 9)
+_NOWHERE = {socket.AF_INET: ("192.0.2.1", 9), socket.AF_INET6: ("2001:db8::1", 9)}
 """Nothing is sent there: the kernel tells which address it would send from."""
 
 
@@ -23,7 +25,7 @@ def located(environment: Environment, config: Config, registered: str = "") -> E
         return environment
     endpoint = registered
     if not _is_own(urlsplit(registered).hostname or ""):
-        host = _own_host(environment.server_name)
+        host = _own_host(environment.server_name, config.listen_address)
         endpoint = f"{config.api_scheme}://{host}:{config.port}/RPC2"
     peer = environment.server_peer
     if peer == peer_address(environment.server_endpoint, config):
@@ -31,14 +33,17 @@ def located(environment: Environment, config: Config, registered: str = "") -> E
     return replace(environment, server_endpoint=endpoint, server_peer=peer, is_located=True)
 
 
-def _own_host(name: str) -> str:
-    """The address that others reach this machine at, or its name where there is no route."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        try:
-            probe.connect(_NOWHERE)
-        except OSError:
-            return name
-        return str(probe.getsockname()[0])
+def _own_host(name: str, listen_address: str) -> str:
+    """This machine's address as the host of a URL, or its name where there is no route."""
+    is_ipv6 = ":" in listen_address
+    if is_ipv6 and not ipaddress.IPv6Address(listen_address).is_unspecified:
+        return f"[{listen_address}]"
+    for family in _NOWHERE if is_ipv6 else (socket.AF_INET,):
+        with suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as probe:
+            probe.connect(_NOWHERE[family])
+            address = str(probe.getsockname()[0])
+            return f"[{address}]" if family == socket.AF_INET6 else address
+    return name
 
 
 def _is_own(host: str) -> bool:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import errno
+import ipaddress
 import resource
 import socket
 import ssl
@@ -55,6 +56,10 @@ def raise_descriptor_limit() -> int:
     return DESCRIPTORS_WANTED if soft == resource.RLIM_INFINITY else soft
 
 
+def _is_dual_stack(host: str) -> bool:
+    return ":" in host and ipaddress.IPv6Address(host).is_unspecified
+
+
 class _Connection:
     """One connection, from being accepted to its end."""
 
@@ -71,7 +76,7 @@ class Listener:
 
     Args:
         server: of a runner that was set up; its connections end with the runner.
-        host: address to listen on.
+        host: address to listen on; ``::`` is every address, IPv6 and IPv4.
         port: 0 for any.
         shared_port: another one, which other processes may listen on, too; 0 for none.
         backlog: connections that the kernel queues.
@@ -131,12 +136,34 @@ class Listener:
             loop.add_reader(listening, self._accept, listening)
 
     async def _listen(self, port: int, *, is_shared: bool = False) -> None:
+        if _is_dual_stack(self._host):
+            self._bind_dual_stack(port, is_shared=is_shared)
+            return
         found = await asyncio.get_running_loop().getaddrinfo(
             self._host or None, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
         )
-        for family, kind, protocol, _, address in dict.fromkeys(found):
-            listening = socket.socket(family, kind, protocol)
-            self._sockets.append(listening)
+        for family, _, _, _, address in dict.fromkeys(found):
+            self._bind(family, address, is_shared=is_shared)
+
+    def _bind_dual_stack(self, port: int, *, is_shared: bool) -> None:
+        """Bind a socket per family, so that logs and limits never see IPv4-mapped addresses."""
+        try:
+            port = self._bind(socket.AF_INET6, ("", port), is_shared=is_shared)
+        except OSError as error:
+            if error.errno not in (errno.EAFNOSUPPORT, errno.EADDRNOTAVAIL):
+                raise
+            _log.warning("listening on IPv4 only", port=port, error=error.strerror)
+            self._bind(socket.AF_INET, ("", port), is_shared=is_shared)
+            return
+        try:
+            self._bind(socket.AF_INET, ("", port), is_shared=is_shared)
+        except OSError as error:  # A proxy may serve IPv4 on the same port.
+            _log.warning("listening on IPv6 only", port=port, error=error.strerror)
+
+    def _bind(self, family: int, address: tuple[Any, ...], *, is_shared: bool) -> int:
+        """Add a listening socket, and return its port."""
+        listening = socket.socket(family, socket.SOCK_STREAM, socket.IPPROTO_TCP)
+        try:
             listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, int(is_shared))
             if family == socket.AF_INET6:
@@ -144,6 +171,11 @@ class Listener:
             listening.setblocking(False)
             listening.bind(address)
             listening.listen(self._backlog)
+        except OSError:
+            listening.close()
+            raise
+        self._sockets.append(listening)
+        return int(listening.getsockname()[1])
 
     def stop(self) -> None:
         """Accept no more; connections stay."""
