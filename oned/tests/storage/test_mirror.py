@@ -60,11 +60,11 @@ def test_task(found, state, more, expected):
         (OTHERS, MINE, {}, "holds the tables of server-1, and this is server-0"),
         (OTHERS, EMPTY, {"fresh": True}, "holds the tables of server-1, and this is server-0"),
         (DUMP, MINE, {}, "a dump was restored"),
-        # Nobody but the administrator knows whether this server was to go back.
+        # Not in the log: nobody but the administrator knows whether this server was to go back.
         (
             replace(OWN, index=Index(7), was_restored=True),
             MINE,
-            {"others": False},
+            {"others": False, "is_in_log": False},
             "a dump was restored",
         ),
     ],

@@ -233,6 +233,43 @@ def test_schema_of_another_server_is_refused_with_both_names(schema):
     schema.open().close()
 
 
+def test_lone_server_catches_up_after_optimize_table(schema):
+    store = found(schema.open())
+    add(store, "a")
+    created = (
+        "SELECT CREATE_TIME FROM information_schema.TABLES"
+        " WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = 'replica'"
+    )
+    before = schema.run(created)
+    schema.run("DO SLEEP(1.1); OPTIMIZE TABLE replica")  # CREATE_TIME counts whole seconds.
+    assert schema.run(created) != before
+    session = schema.run(
+        "SELECT ID FROM information_schema.PROCESSLIST"
+        " WHERE DB = DATABASE() AND ID <> CONNECTION_ID()"
+    )
+    schema.run(f"KILL {session}")
+    with pytest.raises(DatabaseFailed):
+        add(store, "b")
+    store.abandon()
+    store.reopen()
+    add(store, "c")
+    assert_equal(store, schema)
+    store.close()
+
+
+@pytest.mark.parametrize("password", ["grün", "pa€"])
+def test_password_beyond_ascii_logs_in(server, schema, password):
+    user = f"{schema.name}@localhost"
+    server.run(
+        f"SET NAMES utf8mb4; CREATE USER {user} IDENTIFIED BY '{password}';"
+        f" GRANT ALL ON {schema.name}.* TO {user}"
+    )
+    database = MySQL(settings(server, schema.name, user=schema.name, password=password))
+    store = found(Store(server.directory / schema.name / "one.db", Mirror(database, "server-0")))
+    assert_equal(store, schema)
+    store.close()
+
+
 def test_dump_becomes_the_content_of_a_server_that_has_none(server, schema):
     store = found(schema.open())
     add(store, "a", "b")

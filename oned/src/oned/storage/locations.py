@@ -40,6 +40,7 @@ _RETRIES = 4
 _REQUEST_SECONDS = 60
 _RETRY_SECONDS = 120
 _DEFAULT_REGION = "us-east-1"
+_REFUSED = "the store denies access: check the keys, their permissions and the region"
 
 
 @dataclass(frozen=True, slots=True)
@@ -237,7 +238,7 @@ class Bucket:
         ]
         if missing:
             raise StorageError(f"s3://{self.bucket} needs {' and '.join(missing)} set")
-        endpoint = given.get("AWS_ENDPOINT_URL", "")
+        endpoint = given.get("AWS_ENDPOINT_URL_S3") or given.get("AWS_ENDPOINT_URL", "")
         client: Any = {
             "allow_http": endpoint.startswith("http://"),
             "timeout": timedelta(seconds=_REQUEST_SECONDS),
@@ -250,8 +251,10 @@ class Bucket:
         settings: dict[str, Any] = {
             "access_key_id": given["AWS_ACCESS_KEY_ID"],
             "secret_access_key": given["AWS_SECRET_ACCESS_KEY"],
-            "region": given.get("AWS_REGION") or _DEFAULT_REGION,
+            "region": given.get("AWS_REGION") or given.get("AWS_DEFAULT_REGION") or _DEFAULT_REGION,
             "virtual_hosted_style_request": False,
+            # Not every store has the bulk request (POST /?delete).
+            "disable_bulk_delete": True,
         }
         if given.get("AWS_SESSION_TOKEN"):
             settings["session_token"] = given["AWS_SESSION_TOKEN"]
@@ -285,9 +288,12 @@ class _Told:
             return
         if isinstance(error, FileNotFoundError) and self._what.startswith("cannot look at"):
             return
+        from obstore.exceptions import PermissionDeniedError, UnauthenticatedError  # noqa: PLC0415
+
         reasons = {
             FileNotFoundError: "there is no such backup, bucket or user",
-            PermissionError: "the store refuses: see keys and rights",
+            PermissionDeniedError: _REFUSED,
+            UnauthenticatedError: _REFUSED,
         }
         text = next((text for each, text in reasons.items() if isinstance(error, each)), None)
         raise StorageError(f"{self._what}: {text or _reason(error)}") from None

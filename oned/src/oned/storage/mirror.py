@@ -114,6 +114,12 @@ class Mirror:
             )
             self._index = self._held = found.index if found else Index(0)
             if task is Task.CATCH_UP:
+                if found and found.was_restored:
+                    _log.warning(
+                        "the tables in MySQL were rebuilt or restored, and catch up with one.db",
+                        schema=self._schema.name,
+                        advice="to go back to a dump: stop oned, load it, and move one.db* away",
+                    )
                 self._catch_up(state)
             elif task is Task.FILL:
                 self._fill()

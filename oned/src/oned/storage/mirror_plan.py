@@ -56,7 +56,10 @@ def decide(
     if not state.initialised:
         return Task.TAKE if fresh and (found.was_restored or solo) else Task.NOTHING
     same = found.disk == state.disk
-    if found.was_restored and not (same and (others or found.index == state.applied)):
+    # A rebuilt table (OPTIMIZE, ALTER, an upgrade of MySQL) looks like a restored one. If the
+    # schema holds a point of this server's own history, catching up loses nothing either way.
+    is_own_history = same and (others or is_in_log or found.index == state.applied)
+    if found.was_restored and not is_own_history:
         raise StorageError(
             f"a dump was restored into the schema {name} (entry {found.index} of {found.server}),"
             f" and this server has content of its own (entry {state.applied}). To go on with the"

@@ -129,7 +129,7 @@ class MySQL:
         connection = pymysql.connect(
             **place,
             user=settings.user,
-            password=settings.password,
+            password=settings.password.encode(),  # PyMySQL would encode a str as Latin-1.
             database=settings.schema,
             charset="utf8mb4",
             use_unicode=not as_bytes,
