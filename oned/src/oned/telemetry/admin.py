@@ -46,6 +46,8 @@ def readiness(status: Mapping[str, Any]) -> str | None:
     state = status["state"]
     if state == "fenced":
         return "the server is fenced: it takes no part in its zone"
+    if status.get("removed"):
+        return "the server was removed from its zone"
     if status["database"] != "ok":
         return f"the database cannot be written: {DATABASE[status['database']]}"
     if not status["initialised"]:

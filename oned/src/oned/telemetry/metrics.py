@@ -4,7 +4,7 @@ Packages that measure more have a class for it over the same registry: see ``one
 
 The names that OpenNebula's exporter uses are kept beside ours, so that dashboards and alerts
 written for it go on working.
-The shape of a status is the one of ``/status``, in ARCHITECTURE.md.
+The shape of a status is the one of ``/status``, in docs/reference/admin-api.md.
 """
 
 from __future__ import annotations
