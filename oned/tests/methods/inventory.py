@@ -7,6 +7,7 @@ from oned.methods.given import Given
 from oned.resources.vms import work
 from oned.resources.vms.model import Record, Vm
 from oned.state.encryption import AttributeCipher
+from oned.template import Template
 
 LAN = """
 NAME=lan VN_MAD=bridge BRIDGE=br0 GATEWAY=10.0.0.1 DNS=10.0.0.2 NETWORK_MASK=255.255.255.0
@@ -38,8 +39,12 @@ class Inventory(Known):
         storage_zone.finish(self, oid, format=image_format, size_mb=256)
 
     def vm(self, text="", caller=ALICE) -> Vm:
-        """Of a repeated attribute the first counts: ``text`` may have another capacity."""
-        given = Given.parse(f"{text}\n{CAPACITY}")
+        """Create a VM on hold; ``text`` may have another capacity."""
+        template = Template.parse(text)
+        for name, value, _ in Template.parse(CAPACITY):
+            if name not in template:
+                template.add(name, value)
+        given = Given(template)
         return Vm.load(self, self(caller, "one.vm.allocate", given, True))
 
     def work(self, vm, build=work.boot, vm_mad="qemu"):

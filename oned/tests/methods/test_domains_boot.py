@@ -25,6 +25,14 @@ TEMPLATES = {
         NIC=[NETWORK_ID=0, MODEL=e1000] NIC_DEFAULT=[VIRTIO_QUEUES=auto]
         GRAPHICS=[TYPE=VNC, LISTEN=0.0.0.0, PORT=5901, RANDOM_PASSWD=YES, KEYMAP=de]
         VIDEO=[TYPE=vga, VRAM=4096] INPUT=[TYPE=tablet, BUS=usb]""",
+    "spellings": """
+        OS=[ARCH=X86_64, MACHINE=Q35, BOOT=""] VCPU=2 TOPOLOGY=[PIN_POLICY=NONE, CORES=""]
+        DISK=[TYPE=fs, SIZE=1M, READONLY=true] DISK=[IMAGE=linux, DEV_PREFIX=VD, CACHE=""]
+        GRAPHICS=[TYPE=vnc, LISTEN=localhost, PASSWD=longer-than-eight, KEYMAP=EN-GB]
+        VIDEO=[VRAM=5M] INPUT=[BUS=ps2] INPUT=[TYPE=keyboard] NIC=[NETWORK_ID=0, MODEL=pcnet]""",
+    "32 bits": """
+        OS=[ARCH=i686] FEATURES=[ACPI=false] VIDEO=[TYPE=none, VRAM=1M]
+        DISK=[IMAGE=cd] DISK=[IMAGE=linux, DEV_PREFIX=hd] NIC=[NETWORK_ID=0, MODEL=ne2k_pci]""",
 }
 
 

@@ -58,7 +58,7 @@ def test_targets_go_to_the_system_then_cdroms_then_data(inventory, text, targets
     ("text", "value"),
     [
         ("$NAME.$vmid.$UNAME", "one-0.0.alice"),
-        ("$OWN $MEMORY $NOTHING $(date)", "$NAME 128  $(date)"),
+        ("$OWN $MEMORY $NOTHING $(date)", "$NAME 128 $NOTHING $(date)"),
         (r"$NIC[IP] $NIC[IP, NIC_ID=\"1\"]", "10.0.0.10 10.0.0.11"),
         (r"$NETWORK[DNS, NETWORK=\"lan\"]$NETWORK[DNS, NETWORK_ID=7]", "10.0.0.3"),
         ("$USER[TOKEN_PASSWORD]$USER[SSH_PRIVATE_KEY]$CONTEXT[PASSWORD]", ""),
@@ -73,11 +73,11 @@ def test_variables(inventory, text, value):
 @pytest.mark.parametrize(
     ("text", "reason"),
     [
-        *((f"CPU={cpu}", "CPU attribute must be") for cpu in ("0", "-1", "nan", "1e-9")),
+        *((f"CPU={cpu}", "CPU attribute must be") for cpu in ("0", "-1", "nan", "1e9")),
         ("MEMORY=0", "MEMORY attribute must be a positive integer value"),
         ("DISK=linux", "must be a vector"),
         ("DISK=[SOURCE=/etc/shadow, TYPE=FILE]", "DISK 0: Unknown disk type FILE"),
-        ("DISK=[TYPE=fs, SIZE=-1]", "SIZE attribute must be"),
+        ("DISK=[TYPE=fs, SIZE=-1]", "SIZE must be"),
         ("DISK=[TYPE=fs, SIZE=1, FORMAT=vmdk]", "FORMAT must be one of"),
         ("DISK=[IMAGE=data] DISK=[IMAGE=data]", "DISK 1: .* already in use"),
         ("DISK=[IMAGE=linux, TARGET=hda] CONTEXT=[TARGET=hda]", "the same target hda"),
@@ -126,11 +126,13 @@ def test_what_the_server_derives_cannot_be_forged(inventory):
     vm = inventory.vm(f"{forged} VMID=evil AUTOMATIC_DS_REQUIREMENTS=evil CPU=0.0001")
     assert "evil" not in vm.body()
     assert vm.spec.vectors("DISK") == inventory.vm(plain.format("", "", "")).spec.vectors("DISK")
-    assert vm.spec.get("CPU") == "0.01"
+    assert vm.spec.get("CPU") == "0.0001"
 
 
 def test_the_attributes_of_an_image_are_checked_too(inventory):
-    inventory(ALICE, "one.image.update", 0, Given.parse("TARGET=../a"), 1)
+    image = Image.load(inventory, 0)
+    image.template.set("TARGET", "../a")
+    inventory.write([image.update()])
     with pytest.raises(Failure, match="TARGET must be"):
         inventory.vm("DISK=[IMAGE_ID=0]")
 

@@ -14,7 +14,7 @@ from oned.state import attributes, encryption, rows
 from oned.state.encryption import AttributeCipher
 from oned.state.entry import Statement
 from oned.state.objects import MODELS, Kind, PoolObject
-from oned.template import Template
+from oned.template import Attribute, Template, Vector
 
 T = TypeVar("T", bound=PoolObject)
 
@@ -22,22 +22,35 @@ _MARK = "ONE_KEY_MARK"
 _MARKED = "one_key"
 
 
-def _paths(call: Call, kind: Kind) -> tuple[str, ...]:
-    """What of a resource is encrypted."""
+def encrypted_paths(call: Call, kind: Kind) -> tuple[str, ...]:
+    """The attributes of a resource that are stored encrypted: ``NAME`` or ``VECTOR/ITEM``."""
     return call.config.encrypted_attributes.get(kind.setting_prefix, ())
 
 
 def check_own(call: Call, kind: Kind, new: Template, *, old: Template) -> None:
-    """Refuse encrypted values that an ordinary user brings along, unless ``old`` has them.
+    """Refuse an ordinary user's encrypted values, unless ``old`` has them at the same path.
 
     A guest gets its context in clear text: it would decrypt any secret that its owner can see.
     """
-    paths = _paths(call, kind)
-    added = set(encryption.values(new, paths)) - set(encryption.values(old, paths))
-    if added and not call.caller.is_admin:
-        cipher = call.reader.cipher
+    if call.caller.is_admin:
+        return
+    for path in encrypted_paths(call, kind):
+        added = set(encryption.values(new, [path])) - set(encryption.values(old, [path]))
+        cipher = call.reader.cipher if added else None
         if cipher and any(cipher.open(value) is not None for value in added):
-            raise internal(f"Give {', '.join(paths)} in clear text, not encrypted")
+            raise internal(f"Give {path} in clear text, not encrypted")
+
+
+def redacted(call: Call, kind: Kind, template: Template) -> Template:
+    """A copy of the template without the attributes and items that are stored encrypted."""
+    paths, kept = encrypted_paths(call, kind), []
+    for name, value, _ in template:
+        if isinstance(value, Vector):
+            items = {key: item for key, item in value.items() if f"{name}/{key}" not in paths}
+            kept.append(Attribute(name, Vector.stored(items)))
+        elif name not in paths:
+            kept.append(Attribute(name, value))
+    return Template.stored(kept)
 
 
 def seal(call: Call, kind: Kind, new: Template, *, old: Template) -> tuple[Statement, ...]:
@@ -46,7 +59,7 @@ def seal(call: Call, kind: Kind, new: Template, *, old: Template) -> tuple[State
     Raises:
         Failure: there is something new to encrypt, and this server cannot do it.
     """
-    paths = _paths(call, kind)
+    paths = encrypted_paths(call, kind)
     given = encryption.values(new, paths)
     if not given:
         return ()
@@ -74,7 +87,7 @@ def shown(call: Call, model: type[T], body: str, *, clear: bool = False) -> str:
 
     What was stored before there was a key is encrypted on the way out.
     """
-    paths = _paths(call, model.KIND)
+    paths = encrypted_paths(call, model.KIND)
     if not any(f"<{path.rpartition('/')[2]}>" in body for path in paths):
         return body
     cipher = call.reader.cipher
@@ -93,7 +106,7 @@ def unseal(call: Call, kind: Kind, template: Template) -> None:
     Raises:
         Failure: there are some, and this server does not have their key.
     """
-    paths = _paths(call, kind)
+    paths = encrypted_paths(call, kind)
     if encryption.values(template, paths):
         cipher = call.reader.cipher
         if cipher is None or not _fits(cipher, attributes.read(call.reader, _MARK)):
@@ -112,7 +125,7 @@ def _is_unused(call: Call) -> bool:
     """Whether no object has an encrypted attribute: then another key takes nothing away."""
     for model in MODELS.values():
         kind = model.KIND
-        for path in _paths(call, kind):
+        for path in encrypted_paths(call, kind):
             sql = f"SELECT oid FROM {kind.table} WHERE body LIKE ? LIMIT 1"  # noqa: S608
             name = path.rpartition("/")[2]
             if call.reader.rows(*rows.search(kind.table, sql)(f"%<{name}>%")):

@@ -17,7 +17,7 @@ from oned.methods.registry import Parameter, Registry, Type, integer, string, te
 from oned.methods.resource import Resource
 from oned.resources import images
 from oned.resources.images import Image
-from oned.resources.vms import allocation, disks, spec
+from oned.resources.vms import allocation, attributes, disks, spec
 from oned.state import orders
 from oned.state.acl import ObjectType
 from oned.state.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
@@ -53,8 +53,8 @@ class VmTemplate(PoolObject):
 def _check_limits(given: Template) -> None:
     if len(given.to_xml()) > spec.SIZE_MAX:
         raise internal(f"A {KIND.word} has {spec.SIZE_MAX >> 10} KiB at most")
-    if len(given.vectors("DISK")) > disks.DISKS_MAX:
-        raise internal(f"Too many DISK attributes: a VM has {disks.DISKS_MAX} at most")
+    if len(given.vectors("DISK")) > attributes.DISKS_MAX:
+        raise internal(f"Too many DISK attributes: a VM has {attributes.DISKS_MAX} at most")
 
 
 def _updated(call: Call, found: VmTemplate, old: Template) -> None:

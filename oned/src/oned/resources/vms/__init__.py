@@ -2,6 +2,7 @@
 
 model        what is stored
 allocation   a new VM; ``spec`` resolves its template into disks, NICs and context
+attributes   the type of each attribute; ``written`` shows values as the client spelt them
 transitions  applies ``oned.lifecycle.table``; ``holdings`` books quotas and capacity with it
 work         what orders tell hosts; ``domain`` is the XML for libvirt
 scheduling   where a pending VM goes; ``deployment`` puts it there

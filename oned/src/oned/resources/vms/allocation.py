@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from oned.lifecycle.table import Event
+from oned.methods import checks
 from oned.methods.access import create
 from oned.methods.call import Call
 from oned.methods.draft import Draft
@@ -15,7 +16,7 @@ from oned.state import names
 from oned.template import Template
 
 RESOURCE: Resource[Vm] = Resource(
-    noun="vm", model=Vm, usage=holdings.usage, quota=at_most(spec.SIZE_MAX)
+    noun="vm", model=Vm, usage=holdings.usage, quota=at_most(spec.SIZE_MAX), updated=spec.updated
 )
 
 
@@ -30,7 +31,8 @@ def allocate(draft: Draft, template: Template, *, hold: bool) -> Vm:
     vm.name = template.get("NAME") or f"{template.get('TEMPLATE_NAME')[:100] or 'one'}-{vm.oid}"
     if fault := names.check_name(vm.name):
         raise internal(fault)
-    hold = hold or call.config.vm_submit_on_hold or template.get("SUBMIT_ON_HOLD").upper() == "YES"
+    spec.validate(call, vm)
+    hold = hold or call.config.vm_submit_on_hold or checks.is_yes(template, "SUBMIT_ON_HOLD")
     for name in ("NAME", "TEMPLATE_NAME", "SUBMIT_ON_HOLD"):
         template.remove(name)
     spec.resolve(draft, vm)

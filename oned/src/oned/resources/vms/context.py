@@ -4,13 +4,11 @@ from __future__ import annotations
 
 from oned.methods import checks
 from oned.methods.draft import Draft
-from oned.methods.failures import internal
 from oned.resources.networks import Network
+from oned.resources.vms import attributes
 from oned.resources.vms.model import Vm
 from oned.resources.vms.variables import Variables
 from oned.template import Vector
-
-LATER = ("FILES", "FILES_DS", "TOKEN")
 
 _OF_NIC = (
     *("IP", "MAC", "IP6", "IP6_ULA", "EXTERNAL"),
@@ -31,24 +29,34 @@ _OF_NETWORK = {
 def take(vm: Vm) -> dict[str, str] | None:
     """Remove the context from the user's template; None when the VM gets no CD-ROM."""
     vectors = vm.template.vectors("CONTEXT")
-    if len(vectors) > 1:
-        raise internal("Only one CONTEXT attribute can be defined.")
     vm.template.remove("CONTEXT")
-    return dict(vectors[0]) if vectors else None
+    return attributes.VECTORS["CONTEXT"].canonical(vectors[0]) if vectors else None
 
 
 def resolve(draft: Draft, vm: Vm, given: dict[str, str], variables: Variables) -> Vector:
     """The context with variables replaced, and the settings of each NIC if it asks for them."""
     with checks.within("CONTEXT"):
-        checks.refuse_later(given, *LATER)
-        values = {key: variables.expand(value) for key, value in given.items()}
-    if checks.is_yes(values, "NETWORK"):
-        for nic in vm.spec.vectors("NIC"):
-            network = draft.edit(Network, int(nic["NETWORK_ID"]))
-            settings = {key: nic.get(key, "") for key in _OF_NIC}
-            for key, source in _OF_NETWORK.items():
-                settings[key] = nic.get(source) or network.attribute(int(nic["AR_ID"]), source)
-            for key, value in settings.items():
-                name = f"ETH{nic['NIC_ID']}_{key}"
-                values[name] = value or values.get(name, "")
-    return Vector(values)
+        switch = {"NETWORK": variables.context_item("NETWORK")}
+        checks.validate(attributes.EXPANDED_CONTEXT, switch)
+        network = _network_items(draft, vm) if checks.is_yes(switch, "NETWORK") else {}
+        variables.override_context(checks.given(network))
+        return Vector({key: variables.context_item(key) for key in given | network})
+
+
+def _network_items(draft: Draft, vm: Vm) -> dict[str, str]:
+    nics = {nic["NIC_ID"]: _settings(draft, nic) for nic in vm.spec.vectors("NIC")}
+    if all(it["METHOD"] == "dhcp" or not it["IP"] for it in nics.values()):
+        # cloud-init ignores METHOD. Any ETHn_IP* variable, even an empty one, makes it configure
+        # every NIC statically, if need be with an address that it derives from the MAC.
+        for settings in nics.values():
+            del settings["IP"]
+            for key in [key for key in settings if key.startswith("IP") and not settings[key]]:
+                del settings[key]
+    return {f"ETH{number}_{key}": value for number, it in nics.items() for key, value in it.items()}
+
+
+def _settings(draft: Draft, nic: Vector) -> dict[str, str]:
+    network, range_id = draft.edit(Network, int(nic["NETWORK_ID"])), int(nic["AR_ID"])
+    return {key: nic.get(key, "") for key in _OF_NIC} | {
+        key: nic.get(name) or network.attribute(range_id, name) for key, name in _OF_NETWORK.items()
+    }

@@ -5,22 +5,18 @@ from __future__ import annotations
 from collections.abc import Mapping
 from string import ascii_lowercase
 
-from oned.config import restricted
 from oned.methods import checks
 from oned.methods.draft import Draft
 from oned.methods.failures import internal
 from oned.resources import images
 from oned.resources.images import Image
-from oned.resources.vms import hardware
+from oned.resources.vms import attributes, hardware
 from oned.resources.vms.model import Vm
-
-DISKS_MAX = 16
-
-LATER = (*restricted.IO_LIMITS, "IOTHREAD", "SHAREABLE", "LUKS_SECRET")
+from oned.template.types import BOOLEAN, bare
 
 _DERIVED = (
     *("DISK_ID", "ORDER", "SOURCE", "CLONE", "SAVE", "PERSISTENT", "CLONING", "IMAGE_STATE"),
-    *("DATASTORE", "DATASTORE_ID", "CLUSTER_ID", "TM_MAD", "TM_MAD_SYSTEM", "DISK_TYPE"),
+    *("DATASTORE", "DATASTORE_ID", "CLUSTER_ID", "TM_MAD", "DISK_TYPE"),
     *("CLONE_TARGET", "LN_TARGET", "ORIGINAL_SIZE", "SIZE_PREV", "DISK_SNAPSHOT_TOTAL_SIZE"),
 )
 """Only the server sets these. They are dropped, not refused: clients copy disks from other VMs."""
@@ -31,7 +27,7 @@ _IDE_LETTERS = "abcd"
 def resolve(draft: Draft, vm: Vm, context: dict[str, str] | None) -> list[dict[str, str]]:
     """Take the images; the disks. The context, if there is one, gets DISK_ID and TARGET."""
     disks = []
-    for number, given in enumerate(hardware.take(vm, "DISK", most=DISKS_MAX)):
+    for number, given in enumerate(attributes.take(vm, "DISK")):
         with checks.within(f"DISK {number}"):
             disks.append(_disk(draft, vm, number, checks.given(given, without=_DERIVED)))
     system = [disk for disk in disks if _is_system(draft, disk)][:1]
@@ -39,15 +35,13 @@ def resolve(draft: Draft, vm: Vm, context: dict[str, str] | None) -> list[dict[s
     others = [disk for disk in disks if disk not in system and disk not in cdroms]
     if context is not None:
         context["DISK_ID"] = str(len(disks))
-        with checks.within("CONTEXT"):
-            _check_target(context)
         cdroms.append(context)
     _assign_targets(vm, [*system, *cdroms, *others])
     for disk in cdroms:
         if disk["TARGET"].startswith("vd"):
             raise internal(f"A CD-ROM cannot be {disk['TARGET']}: use a TARGET with hd or sd")
     for disk in (*system, *others):
-        if checks.is_yes(disk, "READONLY") and bus(vm, disk) in {"ide", "sata"}:
+        if is_read_only(disk) and bus(vm, disk) in {"ide", "sata"}:
             raise internal(f"The read-only disk {disk['TARGET']} needs virtio: set DEV_PREFIX=vd")
     return disks
 
@@ -58,6 +52,11 @@ def has_image(disk: Mapping[str, str]) -> bool:
 
 def is_cdrom(disk: Mapping[str, str]) -> bool:
     return disk.get("TYPE") == "CDROM"
+
+
+def is_read_only(disk: Mapping[str, str]) -> bool:
+    """Release 0.2 stored other spellings of YES, and left those disks writable."""
+    return disk.get("READONLY", "").upper() == "YES"
 
 
 def file_name(disk: Mapping[str, str]) -> str:
@@ -80,48 +79,38 @@ def _is_system(draft: Draft, disk: Mapping[str, str]) -> bool:
 
 def _disk(draft: Draft, vm: Vm, number: int, disk: dict[str, str]) -> dict[str, str]:
     disk["DISK_ID"] = str(number)
-    checks.refuse_later(disk, *LATER)
     if has_image(disk):
-        disk = checks.given(images.acquire(draft, vm, disk))
+        disk = images.acquire(draft, vm, disk)
+        # The disk inherits from the image's template, which release 0.2 did not check.
+        disk["READONLY"] = BOOLEAN.format(checks.is_yes(disk, "READONLY"))
+        checks.validate(attributes.DISK, checks.given(disk, without=("SIZE",)))
+        disk = attributes.items("DISK", disk)
     else:
         _volatile(disk)
     if not is_cdrom(disk):
         disk.setdefault("DEV_PREFIX", draft.call.config.default_device_prefix)
-    # Only now, since the template of an image is a user's text too.
-    _check_target(disk)
-    checks.choose(
-        disk, "CACHE", "default", "none", "writethrough", "writeback", "directsync", "unsafe"
-    )
-    checks.choose(disk, "IO", "threads", "native", "io_uring")
-    checks.choose(disk, "DISCARD", "unmap", "ignore")
     if disk.get("IO") == "native" and disk.setdefault("CACHE", "none") not in {
         "none",
         "directsync",
     }:
         raise internal("IO=native needs CACHE=none or CACHE=directsync")
-    hardware.check_queues(disk, "VIRTIO_BLK_QUEUES")
     if disk.get("SERIAL", "").lower() == "auto":
         disk["SERIAL"] = f"{vm.oid}-{number}"
-    checks.match(disk, "SERIAL", r"[\w.+-]{1,36}", "up to 36 letters, digits and _.+-")
     return disk
 
 
 def _volatile(disk: dict[str, str]) -> None:
-    kind = disk.get("TYPE", "")
+    kind = disk["TYPE"] = bare(disk.get("TYPE", ""))
     if kind.lower() not in {"fs", "swap"}:
         raise internal(f"Unknown disk type {kind[:20]}. Set IMAGE, IMAGE_ID, TYPE=fs or TYPE=swap")
-    disk["SIZE"] = str(checks.integer(disk, "SIZE"))
+    if "SIZE" not in disk:
+        raise internal("A volatile disk needs a SIZE in MB")
     disk["FORMAT"] = (
         "raw" if kind.lower() == "swap" else disk.get("FORMAT", disk.get("DRIVER", "raw"))
     )
-    checks.choose(disk, "FORMAT", "raw", "qcow2")
-    checks.choose(disk, "FS", "ext2", "ext3", "ext4", "xfs")
+    checks.validate(attributes.VOLATILE_DISK, disk)
+    disk |= checks.given(attributes.VOLATILE_DISK.canonical(disk))
     disk |= {"DRIVER": disk["FORMAT"], "DISK_TYPE": "FILE", "SAVE": "NO"}
-
-
-def _check_target(disk: Mapping[str, str]) -> None:
-    checks.match(disk, "DEV_PREFIX", r"[hsv]d", "hd, sd or vd")
-    checks.match(disk, "TARGET", r"[hsv]d[a-z]", "hd, sd or vd and one letter, such as vda")
 
 
 def _assign_targets(vm: Vm, disks: list[dict[str, str]]) -> None:

@@ -16,7 +16,7 @@ from lxml.etree import _Element as Node
 
 from oned.agent.protocol import Machine
 from oned.methods.checks import is_yes
-from oned.resources.vms import disks, hardware
+from oned.resources.vms import attributes, disks, hardware
 from oned.resources.vms.hardware import section
 from oned.resources.vms.model import Vm
 from oned.template import Template
@@ -35,14 +35,14 @@ class Drive(NamedTuple):
     is_system: bool = False
 
 
-def build_xml(vm: Vm, machine: Machine, drives: list[Drive], host: Template) -> str:
+def build_xml(vm: Vm, machine: Machine, drives: list[Drive], host: Template, cpu_model: str) -> str:
     """The domain on the host of the VM's record, whose template is ``host``."""
     root = etree.Element("domain", type="kvm" if vm.stay.vm_mad == "kvm" else "qemu")
     _add(root, "name", machine["domain"])
     _add(root, "uuid", machine["uuid"])
     _add(root, "title", " ".join(vm.name.split()))
     _add(root, "memory", vm.spec.get("MEMORY"), unit="MiB")
-    _add_cpu(root, vm, host)
+    _add_cpu(root, vm, host, cpu_model)
     system, features = section(vm, "OS"), section(vm, "FEATURES")
     _add(_add(root, "os"), "type", "hvm", arch=system.get("ARCH"), machine=system.get("MACHINE"))
     enabled = _add(root, "features")
@@ -50,6 +50,11 @@ def build_xml(vm: Vm, machine: Machine, drives: list[Drive], host: Template) -> 
         if is_yes(features, name, default=name == "ACPI"):
             _add(enabled, name.lower())
     _add(root, "clock", offset="localtime" if is_yes(features, "LOCALTIME") else "utc")
+    # A crashed domain that libvirt destroyed would look like a guest that powered itself off.
+    _add(root, "on_crash", "preserve")
+    power = _add(root, "pm")  # no action wakes a sleeping guest
+    _add(power, "suspend-to-mem", enabled="no")
+    _add(power, "suspend-to-disk", enabled="no")
 
     devices = _add(root, "devices")
     if emulator := vm.spec.get("EMULATOR") or host.get("EMULATOR"):
@@ -61,6 +66,8 @@ def build_xml(vm: Vm, machine: Machine, drives: list[Drive], host: Template) -> 
     if is_yes(features, "GUEST_AGENT", default=True):
         channel = _add(devices, "channel", type="unix")
         _add(channel, "target", type="virtio", name="org.qemu.guest_agent.0")
+    if is_yes(features, "PVPANIC", default=not hardware.is_legacy(vm)):
+        _add(devices, "panic", model="isa")
     return etree.tostring(root, encoding="unicode")
 
 
@@ -76,25 +83,25 @@ def _queues(vm: Vm, value: str | None) -> int | None:
     return hardware.vcpus(vm) if value == "auto" else int(value or 0) or None
 
 
-def _add_cpu(root: Node, vm: Vm, host: Template) -> None:
+def _add_cpu(root: Node, vm: Vm, host: Template, model: str) -> None:
     _add(root, "vcpu", str(hardware.vcpus(vm)))
     # libvirt refuses shares on a host without the CPU controller.
     if scale := _SHARES.get(host.get("CGROUPS_VERSION")):
         per_cpu, most = scale
         shares = ceil(Decimal(vm.spec.get("CPU")) * per_cpu)
         _add(_add(root, "cputune"), "shares", str(max(2, min(shares, most))))
-    model, topology = section(vm, "CPU_MODEL").get("MODEL"), section(vm, "TOPOLOGY")
+    topology = section(vm, "TOPOLOGY")
     if not model and "CORES" not in topology:
         return
     cpu = _add(root, "cpu")
     if model == "host-passthrough" and root.get("type") == "qemu":
         cpu.set("mode", "maximum")  # an emulator cannot pass the host's CPU through
     elif model in {"host-passthrough", "host-model"}:
-        cpu.set("mode", str(model))
+        cpu.set("mode", model)
     elif model:
         _add(cpu, "model", model, fallback="forbid")
     if "CORES" in topology:
-        _add(cpu, "topology", **{key.lower(): topology[key] for key in hardware.TOPOLOGY})
+        _add(cpu, "topology", **{key.lower(): topology[key] for key in attributes.TOPOLOGY})
 
 
 def _boot_order(vm: Vm, drives: list[Drive]) -> dict[str, int]:
@@ -142,13 +149,16 @@ def _add_drive(devices: Node, vm: Vm, drive: Drive, bus: str, directory: str) ->
         type=drive.format,
         cache=None if disk.get("CACHE") == "default" else disk.get("CACHE"),
         io=disk.get("IO"),
+        error_policy=None
+        if is_cdrom
+        else "enospace",  # pause on a full datastore: no write is lost
         discard=None if is_cdrom else disk.get("DISCARD", "unmap"),
         queues=_queues(vm, queues) if bus == "virtio" else None,
     )
     _add(node, "source", file=f"{directory}/{disks.file_name(disk)}")
     _add(node, "backingStore")  # none, whatever file of the host the disk's header names
     _add(node, "target", dev=disk["TARGET"], bus=bus)
-    if is_cdrom or is_yes(disk, "READONLY"):
+    if is_cdrom or disks.is_read_only(disk):
         _add(node, "readonly")
     if "SERIAL" in disk:
         _add(node, "serial", disk["SERIAL"])
@@ -170,6 +180,8 @@ def _add_nic(devices: Node, vm: Vm, nic: Mapping[str, str]) -> None:
 
 
 def _add_console(devices: Node, vm: Vm) -> None:
+    # Cloud images boot with console=ttyS0, and some panic if writing to it fails.
+    _add(devices, "serial", type="pty")
     if graphics := section(vm, "GRAPHICS"):
         _add(
             devices,
@@ -178,8 +190,17 @@ def _add_console(devices: Node, vm: Vm) -> None:
             autoport="no" if "PORT" in graphics else "yes",
             **{key.lower(): graphics.get(key) for key in ("LISTEN", "PORT", "PASSWD", "KEYMAP")},
         )
-    video = section(vm, "VIDEO")
-    if video.get("TYPE", "auto") != "auto":
-        _add(_add(devices, "video"), "model", type=video["TYPE"], vram=video.get("VRAM"))
+    _add_video(devices, vm)
     for device in vm.spec.vectors("INPUT"):
         _add(devices, "input", type=device.get("TYPE", "tablet"), bus=device.get("BUS"))
+
+
+def _add_video(devices: Node, vm: Vm) -> None:
+    video = section(vm, "VIDEO")
+    model = video.get("TYPE", "auto")
+    if model == "auto":
+        # libvirt adds a device only for a console, but some boot loaders need one in any case.
+        if hardware.is_legacy(vm) or (section(vm, "GRAPHICS") and "VRAM" not in video):
+            return
+        model = "vga"
+    _add(_add(devices, "video"), "model", type=model, vram=video.get("VRAM"))

@@ -10,35 +10,29 @@ from oned.methods.call import Call
 from oned.methods.draft import Draft
 from oned.methods.failures import internal, later
 from oned.resources.networks import ranges
-from oned.resources.networks.model import Network, check_link
-from oned.resources.vms import hardware
+from oned.resources.networks.model import Network
+from oned.resources.vms import attributes
+from oned.resources.vms.attributes import OF_HOST
 from oned.resources.vms.model import Vm
 from oned.state.permissions import Right
 from oned.template import Vector
 
-NICS_MAX = 8
-
-LATER = ("SCRIPT", "FLOATING_IP", "FLOATING_ONLY", "PARENT")
-
 _NAMING = ("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME")
-_OF_HOST = ("VN_MAD", "BRIDGE", "BRIDGE_TYPE", "PHYDEV")
-"""Always the network's: the right to use one network gives no access to another bridge."""
 _INHERITED = ("MTU", "METRIC", "METHOD", "GATEWAY", "DNS")
 
 
 def resolve(draft: Draft, vm: Vm) -> list[dict[str, str]]:
     """Take the leases; the NICs."""
-    (defaults,) = hardware.take(vm, "NIC_DEFAULT", most=1) or [{}]
+    defaults = next(iter(attributes.take(vm, "NIC_DEFAULT")), {})
     for key in _NAMING:
         if key in defaults:
             raise internal(f"Attribute {key} is not allowed inside NIC_DEFAULT.")
     if defaults:
         vm.spec.set("NIC_DEFAULT", Vector(defaults))
     nics = []
-    for number, given in enumerate(hardware.take(vm, "NIC", most=NICS_MAX)):
-        nic = checks.given(defaults | given, without=(*_OF_HOST, "ORDER", "PARENT_NETWORK_ID"))
+    for number, given in enumerate(attributes.take(vm, "NIC")):
+        nic = checks.given(defaults | given, without=(*OF_HOST, "ORDER", "PARENT_NETWORK_ID"))
         with checks.within(f"NIC {number}"):
-            _check(nic)
             network = _network(draft, vm, nic)
         name = nic.get("NAME", "")
         nic["NAME"] = f"_{name}" if re.fullmatch(r"NIC[0-9]+", name) else name or f"NIC{number}"
@@ -59,18 +53,9 @@ def networks(call: Call, vm: Vm) -> list[Network]:
     return [found for oid in oids if (found := Network.load(call.reader, oid))]
 
 
-def _check(nic: dict[str, str]) -> None:
-    if nic.get("NETWORK_MODE", "").lower() in {"auto", "dummy"}:
-        raise later(f"NETWORK_MODE={nic['NETWORK_MODE']}")
+def _network(draft: Draft, vm: Vm, nic: dict[str, str]) -> Network:
     if "NETWORK" not in nic and "NETWORK_ID" not in nic:
         raise later("A NIC without NETWORK or NETWORK_ID")
-    checks.refuse_later(nic, *LATER)
-    check_link(nic)
-    checks.choose(nic, "MODEL", "virtio", "e1000", "e1000e", "rtl8139", "vmxnet3")
-    hardware.check_queues(nic, "VIRTIO_QUEUES")
-
-
-def _network(draft: Draft, vm: Vm, nic: dict[str, str]) -> Network:
     network = draft.edit(Network, references.find_id(draft.call, Network.KIND, nic, vm.uid))
     draft.call.authorize(needs(Right.USE, network, Network.KIND))
     return network
@@ -83,7 +68,7 @@ def _leased(network: Network, vm: Vm, nic: dict[str, str]) -> dict[str, str]:
         lease = ranges.take_next(network.ranges, vm.oid)
     if lease is None:
         raise internal(f"Cannot get IP/MAC lease from virtual network {network.oid}.")
-    inherited = {key: network.attribute(lease.range.id, key) for key in (*_OF_HOST, *_INHERITED)}
+    inherited = {key: network.attribute(lease.range.id, key) for key in (*OF_HOST, *_INHERITED)}
     return {
         **checks.given(inherited),
         **nic,

@@ -5,50 +5,52 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-from oned.methods import checks, sealing
+from oned.methods import sealing
 from oned.methods.call import Call
 from oned.methods.draft import Draft
 from oned.methods.failures import internal
 from oned.resources import images
 from oned.resources.datastores import Datastore
-from oned.resources.vms import context, disks, hardware, nics
+from oned.resources.vms import attributes, context, disks, hardware, nics, requirements, written
 from oned.resources.vms.model import Vm
 from oned.resources.vms.variables import Variables
 from oned.template import Template, Vector
+from oned.template.types import bare
 
 SIZE_MAX = 256 * 1024
 """Of a new VM: each change of its state writes all of it to the log."""
 
-LATER = (
-    *("PCI", "NUMA_NODE", "NIC_ALIAS", "VMGROUP", "SCHED_ACTION", "SCHED_RANK", "SCHED_DS_RANK"),
-    *("RANK", "IOMMU", "TPM", "MEMORY_ENCRYPTION", "HYPERV_OPTIONS", "SPICE_OPTIONS", "DEPLOY_ID"),
-)
-
-_MOVED = (
-    *("TEMPLATE_ID", "EMULATOR", "TM_MAD_SYSTEM"),
-    *("MEMORY_RESIZE_MODE", "MEMORY_MAX", "MEMORY_SLOTS", "VCPU_MAX"),
-)
 _DROPPED = (
     *("VMID", "SECURITY_GROUP_RULE", "AUTOMATIC_REQUIREMENTS"),
     *("AUTOMATIC_DS_REQUIREMENTS", "AUTOMATIC_NIC_REQUIREMENTS"),
 )
 
 
+def validate(call: Call, vm: Vm) -> None:
+    """Decrypt the template of a new VM, and check its size and the type of each attribute."""
+    _check_size(vm)
+    sealing.unseal(call, Vm.KIND, vm.template)  # a secret of a VM template may have variables
+    hardware.check_capacity(vm.template)
+    attributes.validate(vm, Template())
+
+
+def updated(_call: Call, vm: Vm, old: Template) -> None:
+    """Check what ``update`` adds or changes. Clients may repeat the VM's TEMPLATE, too."""
+    attributes.validate(vm, old)
+    requirements.resolve(vm.template, old)
+
+
 def resolve(draft: Draft, vm: Vm) -> None:
     """Move what the server knows from ``vm.template`` to ``vm.spec``; take images and leases.
+
+    The VM must have passed ``validate``.
 
     Raises:
         Failure: the template is wrong, or the caller may not use what it names.
     """
-    given = vm.template
-    _check_size(vm)
-    checks.refuse_later(given, *LATER, AS_UID=str(vm.uid), AS_GID=str(vm.gid), TM_MAD_SYSTEM="ssh")
-    checks.match(given, "EMULATOR", r"/[\w./+-]{1,255}", "an absolute path")
-    sealing.unseal(draft.call, Vm.KIND, given)  # a secret of a VM template may have variables
+    given, original = vm.template, Template.stored(vm.template)
     vm.spec.set("VMID", str(vm.oid))
-    for name in filter(given.get, _MOVED):
-        vm.spec.set(name, given.get(name))
-    for name in (*_MOVED, *_DROPPED):
+    for name in _DROPPED:
         given.remove(name)
     hardware.resolve(vm, draft.call.fresh)
 
@@ -60,10 +62,11 @@ def resolve(draft: Draft, vm: Vm) -> None:
             vm.spec.add(name, Vector(device))
     _set_automatic_requirements(vm)
 
-    variables = Variables(draft, vm)
-    _expand_requirements(given, variables)
+    variables = Variables(draft, vm, wanted_context or {})
     if wanted_context is not None:
         vm.spec.set("CONTEXT", context.resolve(draft, vm, wanted_context, variables))
+    requirements.resolve(given, Template(), variables.expand)
+    written.record(vm, original, sealing.encrypted_paths(draft.call, Vm.KIND))
     for template in (vm.spec, given):
         sealing.check_own(draft.call, Vm.KIND, template, old=Template())
         draft.add(*sealing.seal(draft.call, Vm.KIND, template, old=Template()))
@@ -95,7 +98,7 @@ def _check_size(vm: Vm) -> None:
 
 
 def _set_boot_order(vm: Vm, devices: dict[str, list[dict[str, str]]]) -> None:
-    names = hardware.section(vm, "OS").get("BOOT", "").replace(",", " ").upper().split()
+    names = bare(hardware.section(vm, "OS").get("BOOT", "")).replace(",", " ").upper().split()
     for order, name in enumerate(dict.fromkeys(names), 1):
         found = re.fullmatch(r"(DISK|NIC)([0-9]{1,4})", name)
         if not found:
@@ -104,14 +107,6 @@ def _set_boot_order(vm: Vm, devices: dict[str, list[dict[str, str]]]) -> None:
         if number >= len(devices[kind]):
             raise internal(f"Wrong OS/BOOT value. Device with {kind}_ID {number} not found")
         devices[kind][number]["ORDER"] = str(order)
-
-
-def _expand_requirements(given: Template, variables: Variables) -> None:
-    if len(given.values("SCHED_REQUIREMENTS")) > 1:
-        raise internal("Only one SCHED_REQUIREMENTS attribute can be defined.")
-    if text := given.get("SCHED_REQUIREMENTS") or given.get("REQUIREMENTS"):
-        given.set("SCHED_REQUIREMENTS", variables.expand(text))
-    given.remove("REQUIREMENTS")
 
 
 def _common_clusters(vm: Vm) -> list[int]:

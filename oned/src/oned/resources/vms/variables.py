@@ -1,17 +1,25 @@
-"""Variables such as ``$NAME`` and ``$NIC[IP, NETWORK="lan"]`` in a new VM's template."""
+"""Variables such as ``$NAME`` and ``$NIC[IP, NETWORK="lan"]`` in a new VM's template.
+
+No variable may copy a secret to a place that is shown in clear text: the template, its images and
+the extra attributes of ``instantiate`` can all have different authors.
+"""
 
 from __future__ import annotations
 
 import re
 from base64 import b64encode
-from functools import cached_property
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import cached_property, partial
 
+from oned.methods import sealing
 from oned.methods.draft import Draft
 from oned.methods.failures import internal, later
 from oned.resources.images import Image
 from oned.resources.networks import Network
 from oned.resources.vms.model import Vm
 from oned.state.disclosure import TOKEN_PASSWORD
+from oned.state.objects import Kind
 from oned.state.users import User
 from oned.template import Template, Value, Vector
 
@@ -22,56 +30,120 @@ SIZE_MAX = 256 * 1024
 _VECTORS_MAX = 32
 """Of one name that a variable searches; more than a VM has disks or NICs."""
 
+_DEPTH_MAX = 8
+"""Of context items that refer to each other."""
+
 _VARIABLE = re.compile(
-    r'\$(\w+)(?:\[\s*(\w+)\s*(?:,\s*(\w+)\s*=\s*("[^"]{0,256}"|[\w.:-]+)\s*)?\])?', re.ASCII
+    r"""
+    (?<!\\) (?P<backslashes>(?:\\\\)*) \$    # an odd number of backslashes is an escape
+    (?:
+        (?:[1567]|2[abxy]|g?y) (?:\$[./A-Za-z0-9=]{1,86}){1,2} \$[./A-Za-z0-9]{22,}    # crypt(3)
+      | (?P<name>[A-Za-z_]\w*)
+        (?: \[ \s* (?P<key>[A-Za-z_]\w*) \s*
+            (?: , \s* (?P<by>\w+) \s* = \s* (?P<wanted>"[^"]{0,256}"|[\w.:-]+) \s* )?
+        \] )?
+    )""",
+    re.ASCII | re.VERBOSE,
 )
+_URL_CREDENTIALS = re.compile(r"(?<=://)[^/\s:]*:[^/\s]*@")
 
 
 class Variables:
-    """Those of a VM whose disks and NICs are resolved. An unknown one is empty."""
+    """Replaces the variables of a VM whose disks and NICs are resolved.
 
-    def __init__(self, draft: Draft, vm: Vm) -> None:
+    Args:
+        draft: the change that creates the VM.
+        vm: the VM, with its secrets decrypted.
+        context: its context as the user wrote it.
+    """
+
+    def __init__(self, draft: Draft, vm: Vm, context: Mapping[str, str]) -> None:
         self._draft = draft
         self._vm = vm
-        self._count = self._size = 0
+        self._context = context
+        self._count = self._size = self._depth = 0
         self._values: dict[str, list[Value]] = {}
+        self._expanded: dict[str, str] = {}
 
-    def expand(self, text: str) -> str:
-        return _VARIABLE.sub(self._replace, text)
+    def expand(self, text: str, *, is_encrypted: bool = False) -> str:
+        """Replace the variables in a value; ``is_encrypted`` if it will be stored encrypted."""
+        if "$" not in text:
+            return text
+        return _VARIABLE.sub(partial(self._replace, is_encrypted=is_encrypted), text)
 
-    def _replace(self, found: re.Match[str]) -> str:
-        name, key, by, wanted = found.groups("")
-        if key:
-            value = self._item(name.upper(), key.upper(), by, wanted.strip('"'))
-        else:
-            value = self._single(name.upper())
+    def context_item(self, key: str) -> str:
+        """An item of the context, with its variables replaced."""
+        if key not in self._expanded:
+            if self._depth > _DEPTH_MAX:
+                raise internal(
+                    f"$CONTEXT[{key}] refers to itself, or is nested more than {_DEPTH_MAX} deep"
+                )
+            self._depth += 1
+            is_encrypted = self._is_secret(Vm.KIND, f"CONTEXT/{key}")
+            self._expanded[key] = self.expand(self._context.get(key, ""), is_encrypted=is_encrypted)
+            self._depth -= 1
+        return self._expanded[key]
+
+    def override_context(self, items: Mapping[str, str]) -> None:
+        """Set items of the context that the server provides. They are not expanded."""
+        self._expanded |= items
+
+    def _replace(self, found: re.Match[str], *, is_encrypted: bool) -> str:
+        value = self._value(found, is_encrypted=is_encrypted)
         self._count += 1
-        self._size += len(value)
+        self._size += len(value or "")
         if self._count > COUNT_MAX or self._size > SIZE_MAX:
             raise internal(
                 f"A VM's template has {COUNT_MAX} variables at most, with {SIZE_MAX >> 10} KiB of"
                 " values. Put scripts into START_SCRIPT_BASE64"
             )
-        return value
+        return found[0] if value is None else found["backslashes"] + value
+
+    def _value(self, found: re.Match[str], *, is_encrypted: bool) -> str | None:
+        """None for text that only looks like a variable, as in a password or a script."""
+        parts = found.groupdict("")
+        name = parts["name"].upper()
+        if not name:
+            return None
+        if parts["key"]:
+            return self._item(name, parts["key"].upper(), parts["by"], parts["wanted"].strip('"'))
+        value = self._single(name)
+        if value and not is_encrypted and self._is_secret(Vm.KIND, name):
+            raise internal(
+                f"${name} is encrypted, so only an item that VM_ENCRYPTED_ATTR names can use it"
+            )
+        is_whole_value = found.string == f"${parts['name']}"
+        return "" if value is None and (is_whole_value or name in self._user_inputs) else value
+
+    def _is_secret(self, kind: Kind, *paths: str) -> bool:
+        return any(path in sealing.encrypted_paths(self._draft.call, kind) for path in paths)
 
     def _named(self, name: str) -> list[Value]:
         if name not in self._values:
-            found = self._vm.spec.values(name) or self._vm.template.values(name)
+            found = self._public.spec.values(name) or self._public.template.values(name)
             self._values[name] = found[:_VECTORS_MAX]
         return self._values[name]
 
-    def _single(self, name: str) -> str:
+    def _single(self, name: str) -> str | None:
         if name in {"NAME", "UID", "UNAME", "GID", "GNAME"}:
             return str(getattr(self._vm, name.lower()))
         if name == "TEMPLATE":
-            return b64encode(self._vm.body().encode()).decode()
-        return next((value for value in self._named(name) if isinstance(value, str)), "")
+            return b64encode(self._public.body().encode()).decode()
+        if name in self._secrets:
+            return self._secrets[name]
+        return next((value for value in self._named(name) if isinstance(value, str)), None)
 
     def _item(self, name: str, key: str, by: str, wanted: str) -> str:
         if key == "TEMPLATE" and name in {"USER", "NETWORK", "IMAGE"}:
             raise later(f"${name}[TEMPLATE]")
         if name == "USER":
-            return self._owner.get(key)
+            is_secret = key == TOKEN_PASSWORD or self._is_secret(User.KIND, key)
+            return "" if is_secret else self._owner.get(key)
+        if name == "CONTEXT":
+            if self._is_secret(Vm.KIND, f"CONTEXT/{key}", f"CONTEXT/{by.upper()}"):
+                return ""
+            is_match = not by or self._context.get(by.upper()) == wanted
+            return self.context_item(key) if is_match else ""
         for vector in self._named({"NETWORK": "NIC", "IMAGE": "DISK"}.get(name, name)):
             if isinstance(vector, Vector) and (not by or vector.get(by) == wanted):
                 return self._through(vector, name, key)
@@ -79,18 +151,35 @@ class Variables:
 
     def _through(self, vector: Vector, name: str, key: str) -> str:
         if name == "NETWORK":
+            if self._is_secret(Network.KIND, key, f"AR/{key}"):
+                return ""
             network = self._draft.edit(Network, int(vector["NETWORK_ID"]))
             return network.attribute(int(vector["AR_ID"]), key)
         if name == "IMAGE":
-            oid = vector.get("IMAGE_ID")
-            return self._draft.edit(Image, int(oid)).template.get(key) if oid else ""
+            if "IMAGE_ID" not in vector or self._is_secret(Image.KIND, key):
+                return ""
+            value = self._draft.edit(Image, int(vector["IMAGE_ID"])).template.get(key)
+            public = _URL_CREDENTIALS.sub("", value)
+            self._size += len(value) - len(public)  # the limit bounds the search, too
+            return public
         return vector.get(key, "")
 
     @cached_property
+    def _public(self) -> Vm:
+        """The VM without the values of encrypted attributes."""
+        redact = partial(sealing.redacted, self._draft.call, Vm.KIND)
+        return replace(self._vm, spec=redact(self._vm.spec), template=redact(self._vm.template))
+
+    @cached_property
+    def _secrets(self) -> dict[str, str]:
+        """The VM's plain attributes that are stored encrypted."""
+        given, paths = self._vm.template, sealing.encrypted_paths(self._draft.call, Vm.KIND)
+        return {name: given.get(name) for name in paths if name in given}
+
+    @cached_property
+    def _user_inputs(self) -> set[str]:
+        return {name for vector in self._vm.template.vectors("USER_INPUTS") for name in vector}
+
+    @cached_property
     def _owner(self) -> Template:
-        """Without secrets: another user may have written the VM's template, or its image."""
-        call = self._draft.call
-        template = call.load(User, self._vm.uid).template
-        for name in (TOKEN_PASSWORD, *call.config.encrypted_attributes.get("USER", ())):
-            template.remove(name)
-        return template
+        return self._draft.call.load(User, self._vm.uid).template

@@ -13,6 +13,7 @@ from oned.methods.call import Call
 from oned.methods.failures import later, wrong_parameter
 from oned.methods.lists import Listing
 from oned.methods.registry import Parameter, Registry, Type, Where, boolean, integer, string
+from oned.resources.vms import written
 from oned.resources.vms.allocation import RESOURCE
 from oned.resources.vms.model import Vm
 from oned.state import orders, series, xml
@@ -76,6 +77,7 @@ def register(registry: Registry) -> None:
 
 
 def _with_history(call: Call, oid: int, body: str) -> str:
+    body = written.shown(body)
     return (_RECORDS + series.HISTORY.read(call.reader, oid)).join(body.rsplit(_RECORDS, 1))
 
 
@@ -100,12 +102,16 @@ def _set(call: Call, ids: str, extended: bool) -> Listing:
 
 
 def _listing(call: Call, chosen: lists.Chosen, *, extended: bool) -> Listing:
-    resource = RESOURCE if extended else replace(RESOURCE, show=_short)
+    resource = replace(RESOURCE, show=_full if extended else _short)
     return Listing(chosen, partial(verbs.show_pool, call, resource), has_parts=True)
 
 
+def _full(_call: Call, _oid: int, body: str) -> str:
+    return written.shown(body)
+
+
 def _short(_call: Call, _oid: int, body: str) -> str:
-    vm = Vm.parse(body)
+    vm = written.restore(Vm.parse(body))
     head = [
         it.write(getattr(vm, it.name, None)) for it in vm.KIND.elements if it.tag in _SHORT_HEAD
     ]
