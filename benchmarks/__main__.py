@@ -17,9 +17,11 @@ from benchmarks import machine, targets
 from benchmarks.plan import FULL, QUICK
 from benchmarks.processes import BenchmarkError
 from benchmarks.run import WORKLOADS, all_systems, run
-from proof.table import EXPLANATION, write_between_marks
+from proof.table import PERFORMANCE, write_between_marks
 
-PAGE = EXPLANATION / "benchmarks.md"
+PAGE = PERFORMANCE
+UNPUBLISHED = (", 16 clients", ", 256 clients")
+"""Endings of the titles of tables that are printed, but left out of the page."""
 CPUS = 2
 
 
@@ -60,7 +62,9 @@ def main() -> None:
     text = "\n\n".join(["\n".join(found.lines()), *map(str, [judged, *results.tables])]) + "\n"
     print(text)
     if asked.write_table:
-        write_between_marks(PAGE, f"\n{text}")
+        tables = [str(each) for each in results.tables if not each.title.endswith(UNPUBLISHED)]
+        verdict = f"Missed targets: {'; '.join(missed) or 'none'}."
+        write_between_marks(PAGE, "\n\n".join(["\n".join(found.lines()), *tables, verdict]))
     minutes = (time.monotonic() - started) / 60
     print(
         f"benchmarks: {met} targets met, {len(missed)} missed"

@@ -23,7 +23,7 @@ from proof.cloud.servers import Fault, Servers
 from proof.hostlab import guests
 from proof.hostlab.lab import VIRSH, temporary
 
-PAGE = table.EXPLANATION / "vm-performance.md"
+PAGE = table.PERFORMANCE
 CONTINUE_SECONDS_MAX = 3.0
 START_RATIO_MAX = 1.5
 
@@ -117,7 +117,7 @@ def main() -> None:
     ]
     print(*lines, sep="\n")
     if arguments.write_table:
-        table.write_between_marks(PAGE, "\n".join(lines))
+        table.write_between_marks(PAGE, "\n".join(lines), "vms")
     if max(median(killed), median(silent)) > CONTINUE_SECONDS_MAX or ratio > START_RATIO_MAX:
         raise BenchmarkError(
             f"the targets are {CONTINUE_SECONDS_MAX} s and {START_RATIO_MAX} times"

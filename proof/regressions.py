@@ -12,7 +12,7 @@ import tempfile
 import xml.etree.ElementTree as ET
 from typing import NamedTuple
 
-from proof.table import DEVELOPMENT, ROOT, current_commit, today, write_between_marks
+from proof.table import ROOT
 
 REVIEWED = "451b6f1"
 SEEN_CHARACTERS = 110
@@ -113,15 +113,9 @@ def failure(defect: Defect) -> str:
     return "" if found is None else found.attrib["message"].partition("\n")[0][:SEEN_CHARACTERS]
 
 
-def _row(defect: Defect, seen: str) -> str:
-    test = f"[{defect.test}](../../{defect.file})"
-    return f"| {defect.number} | {defect.what} | {test} | {'fails' if seen else '**passes**'} |"
-
-
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m proof.regressions", description=__doc__)
-    parser.add_argument("--write-table", action="store_true", help="into docs/development")
-    given = parser.parse_args()
+    parser.parse_args()
     results = {}
     for defect in DEFECTS:
         results[defect] = seen = failure(defect)
@@ -129,11 +123,6 @@ def main() -> int:
     failed = sum(map(bool, results.values()))
     verdict = "pass" if failed == len(DEFECTS) else "FAIL"
     line = f"regressions: {failed} of {len(DEFECTS)} tests fail at {REVIEWED}: {verdict}"
-    if given.write_table:
-        head = f"| | defect | test | at {REVIEWED} |\n|---|---|---|---|"
-        rows = "\n".join(_row(*each) for each in results.items())
-        body = f"{today()}, commit {current_commit()}. {line}\n\n{head}\n{rows}"
-        write_between_marks(DEVELOPMENT / "regressions.md", body)
     print(line)
     return 0 if failed == len(DEFECTS) else 1
 

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 ROOT = Path(__file__).parents[1]
-EXPLANATION = ROOT / "docs/explanation"
+PERFORMANCE = ROOT / "docs/reference/performance.md"
 DEVELOPMENT = ROOT / "docs/development"
 BEGIN, END = "<!-- table: begin -->", "<!-- table: end -->"
 
@@ -15,10 +15,10 @@ BEGIN, END = "<!-- table: begin -->", "<!-- table: end -->"
 def current_commit() -> str:
     """The source that is about to run; with ``-dirty`` when it is no commit's.
 
-    Pages that hold tables are no source: one run after the other writes them.
+    Recorded results do not count as changes, so that several runs can follow each other.
     """
     commit = _git("describe", "--always") or "unknown"
-    changed = _git("status", "--porcelain", "--", ".", ":!docs")
+    changed = _git("status", "--porcelain", "--", ".", ":!docs", ":!proof/mutants/results.csv")
     return f"{commit}-dirty" if changed else commit
 
 
@@ -33,9 +33,14 @@ def today() -> str:
     return datetime.now(UTC).date().isoformat()
 
 
-def write_between_marks(page: Path, body: str) -> None:
-    """Put ``body`` in place of what stands between the page's marks."""
-    text = page.read_text(encoding="utf-8")
-    before, _, rest = text.partition(BEGIN)
-    _, _, after = rest.partition(END)
-    page.write_text(f"{before}{BEGIN}\n{body}\n{END}{after}", encoding="utf-8")
+def write_between_marks(page: Path, body: str, name: str = "table") -> None:
+    """Replace the text between ``<!-- name: begin -->`` and ``<!-- name: end -->``.
+
+    Raises:
+        ValueError: the page lacks these marks.
+    """
+    before, begin, rest = page.read_text(encoding="utf-8").partition(f"<!-- {name}: begin -->")
+    _, end, after = rest.partition(f"<!-- {name}: end -->")
+    if not end:
+        raise ValueError(f"{page} has no marks named {name!r}")
+    page.write_text(f"{before}{begin}\n{body}\n{end}{after}", encoding="utf-8")

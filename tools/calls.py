@@ -13,7 +13,7 @@ _HEAD = """\
 # XML-RPC methods
 
 The {count} methods of OpenNebula's API that `oned` answers. The others get the error "This method
-is not supported yet": see [Compatibility](../explanation/compatibility.md). The first parameter is
+is not supported yet": see [Compatibility](../reference/compatibility.md). The first parameter is
 always the session, `user:password`. Parameters in brackets are optional, with their default.
 
 - **right**: what a caller outside of group oneadmin needs, by permissions or

@@ -10,6 +10,7 @@ import inspect
 import json
 from collections.abc import Callable, Iterator
 from dataclasses import fields
+from functools import partial
 from itertools import pairwise
 from typing import Any
 
@@ -20,6 +21,7 @@ import conditions
 import life_cycle
 import monitoring
 import values
+import variables
 import yaml
 from pydantic import BaseModel
 
@@ -68,20 +70,27 @@ def make_context(command: click.Command, name: str, parent: click.Context | None
 
 
 def build_commands() -> str:
-    """Every command with its help."""
-    parts = ["# Commands\n", "The output of each command with `--help`.\n"]
-    for name, command in PROGRAMS.items():
-        contexts = list(walk(command, make_context(command, name, None)))
-        shared = _shared_options(contexts)
-        for each in contexts:
-            level = "##" if each.parent is None else "###"
-            parts.append(f"{level} {each.command_path}\n")
-            parts.append(f"```text\n{_help(each, shared)}\n```\n")
-            if each.parent is None and len(shared) > 1:
-                formatter = each.make_formatter()
-                formatter.write_dl(sorted(shared))
-                parts.append(f"Every command of `{name}` also has these options:\n")
-                parts.append(f"```text\n{formatter.getvalue().rstrip()}\n```\n")
+    """The index of the programs' pages."""
+    parts = ["# Commands\n", "Each page has the `--help` output of one program's commands.\n"]
+    parts += [f"- [{name}](commands/{name}.md)" for name in sorted(PROGRAMS)]
+    return "\n".join(parts) + "\n"
+
+
+def build_program(name: str) -> str:
+    """Every command of one program with its help."""
+    command = PROGRAMS[name]
+    contexts = list(walk(command, make_context(command, name, None)))
+    shared = _shared_options(contexts)
+    parts = []
+    for each in contexts:
+        level = "#" if each.parent is None else "##"
+        parts.append(f"{level} {each.command_path}\n")
+        parts.append(f"```text\n{_help(each, shared)}\n```\n")
+        if each.parent is None and len(shared) > 1:
+            formatter = each.make_formatter()
+            formatter.write_dl(sorted(shared))
+            parts.append(f"Every command of `{name}` also has these options:\n")
+            parts.append(f"```text\n{formatter.getvalue().rstrip()}\n```\n")
     return "\n".join(parts)
 
 
@@ -210,9 +219,13 @@ def build_oned_conf() -> str:
 
 
 def build_environment() -> str:
-    """Variables of both programs."""
-    parts = [
-        "# Environment\n",
+    """Variables of the CLI tools, the server and the operator."""
+    parts = ["# Environment\n"]
+    for title, rows in variables.SECTIONS.items():
+        parts += [f"## {title}\n", "| variable | default | meaning |\n|---|---|---|"]
+        parts += [f"| `{name}` | {default} | {meaning} |" for name, default, meaning in rows]
+        parts.append("")
+    parts += [
         "## oned\n",
         "Each variable is optional; oned.conf holds everything else.\n",
         "| variable | meaning |\n|---|---|",
@@ -223,7 +236,11 @@ def build_environment() -> str:
         if each.name == "is_located":  # derived from the others
             continue
         variable = special.get(each.name, f"ONED_{each.name.upper()}")
-        parts.append(f"| `{variable}` | {_code(meanings[each.name])} |")
+        meaning = _code(meanings[each.name])
+        if variable in variables.SERVER_DEFAULTS:
+            meaning += f" Default: {variables.SERVER_DEFAULTS[variable]}."
+        parts.append(f"| `{variable}` | {meaning} |")
+    parts.append(f"| `ONE_LOCATION` | {variables.LOCATION} |")
     parts += ["\n## onezone-operator\n", "| variable | default | meaning |\n|---|---|---|"]
     for name, field in Settings.model_fields.items():
         is_list = isinstance(field.default, tuple)
@@ -297,7 +314,7 @@ def build_labels() -> str:
     selecting = ", ".join(f"`{name}`" for name in naming.selector_labels(""))
     parts = [
         "# Labels and annotations\n",
-        "## Of this project\n",
+        "## Defined by OneZone\n",
         "| name | kind | meaning |\n|---|---|---|",
         *(f"| `{name}` | {kind} | {meaning} |" for name, (kind, meaning) in sorted(own.items())),
         "\n## On every object of a zone\n",
@@ -325,6 +342,7 @@ PAGES: dict[str, Callable[[], str]] = {
     "onezonebackup.md": lambda: build_resource(naming.BACKUP_PLURAL),
     "onezonetask.md": lambda: build_resource(naming.TASK_PLURAL),
     "commands.md": build_commands,
+    **{f"commands/{name}.md": partial(build_program, name) for name in PROGRAMS},
     "oned-conf.md": build_oned_conf,
     "environment.md": build_environment,
     "rbac.md": build_rbac,

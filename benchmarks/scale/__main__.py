@@ -13,9 +13,7 @@ from benchmarks import machine
 from benchmarks.goprograms import KUBERNETES
 from benchmarks.processes import BenchmarkError
 from benchmarks.scale import bench
-from proof.table import EXPLANATION, write_between_marks
-
-PAGE = EXPLANATION / "operator-scale.md"
+from proof.table import PERFORMANCE, write_between_marks
 
 
 def main() -> None:
@@ -40,7 +38,7 @@ def main() -> None:
     text = "\n\n".join(["\n".join(found.lines()), str(table)]) + "\n"
     print(text)
     if asked.write_table:
-        write_between_marks(PAGE, f"\n{text}")
+        write_between_marks(PERFORMANCE, f"\n{text}", "operator")
     minutes = (time.monotonic() - started) / 60
     print(f"bench-operator: {', '.join(missed) or 'nothing'} missed ({minutes:.0f} minutes)")
 

@@ -1,10 +1,10 @@
-"""The table in docs/development/chaos.md, between its two marks."""
+"""The table in docs/development/fault-tests.md, between its two marks."""
 
 from __future__ import annotations
 
 from proof.table import DEVELOPMENT, today, write_between_marks
 
-PAGE = DEVELOPMENT / "chaos.md"
+PAGE = DEVELOPMENT / "fault-tests.md"
 HEAD = (
     "| date | commit | servers | seed | s | acknowledged | failed | unknown | faults | elections"
     " | healed in | verdict |\n"

@@ -1,37 +1,34 @@
-"""The tables in docs/development: one for the mutants of a zone, one for those of VMs."""
+"""Results of the latest run: a row for each mutant in results.csv, and a summary in the docs."""
 
 from __future__ import annotations
 
-import re
+import csv
+from pathlib import Path
 
-from proof.mutants.catalogue import named
+from proof.mutants.catalogue import MUTANTS
 from proof.mutants.runner import Report
 from proof.table import DEVELOPMENT, today, write_between_marks
 
-HEAD = (
-    "| mutant | {} | promise that it breaks | found by the rule | after seeds |\n"
-    "|---|---|---|---|---|"
-)
-_ROW = re.compile(r"^\| ([a-z0-9-]+) \|.*\| (\d+) \|$", re.MULTILINE)
+PAGE = DEVELOPMENT / "mutants.md"
+RESULTS = Path(__file__).with_name("results.csv")
+
+
+def _read_results() -> dict[str, tuple[str, int]]:
+    with RESULTS.open(encoding="utf-8", newline="") as file:
+        return {row["mutant"]: (row["rule"], int(row["seeds"])) for row in csv.DictReader(file)}
 
 
 def found_after() -> dict[str, int]:
-    """After how many seeds each mutant was found in the last run."""
-    text = "".join(page.read_text(encoding="utf-8") for page in DEVELOPMENT.glob("mutants*.md"))
-    return {name: int(seeds) for name, seeds in _ROW.findall(text)}
+    """Return how many seeds each mutant needed in the latest run."""
+    return {name: seeds for name, (_, seeds) in _read_results().items()}
 
 
 def write(commit: str, report: Report) -> None:
-    """Put this run in place of the last one, on each page whose mutants it had."""
-    pages: dict[str, list[str]] = {}
-    for trial in report.trials:
-        mutant, found = named(trial.name), trial.rule or "**not found**"
-        page, column, value = "mutants-vms.md", "sought in", mutant.runs
-        if not mutant.is_of_vms:
-            page, column, value = "mutants.md", "defect", mutant.defect
-        pages.setdefault(page, [HEAD.format(column)]).append(
-            f"| {mutant.name} | {value} | {mutant.breaks} | {found} | {trial.seeds} |"
-        )
-    summary = f"{today()}, commit {commit}. {report.line()}"
-    for page, rows in pages.items():
-        write_between_marks(DEVELOPMENT / page, "\n".join(["", summary, "", *rows, ""]))
+    """Record this run. Mutants that it left out keep their rows."""
+    results = _read_results()
+    results |= {trial.name: (trial.rule or "not found", trial.seeds) for trial in report.trials}
+    rows = sorted((each.name, *results[each.name]) for each in MUTANTS if each.name in results)
+    with RESULTS.open("w", encoding="utf-8", newline="") as file:
+        csv.writer(file, lineterminator="\n").writerows([("mutant", "rule", "seeds"), *rows])
+    if len(report.trials) == len(MUTANTS):
+        write_between_marks(PAGE, f"{today()}, commit {commit}. {report.line()}")

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass, field
-from pathlib import Path
 
 from proof.linearizability import Outcome
 from proof.sim.run import Result
-from proof.table import today, write_between_marks
+from proof.table import DEVELOPMENT, today, write_between_marks
 
 HOUR = 3600.0
 COVERED_FROM = 400
@@ -67,20 +66,7 @@ class Totals:
         )
 
 
-def write_table(page: Path, commit: str, totals: Totals, seeds: range, seconds: float) -> None:
-    """Put this run in place of the last one's."""
-    rows = [
-        ("date", today()),
-        ("commit", commit),
-        ("seeds", f"{seeds.start}:{seeds.stop}"),
-        ("simulated time", f"{totals.simulated_seconds / HOUR:.2f} hours"),
-        ("took", f"{seconds:.0f} s"),
-        ("events", f"{totals.events:,}"),
-        ("log entries committed", f"{totals.entries:,}"),
-        *((f"calls told {o.value}", f"{totals.calls[o]:,}") for o in Outcome),
-        ("faults", ", ".join(f"{name} {n:,}" for name, n in sorted(totals.faults.items()))),
-        ("scenarios", ", ".join(f"{name} {n:,}" for name, n in sorted(totals.scenarios.items()))),
-        ("violations", str(len(totals.violations))),
-    ]
-    lines = ["| what | how much |", "|---|---|", *(f"| {what} | {much} |" for what, much in rows)]
-    write_between_marks(page, "\n".join(lines))
+def write_table(mark: str, commit: str, totals: Totals, seeds: range, seconds: float) -> None:
+    """Replace the result that the simulator's page has under this mark."""
+    summary = f"{today()}, commit {commit}. {totals.line(seeds, seconds)}"
+    write_between_marks(DEVELOPMENT / "simulator.md", summary, mark)

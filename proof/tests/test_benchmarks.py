@@ -61,6 +61,16 @@ def test_only_what_stands_between_the_markers_is_replaced(tmp_path: Path) -> Non
     assert PAGE.read_text().count(BEGIN) == PAGE.read_text().count(END) == 1
 
 
+def test_a_named_table_leaves_the_others_alone(tmp_path: Path) -> None:
+    page = tmp_path / "page.md"
+    text = f"{BEGIN}\nkept\n{END}\n<!-- vms: begin -->\nold\n<!-- vms: end -->\n"
+    page.write_text(text)
+    write_between_marks(page, "new", "vms")
+    with pytest.raises(ValueError, match="no marks named 'sweep'"):
+        write_between_marks(page, "lost", "sweep")
+    assert page.read_text() == text.replace("old", "new")
+
+
 def test_an_http_answer_in_pieces_is_one_answer() -> None:
     calls = HttpCalls(b"", b"yes")
     answer = b"HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\n<yes>"

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import functools
 import importlib
-import os
 import re
 import shlex
 import subprocess
@@ -27,7 +26,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tools"))
 pages = importlib.import_module("pages")
 
-PAGES = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
+PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("o*/README.md"), *(ROOT / "docs").rglob("*.md")])
 BLOCK = re.compile(
     r"^(<!-- runs[a-z ]* -->\n)?```(sh|console|yaml|python)\n(.*?)^```", re.DOTALL | re.MULTILINE
 )
@@ -38,7 +37,7 @@ VERBS = set(re.findall(r"^([a-z0-9-]+):", (ROOT / "Makefile").read_text(), re.MU
 ELSEWHERE = {"kubectl", "helm", "export", "eval", "kill", "docker", "cmctl"}
 ELSEWHERE |= {"arping", "cat", "curl", "echo", "install", "grep", "ip", "mkdir", "rm", "umask"}
 ELSEWHERE |= {"dpkg", "journalctl", "openssl", "pytest", "python3", "ruff", "scp", "systemctl"}
-ELSEWHERE |= {"apt", "printf", "useradd", "ssh", "ssh-copy-id", "ssh-keyscan"}
+ELSEWHERE |= {"apt", "printf", "useradd", "ssh", "ssh-copy-id", "ssh-keyscan", "pip", "su"}
 """Programs of others: the end-to-end tests use them, this test does not know their options."""
 
 
@@ -108,8 +107,8 @@ def test_every_page_is_in_the_index():
     index = ROOT / "docs" / "README.md"
     linked = {(index.parent / target).resolve() for target, _ in LINK.findall(index.read_text())}
     pages_of = {path for path in PAGES if ROOT / "docs" in path.parents and path != index}
-    runbooks = {path for path in pages_of if path.parent.name == "runbooks"}
-    assert pages_of - runbooks <= linked
+    with_own_index = {path for path in pages_of if path.parent.name in ("runbooks", "commands")}
+    assert pages_of - with_own_index <= linked
 
 
 @pytest.mark.parametrize("path", PAGES, ids=ident)
@@ -198,23 +197,39 @@ def test_notes_of_the_chart_declare_a_zone_that_is_valid():
     assert manifest["kind"] == "OneZone"
 
 
-@pytest.mark.integration
-@pytest.mark.timeout(180)
-def test_quick_start_of_the_readme(tmp_path: Path):
-    """The block that says that it runs is run, as it stands, in an empty directory."""
-    (block,) = (text for runs, _, text in BLOCK.findall((ROOT / "README.md").read_text()) if runs)
-    script = "\n".join(line for line in block.splitlines() if line != "make deps")
-    script += "\n.venv/bin/oneuser list"
-    (tmp_path / ".venv").symlink_to(ROOT / ".venv")
-    try:
-        done = subprocess.run(
-            ["bash", "-euo", "pipefail", "-c", script],
-            cwd=tmp_path, text=True, capture_output=True, timeout=150, check=False,
-            env=os.environ | {"HOME": str(tmp_path)},
-        )  # fmt: skip
-    finally:
-        oned = tmp_path / ".venv/bin/oned"
-        subprocess.run([oned, "zone", "down", "--dir", tmp_path / "zone"], check=False)
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert "alice" in done.stdout
-    assert "leader" in done.stdout
+def test_readme_starts_with_run_and_test():
+    assert commands(ROOT / "README.md")[:2] == ["make run", "make test"]
+
+
+def test_readme_quotes_the_measured_failover():
+    page = (ROOT / "docs/reference/performance.md").read_text()
+    (row,) = (line for line in page.splitlines() if line.startswith("| loopback |"))
+    median, maximum, kills, release = row.split(" | ")[1:5]
+    quote = f"{median} s (median of {kills} kills, at most {maximum} s; release {release} "
+    assert quote in " ".join((ROOT / "README.md").read_text().split())
+
+
+def sources(*folders: str) -> list[Path]:
+    """Return the code and configuration files below these folders."""
+    found = (path for folder in folders for path in (ROOT / folder).rglob("*"))
+    return [path for path in found if path.suffix in (".py", ".yaml", ".txt", ".conf", ".service")]
+
+
+def test_pages_named_in_sources_exist():
+    named = {
+        (ident(path), page)
+        for path in sources("oned/src", "operator/src", "charts", "examples", "tools", "proof")
+        for page in re.findall(r"\bdocs/[\w/-]+\.md", path.read_text())
+    }
+    assert named
+    assert [each for each in named if not (ROOT / each[1]).exists()] == []
+
+
+def test_variables_that_cli_tools_read_are_documented():
+    read = {
+        name
+        for path in sources("oned/src/oned/cli")
+        for name in re.findall(r"environ(?:\.get\(|\[)[\"'](ONED?_\w+)", path.read_text())
+    }
+    assert "ONE_XMLRPC" in read
+    assert read <= set(re.findall(r"`(\w+)`", pages.build_environment()))

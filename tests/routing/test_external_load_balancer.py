@@ -1,4 +1,4 @@
-"""HAProxy, configured as docs/how-to/external-load-balancer.md says, sends calls to the leader."""
+"""HAProxy, configured as docs/how-to/clients.md says, sends calls to the leader."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from haproxies import haproxy, page_configuration
 from benchmarks.processes import free_ports
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs" / "how-to" / "external-load-balancer.md"
+PAGE = ROOT / "docs" / "how-to" / "clients.md"
 FAILOVER_SECONDS = 20.0
 HAND_OVERS = 3
 CHECK_SECONDS = 0.5

@@ -1,0 +1,61 @@
+"""Run the commands of the pages that build on ``oned demo``."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
+
+DOCS = Path(__file__).resolve().parents[2] / "docs"
+BLOCK = re.compile(r"^<!-- runs in the demo -->\n```sh\n(.*?)^```", re.DOTALL | re.MULTILINE)
+PAGES = {
+    path.stem: "".join(blocks)
+    for path in sorted(DOCS.rglob("*.md"))
+    if (blocks := BLOCK.findall(path.read_text()))
+}
+EXPECTED = {
+    "quick-start": r"first +runn",
+    "users-and-quotas": r"ann +shop +shop-1",
+    "virtual-machines": r"web-1 +poff",
+}
+REPEAT = """
+repeat() {
+    for _ in {1..60}; do { "${@:2}" || true; } | grep -w "$1" && return; sleep 0.3; done
+    return 1
+}
+"""
+
+
+@pytest.fixture(scope="module")
+def shell(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Callable[[str], str]]:
+    """A function that runs a script after the export line that the demo prints."""
+    folder = tmp_path_factory.mktemp("demo")
+    path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
+
+    def run(script: str) -> str:
+        done = subprocess.run(
+            ["bash", "-euxo", "pipefail", "-c", script],
+            cwd=folder, env=os.environ | {"PATH": path, "HOME": str(folder)},
+            stdin=subprocess.DEVNULL, text=True, capture_output=True, timeout=240, check=False,
+        )  # fmt: skip
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout
+
+    try:
+        (export,) = re.findall(r"export ONE_XMLRPC=.*", run("oned demo"))
+        yield lambda script: run(f"{export}{REPEAT}{script}")
+    finally:
+        run("oned zone down --dir zone")
+
+
+@pytest.mark.parametrize("page", sorted({*PAGES, *EXPECTED}))
+def test_commands_of_a_page_run(page: str, shell: Callable[[str], str]):
+    output = shell(re.sub(r"(.*) # until: (.*)", r"repeat '\2' \1", PAGES[page]))
+    assert re.search(EXPECTED[page], output), output

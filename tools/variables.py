@@ -1,0 +1,57 @@
+"""Reference text for environment variables that no settings class describes."""
+
+from __future__ import annotations
+
+from oned.cli.client import DEFAULT_TIMEOUT_SECONDS
+from oned.cli.credentials import DEFAULT_ENDPOINT, SYSTEM_DIRECTORY
+from oned.config.environment import DEFAULT_VAR
+
+_PLACES = f"in `~/.one` or `{SYSTEM_DIRECTORY}`"
+
+SECTIONS = {
+    "CLI tools": [
+        ("ONE_XMLRPC", f"the file `one_endpoint` {_PLACES}, else `{DEFAULT_ENDPOINT}`", "API URL."),
+        ("ONE_AUTH", f"`one_auth` {_PLACES}", "File with `user:password` or `user:token`."),
+        ("ONE_XMLRPC_TIMEOUT", f"{DEFAULT_TIMEOUT_SECONDS:g}", "Timeout of a call, in seconds."),
+        ("ONE_CERT_DIR", "the system's CAs", "Directory of trusted CA certificates."),
+        ("ONE_DISABLE_SSL_VERIFY", "", "`1` disables certificate verification. Insecure."),
+        ("ONE_LISTCONF", "", "Name of a column set in `~/.one/cli/*.yaml`, for `list`."),
+        ("ONE_PAGER", "`more`", "Pager for output that does not fit the terminal."),
+        ("ONE_DEBUG", "", "`1` shows a traceback for unexpected errors."),
+        ("EDITOR", "`/usr/bin/vi`", "Editor for updates without a file or pipe."),
+    ],
+    "Backup and restore": [
+        ("ONE_BACKUPS", "`/var/lib/one/backups`", "Directory for the package's nightly backups."),
+        ("ONE_BACKUPS_KEPT", "7", "Number of nightly backups to keep."),
+        ("ONE_REACH_SECONDS", "0", "How long `onedb backup` retries a refused connection."),
+        ("AWS_*", "", "[Access to S3](../how-to/backup-onedb.md#backups-in-s3)."),
+        (
+            "ONED_REBUILD",
+            "",
+            (
+                "JSON that makes `onedb prepare` [rebuild the zone](../explanation/recovery.md): "
+                "a unique `id`; the `server` to rebuild from (if empty, every database is moved "
+                "aside); and `source`, a backup's location or null. `ONED_FOUNDING` is an alias."
+            ),
+        ),
+    ],
+}
+"""Heading -> name, default and meaning of each variable."""
+
+SERVER_DEFAULTS = {
+    "ONED_SERVER_NAME": (
+        "the zone's entry for a numeric `SERVER_ID`, the only certificate in `PEER/DIRECTORY`, "
+        "or the host name"
+    ),
+    "ONED_SERVER_ENDPOINT": (
+        "`http://<name>:<PORT>/RPC2`, or `https:` with `API_TLS`; `oned setup` uses the address "
+        "of the default route"
+    ),
+    "ONED_SERVER_PEER": "the endpoint's host and `PEER/PORT`",
+    "ONED_ZONE_ENDPOINT": "`http://localhost:<PORT>/RPC2`, or the endpoint that `oned setup` chose",
+    "ONE_AUTH": "`.one/one_auth` in the state directory",
+    "ONED_VAR": f"`{DEFAULT_VAR}`",
+    "ONED_ROUTE_SECONDS": "0",
+}
+
+LOCATION = "root of a self-contained installation, with `etc/oned.conf` and `var/`."
