@@ -15,7 +15,7 @@ from oned.state.orders import DUMMY
 
 NAME = "demo"
 """The name of the datastore, network, image, template and cluster."""
-HOSTS = tuple(f"{NAME}-host-{number}" for number in range(3))
+HOSTS = tuple(f"sim-{number}" for number in range(3))
 VMS = tuple(f"{NAME}-vm-{number}" for number in range(3))
 
 _DATASTORE = f"DS_MAD = {DUMMY}\nTM_MAD = {DUMMY}"
