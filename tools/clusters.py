@@ -216,7 +216,7 @@ def load(cluster: Cluster, names: dict[str, str]) -> dict[str, str]:
     return names
 
 
-def install_operator(names: dict[str, str]) -> None:
+def install_operator(names: dict[str, str], *, cleaner: bool = False) -> None:
     """Install the CRDs and the chart, or upgrade them, and wait until the operator answers."""
     commands.say(f"installing the operator into the namespace {NAMESPACE}")
     # Helm installs CRDs but never upgrades them, so they go their own way.
@@ -233,6 +233,7 @@ def install_operator(names: dict[str, str]) -> None:
     everything = {name: ["*"] for name in ALLOWED}
     settings = ["--set-json", 'watchNamespaces=["*"]']
     settings += ["--set-json", f"allowed={json.dumps(everything)}"]
+    settings += ["--set", f"connectionCleaner.enabled={json.dumps(cleaner)}"]
     for value, target in (("image", "operator"), ("onedImage", "oned")):
         repository, _, tag = names[target].rpartition(":")
         settings += [
@@ -253,7 +254,7 @@ def install_operator(names: dict[str, str]) -> None:
     )  # fmt: skip
 
 
-def prepare() -> Cluster:
+def prepare(*, cleaner: bool = False) -> Cluster:
     """A cluster with the operator of these sources on it: what `up` and the e2e tests start
     from.
     """
@@ -262,7 +263,7 @@ def prepare() -> Cluster:
         # `make up` in one terminal and `make e2e` in another would trip over each other's Helm.
         fcntl.flock(lock, fcntl.LOCK_EX)
         cluster = ensure()
-        install_operator(load(cluster, images.build()))
+        install_operator(load(cluster, images.build()), cleaner=cleaner)
     return cluster
 
 

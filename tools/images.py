@@ -62,7 +62,7 @@ def sources(target: str) -> list[Path]:
     root = commands.ROOT
     files = [root / "Dockerfile", root / "requirements" / "build.txt"]
     files += [root / "requirements" / f"{target}.txt"]
-    files += [root / target / "pyproject.toml", root / target / "README.md"]
+    files += [root / target / name for name in ("pyproject.toml", "README.md", "LICENSE")]
     files += [path for path in (root / target / "src").rglob("*") if path.is_file()]
     return sorted(path for path in files if path.suffix != ".pyc" and ".egg-info" not in str(path))
 

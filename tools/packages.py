@@ -68,7 +68,8 @@ def build(
         (root / "usr/share/one/oned.conf").write_text(settings())
         size = sum(path.lstat().st_size for path in root.rglob("*")) // 1024
         for revision in revisions:
-            version = f"{project['version']}-{revision}~deb{debian}"
+            # With a tilde, dpkg sorts a development build before its release.
+            version = f"{project['version'].replace('.dev', '~dev')}-{revision}~deb{debian}"
             facts = {
                 "version": version,
                 "architecture": architecture,

@@ -23,7 +23,7 @@ import yaml
 
 pytestmark = [timeouts.limit(600), pytest.mark.alone]
 
-NEWER = "0.1.999"
+NEWER = "0.3.999"
 MARK = "example.org/upgrade"
 """An annotation of the leader Service, that the spec asks for."""
 WHERE = ("-n", clusters.NAMESPACE)
