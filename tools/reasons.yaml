@@ -129,6 +129,9 @@ reasons:
   Hibernating:
     means: The servers are being stopped.
     do: Nothing.
+  InvalidConfig:
+    means: '`spec.config`, or a Secret that it refers to, is invalid. The servers keep their oned.conf.'
+    do: Correct the attribute or the Secret that the message names.
   LeaderApproval:
     means: Only the leader still has to be updated, and `updateStrategy.leader` is `Manual`.
     do: Run the command in the message.

@@ -5,6 +5,7 @@ leader.
 from __future__ import annotations
 
 import json
+import shlex
 import time
 from pathlib import Path
 from typing import Any
@@ -90,7 +91,9 @@ def endpoint(name: str) -> str:
         "nodes",
         "-o",
         "jsonpath={.items[0].status.addresses[?(@.type=='InternalIP')].address}",
-    )
+    ).partition(" ")[0]  # A dual-stack node has two addresses.
+    if ":" in address:
+        address = f"[{address}]"
     return f"http://{address}:{port}/RPC2" if port else f"http://{name}.default.svc:2633/RPC2"
 
 
@@ -104,7 +107,7 @@ The zone is Ready. Its leader, through the leader Service: {direct}
   {exports}
   kubectl get onezone {name}
 
-  export ONE_XMLRPC={url} ONE_AUTH=$PWD/.one_auth
+  export ONE_XMLRPC={shlex.quote(url)} ONE_AUTH=$PWD/.one_auth
   kubectl get secret {name}-auth -o jsonpath='{{.data.one_auth}}' | base64 -d > .one_auth
   .venv/bin/onezone list
 

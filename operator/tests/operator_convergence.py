@@ -181,7 +181,9 @@ async def check_end(world: World, operation: Operation | None = None) -> None:
     others = {naming.TASK_KIND, naming.BACKUP_KIND, "Job"}
     objects = {key for key in world.objects if key[0] not in others}
     pods = set() if is_asleep else names
-    assert objects == _objects(names, pods) | _https_objects(world) | _policies(world)
+    secrets = {("Secret", "onezone-db"), ("Secret", "zone-oned-conf")}
+    configured = secrets if world.zone().spec.config else set()
+    assert objects == _objects(names, pods) | configured | _https_objects(world) | _policies(world)
     assert set(world.disks) == names
     assert all(disk.initialised for disk in world.disks.values())
     if is_asleep:

@@ -50,6 +50,12 @@ def _roll_without_hook(world: World) -> None:
     world.declare(image="oned:2")
 
 
+def _configure_with_a_secret(world: World) -> None:
+    world.put("Secret", "onezone-db", {"data": {"password": "YQ=="}})
+    reference = {"secretKeyRef": {"name": "onezone-db", "key": "password"}}
+    world.declare(config={"DB": {"PASSWD": reference}})
+
+
 def _hold_level(world: World) -> None:
     world.known_levels = {"oned:1": 1}
     world.declare(updateStrategy={"holdLevel": True})
@@ -218,6 +224,7 @@ OPERATIONS = (
     Operation("shrink 5 to 3", 5, _declare(replicas=3)),
     Operation("roll the image", 3, _declare(image="oned:2")),
     Operation("hold the level", 1, _hold_level, is_done=lambda world: world.is_level_held),
+    Operation("roll a secret of spec.config", 3, _configure_with_a_secret),
     Operation("roll resources", 3, _declare(resources={"requests": {"cpu": "1"}})),
     Operation("roll the configuration", 3, _declare(logLevel="debug")),
     Operation("replace the leader's volume", 3, lambda world: world.lose_volume(f"{ZONE}-0")),

@@ -36,6 +36,7 @@ NAMED = {
     "serviceAnnotations": {"endpoint": {"annotations": {"external-dns/hostname": "www"}}},
     "priorityClasses": {"scheduling": {"priorityClassName": "system-node-critical"}},
     "taints": {"scheduling": {"tolerations": [{"operator": "Exists"}]}},
+    "config": {"config": {"AUTH_MAD": {"EXECUTABLE": "other"}}},
 }
 """A spec for each entry of ``allowed`` that needs it."""
 

@@ -50,7 +50,8 @@ def test_schema_is_structural(definition):
     for path, node in walk(schema(definition)):
         assert "$ref" not in node, path
         assert "title" not in node, path
-        assert "type" in node or node.get("x-kubernetes-int-or-string"), path
+        untyped = {"x-kubernetes-int-or-string", "x-kubernetes-preserve-unknown-fields"}
+        assert "type" in node or any(node.get(each) for each in untyped), path
         if "anyOf" in node:
             assert node.get("x-kubernetes-int-or-string"), path
 

@@ -1077,6 +1077,16 @@ spec:
                 - info
                 - debug
                 type: string
+              config:
+                description: 'Attributes of oned.conf, by name: a value, a map for a vector, or a list
+                  for a repeated attribute. Any value can be {secretKeyRef: {name, key}}. A change restarts
+                  the servers one by one; an invalid one is reported in the condition ConfigInSync, and
+                  restarts none.'
+                maxProperties: 256
+                type: object
+                additionalProperties:
+                  nullable: true
+                  x-kubernetes-preserve-unknown-fields: true
               fencedServers:
                 description: Servers, such as zone-1, that take no part in the zone while their pods keep
                   running for inspection. No more than the quorum can spare.

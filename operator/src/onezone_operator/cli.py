@@ -10,6 +10,7 @@ from pathlib import Path
 import click
 import structlog
 from pydantic import ValidationError
+from pydantic_settings import SettingsError
 
 from onezone_operator import naming
 from onezone_operator.config import Settings
@@ -33,6 +34,9 @@ def run() -> None:
         for each in error.errors(include_url=False, include_input=False):
             variable = "ONEZONE_" + "_".join(str(part) for part in each["loc"]).upper()
             click.echo(f"{variable}: {each['msg']}", err=True)
+        sys.exit(2)
+    except SettingsError as error:
+        click.echo(f"ONEZONE_ALLOWED must be JSON: {error.__cause__}", err=True)
         sys.exit(2)
     configure_logging(settings.log_level)
     from onezone_operator.handlers import application  # noqa: PLC0415 - slow, and only needed here
@@ -68,7 +72,10 @@ def clean_connections(ports: tuple[int, ...], metrics_port: int) -> None:
     from onezone_operator.cleaner import service  # noqa: PLC0415 - likewise
 
     if metrics_port:
-        start_http_server(metrics_port)
+        try:
+            start_http_server(metrics_port, service.listen_address())
+        except OSError as error:
+            raise click.ClickException(f"port {metrics_port}: {error.strerror}") from error
     try:
         asyncio.run(service.clean(ports))
     except* OSError as group:
@@ -101,8 +108,11 @@ def crds(directory: Path, *, check: bool) -> None:
         if check:
             click.echo(f"{path} is not what the models say: run onezone-operator crds", err=True)
             sys.exit(1)
-        directory.mkdir(parents=True, exist_ok=True)
-        path.write_text(text, encoding="utf-8")
+        try:
+            directory.mkdir(parents=True, exist_ok=True)
+            path.write_text(text, encoding="utf-8")
+        except OSError as error:
+            raise click.ClickException(f"{path}: {error.strerror}") from error
         click.echo(f"wrote {path}")
 
 

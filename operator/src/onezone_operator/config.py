@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated, Literal
 
-from pydantic import BaseModel, ConfigDict, Field, field_validator
+from pydantic import BaseModel, ConfigDict, Field, field_validator, model_validator
 from pydantic.alias_generators import to_camel
 from pydantic_settings import BaseSettings, NoDecode, SettingsConfigDict
 
@@ -65,6 +65,9 @@ class Allowed(BaseModel):
     taints: Patterns = ()
     """Keys of taints that servers may tolerate; * includes a toleration of every taint."""
 
+    config: Patterns = ()
+    """Attributes in spec.config that could run a program or expose files, by name."""
+
     @classmethod
     def everything(cls) -> Allowed:
         """No restriction: for clusters whose users are all administrators."""
@@ -87,8 +90,12 @@ class Settings(BaseSettings):
     allowed: Allowed = Allowed()
     """What a OneZone, a OneZoneBackup or a OneZoneTask may name, as JSON."""
 
+    pod_ip: str = ""
+    """Primary address of the operator's own pod. The chart sets it."""
+
     address_type: Literal["IPv4", "IPv6"] = "IPv4"
-    """Family of the pods' addresses, which the leader's EndpointSlice must name."""
+    """Family of the pods' primary addresses, on which servers and operator listen. It follows
+    ``ONEZONE_POD_IP`` unless it is set."""
 
     steady_seconds: Annotated[float, Field(ge=1, le=60)] = 5.0
     """Seconds between two reconciliations of a zone where nothing changes. The state of the servers
@@ -127,6 +134,11 @@ class Settings(BaseSettings):
 
     log_level: Literal["DEBUG", "INFO", "WARNING", "ERROR"] = "INFO"
     """Lowest level that is logged."""
+
+    @model_validator(mode="before")
+    @classmethod
+    def _detect_address_type(cls, given: dict[str, object]) -> dict[str, object]:
+        return {"address_type": "IPv6", **given} if ":" in str(given.get("pod_ip")) else given
 
     @field_validator("namespaces", mode="before")
     @classmethod

@@ -86,3 +86,7 @@ class FactsChanged(OperatorError):
 
 class NotLeading(OperatorError):
     """This process may not write: it does not hold the Lease, or may not hold it any more."""
+
+
+class BadConfig(OperatorError):
+    """``spec.config``, or a Secret that it refers to, is invalid. The text quotes no value."""

@@ -130,6 +130,9 @@ API_PORT: Final = 2633
 PEER_PORT: Final = 2635
 ADMIN_PORT: Final = 2636
 
+ANY_ADDRESS: Final = {"IPv4": "0.0.0.0", "IPv6": "::"}  # noqa: S104 - in a pod's own network
+"""The address to listen on, by address family."""
+
 NAME_MAX: Final = 40
 """Longest name of a OneZone: names derived from it, and the StatefulSet's revision label, must
 stay within 63 characters."""
@@ -167,6 +170,10 @@ def authority_secret_name(zone: str) -> str:
 
 def peers_secret_name(zone: str) -> str:
     return f"{zone}-peers"
+
+
+def config_secret_name(zone: str) -> str:
+    return f"{zone}-oned-conf"
 
 
 def ssh_secret_name(zone: str) -> str:

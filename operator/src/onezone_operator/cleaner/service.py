@@ -13,6 +13,7 @@ from pathlib import Path
 import structlog
 from prometheus_client import Counter
 
+from onezone_operator import naming
 from onezone_operator.cleaner.conntrack import Conntrack
 from onezone_operator.cleaner.decisions import Address, Cleaner, State
 
@@ -100,6 +101,11 @@ async def _reset(table: Conntrack, gone: Collection[Address]) -> None:
         await asyncio.gather(*map(table.reset, flows[first : first + RESETS_MAX]))
     CLEANED.labels("reset").inc(len(flows))
     log.info("servers gone", servers=sorted(server.ip for server in gone), reset=len(flows))
+
+
+def listen_address() -> str:
+    """The address for the metrics port. On Linux, ``::`` accepts IPv4 as well."""
+    return naming.ANY_ADDRESS["IPv6" if socket.AF_INET6 in _families() else "IPv4"]
 
 
 def _families() -> list[socket.AddressFamily]:

@@ -43,6 +43,7 @@ from onezone_operator.kube.authority import (
     trusted_pem,
 )
 from onezone_operator.kube.backups import create_object, write_backup_status
+from onezone_operator.kube.configuration import write_config_secret
 from onezone_operator.kube.observe import Credentials, secret_data
 from onezone_operator.kube.ports import KubeApi
 from onezone_operator.kube.ssh import create_ssh_files
@@ -79,6 +80,7 @@ from onezone_operator.reconcile.steps import (
     SetCredentialsOwner,
     SetReplicas,
     Step,
+    WriteConfigSecret,
 )
 from onezone_operator.zone.ports import ApiAddress, ZoneApi
 
@@ -214,6 +216,10 @@ class Executor:
         name = naming.ssh_secret_name(zone.name)
         values = create_ssh_files(f"oneadmin@{zone.name}.{zone.namespace}")
         await create_secret(self.kube, zone, name, values, live=None, owned=step.owned)
+
+    @_do.register
+    async def _write_config_secret(self, step: WriteConfigSecret) -> None:
+        await write_config_secret(self.kube, self.zone, step.version)
 
     async def _read_authority(self) -> tuple[Manifest, dict[str, bytes], str]:
         """The CA's Secret, its values, and the zone's uuid."""

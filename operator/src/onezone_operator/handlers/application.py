@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import kopf
 
+from onezone_operator import naming
 from onezone_operator.config import Settings
 from onezone_operator.handlers import startup
 
@@ -12,10 +13,12 @@ __all__ = ["run"]
 
 def run(settings: Settings) -> None:
     """Serve until a signal says to stop."""
+    address = naming.ANY_ADDRESS[settings.address_type]
+    host = f"[{address}]" if ":" in address else address
     kopf.run(
         standalone=True,
         clusterwide=not settings.namespaces,
         namespaces=settings.namespaces,
-        liveness_endpoint=f"http://0.0.0.0:{settings.probe_port}/healthz",
+        liveness_endpoint=f"http://{host}:{settings.probe_port}/healthz",
         memo=startup.Runtime(settings),
     )

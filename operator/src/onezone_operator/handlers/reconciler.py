@@ -153,13 +153,15 @@ class Reconciler:
         return Outcome(sentence, self._retry_seconds(step))
 
     def _plan(self, zone: OneZone, observed: ObservedZone) -> Step:
-        return plan(zone, observed, self.clock(), address_type=self.settings.address_type)
+        return plan(zone, observed, self.clock())
 
     def _parse(self, raw: Manifest) -> OneZone:
         """The zone, with what only the operator knows filled in where the spec is silent."""
         zone = OneZone.model_validate(raw)
         return zone.completed(
-            image=self.settings.oned_image, operator_namespace=self.settings.lease_namespace
+            image=self.settings.oned_image,
+            operator_namespace=self.settings.lease_namespace,
+            address_type=self.settings.address_type,
         )
 
     async def _report(self, zone: OneZone, observed: ObservedZone, step: Step) -> OneZone:
@@ -205,6 +207,7 @@ class Reconciler:
                     | "LeaderApproval"
                     | "ShrinkRefused"
                     | "ExpansionRefused"
+                    | "InvalidConfig"
                 )
             ):
                 # Hours, and a user's word is a wake-up.

@@ -104,7 +104,7 @@ async def start(*, settings: kopf.OperatorSettings, memo: Runtime, **_: Any) -> 
     configure(settings, memo.settings)
     own = memo.settings
     if own.metrics_port:
-        server, _thread = start_http_server(own.metrics_port)
+        server, _thread = start_http_server(own.metrics_port, naming.ANY_ADDRESS[own.address_type])
         memo.resources.callback(server.shutdown)
     client = await memo.resources.enter_async_context(
         KubeClient(request_seconds=own.request_seconds, note_call=note_api_call)

@@ -28,6 +28,7 @@ __all__ = [
     "fence_pod",
     "read_secret",
     "replace_secret",
+    "secret_data",
     "set_secret_owner",
     "write_route",
     "write_status",
@@ -71,6 +72,17 @@ async def apply_objects(
         except Conflict as error:
             name = f"{manifest['kind']} {manifest['metadata']['name']}"
             raise FactsChanged(f"{name} is not what was seen any more") from error
+
+
+def secret_data(secret: Manifest | None) -> dict[str, bytes]:
+    """A Secret's values, decoded; those that are not base64 are left out."""
+    values = {}
+    for key, value in ((secret or {}).get("data") or {}).items():
+        try:
+            values[key] = base64.b64decode(value, validate=True)
+        except ValueError:
+            continue
+    return values
 
 
 async def read_secret(kube: KubeApi, zone: OneZone, name: str) -> Manifest | None:

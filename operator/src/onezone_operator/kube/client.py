@@ -91,7 +91,12 @@ class KubeClient:
             await self._log_in(configuration)
         except config.ConfigException as error:
             raise OperatorError(f"no way to log in to Kubernetes: {error}") from error
-        self._client = ApiClient(configuration=configuration)
+        try:
+            self._client = ApiClient(configuration=configuration)
+        except OSError as error:
+            raise OperatorError(
+                f"a certificate or key for Kubernetes is unusable: {error}"
+            ) from error
         return self
 
     async def _log_in(self, configuration: Configuration) -> None:
@@ -293,6 +298,8 @@ class KubeClient:
                 # Nobody serves the path: an object that is missing is told of by a Status.
                 kind = KindUnknown
             raise kind(f"{verb} {path}: {text}", str(text))
+        if not answer and (data or b"").strip() != b"{}":
+            raise Unavailable(f"{verb} {path}: the answer is not a JSON object")
         return answer
 
 

@@ -6,8 +6,6 @@ Secrets' values stay here: facts hold no key and no password.
 from __future__ import annotations
 
 import asyncio
-import base64
-import binascii
 import contextlib
 from collections.abc import Awaitable, Sequence
 from dataclasses import dataclass
@@ -18,6 +16,7 @@ from pydantic import ValidationError
 
 from onezone_operator import naming
 from onezone_operator.errors import KindUnknown, NotFound
+from onezone_operator.kube.apply import secret_data
 from onezone_operator.kube.authority import certificate_ends
 from onezone_operator.kube.backups import read_backup_facts
 from onezone_operator.kube.certificates import (
@@ -25,6 +24,7 @@ from onezone_operator.kube.certificates import (
     parse_authority,
     parse_peers,
 )
+from onezone_operator.kube.configuration import observe_config
 from onezone_operator.kube.ports import KubeApi
 from onezone_operator.models.observed import (
     Manifest,
@@ -42,7 +42,7 @@ from onezone_operator.resources.metadata import has_zone_label, is_foreign
 from onezone_operator.resources.policies import POLICY, policy_names
 from onezone_operator.resources.tls import api_secret_name
 
-__all__ = ["Credentials", "Observation", "observe_kubernetes", "read_zone"]
+__all__ = ["Credentials", "Observation", "observe_kubernetes", "read_zone", "secret_data"]
 
 _VOLUME = "PersistentVolumeClaim"
 _RESIZE_CONDITIONS = frozenset(
@@ -138,19 +138,9 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         backups=_wanted(zone, tasks, backups),
         jobs=jobs,
         lacks_cert_manager=lacks,
+        config=await observe_config(kube, zone),
     )
     return Observation(observed, credentials)
-
-
-def secret_data(secret: Manifest | None) -> dict[str, bytes]:
-    """A Secret's values, decoded; those that are not base64 are left out."""
-    values = {}
-    for key, value in ((secret or {}).get("data") or {}).items():
-        try:
-            values[key] = base64.b64decode(value, validate=True)
-        except (binascii.Error, ValueError):
-            continue
-    return values
 
 
 async def _all(calls: Sequence[Awaitable[Any]]) -> list[Any]:

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import aiohttp
+import yaml
 from kubernetes.aio import config
 from kubernetes.aio.client import Configuration
 
@@ -62,7 +63,12 @@ class KubeReader(KubeClient):
             contexts, current = config.list_kube_config_contexts(  # type: ignore[no-untyped-call]
                 config_file=self._kubeconfig
             )
-        except (OSError, ValueError, TypeError) as error:
+        except yaml.YAMLError as error:
+            # The parser's own message can quote a line with a token.
+            mark = getattr(error, "problem_mark", None)
+            place = f" at line {mark.line + 1}" if mark else ""
+            raise OperatorError(f"the kubeconfig is unreadable: invalid YAML{place}") from None
+        except (OSError, ValueError, TypeError, LookupError, AttributeError) as error:
             raise OperatorError(f"the kubeconfig is unreadable: {error}") from error
         chosen = next((each for each in contexts if each["name"] == self._context), current)
         self.namespace = (chosen.get("context") or {}).get("namespace") or "default"

@@ -21,6 +21,7 @@ __all__ = [
     "ObjectKey",
     "ObservedApiCertificate",
     "ObservedAuthority",
+    "ObservedConfig",
     "ObservedJob",
     "ObservedPeers",
     "ObservedPod",
@@ -214,6 +215,18 @@ class ObservedApiCertificate:
 
 
 @dataclass(frozen=True, slots=True)
+class ObservedConfig:
+    """The Secrets that spec.config refers to, and the Secret with the resulting oned.conf."""
+
+    problem: str = ""
+    """Why their values cannot be used."""
+    version: str = ""
+    """Changes with their values and with the rest of oned.conf; empty without references."""
+    is_written: bool = True
+    """Whether the zone's Secret holds this version, or nothing if there is none."""
+
+
+@dataclass(frozen=True, slots=True)
 class ObservedRoute:
     """Where the leader Service leads."""
 
@@ -283,6 +296,7 @@ class ObservedZone:
     asks_again: bool = False
     allowed: Allowed = EVERYTHING
     default_image: str = ""
+    config: ObservedConfig = field(default_factory=ObservedConfig)
 
     def pod(self, name: str) -> ObservedPod | None:
         """The pod of a server."""

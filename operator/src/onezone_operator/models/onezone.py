@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Annotated, Any, Literal
 
-from pydantic import ConfigDict, Field
+from pydantic import ConfigDict, Field, WithJsonSchema
 
 from onezone_operator.models.backups import BackupSchedule, Bootstrap
 from onezone_operator.models.base import Model, Name, map_list, rules, unchanged
@@ -34,6 +34,10 @@ __all__ = [
 _ATOMIC: dict[str, Any] = {"x-kubernetes-list-type": "atomic"}
 HostName = Annotated[str, Field(max_length=253, pattern=r"^(\*\.)?[a-z0-9]([-a-z0-9.]*[a-z0-9])?$")]
 StringMap = dict[Annotated[str, Field(max_length=317)], Annotated[str, Field(max_length=4096)]]
+ConfigValue = Annotated[
+    Any, WithJsonSchema({"x-kubernetes-preserve-unknown-fields": True, "nullable": True})
+]
+"""A CRD cannot express "value, map or list": ``zone_config`` validates it, null included."""
 
 
 class RaftSettings(Model):
@@ -414,6 +418,11 @@ class OneZoneSpec(Model):
     log_level: Literal["error", "warning", "info", "debug"] = "info"
     """How much the servers log."""
 
+    config: Annotated[dict[str, ConfigValue], Field(max_length=256)] = Field(default_factory=dict)
+    """Attributes of oned.conf, by name: a value, a map for a vector, or a list for a repeated
+    attribute. Any value can be {secretKeyRef: {name, key}}. A change restarts the servers one by
+    one; an invalid one is reported in the condition ConfigInSync, and restarts none."""
+
     fenced_servers: Annotated[
         list[Annotated[str, Field(max_length=63)]],
         Field(max_length=9, json_schema_extra={"x-kubernetes-list-type": "set"}),
@@ -447,6 +456,12 @@ class OneZone(Model):
     spec: OneZoneSpec = Field(default_factory=OneZoneSpec)
     status: OneZoneStatus = Field(default_factory=OneZoneStatus)
 
+    # The operator fills in these two; they are not part of the resource.
+    address_type: Annotated[str, Field(exclude=True)] = "IPv4"
+    """Family of the pods' addresses."""
+    oned_conf: Annotated[str | None, Field(exclude=True)] = None
+    """The text for the ConfigMap if there is a spec.config; see ``reconcile.configuration``."""
+
     @property
     def name(self) -> str:
         return self.metadata.name
@@ -455,7 +470,9 @@ class OneZone(Model):
     def namespace(self) -> str:
         return self.metadata.namespace
 
-    def completed(self, *, image: str, operator_namespace: str | None) -> OneZone:
+    def completed(
+        self, *, image: str, operator_namespace: str | None, address_type: str = "IPv4"
+    ) -> OneZone:
         """The zone with these where its spec names none."""
         policy = self.spec.network_policy
         own = policy.operator_namespace or operator_namespace or None
@@ -465,7 +482,7 @@ class OneZone(Model):
                 "network_policy": policy.model_copy(update={"operator_namespace": own}),
             }
         )
-        return self.model_copy(update={"spec": spec})
+        return self.model_copy(update={"spec": spec, "address_type": address_type})
 
     @property
     def is_deleted(self) -> bool:

@@ -19,6 +19,7 @@ from onezone_operator.plugin import completion, direct, gather
 from onezone_operator.plugin.follow import EXIT_FAILED, MANAGER, create, follow, preview_first
 from onezone_operator.plugin.session import (
     Login,
+    Seconds,
     login_from,
     login_options,
     output_option,
@@ -35,7 +36,7 @@ def _task_options(command: Callable[..., None]) -> Callable[..., None]:
         click.option(
             "--timeout",
             "seconds",
-            type=click.FloatRange(1, 86_400),
+            type=Seconds(1, 86_400),
             default=600.0,
             show_default=True,
             help="Seconds to wait for it.",

@@ -11,11 +11,12 @@ from pydantic import ValidationError
 
 from onezone_operator import naming
 from onezone_operator.config import Settings
-from onezone_operator.errors import KubeError, NotFound, OperatorError, ZoneError
+from onezone_operator.errors import BadConfig, KubeError, NotFound, OperatorError, ZoneError
 from onezone_operator.kube import KubeReader
 from onezone_operator.kube.observe import observe_kubernetes
 from onezone_operator.models.observed import Manifest, ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.zone_config import parse_settings, secret_names
 from onezone_operator.plugin.view import Facts
 from onezone_operator.resources.policies import POLICY, find_operator_namespace
 from onezone_operator.zone.codec import parse_report
@@ -69,13 +70,11 @@ async def gather(kube: KubeReader, raw: Manifest) -> Facts:
             reports[name] = answer
         else:
             silent[name] = answer
-    route = observed.objects.get(("EndpointSlice", naming.leader_slice_name(zone.name)), {})
     return Facts(
         zone=_completed(zone, observed),
         observed=replace(observed, reports=reports),
         silent=silent,
         unread=frozenset(kube.forbidden),
-        address_type=route.get("addressType", "IPv4"),
     )
 
 
@@ -131,12 +130,20 @@ async def gather_report(kube: KubeReader, zone: OneZone) -> Material:
         naming.peers_secret_name(zone.name),
         naming.ssh_secret_name(zone.name),
         reference.name if reference is not None else naming.auth_secret_name(zone.name),
+        *_config_secrets(zone),
     ):
         try:
             found.secrets.append(await kube.get("Secret", namespace, name))
         except KubeError as error:
             found.missing[f"Secret {name}, to be looked for"] = str(error)
     return found
+
+
+def _config_secrets(zone: OneZone) -> list[str]:
+    try:
+        return secret_names(parse_settings(zone.spec.config))
+    except BadConfig:
+        return []
 
 
 async def _read_server(kube: KubeReader, zone: OneZone, pod: Manifest, found: Material) -> None:
@@ -193,7 +200,12 @@ def _completed(zone: OneZone, observed: ObservedZone) -> OneZone:
     ]
     image = images[0] if images else Settings.model_fields["oned_image"].default
     policy = observed.objects.get((POLICY, naming.servers_policy_name(zone.name)))
-    return zone.completed(image=image, operator_namespace=find_operator_namespace(policy))
+    route = observed.objects.get(("EndpointSlice", naming.leader_slice_name(zone.name)), {})
+    return zone.completed(
+        image=image,
+        operator_namespace=find_operator_namespace(policy),
+        address_type=route.get("addressType", "IPv4"),
+    )
 
 
 async def lines(stream: AsyncIterator[bytes]) -> AsyncIterator[bytes]:

@@ -9,8 +9,10 @@ from __future__ import annotations
 
 import asyncio
 import io
+import json
 import sys
 import zipfile
+from datetime import date
 from pathlib import Path
 from typing import Any
 
@@ -27,8 +29,10 @@ from onezone_operator.errors import (
 from onezone_operator.kube import KubeReader
 from onezone_operator.models.observed import Manifest
 from onezone_operator.plugin import acts, completion, gather, report, ssh, view
+from onezone_operator.plugin.files import name_of, read_text
 from onezone_operator.plugin.session import (
     EXIT_UNREAD,
+    Commands,
     login_from,
     login_options,
     now,
@@ -45,7 +49,7 @@ _CLEAR = "\x1b[H\x1b[2J"
 _HELP = {"help_option_names": ["-h", "--help"]}
 
 
-@click.group(context_settings=_HELP)
+@click.group(cls=Commands, context_settings=_HELP)
 @click.version_option(None, "-V", "--version", package_name="onezone-operator")
 def main() -> None:
     """Inspect and manage OpenNebula zones on Kubernetes, whether the operator runs or not.
@@ -112,7 +116,7 @@ def _rendered(views: list[view.ZoneView], output: str, *, single: bool) -> str:
     "-f",
     "--filename",
     "file",
-    type=click.File("r", encoding="utf-8"),
+    type=click.File("rb"),
     required=True,
     help="Manifest of the OneZone; - for standard input.",
 )
@@ -141,15 +145,26 @@ def explain(file: Any, *, output: str, **options: Any) -> None:
 
 def _read_manifest(file: Any) -> Manifest:
     try:
-        data = yaml.safe_load(file)
-    except yaml.YAMLError as error:
-        raise click.UsageError(f"{file.name} is no YAML: {error}") from error
+        data = yaml.safe_load(read_text(file))
+        # YAML has dates, sets and cycles, which a request cannot carry.
+        data = json.loads(json.dumps(data, default=_date_text, allow_nan=False))
+    except (yaml.YAMLError, ValueError, TypeError, RecursionError) as error:
+        raise click.UsageError(f"{name_of(file)} is no YAML: {error}") from error
     if not isinstance(data, dict) or data.get("kind") != naming.KIND:
-        raise click.UsageError(f"{file.name} must hold one object of kind {naming.KIND}")
+        raise click.UsageError(f"{name_of(file)} must hold one object of kind {naming.KIND}")
     metadata = data.get("metadata")
     if not isinstance(metadata, dict) or not metadata.get("name"):
-        raise click.UsageError(f"{file.name} has no metadata.name")
+        raise click.UsageError(f"{name_of(file)} has no metadata.name")
+    for key in ("name", "namespace"):
+        if not isinstance(metadata.get(key, ""), str):
+            raise click.UsageError(f"{name_of(file)}: metadata.{key} must be a string")
     return data
+
+
+def _date_text(value: object) -> str:
+    if not isinstance(value, date):
+        raise TypeError(f"a manifest cannot contain a value of type {type(value).__name__}")
+    return value.isoformat()
 
 
 async def _explained(kube: KubeReader, wanted: Manifest, namespace: str) -> Any:
@@ -168,7 +183,7 @@ async def _explained(kube: KubeReader, wanted: Manifest, namespace: str) -> Any:
     facts = await gather.gather(kube, checked)
     if facts.unread:
         raise Forbidden(f"the plan needs what you may not read: {', '.join(sorted(facts.unread))}")
-    return forecast(facts.zone, facts.observed, now(), address_type=facts.address_type)
+    return forecast(facts.zone, facts.observed, now())
 
 
 @main.command("report")

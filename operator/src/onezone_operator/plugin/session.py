@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import math
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
@@ -26,7 +27,9 @@ from onezone_operator.kube import KubeReader
 
 __all__ = [
     "EXIT_UNREAD",
+    "Commands",
     "Login",
+    "Seconds",
     "login_from",
     "login_options",
     "now",
@@ -70,6 +73,29 @@ def now() -> datetime:
     return datetime.now(UTC)
 
 
+class Seconds(click.FloatRange):
+    """A range of seconds. Click's own range lets nan through."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        seconds = super().convert(value, param, ctx)
+        if math.isnan(seconds):
+            self.fail("nan is not a number of seconds", param, ctx)
+        return seconds
+
+
+class Commands(click.Group):
+    """A group whose commands end with a message instead of a traceback."""
+
+    def invoke(self, ctx: click.Context) -> Any:
+        try:
+            return super().invoke(ctx)
+        except (click.ClickException, click.Abort, click.exceptions.Exit, BrokenPipeError):
+            raise
+        except Exception as error:
+            click.echo(f"error: {type(error).__name__}: {error}", err=True)
+            raise click.exceptions.Exit(EXIT_UNREAD) from error
+
+
 def run(call: Callable[[], Awaitable[int]]) -> NoReturn:
     """Run to the exit code; expected trouble is told with the next command to type."""
 
@@ -91,7 +117,7 @@ def login_options(command: Callable[..., None]) -> Callable[..., None]:
     for option in (
         click.option(
             "--request-timeout",
-            type=click.FloatRange(0.1, 600),
+            type=Seconds(0.1, 600),
             default=10.0,
             show_default=True,
             help="Timeout of one request to the API server, in seconds.",

@@ -6,7 +6,7 @@ import base64
 import re
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import Any, TextIO
+from typing import Any, BinaryIO
 
 import click
 
@@ -16,6 +16,7 @@ from onezone_operator.kube import KubeReader
 from onezone_operator.kube.observe import secret_data
 from onezone_operator.models.observed import Manifest
 from onezone_operator.plugin import completion, gather
+from onezone_operator.plugin.files import read_text
 from onezone_operator.plugin.follow import MANAGER
 from onezone_operator.plugin.session import login_from, login_options, run
 
@@ -52,13 +53,15 @@ def ssh_key(zone: str, **options: Any) -> None:
 @click.argument("zone", shell_complete=completion.zones)
 @click.option(
     "--add",
-    type=click.File("r", encoding="utf-8", errors="replace"),
+    type=click.File("rb"),
     help="Host keys as ssh-keyscan prints them; - for standard input. They replace the keys that"
     " these hosts have.",
 )
 @click.option("--remove", metavar="HOST", multiple=True, help="Forget the keys of this host.")
 @login_options
-def known_hosts(zone: str, *, add: TextIO | None, remove: tuple[str, ...], **options: Any) -> None:
+def known_hosts(
+    zone: str, *, add: BinaryIO | None, remove: tuple[str, ...], **options: Any
+) -> None:
     """Print or change the SSH host keys that the zone's servers trust. No server restarts."""
     added = _read_entries(add) if add else []
     login = login_from(options)
@@ -82,9 +85,9 @@ def known_hosts(zone: str, *, add: TextIO | None, remove: tuple[str, ...], **opt
 COMMANDS = (ssh_key, known_hosts)
 
 
-def _read_entries(file: TextIO) -> list[str]:
+def _read_entries(file: BinaryIO) -> list[str]:
     entries = []
-    for number, line in enumerate(map(str.strip, file), 1):
+    for number, line in enumerate(map(str.strip, read_text(file).splitlines()), 1):
         if not line or line.startswith("#"):
             continue
         if not _ENTRY.fullmatch(line):

@@ -39,14 +39,12 @@ class Facts:
     Attributes:
         silent: servers with a pod whose ``/status`` was not had, and why.
         unread: kinds that the user may not read, without which the plan cannot be made.
-        address_type: family of the pods' addresses.
     """
 
     zone: OneZone
     observed: ObservedZone
     silent: Mapping[str, str]
     unread: frozenset[str] = frozenset()
-    address_type: str = "IPv4"
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,7 +95,7 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
     zone, observed = facts.zone, facts.observed
     step: Step = Nothing("NotPlanned", "You may not read all that the plan needs")
     if not facts.unread:
-        step = plan(zone, observed, now, address_type=facts.address_type)
+        step = plan(zone, observed, now)
     status = build_status(zone, observed, step, now)
     # What is allowed is a setting of the operator, which the plugin cannot read.
     by_operator = facts.unread or zone.status.plan.waiting_for == NOT_ALLOWED

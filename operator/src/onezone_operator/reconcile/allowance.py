@@ -15,12 +15,20 @@ from typing import NamedTuple
 from onezone_operator import naming
 from onezone_operator.config import Allowed
 from onezone_operator.models.backups import BackupStorage
+from onezone_operator.models.config_rules import find_guard
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone, OneZoneSpec
+from onezone_operator.models.zone_config import Setting, secret_names
 from onezone_operator.reconcile.steps import Step, Wait
 from onezone_operator.resources.metadata import is_foreign
 
-__all__ = ["NOT_ALLOWED", "find_refused_location", "find_refused_storage", "plan_not_allowed"]
+__all__ = [
+    "NOT_ALLOWED",
+    "find_refused_location",
+    "find_refused_settings",
+    "find_refused_storage",
+    "plan_not_allowed",
+]
 
 NOT_ALLOWED = "NotAllowed"
 """Reason of conditions and events."""
@@ -45,6 +53,14 @@ def plan_not_allowed(zone: OneZone, observed: ObservedZone) -> Step | None:
     return None if refused is None else Wait(NOT_ALLOWED, refused, is_trouble=True)
 
 
+def find_refused_settings(settings: tuple[Setting, ...], allowed: Allowed) -> str | None:
+    """Why spec.config may not have these settings; None when it may."""
+    entries = (find_guard(each.path) for each in settings)
+    guarded = (Use("spec.config", entry, "config") for entry in entries if entry)
+    secrets = (Use("spec.config", name, "secrets") for name in secret_names(settings))
+    return _find_refused(chain(guarded, secrets), allowed)
+
+
 def find_refused_storage(storage: BackupStorage, allowed: Allowed) -> str | None:
     """Why backups may not be stored there; None when they may."""
     return _find_refused(_storage_uses("spec.storage", storage), allowed)
@@ -59,7 +75,9 @@ def find_refused_location(
 
 def _find_refused(uses: Iterator[Use], allowed: Allowed) -> str | None:
     for use in uses:
-        if not any(fnmatchcase(use.name, each) for each in getattr(allowed, use.kind)):
+        patterns = getattr(allowed, use.kind)
+        # The brackets of an IPv6 URL would be a character class in a pattern.
+        if use.name not in patterns and not any(fnmatchcase(use.name, each) for each in patterns):
             value = Allowed.model_fields[use.kind].alias or use.kind
             return (
                 f"{use.path}: {use.name} is not allowed. An administrator of the operator can add"

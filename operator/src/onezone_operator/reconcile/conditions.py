@@ -10,6 +10,7 @@ from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.backup_status import judge_backups
 from onezone_operator.reconcile.certificates import certificate_trouble
+from onezone_operator.reconcile.configuration import choose_config
 from onezone_operator.reconcile.diagnosis import explain
 from onezone_operator.reconcile.fencing import fenced_servers
 from onezone_operator.reconcile.hibernation import is_asleep
@@ -64,6 +65,7 @@ def judge(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, step: Step, now: datetime
 ) -> dict[str, Verdict]:
     """All conditions, in the order in which they are shown."""
+    zone, refusal = choose_config(zone, observed)
     backups = judge_backups(zone, observed, now)
     quorate = _quorate(zone, observed, diagnosis)
     routing = _routing(zone, observed, diagnosis)
@@ -75,7 +77,9 @@ def judge(
         "AllServersReady": servers,
         "Progressing": _progressing(step),
         "Degraded": _degraded(zone, observed, diagnosis, step),
-        "ConfigInSync": _config_in_sync(zone, observed),
+        "ConfigInSync": _config_in_sync(zone, observed)
+        if refusal is None
+        else Verdict("False", refusal.reason, refusal.message),
         VOLUMES: _volumes(zone, observed, diagnosis),
         "CertificatesReady": _certificates_ready(observed, now),
         "BackupReady": Verdict(backups.status, backups.reason, backups.message),

@@ -261,7 +261,7 @@ def _plan_stop(
     if observed.route is not None and observed.route.term:
         # The new zone goes on with the term of its log, perhaps one that is long past: the leader
         # Service would stay with the last leader of the former zone.
-        manifest = build_forgotten_route(zone, shape, observed.objects)
+        manifest = build_forgotten_route(zone, observed.objects)
         name = f"{manifest['kind']}/{manifest['metadata']['name']}"
         return ApplyObjects((manifest,), (f"{name}: no former leader is left",))
     return _name(zone, request, shape, f"the zone is rebuilt from {request.server}")

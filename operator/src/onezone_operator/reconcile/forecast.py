@@ -51,6 +51,7 @@ from onezone_operator.reconcile.steps import (
     Step,
     Wait,
     WaitForCatchUp,
+    WriteConfigSecret,
 )
 from onezone_operator.resources.drift import find_drift
 
@@ -63,15 +64,13 @@ _CERTIFICATE = timedelta(days=3650)
 _NEW = "forecast"
 
 
-def forecast(
-    zone: OneZone, observed: ObservedZone, now: datetime, *, address_type: str = "IPv4"
-) -> tuple[Step, ...]:
+def forecast(zone: OneZone, observed: ObservedZone, now: datetime) -> tuple[Step, ...]:
     """The steps up to the first at which the operator would rest: done, or waiting for something
     that only the world can bring.
     """
     steps: list[Step] = []
     for _ in range(STEPS_MAX):
-        step = plan(zone, observed, now, address_type=address_type)
+        step = plan(zone, observed, now)
         steps.append(step)
         following = _after(step, _World(zone, observed, now))
         if following is None or following == observed:
@@ -120,6 +119,11 @@ def _(step: CreateCredentials, world: _World) -> ObservedZone:
 @_after.register
 def _(step: CreateSshKey, world: _World) -> ObservedZone:
     return _with_secret(world, naming.ssh_secret_name(world.zone.name), owned=step.owned)
+
+
+@_after.register
+def _(_: WriteConfigSecret, world: _World) -> ObservedZone:
+    return replace(world.observed, config=replace(world.observed.config, is_written=True))
 
 
 @_after.register

@@ -19,6 +19,11 @@ from onezone_operator.reconcile.certificates import (
     plan_rotation,
     plan_spare_certificates,
 )
+from onezone_operator.reconcile.configuration import (
+    choose_config,
+    plan_config_secret,
+    plan_spare_config_secret,
+)
 from onezone_operator.reconcile.diagnosis import explain
 from onezone_operator.reconcile.fencing import explain_fences, fenced_servers, plan_fence
 from onezone_operator.reconcile.forced_bootstrap import (
@@ -81,16 +86,13 @@ _FORCED_NEVER = frozenset({Health.SPLIT, Health.UNCERTAIN})
 """What may be better, or worse, than it looks: not even a pod that seems broken is deleted."""
 
 
-def plan(
-    zone: OneZone, observed: ObservedZone, now: datetime, *, address_type: str = "IPv4"
-) -> Step:
+def plan(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
     """Decide the one step of a reconciliation.
 
     Args:
         zone: spec and last status; ``spec.image`` filled in.
         observed: the facts.
         now: the time, UTC.
-        address_type: family of the pods' addresses.
     """
     if zone.is_deleted:
         return Nothing("Deleted", "The OneZone is being deleted")
@@ -104,18 +106,31 @@ def plan(
     )
     if first is not None:
         return first
+    zone, refusal = choose_config(zone, observed)
+    if refusal is not None and zone.oned_conf is None:
+        return refusal
+    if refusal is None and (secret := plan_config_secret(observed)) is not None:
+        return secret
+    step = _plan_configured(zone, observed, now)
+    if isinstance(step, Nothing):
+        step = refusal or plan_spare_config_secret(observed) or step
+    return step
+
+
+def _plan_configured(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
+    """The step for a zone whose oned.conf has been chosen."""
     blocked = find_blocked(zone, observed)
     if blocked is not None:
         # All else is done with the image that the servers have.
-        held = plan(hold_image(zone, observed), observed, now, address_type=address_type)
+        held = _plan_configured(hold_image(zone, observed), observed, now)
         return _blocked(blocked) if isinstance(held, Nothing) else held
     diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
     step = plan_terminating_stateful_set(zone, observed) or _plan_objects(
-        zone, observed, diagnosis, now, address_type
+        zone, observed, diagnosis, now
     )
     if step is not None:
         return step
-    shape = _shape(zone, observed, diagnosis, address_type)
+    shape = _shape(zone, observed, diagnosis)
     # What volumes wait for holds up nothing else.
     volumes = plan_volumes(zone, observed, diagnosis, shape)
     return (
@@ -165,7 +180,6 @@ def _plan_objects(
     observed: ObservedZone,
     diagnosis: Diagnosis,
     now: datetime,
-    address_type: str,
 ) -> Step | None:
     """Secrets first, then all other objects: each is what its builder says, or is written."""
     servers = _servers(zone, observed, diagnosis)
@@ -173,7 +187,7 @@ def _plan_objects(
     if secrets is not None:
         return secrets
     differing, reasons = [], []
-    for manifest in build_children(zone, _shape(zone, observed, diagnosis, address_type)):
+    for manifest in build_children(zone, _shape(zone, observed, diagnosis)):
         kind, name = manifest["kind"], manifest["metadata"]["name"]
         drift = find_drift(manifest, observed.objects.get((kind, name)))
         if drift and (kind, name) not in observed.contested:
@@ -203,7 +217,7 @@ def _plan_certificates(
     )
 
 
-def _shape(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, address_type: str) -> Shape:
+def _shape(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Shape:
     """What the objects depend on. The number of pods is what it is: membership changes it."""
     statefulset = observed.statefulset
     replicas = initial_replicas(zone, observed) if statefulset is None else statefulset.replicas
@@ -214,7 +228,6 @@ def _shape(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, address_
         replicas=replicas,
         voters=len(diagnosis.voters) or known or replicas,
         bootstrap="" if bootstrapped or is_restored(zone) else naming.server_name(zone.name, 0),
-        address_type=address_type,
         live_stateful_set=observed.objects.get(("StatefulSet", zone.name)),
         forced_bootstrap=forced_bootstrap_text(zone, observed),
         restore_storage=restore_storage(zone, observed),

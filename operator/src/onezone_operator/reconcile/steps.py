@@ -50,6 +50,7 @@ __all__ = [
     "Step",
     "Wait",
     "WaitForCatchUp",
+    "WriteConfigSecret",
     "rounded_lag",
 ]
 
@@ -137,6 +138,19 @@ class CreateSshKey(Step):
     @property
     def sentence(self) -> str:
         return "Creating the SSH key for hosts"
+
+
+@dataclass(frozen=True, slots=True)
+class WriteConfigSecret(Step):
+    """Write the oned.conf that holds values of Secrets; an empty version removes it."""
+
+    version: str
+
+    @property
+    def sentence(self) -> str:
+        if self.version:
+            return "Writing oned.conf with the secrets of spec.config"
+        return "Removing the secrets that spec.config no longer uses"
 
 
 @dataclass(frozen=True, slots=True)

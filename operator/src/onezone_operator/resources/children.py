@@ -35,7 +35,6 @@ class Shape:
         replicas: pods that the StatefulSet shall have.
         voters: members whose vote counts.
         bootstrap: the server that may make the zone's database, or empty.
-        address_type: IPv4 or IPv6.
         live_stateful_set: the StatefulSet as it is.
         forced_bootstrap: the ConfigMap's word on who rebuilds the zone, or empty.
         restore_storage: where the backup is that a server begins with before it starts.
@@ -49,7 +48,6 @@ class Shape:
     replicas: int
     voters: int
     bootstrap: str
-    address_type: str = "IPv4"
     live_stateful_set: Manifest | None = None
     forced_bootstrap: str = ""
     restore_storage: BackupStorage | None = None
@@ -70,7 +68,7 @@ def build_children(zone: OneZone, shape: Shape) -> tuple[Manifest, ...]:
         build_leader_service(zone),
         build_any_service(zone),
         build_servers_service(zone),
-        build_leader_slice(zone, address_type=shape.address_type),
+        build_leader_slice(zone),
         build_disruption_budget(zone, voters=shape.voters),
         *build_policies(
             zone,
@@ -88,11 +86,9 @@ def build_found_config_map(zone: OneZone, shape: Shape) -> Manifest:
     )
 
 
-def build_forgotten_route(
-    zone: OneZone, shape: Shape, objects: Mapping[ObjectKey, Manifest]
-) -> Manifest:
+def build_forgotten_route(zone: OneZone, objects: Mapping[ObjectKey, Manifest]) -> Manifest:
     """The leader's EndpointSlice, unless it changed since, open to a leader of any term."""
-    manifest = build_leader_slice(zone, address_type=shape.address_type)
+    manifest = build_leader_slice(zone)
     live = objects[manifest["kind"], manifest["metadata"]["name"]]
     manifest["metadata"] |= {
         "resourceVersion": live["metadata"]["resourceVersion"],

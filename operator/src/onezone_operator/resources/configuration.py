@@ -5,26 +5,78 @@ Grammar and attributes are OpenNebula's; PEER and ADMIN are this project's (ARCH
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
+
 from onezone_operator import naming
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.zone_config import Setting, parse_settings
 from onezone_operator.resources.metadata import build_metadata, digest
 
-__all__ = ["build_config_map", "build_oned_conf", "config_digest"]
+__all__ = [
+    "build_config_map",
+    "build_oned_conf",
+    "config_digest",
+    "is_config_secret",
+    "render_oned_conf",
+]
 
 _LOG_LEVELS = {"error": 0, "warning": 1, "info": 2, "debug": 3}
+_POINTER = "# The servers read the complete file from Secret"
 
 
 def build_oned_conf(zone: OneZone) -> str:
-    """The text of oned.conf, the same for all servers: what differs comes by environment."""
+    """The ConfigMap's oned.conf, the same for all servers: what differs is in their environment."""
+    if zone.oned_conf is not None:
+        return zone.oned_conf
+    return render_oned_conf(zone, parse_settings(zone.spec.config))
+
+
+def is_config_secret(zone: OneZone) -> bool:
+    """Whether pods mount oned.conf from the Secret instead of the ConfigMap."""
+    return build_oned_conf(zone).startswith(_POINTER)
+
+
+def render_oned_conf(
+    zone: OneZone, settings: Sequence[Setting], *, secret_version: str = ""
+) -> str:
+    """The operator's attributes, followed by the user's.
+
+    Args:
+        zone: the zone.
+        settings: validated; those that still refer to a Secret are left out.
+        secret_version: of the Secret that holds the complete file. It goes into the first line, so
+            that the ConfigMap alone determines the pod template.
+    """
+    plain: list[str] = []
+    vectors: dict[tuple[str, int], list[str]] = {}
+    for setting in settings:
+        if isinstance(setting.value, str):
+            name, _, item = setting.path.partition("/")
+            escaped = setting.value.replace('"', '\\"')
+            target = vectors.setdefault((name, setting.position), []) if item else plain
+            target.append(f'{item or name} = "{escaped}"')
+    # oned reads only the first vector of a name, so these items join the operator's.
+    shared = {
+        name: "".join(f", {item}" for item in vectors.pop((name, 0), ()))
+        for name in ("LOG", "DB", "RAFT")
+    }
+    lines = plain + [f"{name} = [ {', '.join(items)} ]" for (name, _), items in vectors.items()]
+    secret = naming.config_secret_name(zone.name)
+    head = f"{_POINTER} {secret}, version {secret_version}.\n" if secret_version else ""
+    return head + _own_attributes(zone, shared) + "".join(f"{line}\n" for line in lines)
+
+
+def _own_attributes(zone: OneZone, shared: Mapping[str, str]) -> str:
+    address = naming.ANY_ADDRESS[zone.address_type]
     raft = zone.spec.raft
     route = naming.leader_slice_name(zone.name)
     return f"""\
 # Made by {naming.OPERATOR} from the OneZone {zone.name}; changes made here are undone.
-LOG = [ SYSTEM = "std", DEBUG_LEVEL = {_LOG_LEVELS[zone.spec.log_level]} ]
-LISTEN_ADDRESS = "0.0.0.0"
+LOG = [ SYSTEM = "std", DEBUG_LEVEL = {_LOG_LEVELS[zone.spec.log_level]}{shared["LOG"]} ]
+LISTEN_ADDRESS = "{address}"
 PORT = {naming.API_PORT}
-DB = [ BACKEND = "{zone.spec.database.backend}" ]
+DB = [ BACKEND = "{zone.spec.database.backend}"{shared["DB"]} ]
 FEDERATION = [ MODE = "STANDALONE", ZONE_ID = 0, SERVER_ID = "AUTO", MASTER_ONED = "" ]
 RAFT = [
     LIMIT_PURGE = {raft.log_purge_limit},
@@ -32,10 +84,10 @@ RAFT = [
     LOG_PURGE_TIMEOUT = {raft.log_purge_seconds},
     ELECTION_TIMEOUT_MS = {raft.election_timeout_ms},
     BROADCAST_TIMEOUT_MS = {raft.heartbeat_ms},
-    XMLRPC_TIMEOUT_MS = {raft.rpc_timeout_ms}
+    XMLRPC_TIMEOUT_MS = {raft.rpc_timeout_ms}{shared["RAFT"]}
 ]
-PEER = [ LISTEN_ADDRESS = "0.0.0.0", PORT = {naming.PEER_PORT}, DIRECTORY = "/etc/one/peers" ]
-ADMIN = [ LISTEN_ADDRESS = "0.0.0.0", PORT = {naming.ADMIN_PORT} ]
+PEER = [ LISTEN_ADDRESS = "{address}", PORT = {naming.PEER_PORT}, DIRECTORY = "/etc/one/peers" ]
+ADMIN = [ LISTEN_ADDRESS = "{address}", PORT = {naming.ADMIN_PORT} ]
 {_api_tls(zone)}\
 RAFT_LEADER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "leader {route} {naming.API_PORT}" ]
 RAFT_FOLLOWER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "follower {route} {naming.API_PORT}" ]

@@ -7,7 +7,7 @@ from typing import Any
 from onezone_operator import naming
 from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.onezone import Amounts, OneZone
-from onezone_operator.resources.configuration import config_digest
+from onezone_operator.resources.configuration import config_digest, is_config_secret
 from onezone_operator.resources.services import service_account_name
 from onezone_operator.resources.storages import Access, build_access_to
 from onezone_operator.resources.tls import api_secret_name
@@ -213,7 +213,7 @@ def _volumes(zone: OneZone) -> list[dict[str, Any]]:
     auth = reference.name if reference else naming.auth_secret_name(zone.name)
     ssh = naming.ssh_secret_name(zone.name)
     return [
-        {"name": "config", "configMap": {"name": naming.config_map_name(zone.name)}},
+        _config_volume(zone),
         {
             "name": "auth",
             "secret": {
@@ -233,6 +233,13 @@ def _volumes(zone: OneZone) -> list[dict[str, Any]]:
         {"name": "pod", "downwardAPI": {"defaultMode": 0o440, "items": [_fence_file()]}},
         {"name": "tmp", "emptyDir": {"sizeLimit": "64Mi"}},
     ]
+
+
+def _config_volume(zone: OneZone) -> dict[str, Any]:
+    if is_config_secret(zone):
+        secret = {"secretName": naming.config_secret_name(zone.name), "defaultMode": 0o440}
+        return {"name": "config", "secret": secret}
+    return {"name": "config", "configMap": {"name": naming.config_map_name(zone.name)}}
 
 
 def _fence_file() -> dict[str, Any]:

@@ -25,7 +25,7 @@ def build_leader_service(zone: OneZone) -> Manifest:
     """The Service that leads to the leader: no selector, its slice is written by the leader."""
     endpoint = zone.spec.endpoint
     annotations = dict(endpoint.annotations)
-    spec: dict[str, Any] = {"type": endpoint.type}
+    spec: dict[str, Any] = {"type": endpoint.type, **_family(zone)}
     port: dict[str, Any] = _port("api", naming.API_PORT, target=naming.API_PORT)
     if endpoint.metallb is not None:
         if endpoint.metallb.address:
@@ -57,6 +57,7 @@ def build_any_service(zone: OneZone) -> Manifest:
         "metadata": build_metadata(zone, naming.any_service_name(zone.name)),
         "spec": {
             "type": "ClusterIP",
+            **_family(zone),
             "selector": naming.selector_labels(zone.name),
             "ports": [_port("api", naming.API_PORT)],
         },
@@ -74,6 +75,7 @@ def build_servers_service(zone: OneZone) -> Manifest:
         "metadata": build_metadata(zone, naming.servers_service_name(zone.name)),
         "spec": {
             "type": "ClusterIP",
+            **_family(zone),
             "clusterIP": "None",
             "publishNotReadyAddresses": True,
             "selector": naming.selector_labels(zone.name),
@@ -86,7 +88,7 @@ def build_servers_service(zone: OneZone) -> Manifest:
     }
 
 
-def build_leader_slice(zone: OneZone, *, address_type: str) -> Manifest:
+def build_leader_slice(zone: OneZone) -> Manifest:
     """The leader's EndpointSlice without its endpoints, which belong to the leader's hook."""
     metadata = build_metadata(zone, naming.leader_slice_name(zone.name))
     metadata["labels"] = {
@@ -99,7 +101,7 @@ def build_leader_slice(zone: OneZone, *, address_type: str) -> Manifest:
         "apiVersion": "discovery.k8s.io/v1",
         "kind": "EndpointSlice",
         "metadata": metadata,
-        "addressType": address_type,
+        "addressType": zone.address_type,
         "ports": [{"name": "api", "port": naming.API_PORT, "protocol": "TCP"}],
     }
 
@@ -139,6 +141,11 @@ def build_access(zone: OneZone) -> tuple[Manifest, Manifest, Manifest]:
         "subjects": [{"kind": "ServiceAccount", "name": name, "namespace": zone.namespace}],
     }
     return account, role, binding
+
+
+def _family(zone: OneZone) -> dict[str, Any]:
+    """Ask for IPv6 explicitly: on a dual-stack cluster, Services may default to IPv4."""
+    return {"ipFamilies": ["IPv6"]} if zone.address_type == "IPv6" else {}
 
 
 def _port(name: str, number: int, *, target: int | str | None = None) -> dict[str, Any]:

@@ -1,0 +1,100 @@
+"""Reads the Secrets that ``spec.config`` refers to, and writes the oned.conf with their values.
+
+Pods mount this checked copy, so a user's Secret that is broken or deleted stops no server.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+from onezone_operator import naming
+from onezone_operator.errors import BadConfig, FactsChanged
+from onezone_operator.kube.apply import read_secret, replace_secret, secret_data
+from onezone_operator.kube.ports import KubeApi
+from onezone_operator.models.observed import Manifest, ObservedConfig
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.zone_config import (
+    Setting,
+    check_text,
+    check_together,
+    parse_settings,
+    secret_names,
+)
+from onezone_operator.resources.configuration import render_oned_conf
+from onezone_operator.resources.metadata import digest, is_foreign
+
+__all__ = ["observe_config", "write_config_secret"]
+
+
+async def observe_config(kube: KubeApi, zone: OneZone) -> ObservedConfig:
+    """The state of the referenced Secrets and of the copy, without their values."""
+    try:
+        version, values = await _resolve(kube, zone)
+        live = await _read_copy(kube, zone, is_needed=bool(version))
+    except BadConfig as error:
+        return ObservedConfig(problem=str(error))
+    return ObservedConfig(version=version, is_written=secret_data(live) == values)
+
+
+async def write_config_secret(kube: KubeApi, zone: OneZone, version: str) -> None:
+    """Write the copy, or empty it if ``version`` is empty.
+
+    Raises:
+        FactsChanged: a Secret has changed since the step was planned.
+    """
+    try:
+        current, values = await _resolve(kube, zone)
+        live = await _read_copy(kube, zone, is_needed=True)
+    except BadConfig as error:
+        raise FactsChanged(f"spec.config: {error}") from error
+    if current != version:
+        raise FactsChanged("a Secret of spec.config was changed meanwhile")
+    await replace_secret(kube, zone, naming.config_secret_name(zone.name), values, live=live)
+
+
+async def _read_copy(kube: KubeApi, zone: OneZone, *, is_needed: bool) -> Manifest | None:
+    name = naming.config_secret_name(zone.name)
+    if not is_needed:
+        # The cache answers a list, while a missing object costs a request each time.
+        selector = f"{naming.ZONE_LABEL}={zone.name}"
+        found = await kube.list_objects("Secret", zone.namespace, selector=selector)
+        own = {each["metadata"]["name"]: each for each in found if not is_foreign(zone, each)}
+        return own.get(name)
+    live = await read_secret(kube, zone, name)
+    if live is not None and is_foreign(zone, live):
+        raise BadConfig(f"Secret {name} exists and does not belong to this OneZone")
+    return live
+
+
+async def _resolve(kube: KubeApi, zone: OneZone) -> tuple[str, dict[str, bytes]]:
+    """Version and content of the copy; both are empty if no Secret is referenced."""
+    settings = parse_settings(zone.spec.config)
+    secrets = {name: await read_secret(kube, zone, name) for name in secret_names(settings)}
+    if not secrets:
+        return "", {}
+    settings = tuple(_filled(each, secrets) for each in settings)
+    check_together(settings)
+    text = render_oned_conf(zone, settings)
+    # The version is public. Salted with the uids, it is useless for guessing passwords.
+    salt = [each["metadata"]["uid"] for each in secrets.values() if each is not None]
+    return digest([salt, text]), {naming.CONFIG_KEY: text.encode()}
+
+
+def _filled(setting: Setting, secrets: Mapping[str, Manifest | None]) -> Setting:
+    if isinstance(setting.value, str):
+        return setting
+    name, key = setting.value.name, setting.value.key
+    if secrets[name] is None:
+        raise BadConfig(f"{setting.path}: Secret {name} does not exist")
+    raw = secret_data(secrets[name]).get(key)
+    if raw is None:
+        raise BadConfig(f"{setting.path}: Secret {name} has no key {key}")
+    try:
+        # A Secret that was created from a file usually ends with a newline.
+        text = raw.decode("utf-8-sig").removesuffix("\n").removesuffix("\r")
+        return replace(setting, value=check_text(setting.path, text))
+    except UnicodeDecodeError:
+        raise BadConfig(f"{setting.path}: key {key} of Secret {name} is not UTF-8") from None
+    except BadConfig as error:
+        raise BadConfig(f"{error} (key {key} of Secret {name})") from None

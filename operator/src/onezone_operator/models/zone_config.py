@@ -1,0 +1,186 @@
+"""Validates ``spec.config`` and turns it into a flat list of settings.
+
+Messages end up in the status and in logs, so they never quote a value.
+"""
+
+from __future__ import annotations
+
+import difflib
+import itertools
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from onezone_operator.errors import BadConfig
+from onezone_operator.models.config_rules import Rule, find_owner, find_rule, load_rules
+
+__all__ = ["SecretKey", "Setting", "check_text", "check_together", "parse_settings", "secret_names"]
+
+VALUES_MAX = 1024
+VALUE_LENGTH_MAX = 4096
+TOTAL_LENGTH_MAX = 65_536
+"""Characters of all values together; a ConfigMap holds 1 MiB."""
+SECRETS_MAX = 8
+"""Each Secret costs a request in every reconciliation."""
+
+_NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]{0,127}")
+_SECRET_NAME = re.compile(r"[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?")
+_SECRET_KEY = re.compile(r"[-._A-Za-z0-9]{1,253}")
+_REFERENCE = "secretKeyRef"
+_UNITS = "BKMGT"
+_SIZE = re.compile(r"([0-9]{1,20}) ?([KMGT])I?B?")
+
+
+@dataclass(frozen=True, slots=True)
+class SecretKey:
+    """A key of a Secret in the zone's namespace."""
+
+    name: str
+    key: str
+
+
+@dataclass(frozen=True, slots=True)
+class Setting:
+    """One value in oned.conf.
+
+    Attributes:
+        path: ``NAME`` or ``VECTOR/ITEM``.
+        position: which occurrence of a repeated attribute it belongs to.
+    """
+
+    path: str
+    position: int
+    value: str | SecretKey = field(repr=False)
+
+
+def parse_settings(config: Mapping[str, Any]) -> tuple[Setting, ...]:
+    """The settings, sorted by attribute.
+
+    Raises:
+        BadConfig: with the attribute and what it must be.
+    """
+    found = (each for name, given in _named(config) for each in _attribute(name, given))
+    settings = tuple(itertools.islice(found, VALUES_MAX + 1))
+    check_together(settings)
+    return settings
+
+
+def secret_names(settings: tuple[Setting, ...]) -> list[str]:
+    """The Secrets that the settings refer to."""
+    return sorted({each.value.name for each in settings if isinstance(each.value, SecretKey)})
+
+
+def check_together(settings: tuple[Setting, ...]) -> None:
+    """Raise ``BadConfig`` if the settings exceed a limit, or a list misspells a default entry."""
+    length = sum(len(each.value) for each in settings if isinstance(each.value, str))
+    for count, most, what in (
+        (len(settings), VALUES_MAX, "values"),
+        (length, TOTAL_LENGTH_MAX, "characters in all values"),
+        (len(secret_names(settings)), SECRETS_MAX, "Secrets"),
+    ):
+        if count > most:
+            raise BadConfig(f"at most {most} {what} are allowed")
+    for path, group in itertools.groupby(settings, key=lambda each: each.path):
+        defaults = set((find_rule(path) or Rule()).defaults)
+        entries = {each.value.upper() for each in group if isinstance(each.value, str)}
+        for missing in sorted(defaults - entries):
+            if any(_is_meant(path, entry, missing) for entry in entries - defaults):
+                raise BadConfig(f"{path} has an entry that is probably meant to be {missing}")
+
+
+def check_text(path: str, text: str) -> str:
+    """Return a value as it is written to oned.conf, or raise ``BadConfig``."""
+    if len(text) > VALUE_LENGTH_MAX or not text.isprintable():
+        raise BadConfig(
+            f"{path} must be one line of at most {VALUE_LENGTH_MAX} printable characters"
+        )
+    # The grammar cannot escape a backslash, so it would swallow the closing quote.
+    if text.endswith("\\") or '\\"' in text or "]]>" in text:
+        raise BadConfig(f"{path} cannot contain ]]>, or a backslash before a quote or at its end")
+    rule = find_rule(path) or Rule()
+    if rule.is_boolean:
+        text = {"TRUE": "YES", "FALSE": "NO"}.get(text.upper(), text)
+    if rule.unit and (size := _SIZE.fullmatch(text.upper())):
+        in_bytes = int(size[1]) * 1024 ** _UNITS.index(size[2])
+        whole, rest = divmod(in_bytes, 1024 ** _UNITS.index(rule.unit))
+        text = text if rest else str(whole)
+    if not rule.accepts(text):
+        raise BadConfig(f"{path} must be {rule.expected}")
+    return text
+
+
+def _is_meant(path: str, entry: str, default: str) -> bool:
+    """Whether ``oned check`` takes an entry of a list for a slip."""
+    if path.endswith("_ENCRYPTED_ATTR") and default.startswith(f"{entry}/"):
+        return True  # A whole vector cannot be encrypted.
+    one, other = (each.replace("_MEMORY", "_MEM").replace("_", "") for each in (entry, default))
+    while one and other and one[0] == other[0]:
+        one, other = one[1:], other[1:]
+    # One letter was added, changed, dropped, or swapped with the next.
+    return one[1:] in {other, other[1:]} or one in {other[1:], other[1::-1] + other[2:]}
+
+
+def _named(given: Mapping[str, Any], vector: str = "") -> Iterator[tuple[str, Any]]:
+    """Validate the keys of a map, and yield each path with its value."""
+    known = load_rules()[vector].items if vector else load_rules()
+    seen = set()
+    for key in sorted(given, key=str.upper):
+        if not _NAME.fullmatch(key):
+            raise BadConfig(f"{key[:40]!a} is not a name: use up to 128 letters, digits and _")
+        name = key.upper()
+        path = f"{vector}/{name}" if vector else name
+        if name in seen:
+            raise BadConfig(f"{path} is given twice")
+        seen.add(name)
+        if owner := find_owner(path):
+            raise BadConfig(f"{path} is set by the operator: {owner}")
+        if known is not None and name not in known:
+            close = difflib.get_close_matches(name, known, n=1)
+            hint = f"did you mean {close[0]}?" if close else "see `oned config`"
+            raise BadConfig(f"{path} is unknown; {hint}")
+        yield path, given[key]
+
+
+def _attribute(name: str, given: Any) -> Iterator[Setting]:
+    rule = load_rules()[name]
+    if isinstance(given, list) and not rule.is_repeated:
+        raise BadConfig(f"{name} cannot be repeated: give one value, not a list")
+    # One empty value replaces oned's default list with an empty one.
+    for position, each in enumerate((given or [""]) if isinstance(given, list) else [given]):
+        is_vector = isinstance(each, dict) and bool(each) and _REFERENCE not in each
+        if rule.items is not None and not is_vector:
+            raise BadConfig(f"{name} must be a map of its items")
+        if is_vector and (rule.is_free or rule.items is not None):
+            for path, value in _named(each, name):
+                yield Setting(path, position, _value(path, value))
+        else:
+            yield Setting(name, position, _value(name, each))
+
+
+def _value(path: str, given: Any) -> str | SecretKey:
+    rule = find_rule(path) or Rule()
+    if isinstance(given, dict) and _REFERENCE in given:
+        return _reference(path, given)
+    if rule.is_secret:
+        raise BadConfig(f"{path} is a secret: give it as {_REFERENCE} with name and key")
+    match given:
+        case str():
+            return check_text(path, given)
+        case bool() if rule.is_boolean:
+            return "YES" if given else "NO"
+        case int() | float() if rule.bounds is not None or rule.is_boolean:
+            return check_text(path, str(given))
+        case int() | float():
+            # The original spelling is lost by now.
+            raise BadConfig(f"{path} must be in quotes: YAML reads 077 as 63, and NO as false")
+        case _:
+            raise BadConfig(f"{path} must be {rule.expected}, or a {_REFERENCE}")
+
+
+def _reference(path: str, given: dict[str, Any]) -> SecretKey:
+    match given[_REFERENCE]:
+        case {"name": str(name), "key": str(key), **rest} if len(given) == 1 and not rest:
+            if _SECRET_NAME.fullmatch(name) and _SECRET_KEY.fullmatch(key):
+                return SecretKey(name, key)
+    raise BadConfig(f"{path}: {_REFERENCE} takes the name and a key of a Secret, and nothing else")

@@ -1,0 +1,62 @@
+"""Decides which oned.conf the servers get.
+
+A ``spec.config`` that is invalid or not allowed is never written. The zone keeps the oned.conf that
+it has, and is managed as usual in every other respect.
+"""
+
+from __future__ import annotations
+
+from onezone_operator import naming
+from onezone_operator.errors import BadConfig
+from onezone_operator.models.observed import ObservedZone
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.zone_config import parse_settings
+from onezone_operator.reconcile.allowance import NOT_ALLOWED, find_refused_settings
+from onezone_operator.reconcile.rollout import outdated_pods
+from onezone_operator.reconcile.steps import Step, Wait, WriteConfigSecret
+from onezone_operator.resources.configuration import render_oned_conf
+
+__all__ = ["choose_config", "plan_config_secret", "plan_spare_config_secret"]
+
+
+def choose_config(zone: OneZone, observed: ObservedZone) -> tuple[OneZone, Wait | None]:
+    """The zone with ``oned_conf`` filled in, and why its spec.config is refused, if it is.
+
+    After a refusal, ``oned_conf`` is None if there is no earlier one to keep.
+    """
+    if not zone.spec.config:
+        return zone, None
+    try:
+        settings = parse_settings(zone.spec.config)
+    except BadConfig as error:
+        return _held(zone, observed), _invalid(str(error))
+    # This comes first: the status must reveal nothing about a Secret that is not allowed.
+    if refused := find_refused_settings(settings, observed.allowed):
+        return _held(zone, observed), Wait(NOT_ALLOWED, refused, is_trouble=True)
+    if observed.config.problem:
+        return _held(zone, observed), _invalid(observed.config.problem)
+    text = render_oned_conf(zone, settings, secret_version=observed.config.version)
+    return zone.model_copy(update={"oned_conf": text}), None
+
+
+def plan_config_secret(observed: ObservedZone) -> Step | None:
+    """Write the Secret before any pod template names it. Only for an accepted spec.config."""
+    config = observed.config
+    return WriteConfigSecret(config.version) if config.version and not config.is_written else None
+
+
+def plan_spare_config_secret(observed: ObservedZone) -> Step | None:
+    """Empty the Secret once no pod mounts it; the operator may not delete Secrets."""
+    if observed.config.version or observed.config.is_written:
+        return None
+    is_current = observed.statefulset is not None and observed.statefulset.is_current
+    return WriteConfigSecret("") if is_current and not outdated_pods(observed) else None
+
+
+def _held(zone: OneZone, observed: ObservedZone) -> OneZone:
+    live = observed.objects.get(("ConfigMap", naming.config_map_name(zone.name)), {})
+    return zone.model_copy(update={"oned_conf": (live.get("data") or {}).get(naming.CONFIG_KEY)})
+
+
+def _invalid(problem: str) -> Wait:
+    return Wait("InvalidConfig", f"spec.config is not applied: {problem}", is_trouble=True)
