@@ -7,12 +7,14 @@ import os
 import sys
 from pathlib import Path
 
+from benchmarks import apt
 from benchmarks.processes import BenchmarkError
 from proof.hostlab import guests, packages
 from proof.hostlab.lab import DEFAULT_FOLDER, Lab
 
 VERBS = {
     "prepare": "install the lab's packages and build its guests",
+    "prepare-debian": "build the guest with Debian's initramfs and cloud-init",
     "up": "start hosts; those that run are kept",
     "status": "list the hosts and their guests",
     "ssh": "log in to a host as oneadmin",
@@ -45,11 +47,15 @@ def main() -> None:
     arguments = _arguments()
     lab = Lab(arguments.dir)
     match arguments.verb:
-        case "prepare" if reason := packages.unsupported():
+        case "prepare" | "prepare-debian" if reason := packages.unsupported():
             print(f"note: tests with virtual machines will be skipped: {reason}")
         case "prepare":
             packages.install()
             guests.build()
+        case "prepare-debian":
+            packages.install()
+            apt.provide(["mmdebstrap"])
+            guests.build(guests.DEBIAN_SOURCE)
         case "up":
             lab.up(arguments.count)
             _status(lab)

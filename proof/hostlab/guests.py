@@ -1,4 +1,4 @@
-"""The lab's two guests: a Linux that answers HTTP, and a boot sector that costs almost nothing."""
+"""The lab's guests: a small Linux that answers HTTP, a bare boot sector, and a real Debian."""
 
 from __future__ import annotations
 
@@ -17,9 +17,11 @@ from benchmarks.processes import wait_until
 from proof.hostlab.processes import PATH, LabError, run
 
 SOURCE = Path(__file__).resolve().parent / "guest"
+DEBIAN_SOURCE = SOURCE.with_name("debian")
 CACHE = goprograms.CACHE.parent / "hostlab"
 LINUX_MEMORY_MB = 128
 TINY_MEMORY_MB = 16
+DEBIAN_MEMORY_MB = 512
 PROBE_SECONDS = 10
 """With KVM the guest boots in about a second. If it takes this long, emulation is faster."""
 
@@ -32,6 +34,11 @@ def linux() -> Path:
 def tiny() -> Path:
     """A raw image of 1 MiB that counts its boots and obeys the power button."""
     return _built("tiny.raw")
+
+
+def debian() -> Path:
+    """A qcow2 image with Debian's kernel, initramfs, growroot, systemd and cloud-init."""
+    return _built("debian.qcow2", DEBIAN_SOURCE, "prepare-debian")
 
 
 def tiny_boots(disk: Path) -> int:
@@ -82,27 +89,27 @@ def boots_with(accelerator: str, seconds: float = PROBE_SECONDS) -> bool:
             qemu.terminate()
 
 
-def build() -> None:
+def build(source: Path = SOURCE) -> None:
     """Build the guests, once for each state of their sources."""
-    if _folder().exists():
+    if _folder(source).exists():
         return
-    print("building the lab's guests (a minute)", flush=True)
+    print("building the lab's guests (a minute or two)", flush=True)
     run("apt-get", "update", "-q")  # mirrors drop the kernels of old package lists
     CACHE.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=CACHE) as work:
         built = Path(work, "guests")
         environment = os.environ | {"PATH": PATH}
-        if subprocess.run([SOURCE / "build", built], env=environment, check=False).returncode:
+        if subprocess.run([source / "build", built], env=environment, check=False).returncode:
             raise LabError("the guests could not be built: see the messages above")
-        built.rename(_folder())
+        built.rename(_folder(source))
 
 
-def _folder() -> Path:
-    sources = b"".join(file.read_bytes() for file in sorted(SOURCE.iterdir()))
+def _folder(source: Path) -> Path:
+    sources = b"".join(file.read_bytes() for file in sorted(source.iterdir()))
     return CACHE / f"guests-{hashlib.sha256(sources).hexdigest()[:12]}"
 
 
-def _built(name: str) -> Path:
-    if not (file := _folder() / name).exists():
-        raise goprograms.NotBuilt("the lab's guests are not built: python -m proof.hostlab prepare")
+def _built(name: str, source: Path = SOURCE, verb: str = "prepare") -> Path:
+    if not (file := _folder(source) / name).exists():
+        raise goprograms.NotBuilt(f"the lab's guests are not built: python -m proof.hostlab {verb}")
     return file
