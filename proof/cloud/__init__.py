@@ -1,1 +1,1 @@
-"""Real servers that run VMs on the lab's hosts: see docs/development/chaos-cloud.md."""
+"""Real servers that run VMs on the lab's hosts: see docs/development/fault-tests.md."""

@@ -19,7 +19,7 @@ from proof.cloud.servers import Fault
 from proof.hostlab import records
 from proof.hostlab.lab import Lab, temporary
 
-PAGE = table.DEVELOPMENT / "chaos-cloud.md"
+PAGE = table.DEVELOPMENT / "fault-tests.md"
 
 Passed = dict[tuple[Operation, Fault, Moment], int]
 """The seed of the round in which each case has passed."""
@@ -74,8 +74,8 @@ def main() -> None:
         f"libvirt recorded {starts} starts, each of them requested, and no VM ran twice at once"
     )
     if arguments.write_table:
-        body = f"{table.today()}, commit {commit}: {summary}.\n\n{_table(passed)}"
-        table.write_between_marks(PAGE, body)
+        body = f"{table.today()}, commit {commit}: {summary}."
+        table.write_between_marks(PAGE, body, "vms")
     print(f"{_table(passed)}\npass: {summary}")
 
 

@@ -105,6 +105,9 @@ class RealHost:
     def crash_guest(self, vm: Vm) -> None:
         self.node.virsh("destroy", vm.domain)
 
+    def pause_guest(self, vm: Vm) -> None:
+        self.node.virsh("suspend", vm.domain)
+
     def deaf_image(self) -> str:
         """For a guest that ignores the power button: an empty disk."""
         return ""
@@ -189,6 +192,9 @@ class SimulatedHost:
 
     def crash_guest(self, vm: Vm) -> None:
         self._node.stop(self._node.domains[vm.name])
+
+    def pause_guest(self, vm: Vm) -> None:
+        self._node.halt(vm.name, "paused (user)")
 
     def deaf_image(self) -> str:
         self._node.health.shutdown_seconds = 3600

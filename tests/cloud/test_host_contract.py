@@ -112,7 +112,9 @@ async def test_a_guest_that_ignores_shutdown_is_destroyed(host: Host, leader: Co
     await do(leader, vm.prepare(host.deaf_image()), vm.boot())
     patient = send(leader, vm.order("shutdown"), lines)
     await until(lambda: lines)
-    assert await send(leader, vm.order("shutdown", seconds=1), lines) == OFF
+    result = await send(leader, vm.order("shutdown", seconds=1), lines)
+    assert "so it was destroyed" in result.pop("warning")
+    assert result == OFF
     assert "destroying it" in lines[-1]
     assert (await patient)["outcome"] == "cancelled"
 
@@ -201,3 +203,16 @@ async def test_silence_of_libvirt_is_not_a_result(host: Host, leader: Connection
         await until(lambda: lines)
         assert (report["domains"], report["problems"]) == (None, lines[:1])
     assert await inspection == RUNNING
+
+
+async def test_a_paused_guest_is_reported_and_woken(host: Host, leader: Connection) -> None:
+    vm = Vm()
+    await do(leader, vm.prepare(host.image), vm.boot())
+    await host.let_guest_write(vm)
+    reports = leader.reports(hypervisor="qemu", datastores=DATASTORES, interval_seconds=3600)
+    assert (await anext(reports))["halted"] == {}
+    for order, result in ((vm.order("inspect", wake=True), RUNNING), (vm.order("shutdown"), OFF)):
+        host.pause_guest(vm)
+        assert (await anext(reports))["halted"][vm.domain].startswith("paused (user)")
+        assert await send(leader, order) == result
+        assert (await anext(reports))["halted"] == {}

@@ -5,6 +5,7 @@ import bz2
 import gzip
 import lzma
 import os
+import socket
 import subprocess
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -31,9 +32,10 @@ class Storage:
         self.upload = root / "safe/upload"
         self.safe = self.upload.parent
         self.safe.mkdir()
+        self.safe_addresses = ["127.0.0.1"]
 
     async def take(self, source: object, size_mb: int = 3) -> Result:
-        given = origin(str(source), str(self.safe))
+        given = origin(str(source), str(self.safe)) | {"safe_addresses": self.safe_addresses}
         order = Subject().order("import", path=str(self.image), origin=given, size_mb=size_mb)
         return await self.agent.run(order, print)
 
@@ -44,11 +46,15 @@ class Storage:
         return result["message"]
 
     def create(self, options: str) -> None:
-        subprocess.check_output(f"qemu-img create {options} upload 3M".split(), cwd=self.safe)
+        self.run(*f"qemu-img create {options} upload 3M".split())
+
+    def run(self, *command: str) -> bytes:
+        return subprocess.check_output(command, cwd=self.safe)
 
 
 @pytest.fixture
-async def storage(tmp_path: Path) -> Storage:
+async def storage(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Storage:
+    monkeypatch.setenv("no_proxy", "*")
     made = Storage(tmp_path)
     await made.agent.accept()
     return made
@@ -128,16 +134,90 @@ async def test_a_stored_image_is_neither_replaced_nor_probed(storage: Storage) -
         (b"HTTP/1.0 404 Not Found\r\n\r\n", "404"),
         (b"HTTP/1.0 200 OK\r\nContent-Length: 9\r\n\r\nhalf", "4 arrived"),
         (b"HTTP/1.0 302 Found\r\nLocation: file:///etc/passwd\r\n\r\n", "not allowed"),
-        (b"HTTP/1.0 302 Found\r\nLocation: http://169.254.0.1/\r\n\r\n", "link-local"),
-        (b"HTTP/1.0 302 Found\r\nLocation: http://100.100.100.200/\r\n\r\n", "metadata"),
         (b"another protocol's s3cret\r\n", "BadStatusLine"),
     ],
 )
 async def test_a_bad_download_stores_nothing(
-    storage: Storage, response: bytes, reason: str, monkeypatch: pytest.MonkeyPatch
+    storage: Storage, response: bytes, reason: str
 ) -> None:
-    monkeypatch.setenv("no_proxy", "*")
     async with serving(response) as url:
         message = await storage.refusal(url)
     assert reason in message
     assert "s3cret" not in message
+
+
+@pytest.mark.parametrize(
+    "name", ["127.0.0.1", "localhost", "127.1", "2130706433", "0x7f.0.0.1", "[::ffff:127.0.0.1]"]
+)
+async def test_loopback_is_refused_by_any_name(storage: Storage, name: str) -> None:
+    storage.safe_addresses = []
+    async with serving(b"HTTP/1.0 200 OK\r\n\r\n" + RAW) as url:
+        assert "it is a loopback address" in await storage.refusal(url.replace("127.0.0.1", name))
+
+
+@pytest.mark.parametrize(
+    ("scheme", "reason"), [("http", "loopback"), ("https", "loopback"), ("ftp", "only to HTTP")]
+)
+async def test_a_redirect_is_checked_too(storage: Storage, scheme: str, reason: str) -> None:
+    with socket.create_server(("127.0.0.2", 0)) as private:
+        target = f"{scheme}://127.0.0.2:{private.getsockname()[1]}/"
+        async with serving(f"HTTP/1.0 302 Found\r\nLocation: {target}\r\n\r\n".encode()) as url:
+            assert reason in await storage.refusal(url)
+        private.settimeout(0)
+        with pytest.raises(BlockingIOError):
+            private.accept()
+
+
+async def test_behind_a_proxy_the_target_is_checked(
+    storage: Storage, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("no_proxy", "")
+    with socket.create_server(("127.0.0.2", 0)) as private:
+        url = f"http://127.0.0.2:{private.getsockname()[1]}/"
+        async with serving(b"HTTP/1.0 200 OK\r\n\r\n" + gzip.compress(RAW)) as proxy:
+            monkeypatch.setenv("http_proxy", proxy)
+            assert "127.0.0.2: it is a loopback" in await storage.refusal(url)
+            storage.safe_addresses = ["127.0.0.2"]
+            assert await storage.take(url) == IMPORTED
+
+
+async def test_only_the_leaders_copy_and_old_orders_may_use_loopback(storage: Storage) -> None:
+    async with serving(b"HTTP/1.0 200 OK\r\n\r\n" + gzip.compress(RAW)) as url:
+        for given, outcome in (
+            (origin(url) | {"safe_addresses": []}, "failed"),
+            (origin(str(storage.upload)) | {"safe_addresses": [], "fallback": url}, "done"),
+            (origin(url), "done"),
+        ):
+            result = await storage.agent.ask({"query": "stat", "origin": given})
+            assert result["outcome"] == outcome
+
+
+async def test_compression_hides_no_archive_and_no_cut(storage: Storage) -> None:
+    storage.upload.write_bytes(RAW)
+    partitioned = bytes(450) + b"\x83\0\0\0\1\0\0\0\0\1".ljust(60, b"\0") + b"\x55\xaa"
+    for content, reason in (
+        (storage.run("tar", "-cz", "upload"), "tar archive"),
+        (gzip.compress(lzma.compress(RAW)), "compressed twice"),
+        (gzip.compress(partitioned), "cut off"),
+        (lzma.compress(RAW)[:-20], "cut off"),
+    ):
+        storage.upload.write_bytes(content)
+        assert reason in await storage.refusal(storage.upload)
+
+
+@pytest.mark.parametrize("compress", [bytes, gzip.compress])
+async def test_a_cut_off_qcow2_is_refused(storage: Storage, compress) -> None:
+    storage.create("-f qcow2")
+    storage.run("qemu-io", "-c", "write 0 3M", "upload")
+    storage.upload.write_bytes(compress(storage.upload.read_bytes()[: 1 << 20]))
+    assert "cut off or damaged" in await storage.refusal(storage.upload)
+
+
+async def test_snapshots_are_named_when_they_make_a_file_too_large(storage: Storage) -> None:
+    storage.create("-f qcow2")
+    for name in ("first", "second"):
+        storage.run("qemu-io", "-c", "write 0 3M", "upload")
+        storage.run("qemu-img", "snapshot", "-c", name, "upload")
+    assert "has internal snapshots" in await storage.refusal(storage.upload)
+    storage.run("qemu-img", "convert", "-O", "qcow2", "upload", "converted")
+    assert await storage.take(storage.safe / "converted") == IMPORTED | {"format": "qcow2"}

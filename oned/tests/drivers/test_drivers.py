@@ -7,11 +7,14 @@ import subprocess
 import sys
 from contextlib import aclosing
 
+import asyncssh
 import pytest
 
 from oned.agent import wire
 from oned.drivers.dummy import DummyDriver
+from oned.drivers.interface import LoginRefused, Unreachable
 from oned.drivers.ssh import replies
+from oned.drivers.ssh.login import Login
 from oned.drivers.ssh.uploads import open_permitted
 
 
@@ -96,3 +99,41 @@ def test_only_public_files_in_safe_directories_leave_the_leader(tmp_path):
 
     names = [path.name for path in safe.iterdir()] + ["../safer", "var/one.db", "missing", "\0"]
     assert list(filter(is_sent, names)) == ["image"]
+
+
+@pytest.mark.parametrize(("mode", "is_sent"), [(0o711, True), (0o700, False), (0o774, False)])
+def test_files_in_private_directories_stay_on_the_leader(tmp_path, mode, is_sent):
+    image = tmp_path / "outer/inner/image"
+    image.parent.mkdir(parents=True)
+    image.touch()
+    for path, bits in ((image, 0o644), (image.parent, 0o755), (tmp_path / "outer", mode)):
+        path.chmod(bits)
+    (tmp_path / "link").symlink_to(image)
+    for path in (image, tmp_path / "link"):
+        if file := open_permitted({"path": str(path), "safe_dirs": [str(tmp_path)]}, []):
+            file.close()
+        assert (file is not None) == is_sent
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-be"])
+async def test_ssh_files_may_come_from_a_windows_editor(tmp_path, encoding):
+    key, other = (asyncssh.generate_private_key("ssh-ed25519") for _ in range(2))
+    public, login = key.export_public_key().decode(), Login(tmp_path)
+    authorized = asyncssh.import_authorized_keys(public)
+    async with asyncssh.listen(
+        "127.0.0.1", 0, server_host_keys=[key], authorized_client_keys=authorized, gss_host=None
+    ) as server:
+        for name, text in {
+            "id_ed25519": key.export_private_key().decode(),
+            "known_hosts": f"[127.0.0.1]:{server.get_port()} {public}",
+            "config": f"User operator\nPort {server.get_port()}\n",
+        }.items():
+            (tmp_path / name).write_text(text, encoding, newline="\r\n")
+        async with await login.connect("127.0.0.1") as connection:
+            assert connection.get_extra_info("username") == "operator"
+        other.write_private_key(tmp_path / "id_ed25519")
+        with pytest.raises(LoginRefused):
+            await login.connect("127.0.0.1")
+        (tmp_path / "config").write_bytes(b"# gr\xfcn\nPort %d" % server.get_port())
+        with pytest.raises(Unreachable, match="config: line 1 is not valid UTF-8"):
+            await login.connect("127.0.0.1")

@@ -16,7 +16,7 @@ from oned.resources import results
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import Host, reports
 from oned.resources.images import Image
-from oned.resources.vms import monitoring, scheduling
+from oned.resources.vms import halts, monitoring, scheduling
 from oned.resources.vms.model import Vm
 from oned.state import orders
 
@@ -198,6 +198,61 @@ def test_resume_needs_running_quota(cloud):
     cloud.start()
     with pytest.raises(Failure, match="limit of 1 reached for RUNNING_VMS"):
         cloud.act("resume")
+
+
+@pytest.mark.parametrize("detour", [(), ("vm.action", "terminate", 0), ("vm.recover", 0, 3)])
+def test_recreating_needs_running_quota_but_terminating_does_not(cloud, detour):
+    cloud.admin("user.quota", 2, Given.parse("VM=[RUNNING_VMS=1]"))
+    cloud.start()
+    cloud.act("poweroff-hard")
+    cloud.answer("destroy", running=False)
+    cloud.start()
+    if detour:
+        cloud.admin(*detour)
+    with pytest.raises(Failure, match="limit of 1 reached for RUNNING_VMS"):
+        cloud.admin("vm.recover", 0, 4)
+    cloud.admin("user.quota", 2, Given.parse("VM=[RUNNING_VMS=2]"))
+    cloud.admin("vm.recover", 0, 4)
+    assert cloud.used("RUNNING_VMS") == 2
+
+
+def test_a_halt_is_logged_once_and_shown_while_it_lasts(cloud):
+    cloud.start()
+    with pytest.raises(Failure, match="not available for state RUNNING"):
+        cloud.act("resume")
+    running = REPORT | {"domains": {"one-0": cloud.vm().deploy_id}, "halted": {}}
+    paused = running | {"halted": {"one-0": "paused (user)"}}
+    for _ in range(2):
+        assert cloud.known.decide(halts.suspects, 0, paused) == [0]
+        cloud.known.decide(halts.compare, 0, 0, paused)
+    assert cloud.vm().template.get("ERROR").endswith("The domain is paused (user)")
+    cloud.act("resume")
+    assert cloud.order().order["work"]["wake"]
+    cloud.answer("inspect", running=True)
+    assert cloud.known.decide(halts.suspects, 0, running) == [0]
+    cloud.known.decide(halts.compare, 0, 0, running)
+    assert (cloud.vm().phase, cloud.vm().template.get("ERROR")) == (State.RUNNING, "")
+    assert cloud.xml("vm.log", 0).xpath("ENTRY/MESSAGE[contains(., 'MONITOR')]/text()") == [
+        "MONITOR: The domain is paused (user)",
+        "MONITOR: The domain is running again",
+    ]
+
+
+def test_a_forced_destroy_is_logged(cloud):
+    cloud.start()
+    cloud.act("poweroff")
+    cloud.answer("shutdown", running=False, warning="It was destroyed")
+    warnings = cloud.xml("vm.log", 0).xpath("ENTRY[SEVERITY='W']/MESSAGE/text()")
+    assert warnings == ["SHUTDOWN: It was destroyed"]
+
+
+def test_only_a_port_in_use_is_replaced_for_the_retry(cloud):
+    cloud.schedule(cloud.create())
+    cloud.answer("prepare", running=False)
+    for message, port in (("No memory", "5900"), ("Failed to reserve port 5900", "5901")):
+        cloud.answer("boot", "failed", message=message, running=False)
+        cloud.admin("vm.recover", 0, 2)
+        assert etree.XML(cloud.order().order["work"]["xml"]).xpath("//graphics/@port") == [port]
 
 
 def test_the_right_of_an_operation_can_be_changed_for_a_user(cloud):

@@ -33,6 +33,8 @@ class Health:
     copies_fail: bool = False
     starts_fail: bool = False
     libvirt_is_down: bool = False
+    free_mb: int = 99_000
+    hanging_mount: str = ""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -77,6 +79,7 @@ class Hypervisor:
     Attributes:
         peers: the hosts that it reaches by ssh, by name.
         locks: the processes and programs that hold each lock.
+        halted: the states of the domains that are paused, asleep or crashed, by UUID.
         events: libvirt's record of each start, stop, reboot and reset, with the domain's name.
     """
 
@@ -92,6 +95,8 @@ class Hypervisor:
         self.locks: dict[str, set[object]] = {}
         self.domains: dict[str, Domain] = {}
         self.events: list[tuple[str, str]] = []
+        self.halted: dict[str, str] = {}
+        self.halts_and_resumes = 0
         self.boots = 0
         self.files.make_directory(DATASTORES)
 
@@ -104,6 +109,11 @@ class Hypervisor:
         for domain in list(self.domains.values()):
             self.stop(domain)
         self.observer.changed(DATASTORES)
+
+    async def reach(self, path: str) -> None:
+        """Block while the path is on a mount that hangs."""
+        while (mount := self.health.hanging_mount) and f"{path}/".startswith(f"{mount}/"):  # noqa: ASYNC110
+            await asyncio.sleep(1)
 
     def release_locks(self, holder: object) -> None:
         for holders in self.locks.values():
@@ -162,12 +172,24 @@ class Hypervisor:
         if signal == "destroy":
             self.stop(domain)
         elif signal == "shutdown":
+            if uuid in self.halted:
+                raise Failed("Requested operation is not valid: domain is not running")
             self.loop.call_later(self.health.shutdown_seconds, self.stop, domain)
         else:
             self.events.append((signal, domain.name))
 
+    def halt(self, uuid: str, state: str) -> None:
+        self.halted[uuid] = state
+        self.halts_and_resumes += 1
+
+    def resume(self, uuid: str) -> None:
+        if self.halted.pop(uuid, None) is None:
+            raise Failed("Requested operation is not valid: domain is already running")
+        self.halts_and_resumes += 1
+
     def stop(self, domain: Domain) -> None:
         if self.domains.get(domain.uuid) is domain:
             del self.domains[domain.uuid]
+            self.halted.pop(domain.uuid, None)
             self.events.append(("stop", domain.name))
             self.observer.stopped(domain)

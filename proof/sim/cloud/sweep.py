@@ -26,7 +26,7 @@ from proof.sim.rules import Broken, Violation
 from proof.sim.run import Result, in_parallel
 from proof.table import DEVELOPMENT, current_commit, today, write_between_marks
 
-PAGE = DEVELOPMENT / "simulator-sweep.md"
+PAGE = DEVELOPMENT / "simulator.md"
 COMMAND = "python -m proof.sim.cloud.sweep"
 BOUNDARIES_MAX = 500
 TAKEOVER_SECONDS = 0.1
@@ -173,15 +173,8 @@ def main() -> int:
     )
     print(summary)
     if given.write_table:
-        _write_table(f"{today()}, commit {commit}. {summary}", runs)
+        write_between_marks(PAGE, f"{today()}, commit {commit}. {summary}", "sweep")
     return 1 if violations else 0
-
-
-def _write_table(summary: str, runs: Counter[str]) -> None:
-    rows = [["operation", *FAULTS], ["---"] * (len(FAULTS) + 1)]
-    rows += [[name, *(str(runs[f"{name}/{fault}"]) for fault in FAULTS)] for name in OPERATIONS]
-    lines = [f"| {' | '.join(row)} |" for row in rows]
-    write_between_marks(PAGE, "\n".join([summary, "", *lines]))
 
 
 if __name__ == "__main__":

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from posixpath import normpath
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.protocol import Bridge, Location, Report, Space
-from oned.agent.system import ImageInfo, Lock, Signal
+from oned.agent.system import ImageInfo, Lock, Signal, Storage
 from proof.sim.clock import WALL_START
 from proof.sim.cloud.files import DiskImage
 from proof.sim.cloud.hypervisor import CORES, HOME, MEMORY_KB, USED_MEMORY_KB, Hypervisor
@@ -76,6 +76,7 @@ class SimSystem:
         return self._at(host).files.find(path) is not None
 
     async def names(self, directory: str, host: str = "") -> list[str]:
+        await self._at(host).reach(directory)
         return self._at(host).files.names(directory)
 
     async def make_directory(self, path: str) -> None:
@@ -101,10 +102,15 @@ class SimSystem:
             self.host.observer.changed(path)
 
     async def real_path(self, path: str) -> str:
+        await self.host.reach(path)
         return normpath(path)
 
-    async def space(self, directory: str) -> Space:  # noqa: ARG002
-        return Space(total_mb=100_000, used_mb=1_000, free_mb=99_000)
+    real_user_path = real_path
+
+    async def space(self, directory: str) -> Space:
+        await self.host.reach(directory)
+        free_mb = self.host.health.free_mb
+        return Space(total_mb=100_000, used_mb=100_000 - free_mb, free_mb=free_mb)
 
     # --- disks -----------------------------------------------------------------------
 
@@ -125,13 +131,19 @@ class SimSystem:
         disk = self._disk(path)
         self.host.files.write(path, replace(disk, size_mb=max(size_mb, disk.size_mb)))
 
-    async def examine(self, source: str) -> ImageInfo:
+    async def examine(self, source: str, safe_addresses: Sequence[str]) -> ImageInfo:  # noqa: ARG002
         disk = self._disk(source)
         return ImageInfo(disk.format, disk.size_mb, disk.external)
 
-    async def fetch(self, source: str, target: str, limit_mb: int) -> ImageInfo:  # noqa: ARG002
+    async def fetch(
+        self,
+        source: str,
+        target: str,
+        limit_mb: int,  # noqa: ARG002
+        safe_addresses: Sequence[str],
+    ) -> ImageInfo:
         await self._fill({"host": "", "path": target}, self._disk(source))
-        return await self.examine(source)
+        return await self.examine(source, safe_addresses)
 
     def _disk(self, path: str, host: str = "") -> DiskImage:
         content = self._at(host).files.read(path)
@@ -164,8 +176,17 @@ class SimSystem:
         await self._step("list domains", COMMAND_SECONDS)
         return found
 
+    async def halted_domains(self) -> dict[str, str]:
+        self.host.require_libvirt()
+        return {self.host.domains[uuid].name: state for uuid, state in self.host.halted.items()}
+
+    async def resume_domain(self, uuid: str, state: str) -> None:  # noqa: ARG002
+        await self._step("run virsh resume", COMMAND_SECONDS)
+        self.host.require_libvirt()
+        self.host.resume(uuid)
+
     async def domains_version(self) -> int | None:
-        return len(self.host.events)
+        return len(self.host.events) + self.host.halts_and_resumes
 
     async def start_domain(self, xml: str, lock: Lock) -> None:
         seconds = self.host.health.start_seconds
@@ -189,13 +210,16 @@ class SimSystem:
     async def ensure_bridge(self, bridge: Bridge) -> None:
         await self._step(f"create {bridge['name']}", COMMAND_SECONDS)
 
-    async def describe(self, hypervisor: str, datastores: str) -> Report:
+    async def check_storage(self, datastores: str) -> Storage:
+        return Storage(await self.space(datastores), [], [])
+
+    async def describe(self, hypervisor: str) -> Report:
         return Report(
             total_cpu=100 * CORES,
             used_cpu=self.host.chance.randrange(100 * CORES),
             total_memory_kb=MEMORY_KB,
             used_memory_kb=USED_MEMORY_KB,
-            space=await self.space(datastores),
+            space=Space(total_mb=0, used_mb=0, free_mb=0),
             attributes={"ARCH": "x86_64", "HOSTNAME": self.host.name, "HYPERVISOR": hypervisor},
             domains=None,
             directories=[],

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable
+from posixpath import dirname
 from typing import Any, TypeVar, cast
 
-from oned.agent import directories, images, journal, machines
+from oned.agent import images, journal, machines
 from oned.agent.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.errors import AgentError, Failed, Superseded, Unavailable, Uncertain
 from oned.agent.fence import Fence
 from oned.agent.journal import Journal
-from oned.agent.protocol import Machine, Order, Query, Report, Result, Token
+from oned.agent.mounts import Mounts
+from oned.agent.protocol import Machine, Order, Query, Report, Result, Token, Work
+from oned.agent.reporting import Reporter
 from oned.agent.system import Lock, System
-from oned.agent.watch import DomainWatch
 
 _ACTIONS: dict[str, Callable[[Attempt, Any], Awaitable[Result]]] = {
     "prepare": machines.prepare,
@@ -29,11 +31,7 @@ _ACTIONS: dict[str, Callable[[Attempt, Any], Awaitable[Result]]] = {
     "create": images.create,
     "remove": images.remove,
 }
-_EXAMINATIONS_AT_ONCE = 8
 _RETRY_SECONDS = 1.0
-_WATCH_SECONDS = 0.5
-_RECHECK_SECONDS = 10
-"""Between the reports of a host with problems, so that a repair shows soon."""
 _GRACE_SECONDS = 60
 """How much longer than its order's timeout an agent waits for another one."""
 
@@ -50,7 +48,7 @@ class Agent:
     def __init__(self, system: System, token: Token) -> None:
         self._system = system
         self._fence = Fence(system, journal.directory(system), token)
-        self._examinations = asyncio.Semaphore(_EXAMINATIONS_AT_ONCE)
+        self._mounts = Mounts(system)
 
     async def accept(self) -> None:
         """Store the leader's token. Call this first."""
@@ -87,7 +85,9 @@ class Agent:
         entry = await record.begin()
         if entry["result"] is not None:
             return entry["result"]
-        attempt = Attempt(self._system, self._fence, record, order, entry, lock, progress)
+        attempt = Attempt(
+            self._system, self._mounts, self._fence, record, order, entry, lock, progress
+        )
         machine = cast("Machine | None", order["work"].get("machine"))
         try:
             result = await _outcome(attempt)
@@ -104,46 +104,16 @@ class Agent:
         await self._fence.check()
         try:
             if query["query"] == "stat":
-                async with self._examinations:
-                    return await images.stat(self._system, query["origin"])
-            return {"outcome": "done", "space": await self._system.space(query["directory"])}
+                return await images.stat(self._mounts, query["origin"])
+            return {"outcome": "done", "space": await self._mounts.space(query["directory"])}
         except (Failed, Unavailable) as error:
             return {"outcome": "failed", "message": str(error)}
 
-    async def reports(
+    def reports(
         self, *, hypervisor: str, datastores: str, interval_seconds: float
     ) -> AsyncGenerator[Report, None]:
         """A report at once, at each interval, and when the domains change."""
-        watch = DomainWatch(self._system)
-        while True:
-            await self._fence.check()
-            due = clock() + interval_seconds
-            host = await self._system.describe(hypervisor, datastores)
-            await watch.may_have_changed()
-            last = await self._complete(host, datastores)
-            yield last
-            while clock() < due:
-                await asyncio.sleep(min(_WATCH_SECONDS, interval_seconds))
-                if await watch.may_have_changed():
-                    report = await self._complete(host, datastores)
-                    if report["domains"] != last["domains"]:
-                        yield (last := report)
-                if last["problems"]:
-                    due = min(due, clock() + _RECHECK_SECONDS)
-
-    async def _complete(self, host: Report, datastores: str) -> Report:
-        report = host.copy()
-        try:
-            report["directories"] = await directories.find_all(self._system, datastores)
-        except Failed as error:
-            report["warnings"] = [*host["warnings"], str(error)]
-        try:
-            report["domains"] = await self._system.domains()
-        except (Failed, Unavailable) as error:
-            report["domains"] = None
-            if str(error) not in host["problems"]:
-                report["problems"] = [str(error), *host["problems"]]
-        return report
+        return Reporter(self._mounts, self._fence, datastores).stream(hypervisor, interval_seconds)
 
 
 async def _outcome(attempt: Attempt) -> Result:
@@ -152,16 +122,38 @@ async def _outcome(attempt: Attempt) -> Result:
     if action is None:
         # No result: the order stays open for a leader of the release that wrote it.
         raise AgentError(f"This release cannot {work['action']}. Finish the zone's upgrade")
+
+    async def act() -> Result:
+        # An order that waits here holds no thread, says why it waits, and can be cancelled.
+        for directory in _datastores(work):
+            await attempt.mounts.space(directory)
+        return await action(attempt, work)
+
     try:
-        return await _retry(attempt, lambda: action(attempt, work))
+        return await _retry(attempt, act)
     except Failed as error:
         return {"outcome": "failed", "message": str(error)}
     except (Uncertain, Unavailable) as error:
         return {"outcome": "unknown", "message": str(error)}
 
 
+def _datastores(work: Work) -> list[str]:
+    """The directories on this host whose files the work needs."""
+    if work["action"] == "import" or work["action"] == "remove":
+        return [dirname(work["path"])]
+    if work["action"] == "create":
+        own, others = work["directory"], [work["disk"]["source"]]
+    elif work["action"] == "prepare":
+        own, others = dirname(work["machine"]["directory"]), [it["source"] for it in work["disks"]]
+    elif work["action"] == "save":
+        own, others = dirname(work["machine"]["directory"]), list(work["disks"].values())
+    else:
+        return [dirname(work["machine"]["directory"])] if work["action"] == "boot" else []
+    return [own, *(dirname(it["path"]) for it in others if it and not it["host"])]
+
+
 async def _retry(attempt: Attempt, step: Callable[[], Awaitable[T]]) -> T:
-    """Repeat a step while libvirt or a storage host does not answer, until the order's timeout."""
+    """Repeat a step while libvirt or storage does not answer, until the order's timeout."""
     while True:
         try:
             return await step()

@@ -11,6 +11,7 @@ from typing import Any, TypeVar
 from oned.agent.errors import Failed, Superseded
 from oned.agent.fence import Fence
 from oned.agent.journal import Entry, Journal
+from oned.agent.mounts import Mounts
 from oned.agent.protocol import Order
 from oned.agent.system import Lock, System
 
@@ -29,6 +30,7 @@ class Attempt:
     """Work is interrupted only in ``check``, ``pause`` and ``interruptible``."""
 
     system: System
+    mounts: Mounts
     fence: Fence
     journal: Journal
     order: Order

@@ -6,13 +6,16 @@ does. A directory gets and loses its name in one rename, so it is never seen wit
 
 from __future__ import annotations
 
+import asyncio
+from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager
 from posixpath import basename, split
 from urllib.parse import quote
 
 from oned.agent import files, journal
 from oned.agent.attempt import Attempt
-from oned.agent.errors import Failed
+from oned.agent.errors import Failed, Stalled
+from oned.agent.mounts import Mounts
 from oned.agent.system import System
 
 OWNER = ".owner"
@@ -50,6 +53,7 @@ async def claim(attempt: Attempt, directory: str) -> None:
 
 async def delete(attempt: Attempt, directory: str) -> None:
     """Delete the VM's directory. That of another VM stays."""
+    await attempt.mounts.space(split(directory)[0])
     system, scratch = attempt.system, _scratch(attempt, directory)
     async with _locked(system, directory):
         if await is_owned(attempt, directory):
@@ -60,16 +64,28 @@ async def delete(attempt: Attempt, directory: str) -> None:
         await system.sync(parent)
 
 
-async def find_all(system: System, datastores: str) -> list[str]:
-    """The directories of VMs, and those that were moved aside, as ``<datastore>/<name>``."""
-    return [
-        f"{datastore}/{name}"
-        for datastore in await system.names(datastores)
-        if datastore.isdigit()
-        for name in await system.names(f"{datastores}/{datastore}")
-        if name.partition(".aside-")[0].isdigit()
-        and await system.names(f"{datastores}/{datastore}/{name}")
-    ]
+async def find_all(mounts: Mounts, datastores: str) -> tuple[list[str], list[str]]:
+    """The ``directories`` of a report, and a warning for each datastore that cannot be listed."""
+    system = mounts.system
+    warnings: list[str] = []
+
+    async def list_vms(datastore: str) -> list[str]:
+        return [
+            f"{basename(datastore)}/{name}"
+            for name in await system.names(datastore)
+            if name.partition(".aside-")[0].isdigit() and await system.names(f"{datastore}/{name}")
+        ]
+
+    async def read(function: Callable[[str], Awaitable[list[str]]], directory: str) -> list[str]:
+        try:
+            return await mounts.read(function, directory)
+        except (Failed, Stalled) as error:
+            warnings.append(str(error))
+            return []
+
+    names = filter(str.isdigit, await read(system.names, datastores))
+    found = await asyncio.gather(*(read(list_vms, f"{datastores}/{name}") for name in names))
+    return [path for paths in found for path in paths], sorted(warnings)
 
 
 def _owner(attempt: Attempt) -> bytes:

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import base64
 import bz2
 import gzip
 import io
-import ipaddress
 import json
 import lzma
 import os
@@ -14,24 +12,20 @@ import resource
 import socket
 import stat
 import sys
-import urllib.request
 import zlib
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from http.client import HTTPException, InvalidURL
+from http.client import HTTPException, IncompleteRead, InvalidURL
+from itertools import chain
 from typing import Any, BinaryIO
-from urllib.parse import unquote, urlsplit
 
-from oned.agent import formats
+from oned.agent import contents, formats, urls
 from oned.agent.errors import Failed
 from oned.agent.system import MB, ImageInfo
 
 _BLOCK = 64 * 1024
 _ZEROS = bytes(_BLOCK)
 _MEMORY = 512 * MB
-_SILENCE_SECONDS = 30
-_METADATA_SERVICES = ("fd00:ec2::254", "fd20:ce::254", "100.100.100.200")
-"""Those of Amazon, Google and Alibaba that are not link-local."""
 
 _DECOMPRESSORS: dict[bytes, Callable[..., Any]] = {
     b"\x1f\x8b\x08": gzip.open,
@@ -43,7 +37,6 @@ _DECOMPRESSORS: dict[bytes, Callable[..., Any]] = {
 def main() -> None:
     """Read the arguments of ``_fetch`` or ``_examine`` as JSON, and print the result."""
     resource.setrlimit(resource.RLIMIT_DATA, (_MEMORY, _MEMORY))
-    sys.addaudithook(_refuse_metadata_services)
     request = json.load(sys.stdin)
     try:
         json.dump(_fetch(**request) if "target" in request else _examine(**request), sys.stdout)
@@ -51,29 +44,32 @@ def main() -> None:
         sys.exit(str(error))
     except (InvalidURL, ValueError):  # Their texts quote the URL, which may be secret.
         sys.exit("The image's URL is not valid")
+    except (EOFError, IncompleteRead):
+        sys.exit("The image is cut off: its data ends too early. Download or copy it again")
     except HTTPException as error:  # These quote whatever service has answered.
         sys.exit(f"Cannot download the image: {type(error).__name__}")
-    except (OSError, EOFError, MemoryError, lzma.LZMAError, zlib.error) as error:
+    except (OSError, MemoryError, lzma.LZMAError, zlib.error) as error:
         sys.exit(f"Cannot copy the image: {str(error) or type(error).__name__}")
 
 
-def _examine(source: str) -> ImageInfo:
-    with _open(source) as (stream, size):
-        header = stream.read(formats.HEADER_BYTES)
-        if info := formats.identify(header):
+def _examine(source: str, safe_addresses: list[str]) -> ImageInfo:
+    with _open(source, safe_addresses) as (stream, size):
+        start = stream.read(_BLOCK)
+        if info := _identify(start):
             return info
-        return _raw(len(header) + sum(map(len, _blocks(stream))) if size is None else size)
+        return _raw(start, len(start) + sum(map(len, _blocks(stream))) if size is None else size)
 
 
-def _fetch(source: str, target: str, limit_mb: int) -> ImageInfo:
-    info, limit, size = None, limit_mb * MB, 0
-    with _open(source) as (stream, expected), open(target, "xb") as file:
-        for block in _blocks(stream):
-            if not size and (info := formats.identify(block)):
-                limit += limit // 20 + MB  # for qcow2's tables
+def _fetch(source: str, safe_addresses: list[str], target: str, limit_mb: int) -> ImageInfo:
+    limit, size = limit_mb * MB, 0
+    with _open(source, safe_addresses) as (stream, expected), open(target, "xb") as file:
+        start = stream.read(_BLOCK)
+        if info := _identify(start):
+            limit += limit // 20 + MB  # for qcow2's tables
+        for block in chain([start], _blocks(stream)):
             size += len(block)
             if size > limit:
-                raise Failed(f"The image is larger than the {limit_mb} MB that are allowed")
+                raise Failed(_too_large(start, info, limit_mb))
             if block == _ZEROS:
                 file.seek(size)
             else:
@@ -81,12 +77,30 @@ def _fetch(source: str, target: str, limit_mb: int) -> ImageInfo:
         file.truncate(size)
     if expected not in (None, size):
         raise Failed(f"The image has {expected} bytes, but {size} arrived. Try again")
-    return info or _raw(size)
+    return info or _raw(start, size)
 
 
-def _raw(size: int) -> ImageInfo:
+def _identify(start: bytes) -> ImageInfo | None:
+    if not (info := formats.identify(start)):
+        contents.check_kind(start)
+    return info
+
+
+def _too_large(start: bytes, info: ImageInfo | None, limit_mb: int) -> str:
+    if not info or info.format != "qcow2" or info.size_mb > limit_mb:
+        return f"The image is larger than the {limit_mb} MB that are allowed"
+    # Quotas count the size of the disk, so a file must not be much larger than that.
+    cause = "internal snapshots" if formats.snapshots(start) else "unused data"
+    return (
+        f"The image has {cause}, so its file is larger than its disk of {info.size_mb} MB."
+        " Keep only the current content with: qemu-img convert -O qcow2 FILE NEW_FILE"
+    )
+
+
+def _raw(start: bytes, size: int) -> ImageInfo:
     if not size:
         raise Failed("The image is empty")
+    contents.check_length(start, size)
     return ImageInfo("raw", formats.megabytes(size))
 
 
@@ -95,9 +109,13 @@ def _blocks(stream: BinaryIO) -> Iterator[bytes]:
 
 
 @contextmanager
-def _open(source: str) -> Iterator[tuple[BinaryIO, int | None]]:
+def _open(source: str, safe_addresses: list[str]) -> Iterator[tuple[BinaryIO, int | None]]:
     """The decompressed content, and its size if that is known."""
-    opened, size = _open_file(source) if source.startswith("/") else _open_url(source)
+    if source.startswith("/"):
+        opened, size = _open_file(source)
+    else:
+        opened = urls.open_url(source, safe_addresses)
+        size = opened.length
     with io.BufferedReader(opened) as stream:
         for magic, decompress in _DECOMPRESSORS.items():
             if stream.peek().startswith(magic):
@@ -120,24 +138,3 @@ def _open_file(path: str) -> tuple[Any, int | None]:
     if not os.access(pinned, os.R_OK):
         raise Failed(f"oneadmin cannot read it. Run on {socket.gethostname()}: chmod a+r {path}")
     return io.FileIO(pinned), status.st_size
-
-
-def _open_url(url: str) -> tuple[Any, int | None]:
-    parts = urlsplit(url)
-    credentials, _, address = parts.netloc.rpartition("@")
-    request = urllib.request.Request(parts._replace(netloc=address).geturl())  # noqa: S310
-    if credentials:
-        encoded = base64.b64encode(unquote(credentials).encode()).decode()
-        request.add_unredirected_header("Authorization", f"Basic {encoded}")
-    # The caller has checked the scheme, and urllib follows no redirect to a file.
-    response = urllib.request.urlopen(request, timeout=_SILENCE_SECONDS)  # noqa: S310
-    return response, getattr(response, "length", None)
-
-
-def _refuse_metadata_services(event: str, arguments: tuple[Any, ...]) -> None:
-    """Clouds serve a machine's credentials there. This sees addresses after DNS and redirects."""
-    if event == "socket.connect":
-        address = ipaddress.ip_address(arguments[1][0])
-        address = getattr(address, "ipv4_mapped", None) or address
-        if address.is_link_local or str(address) in _METADATA_SERVICES:
-            raise Failed(f"Not allowed to download from {address}: link-local or cloud metadata")

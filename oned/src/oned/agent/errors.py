@@ -17,6 +17,10 @@ class Unavailable(AgentError):
     """libvirt or another host did not answer. The step may have taken effect or not."""
 
 
+class Stalled(Unavailable):
+    """A directory did not answer in time."""
+
+
 class Uncertain(AgentError):
     """Neither the journal nor an inspection tells whether the order was carried out."""
 

@@ -21,6 +21,9 @@ _OTHERS = (
     ("vhd", 0, b"conectix"),
     ("vhdx", 0, b"vhdxfile"),
     ("vdi", 64, b"\x7f\x10\xda\xbe"),
+    ("vmdk", 0, b"COWD"),
+    ("parallels", 0, b"WithoutFreeSpace"),
+    ("parallels", 0, b"WithouFreSpacExt"),
     ("qed", 0, b"QED\0"),
 )
 
@@ -36,6 +39,11 @@ def identify(header: bytes) -> ImageInfo | None:
     data_file = version >= _FEATURES_SINCE_VERSION and features & _EXTERNAL_DATA_FILE
     name = "encrypted qcow2" if encrypted else "qcow2"
     return ImageInfo(name, megabytes(size), external=bool(backing or data_file))
+
+
+def snapshots(header: bytes) -> int:
+    """The number of internal snapshots of a qcow2 image."""
+    return int.from_bytes(header[60:64], "big")
 
 
 def megabytes(size: int) -> int:

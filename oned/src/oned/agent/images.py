@@ -2,22 +2,37 @@
 
 from __future__ import annotations
 
+import asyncio
+from collections.abc import Sequence
 from posixpath import dirname
 
 from oned.agent import disks, formats
 from oned.agent.attempt import Attempt
-from oned.agent.errors import AgentError, Failed, Uncertain
-from oned.agent.protocol import Create, Import, Origin, Remove, Result
-from oned.agent.system import ImageInfo, System
+from oned.agent.errors import AgentError, Failed, Stalled, Uncertain
+from oned.agent.mounts import Mounts
+from oned.agent.protocol import LOOPBACK, STAT_SECONDS, Create, Import, Origin, Remove, Result
+from oned.agent.system import ImageInfo
 
 PRIVATE_DIRECTORIES = ("/etc/one", "/var/lib/one", "/proc", "/sys")
 _UPLOAD_RETRIES = 2
 
 
-async def stat(system: System, origin: Origin) -> Result:
-    source = await _permitted_source(system, origin, f"{system.home}/datastores")
-    info = await system.examine(source)
-    _check(info)
+async def stat(mounts: Mounts, origin: Origin) -> Result:
+    async def examine() -> ImageInfo:
+        source = await _permitted_source(mounts, origin, f"{mounts.system.home}/datastores")
+        return await mounts.system.examine(source, _safe_addresses(origin, source))
+
+    task = asyncio.ensure_future(examine())
+    try:
+        await asyncio.wait([task], timeout=STAT_SECONDS)
+    finally:
+        task.cancel()
+    if not task.done():
+        raise Failed(
+            f"The image's size is still unknown after {STAT_SECONDS} seconds. Download and"
+            " decompress it on the storage host, and give that file's path"
+        )
+    _check(info := task.result())
     return {"outcome": "done", "format": info.format, "size_mb": info.size_mb}
 
 
@@ -25,10 +40,12 @@ async def import_file(attempt: Attempt, work: Import) -> Result:
     system, path, limit_mb = attempt.system, work["path"], work["size_mb"]
 
     async def write(temporary: str) -> None:
-        source = await _permitted_source(system, work["origin"], dirname(dirname(path)))
+        source = await _permitted_source(attempt.mounts, work["origin"], dirname(dirname(path)))
         await attempt.say(f"Importing {path}")  # Not the source: a URL may contain a password.
         try:
-            info = await system.fetch(source, temporary, limit_mb)
+            info = await system.fetch(
+                source, temporary, limit_mb, _safe_addresses(work["origin"], source)
+            )
         except Failed as error:
             retries = attempt.noted("upload retries") or 0
             if source != work["origin"].get("fallback") or retries >= _UPLOAD_RETRIES:
@@ -81,23 +98,34 @@ def _check(info: ImageInfo) -> None:
     raise Failed(f"The image {problem}. Convert it with: qemu-img convert -O qcow2 FILE NEW_FILE")
 
 
-async def _permitted_source(system: System, origin: Origin, datastores: str) -> str:
+def _safe_addresses(origin: Origin, source: str) -> Sequence[str]:
+    """The leader's copy of a file comes through a port on loopback."""
+    return LOOPBACK if source == origin.get("fallback") else origin.get("safe_addresses", LOOPBACK)
+
+
+async def _permitted_source(mounts: Mounts, origin: Origin, datastores: str) -> str:
     """The URL, or the real path of a file that users may import."""
     given = origin["path"]
     if given.startswith(("http://", "https://")):
         return given
     if not given.startswith("/") or "\0" in given:
         raise Failed("PATH must be an absolute path, or an http:// or https:// URL")
-    path = await system.real_path(given)
+    system = mounts.system
     # Each datastore may be a link to another file system.
-    stores = [f"{datastores}/{name}" for name in await system.names(datastores) if name.isdigit()]
-    if await _is_within(system, path, [*PRIVATE_DIRECTORIES, system.home, *stores]):
+    names = await mounts.read(system.names, datastores)
+    stores = [f"{datastores}/{name}" for name in names if name.isdigit()]
+    private = [*PRIVATE_DIRECTORIES, system.home, *stores]
+    # Before and after: a mount that hangs both times cannot have resolved the path in between.
+    for directories in (private, restricted := list(origin["restricted_dirs"])):
+        directories.extend(await _resolve(mounts, directories))
+    path = await system.real_user_path(given)
+    if await _is_within(mounts, path, private):
         raise Failed(
             f"Not allowed to copy image file {given}: it is in a directory of OpenNebula or of"
             " the system. Move it to one of the datastore's SAFE_DIRS"
         )
-    if await _is_within(system, path, origin["restricted_dirs"]):
-        if not await _is_within(system, path, origin["safe_dirs"]):
+    if await _is_within(mounts, path, restricted):
+        if not await _is_within(mounts, path, origin["safe_dirs"]):
             raise Failed(
                 f"Not allowed to copy image file {given}: it is in the datastore's"
                 " RESTRICTED_DIRS. Move it to one of its SAFE_DIRS, or add one with:"
@@ -108,6 +136,18 @@ async def _permitted_source(system: System, origin: Origin, datastores: str) -> 
     return path
 
 
-async def _is_within(system: System, path: str, directories: list[str]) -> bool:
-    roots = [await system.real_path(directory) for directory in directories if directory]
+async def _resolve(mounts: Mounts, directories: list[str]) -> list[str]:
+    """Their real paths. A directory on a hanging mount is taken as it is written."""
+
+    async def resolve(directory: str) -> str:
+        try:
+            return await mounts.read(mounts.system.real_path, directory)
+        except Stalled:
+            return directory
+
+    return list(await asyncio.gather(*map(resolve, filter(None, directories))))
+
+
+async def _is_within(mounts: Mounts, path: str, directories: list[str]) -> bool:
+    roots = await _resolve(mounts, directories)
     return any(f"{path}/".startswith(f"{root.rstrip('/')}/") for root in roots)

@@ -6,11 +6,11 @@ from contextlib import suppress
 from functools import partial
 from posixpath import join
 
-from oned.agent import context, directories, disks, files
+from oned.agent import context, directories, disks, files, halts
 from oned.agent.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.errors import Failed, Stale, Unavailable, Uncertain
 from oned.agent.protocol import Boot, Control, Location, Machine, Prepare, Result, Save
-from oned.agent.system import Signal, System
+from oned.agent.system import CRASHED, Signal, System
 from oned.agent.watch import DomainWatch
 
 _POWER_BUTTON_SECONDS = 3
@@ -61,16 +61,48 @@ async def shutdown(attempt: Attempt, work: Control) -> Result:
     watch, next_press = DomainWatch(system), clock()
     while not await watch.may_have_changed() or await is_running(system, machine):
         if attempt.is_overdue or system.now() >= attempt.noted("deadline"):
-            await attempt.say(f"{machine['domain']} did not shut down in time: destroying it")
-            return await destroy(attempt, work)
+            return await _force_off(attempt, work)
         # A guest that is still booting misses the button, and a paused or hung one refuses it.
         if clock() >= next_press:
             await attempt.check()
-            with suppress(Failed, Unavailable):
-                await system.signal_domain(machine["uuid"], "shutdown", attempt.lock)
+            with suppress(Unavailable):
+                if not await _press_power_button(attempt, machine):
+                    return await _force_off(attempt, work)
             next_press = clock() + _POWER_BUTTON_SECONDS
         await attempt.pause(POLL_SECONDS)
-    return {"outcome": "done", "running": False}
+    return _shut_down(attempt)
+
+
+async def _press_power_button(attempt: Attempt, machine: Machine) -> bool:
+    """Wakes a halted guest for the next press. False if waiting cannot help."""
+    with suppress(Failed):
+        await attempt.system.signal_domain(machine["uuid"], "shutdown", attempt.lock)
+        return True
+    try:
+        await halts.wake(attempt, machine)
+    except Failed as error:
+        await attempt.say(str(error))
+        return await halts.state_of(attempt, machine) != CRASHED
+    return True
+
+
+async def _force_off(attempt: Attempt, work: Control) -> Result:
+    machine = work["machine"]
+    reason = f"did not shut down within {attempt.order['timeout_seconds']} seconds"
+    with suppress(Unavailable):
+        if state := await halts.state_of(attempt, machine):
+            reason = f"was {state} and could not shut down"
+    await attempt.say(f"{machine['domain']} {reason}: destroying it")
+    await attempt.note("forced", reason)
+    await destroy(attempt, work)
+    return _shut_down(attempt)
+
+
+def _shut_down(attempt: Attempt) -> Result:
+    result = Result(outcome="done", running=False)
+    if reason := attempt.noted("forced"):
+        result["warning"] = f"The guest {reason}, so it was destroyed. Unwritten data is lost"
+    return result
 
 
 async def destroy(attempt: Attempt, work: Control) -> Result:
@@ -90,13 +122,16 @@ async def restart(attempt: Attempt, work: Control) -> Result:
     _require_not_issued(attempt)
     if not await is_running(system, machine):
         raise Failed(f"{machine['domain']} is not running")
+    await halts.wake(attempt, machine)
     signal: Signal = "reset" if work["action"] == "reset" else "reboot"
     await _note_issued(attempt)
     await attempt.interruptible(system.signal_domain(machine["uuid"], signal, attempt.lock))
     return {"outcome": "done"}
 
 
-async def inspect(_attempt: Attempt, _work: Control) -> Result:
+async def inspect(attempt: Attempt, work: Control) -> Result:
+    if work.get("wake") and await is_running(attempt.system, work["machine"]):
+        await halts.wake(attempt, work["machine"])
     return {"outcome": "done"}
 
 

@@ -8,6 +8,12 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict, Union
 
+LOOPBACK = ("127.0.0.0/8", "::1", "0.0.0.0/32", "::")
+"""As ``safe_addresses`` of an ``Origin``, these allow downloads from the host itself."""
+
+STAT_SECONDS = 50
+"""A host answers a ``Stat`` within this time, before the leader and its client give up."""
+
 
 class Token(TypedDict):
     """The fencing token of a leader; ``history`` is that of ``oned.state.history``."""
@@ -74,7 +80,11 @@ class Boot(TypedDict):
     context: dict[str, str]
 
 
-class Control(TypedDict):
+class _ControlOptions(TypedDict, total=False):
+    wake: bool
+
+
+class Control(_ControlOptions):
     """Act on a VM.
 
     shutdown  press the power button; destroy the domain when the order's time is over
@@ -83,6 +93,8 @@ class Control(TypedDict):
     reset     press the reset button
     inspect   nothing: like every order it cancels the VM's earlier ones, and says whether it runs
     cleanup   destroy the domain and delete the directory
+
+    With ``wake``, an inspection also resumes a paused or sleeping domain.
     """
 
     action: Literal["shutdown", "destroy", "reboot", "reset", "inspect", "cleanup"]
@@ -97,15 +109,19 @@ class Save(TypedDict):
     disks: dict[str, Location]
 
 
-class _Fallback(TypedDict, total=False):
+class _OriginOptions(TypedDict, total=False):
     fallback: str
+    safe_addresses: list[str]
 
 
-class Origin(_Fallback):
+class Origin(_OriginOptions):
     """A path or an HTTP URL that a user gave, and the datastore's limits for paths.
 
     A driver may add ``fallback`` for a host that lacks the file: the URL of the leader's copy,
     which works only during this call.
+
+    ``safe_addresses`` are the loopback and link-local networks that a URL may lead to. Orders of
+    release 0.2 lack the key, and keep that release's rule: ``LOOPBACK``.
     """
 
     path: str
@@ -192,6 +208,7 @@ class Result(_Outcome, total=False):
         outcome: ``unknown`` when neither journal nor inspection tell whether it was done;
             ``cancelled`` when the host has a later order of the subject.
         message: why it is not done; no secrets.
+        warning: a line for the VM's log, even though the order is done.
         running: whether the VM's domain exists now. In each result about a VM that is not
             ``cancelled``: a host that cannot tell gives no result until it can.
         format: of an image: ``raw`` or ``qcow2``.
@@ -199,13 +216,18 @@ class Result(_Outcome, total=False):
     """
 
     message: str
+    warning: str
     running: bool
     format: str
     size_mb: int
     space: Space
 
 
-class Report(TypedDict):
+class _ReportOptions(TypedDict, total=False):
+    halted: dict[str, str]
+
+
+class Report(_ReportOptions):
     """What a host is, and what it runs.
 
     Attributes:
@@ -213,6 +235,7 @@ class Report(TypedDict):
         space: of the directory of its datastores.
         attributes: for its template: ``ARCH``, ``HOSTNAME``, ``MODELNAME``, ``BRIDGES`` …
         domains: their UUIDs by name; None when libvirt does not answer.
+        halted: for each paused, sleeping or crashed domain, by name: the reason and the remedy.
         directories: those of VMs, and those that were moved aside, as ``<datastore>/<name>``.
         problems: why it cannot run VMs, each with the command that fixes it.
         warnings: the same for what only some VMs need.

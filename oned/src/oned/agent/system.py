@@ -5,6 +5,7 @@ These primitives know nothing about orders. Every rule is above them, where the 
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Literal, NamedTuple, Protocol
 
 from oned.agent.protocol import Bridge, Location, Report, Space
@@ -12,6 +13,9 @@ from oned.agent.protocol import Bridge, Location, Report, Space
 MB = 1 << 20
 
 Signal = Literal["shutdown", "destroy", "reboot", "reset"]
+
+IO_ERROR, ASLEEP, CRASHED = "paused (I/O error)", "pmsuspended", "crashed"
+"""States of a halted domain, in virsh's words. The others are ``paused`` with another reason."""
 
 
 class Lock(Protocol):
@@ -26,6 +30,14 @@ class ImageInfo(NamedTuple):
     format: str
     size_mb: int
     external: bool = False
+
+
+class Storage(NamedTuple):
+    """The parts of a ``Report`` about the directory of the datastores."""
+
+    space: Space
+    problems: list[str]
+    warnings: list[str]
 
 
 class System(Protocol):
@@ -73,6 +85,9 @@ class System(Protocol):
     async def real_path(self, path: str) -> str:
         """The path with symbolic links and ``..`` resolved; it need not exist."""
 
+    async def real_user_path(self, path: str) -> str:
+        """As ``real_path``, but cancelling it leaves nothing blocked on a hanging mount."""
+
     async def space(self, directory: str) -> Space:
         """Of the file system where the directory is, or would be created."""
 
@@ -89,16 +104,24 @@ class System(Protocol):
     async def grow_disk(self, path: str, disk_format: str, size_mb: int, lock: Lock) -> None:
         """Grow a disk if it is smaller."""
 
-    async def examine(self, source: str) -> ImageInfo:
+    async def examine(self, source: str, safe_addresses: Sequence[str]) -> ImageInfo:
         """What ``fetch`` would return."""
 
-    async def fetch(self, source: str, target: str, limit_mb: int) -> ImageInfo:
+    async def fetch(
+        self, source: str, target: str, limit_mb: int, safe_addresses: Sequence[str]
+    ) -> ImageInfo:
         """Copy and decompress a real path or a URL. Fails once it is clearly above the limit."""
 
     # libvirt. A start or a destroy is never cancelled: libvirt might still carry it out later.
 
     async def domains(self) -> dict[str, str]:
         """The UUIDs of the active domains, by name."""
+
+    async def halted_domains(self) -> dict[str, str]:
+        """The states of the active domains whose guests do not run, by name."""
+
+    async def resume_domain(self, uuid: str, state: str) -> None:
+        """Continue a domain that is halted in this state."""
 
     async def domains_version(self) -> int | None:
         """A number that is cheap to get and changes with the domains; None if there is none."""
@@ -113,5 +136,7 @@ class System(Protocol):
 
     async def ensure_bridge(self, bridge: Bridge) -> None: ...
 
-    async def describe(self, hypervisor: str, datastores: str) -> Report:
-        """A new report. The agent fills in its ``domains`` and ``directories``."""
+    async def check_storage(self, datastores: str) -> Storage: ...
+
+    async def describe(self, hypervisor: str) -> Report:
+        """A new report. The agent fills in its ``space``, ``domains`` and ``directories``."""

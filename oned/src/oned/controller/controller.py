@@ -50,15 +50,17 @@ class _Leadership:
                 for (body,) in self._database.reader.rows(*body_of(key)):
                     self._follow(table, key, str(body))
                 await asyncio.sleep(0)
-        for oid, state in scheduling.waiting(self._database.reader):
-            self._scheduler.follow(oid, state)
+        for row in scheduling.waiting(self._database.reader):
+            self._scheduler.follow(*row)
         self._tasks.start("new VMs", self._scheduler.place_new)
         self._tasks.start("waiting VMs", self._scheduler.retry_waiting)
 
     def changed(self, change: RowChange) -> None:
         after = change.after or {}
         if change.table == _VMS:
-            self._scheduler.follow(int(change.key or 0), after.get("state"))
+            self._scheduler.follow(
+                int(change.key or 0), after.get("state"), int(after.get("uid") or 0)
+            )
         else:
             self._follow(change.table, change.key, str(after.get("body", "")))
 
@@ -147,7 +149,7 @@ class Controller:
                 await driver.prepare()
             self._are_drivers_ready = True
 
-    async def _ask(self, target: Target, query: Query) -> Result:
+    async def _ask(self, target: Target, query: Query, uid: int) -> Result:
         if self._leadership is None:
             raise NotLeader("this server does not lead")
-        return await self._leadership.links.ask(target, query)
+        return await self._leadership.links.ask(target, query, uid)

@@ -4,26 +4,34 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Mapping
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 from functools import partial
 
-from oned.agent.protocol import Query, Result, Token
+from oned.agent.protocol import STAT_SECONDS, Query, Result, Token
+from oned.controller.slots import Slots
 from oned.controller.tasks import Tasks
-from oned.drivers.interface import Connection, Driver, NoAnswer, Unreachable
+from oned.drivers.interface import Connection, Driver, LoginRefused, NoAnswer, Unreachable
 from oned.state.orders import Target
 
 RECONNECT_SECONDS = (0.1, 5.0)
 """First and longest pause after a connection has failed."""
+
+REFUSED_SECONDS = 11.0
+"""The pause after a refused login. OpenSSH's PerSourcePenalties add 5 seconds for each, and one
+machine may be known by two names: as a host and in a BRIDGE_LIST."""
 
 ASK_AGAIN_SECONDS = 2.0
 
 IDLE_SECONDS = 600.0
 """A connection that nobody has used for so long is closed."""
 
-QUERY_SECONDS = 60.0
-QUERIES_MAX = 32
-"""That wait for hosts at one time."""
+QUERY_SECONDS = STAT_SECONDS + 5
+"""Longer than the host's own limit, so that its explanation arrives."""
+QUERIES_PER_USER = 2
+"""That run on one host at once."""
+QUEUED_PER_USER = 32
+QUEUED_SECONDS = 30.0
 
 
 @dataclass(slots=True)
@@ -50,7 +58,7 @@ class Links:
         self._tasks = tasks
         self._links: dict[Target, _Link] = {}
         self._pauses: dict[Target, float] = {}
-        self._queries = asyncio.Semaphore(QUERIES_MAX)
+        self._queries = Slots(per_user=QUERIES_PER_USER)
 
     @asynccontextmanager
     async def to(self, target: Target) -> AsyncIterator[Connection]:
@@ -78,13 +86,24 @@ class Links:
         finally:
             link.users -= 1
 
-    async def ask(self, target: Target, query: Query) -> Result:
-        """A host's answer; ``failed`` when there is none."""
-        if self._queries.locked():
-            return Result(outcome="failed", message="too many calls wait for hosts, try again")
+    async def ask(self, target: Target, query: Query, uid: int) -> Result:
+        """A host's answer to a user's query; ``failed`` when there is none."""
+        pool = target, query["query"]  # Slow URLs must not delay measurements.
+        if self._queries.waiting(pool, uid) < QUEUED_PER_USER:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(QUEUED_SECONDS) as queued, self._queries.hold(pool, uid):
+                    queued.reschedule(None)
+                    return await self._answer(target, query)
+        return Result(
+            outcome="failed",
+            message=f"too many calls wait for {target.host}, which serves {QUERIES_PER_USER} of"
+            " each user at a time; try again",
+        )
+
+    async def _answer(self, target: Target, query: Query) -> Result:
         try:
             # A user's slow URL is no reason to drop the connection: the timeout is outside.
-            async with self._queries, asyncio.timeout(QUERY_SECONDS), self.to(target) as connection:
+            async with asyncio.timeout(QUERY_SECONDS), self.to(target) as connection:
                 return await connection.ask(query)
         except (Unreachable, TimeoutError) as error:
             return Result(outcome="failed", message=str(error) or f"no answer from {target.host}")
@@ -103,6 +122,8 @@ class Links:
             link.connection = await self._drivers[target.driver].connect(target.host, self._token)
         except Unreachable as error:
             link.error = str(error)
+            if isinstance(error, LoginRefused):
+                self._pauses[target] = REFUSED_SECONDS
         else:
             link.tried.set()
             await asyncio.sleep(longest)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from functools import partial
 
-from oned.agent.protocol import Measure
+from oned.agent.protocol import Measure, Report
 from oned.api.changes import Changes
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
@@ -15,7 +15,8 @@ from oned.resources import datastores, results
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import reports
 from oned.resources.hosts.model import INIT, OFFLINE, Host
-from oned.resources.vms import monitoring
+from oned.resources.vms import halts, monitoring
+from oned.state.callers import SERVER
 from oned.state.orders import Target
 
 LATE_SECONDS = 10.0
@@ -43,6 +44,8 @@ class Monitor:
         self._watched: dict[int, tuple[str, str]] = {}
         self._ids: dict[str, int] = {}
         self._measured: dict[int, object] = {}
+        self._without_halts: set[int] = set()
+        """Hosts none of whose VMs is shown as halted, so that their bodies need no search."""
 
     def follow_host(self, oid: int, host: Host | None) -> None:
         """A host was written, or deleted. One in INIT is asked for a report at once."""
@@ -52,6 +55,7 @@ class Monitor:
         if former:
             del self._watched[oid], self._ids[former[0]]
             self._reports.pop(oid, None)
+            self._without_halts.discard(oid)
             for task in ("host", "lost"):
                 self._tasks.cancel((task, oid))
         if host and host.state != OFFLINE:
@@ -116,13 +120,28 @@ class Monitor:
             _, report = self._reports[oid]
             for vm_id in self._changes.read(monitoring.suspects, oid, report):
                 await self._changes.decide(monitoring.compare, vm_id, oid, report)
+            await self._compare_halts(oid, report)
+
+    async def _compare_halts(self, oid: int, report: Report) -> None:
+        if "halted" not in report or (not report["halted"] and oid in self._without_halts):
+            return
+        suspects = self._changes.read(halts.suspects, oid, report)
+        if not suspects:
+            self._without_halts.add(oid)
+        for vm_id in suspects:
+            try:
+                await self._changes.decide(halts.compare, vm_id, oid, report)
+            finally:
+                self._without_halts.discard(oid)
 
     async def _measure(self, datastore: Datastore) -> None:
         query = Measure(query="measure", directory=datastore.base_path)
         while True:
             pause = UNMEASURED_SECONDS
             target = self._changes.read(datastores.target, datastore)
-            if target and (space := (await self._links.ask(target, query)).get("space")):
+            if target and (
+                space := (await self._links.ask(target, query, SERVER.uid)).get("space")
+            ):
                 await self._changes.decide(results.measured, datastore.oid, space)
                 pause = self._config.monitoring_interval_datastore_seconds
             await asyncio.sleep(pause)

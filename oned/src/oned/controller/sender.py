@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from contextlib import AbstractAsyncContextManager, nullcontext
 from functools import partial
 
 from oned.agent.protocol import Result
 from oned.api.changes import Changes
 from oned.controller.links import Links
+from oned.controller.slots import Slots
 from oned.controller.tasks import Tasks
 from oned.drivers.interface import Unreachable
 from oned.methods.failures import Failure
@@ -18,6 +20,9 @@ from oned.state.orders import OpenOrder, Target
 
 GRACE_SECONDS = 30
 """After an order's own time and this, it is sent again over a new connection."""
+
+COPIES_PER_USER = 4
+"""Images of one user that a host writes to one datastore at once. The others stay LOCKED."""
 
 
 class Sender:
@@ -35,6 +40,7 @@ class Sender:
         self._links = links
         self._tasks = tasks
         self._closed = closed
+        self._copies = Slots(per_user=COPIES_PER_USER)
         self._progress = changes.services.observed.orders
 
     def follow(self, name: str, row: OpenOrder | None) -> None:
@@ -52,11 +58,18 @@ class Sender:
 
     async def _complete(self, row: OpenOrder, progress: Progress) -> None:
         try:
-            result = await self._result(row, progress)
+            async with self._slot(row):
+                result = await self._result(row, progress)
             await self._changes.decide(results.finish, row, result)
         except Failure as failure:
             progress.output = failure.text
             raise
+
+    def _slot(self, row: OpenOrder) -> AbstractAsyncContextManager[None]:
+        """Only new images wait. Orders of VMs, and those that cancel a copy, never do."""
+        if row.order["work"]["action"] not in ("import", "create"):
+            return nullcontext()
+        return self._copies.hold(row.target, self._changes.read(results.copy_account, row))
 
     async def _result(self, row: OpenOrder, progress: Progress) -> Result:
         """Silence is not failure: only the host can say what became of an order."""

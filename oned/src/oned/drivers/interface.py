@@ -17,6 +17,10 @@ class Fenced(Unreachable):
     """The host obeys a later leader, or another zone."""
 
 
+class LoginRefused(Unreachable):
+    """The host rejected the key, and may block an address that retries too soon."""
+
+
 class NoAnswer(Unreachable):
     """The host cannot answer this one call now; the connection works."""
 

@@ -99,6 +99,7 @@ _ROWS: tuple[tuple[State | tuple[State, ...], Event | tuple[Event, ...], Transit
     (_PROLOG, _E.FAILED, _T(_S.PROLOG_FAILURE)),
     (_S.POWEROFF, _E.RESUME, _T(_S.BOOT_POWEROFF, "boot", ("rstime",), 11, new_record=True)),
     (_S.UNKNOWN, _E.RESUME, _T(_S.BOOT_UNKNOWN, "boot")),
+    (_S.RUNNING, _E.RESUME, _T(_S.RUNNING, "inspect")),  # only while its domain is halted
     (_STARTING, _E.DONE, _T(_S.RUNNING)),
     (_BOOT, _E.FAILED, _T(_S.BOOT_FAILURE, None, ("retime",))),
     (_S.BOOT_POWEROFF, _E.FAILED, _T(_S.POWEROFF, None, ("retime",))),
@@ -172,6 +173,11 @@ def event_of(state: State, action: str, cause: Event, result: Result) -> Event |
     if not is_done:
         return Event.FAILED
     return Event.SAVED if action == "save" else Event.DONE
+
+
+def revives(state: State, event: Event) -> bool:
+    """Whether the event makes a VM run again that was being deleted."""
+    return event is Event.RECREATE and state in (*_EPILOG, State.CLEANUP_DELETE)
 
 
 def differs(state: State, *, running: bool | None) -> bool:

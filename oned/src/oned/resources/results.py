@@ -29,6 +29,12 @@ def finish(call: Call, sent: OpenOrder, result: Result) -> None:
         _FINISH[row.kind](draft, row, {**result, "message": message})
 
 
+def copy_account(call: Call, row: OpenOrder) -> tuple[int, int]:
+    """Owner and datastore of an order's image: a hanging datastore must not hold up another."""
+    image = call.load(images.Image, row.oid)
+    return image.uid, image.datastore_id
+
+
 def measured(call: Call, oid: int, space: Space) -> None:
     """Record the space of a datastore."""
     with Draft(call) as draft:

@@ -5,14 +5,13 @@ from __future__ import annotations
 import os
 import time
 
-from oned.agent.linux import bridges, disks, files, libvirt
-from oned.agent.linux.probes import Probes
+from oned.agent.linux import bridges, disks, files, libvirt, probes
 
 
 class Linux:
     def __init__(self, home: str | None = None) -> None:
         self.home = home or os.path.expanduser("~")
-        self.describe = Probes().describe
+        self.describe = probes.Probes().describe
         self.write = files.Reserve(f"{self.home}/.journal-reserve").write
 
     now = staticmethod(time.time)
@@ -26,6 +25,7 @@ class Linux:
     rename = staticmethod(files.rename)
     remove = staticmethod(files.remove)
     real_path = staticmethod(files.real_path)
+    real_user_path = staticmethod(files.real_user_path)
     space = staticmethod(files.space)
 
     copy = staticmethod(disks.copy)
@@ -35,8 +35,11 @@ class Linux:
     fetch = staticmethod(disks.fetch)
 
     domains = staticmethod(libvirt.domains)
+    halted_domains = staticmethod(libvirt.halted_domains)
+    resume_domain = staticmethod(libvirt.resume_domain)
     domains_version = staticmethod(libvirt.domains_version)
     start_domain = staticmethod(libvirt.start_domain)
     signal_domain = staticmethod(libvirt.signal_domain)
 
     ensure_bridge = staticmethod(bridges.ensure)
+    check_storage = staticmethod(probes.check_storage)

@@ -7,16 +7,19 @@ import json
 import os
 import re
 import sys
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Sequence
 from typing import BinaryIO
 
 from oned.agent import formats
-from oned.agent.errors import Failed, Unavailable
+from oned.agent.errors import Failed
 from oned.agent.linux import files, programs, remote
 from oned.agent.protocol import Location
 from oned.agent.system import ImageInfo, Lock
 
-_EXAMINE_SECONDS = 120
+_CHECK_LIMITS = (f"--data={1 << 30}", "--cpu=300", "--core=0")
+"""Bytes and seconds for checking a user's qcow2 file."""
+_ONLY_LEAKS = 3
+"""The status of ``qemu-img check`` for an image that wastes space but is intact."""
 _MKFS = {
     **{name: ("mke2fs", "-qF", "-t", name) for name in ("ext2", "ext3", "ext4")},
     "xfs": ("mkfs.xfs", "-q"),
@@ -78,24 +81,38 @@ async def grow(path: str, disk_format: str, size_mb: int, lock: Lock) -> None:
         await _qemu_img(lock, "resize", "-f", disk_format, path, f"{size_mb}M")
 
 
-async def examine(source: str) -> ImageInfo:
-    try:
-        return await _download({"source": source}, _EXAMINE_SECONDS)
-    except Unavailable as error:
-        raise Failed(
-            f"The image's size is still unknown after {_EXAMINE_SECONDS} seconds. Download and"
-            " decompress it on the storage host, and give that file's path"
-        ) from error
+async def examine(source: str, safe_addresses: Sequence[str] = ()) -> ImageInfo:
+    return await _download(source=source, safe_addresses=safe_addresses)
 
 
-async def fetch(source: str, target: str, limit_mb: int) -> ImageInfo:
-    return await _download({"source": source, "target": target, "limit_mb": limit_mb}, None)
+async def fetch(
+    source: str, target: str, limit_mb: int, safe_addresses: Sequence[str] = ()
+) -> ImageInfo:
+    info = await _download(
+        source=source, safe_addresses=safe_addresses, target=target, limit_mb=limit_mb
+    )
+    # qemu-img would open the external files. The caller refuses such an image.
+    if info.format == "qcow2" and not info.external:
+        await _check_qcow2(target)
+    return info
 
 
-async def _download(request: dict[str, object], seconds: int | None) -> ImageInfo:
+async def _download(**request: object) -> ImageInfo:
     command = (sys.executable, "-IS", "-c", _DOWNLOAD, *sys.path)
-    answer = await programs.run(*command, text=json.dumps(request), seconds=seconds)
-    return ImageInfo(*json.loads(answer))
+    return ImageInfo(*json.loads(await programs.run(*command, text=json.dumps(request))))
+
+
+async def _check_qcow2(path: str) -> None:
+    check = (programs.find("prlimit"), *_CHECK_LIMITS, programs.find("qemu-img"), "check")
+    try:
+        # It prints a line for each bad cluster, which could fill the agent's memory.
+        await programs.run("sh", "-c", 'exec "$@" 2>/dev/null', "sh", *check, "-f", "qcow2", path)
+    except programs.ProgramFailed as error:
+        if error.status != _ONLY_LEAKS:
+            raise Failed(
+                "The qcow2 image is cut off or damaged. Download or copy it again, or see what is"
+                " wrong with: qemu-img check FILE"
+            ) from error
 
 
 def _size_mb(path: str, disk_format: str) -> int:

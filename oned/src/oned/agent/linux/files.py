@@ -13,13 +13,14 @@ from contextlib import suppress
 from typing import Any, TypeVar
 
 from oned.agent.errors import Failed
-from oned.agent.linux import remote
+from oned.agent.linux import programs, remote
 from oned.agent.linux.programs import FileLock
 from oned.agent.protocol import Space
 from oned.agent.system import MB
 
 _MISSING = (FileNotFoundError, NotADirectoryError)
-_THREADS = ThreadPoolExecutor(64)
+_THREADS = ThreadPoolExecutor(512)
+"""Started on demand. A mount that hangs keeps those that were using it."""
 
 T = TypeVar("T")
 
@@ -115,6 +116,11 @@ async def remove(path: str, host: str = "") -> None:
 
 async def real_path(path: str) -> str:
     return await in_thread(os.path.realpath, path)
+
+
+async def real_user_path(path: str) -> str:
+    """In a process, which unlike a thread can be killed."""
+    return (await programs.run("realpath", "-mz", "--", path)).removesuffix("\0")
 
 
 async def space(directory: str) -> Space:

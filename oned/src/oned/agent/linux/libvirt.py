@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import os
 import re
+from glob import glob
 from typing import Any
 from xml.etree import ElementTree as ET
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.linux import programs
-from oned.agent.system import Lock, Signal
+from oned.agent.system import ASLEEP, CRASHED, IO_ERROR, Lock, Signal
 
 _STATUS_FILES = "/run/libvirt/qemu"
 _ANSWER_SECONDS = 10
@@ -17,12 +18,58 @@ _DISCONNECTED = re.compile(
     "failed to connect to the hypervisor|Disconnected from|End of file while reading data"
     "|Cannot (recv|write) data|client socket is closed"
 )
+_RESUME_SECONDS = 4
+"""A report waits for this, and must not be late."""
+
+# virDomainState and virDomainPausedReason
+_PAUSED = "3"
+_HALTED = {"6": CRASHED, "7": ASLEEP}
+_PAUSED_BY = {
+    "1": "paused (user)",
+    "5": IO_ERROR,
+    "6": "paused (watchdog)",
+    "7": "paused (from snapshot)",
+    "10": CRASHED,
+    # libvirt ends these by itself: migration, save, dump, shutdown, snapshot, start, post-copy.
+    **dict.fromkeys(("2", "3", "4", "8", "9", "11", "12"), ""),
+}
+_STATE = re.compile(r"Domain: '(.*)'\s+state\.state=(\d+)\s+state\.reason=(\d+)")
 
 
 async def domains() -> dict[str, str]:
     lines = (await _query("list", "--uuid", "--name")).splitlines()
     pairs = (line.strip().partition(" ") for line in lines)
     return {name.strip(): uuid for uuid, _, name in pairs if uuid}
+
+
+async def halted_domains() -> dict[str, str]:
+    return parse_halted(await _query("domstats", "--state", "--nowait", "--list-active"))
+
+
+def parse_halted(domstats: str) -> dict[str, str]:
+    states = {
+        name: _PAUSED_BY.get(reason, "paused (unknown)") if state == _PAUSED else _HALTED.get(state)
+        for name, state, reason in _STATE.findall(domstats)
+    }
+    return {name: state for name, state in states.items() if state}
+
+
+async def resume_domain(uuid: str, state: str) -> None:
+    command = "dompmwakeup" if state == ASLEEP else "resume"
+    await _change(command, "--domain", uuid, seconds=_RESUME_SECONDS)
+
+
+def daemon_unit(root: str = "") -> str:
+    """The systemd unit that serves QEMU here. Starting the other one would stop it."""
+    for pattern in (
+        "/run/systemd/units/invocation:{}.s*",  # active
+        "/etc/systemd/system/*.wants/{}.s*",  # enabled
+        "/usr/sbin/{}",
+    ):
+        for unit in ("virtqemud", "libvirtd"):
+            if glob(root + pattern.format(unit)):
+                return unit
+    return "libvirtd"
 
 
 async def domains_version() -> int | None:
@@ -84,7 +131,7 @@ def _unavailable(error: Exception) -> Unavailable:
     if re.search("Permission denied|authentication|access denied", str(error)):
         fix = "sudo usermod -aG libvirt oneadmin && sudo loginctl terminate-user oneadmin"
     else:
-        fix = "sudo systemctl restart libvirtd"
+        fix = f"sudo systemctl restart {daemon_unit()}"
     return Unavailable(f"libvirt does not answer ({_reason(error)}). Run on the host: {fix}")
 
 

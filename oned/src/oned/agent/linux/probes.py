@@ -8,7 +8,8 @@ from glob import glob
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.linux import bridges, files, libvirt, programs
-from oned.agent.protocol import Report
+from oned.agent.protocol import Report, Space
+from oned.agent.system import Storage
 
 _FULL_MB = 64
 _LOW_MB = 1024
@@ -22,7 +23,7 @@ class Probes:
         self._can_create_bridges = False
         self._ticks = (0, 0)
 
-    async def describe(self, hypervisor: str, datastores: str) -> Report:
+    async def describe(self, hypervisor: str) -> Report:
         memory, cpu, machine = _fields("/proc/meminfo"), _fields("/proc/cpuinfo"), os.uname()
         total_kb, free_kb = (int(memory[key].split()[0]) for key in ("MemTotal", "MemAvailable"))
         total_cpu = 100 * (os.cpu_count() or 1)
@@ -31,7 +32,7 @@ class Probes:
             used_cpu=round(total_cpu * self._busy_fraction()),
             total_memory_kb=total_kb,
             used_memory_kb=total_kb - free_kb,
-            space=await files.space(datastores),
+            space=Space(total_mb=0, used_mb=0, free_mb=0),
             attributes={
                 "ARCH": machine.machine,
                 "BRIDGES": " ".join(bridges.existing()),
@@ -51,7 +52,6 @@ class Probes:
             report["problems"].append(str(error))
         _check_programs(report)
         await self._check_bridges(report)
-        await files.in_thread(_check_datastores, datastores, report)
         return report
 
     def _busy_fraction(self) -> float:
@@ -90,6 +90,12 @@ class Probes:
             )
 
 
+async def check_storage(datastores: str) -> Storage:
+    storage = Storage(await files.space(datastores), [], [])
+    await files.in_thread(_check_datastores, datastores, storage)
+    return storage
+
+
 def _check_programs(report: Report) -> None:
     # ssh and tar are only for copies from and to other hosts.
     for program, findings in (
@@ -103,15 +109,15 @@ def _check_programs(report: Report) -> None:
             findings.append(str(error))
 
 
-def _check_datastores(directory: str, report: Report) -> None:
+def _check_datastores(directory: str, storage: Storage) -> None:
     if not os.access(files.nearest_existing(directory), os.W_OK | os.X_OK):
-        report["problems"].append(
+        storage.problems.append(
             f"oneadmin cannot write to {directory}."
             f" Run on the host: sudo install -d -o oneadmin -g oneadmin {directory}"
         )
     # The text has the threshold and not the free space: each new text is a write to the zone's log.
-    for threshold, findings in ((_FULL_MB, report["problems"]), (_LOW_MB, report["warnings"])):
-        if report["space"]["free_mb"] < threshold:
+    for threshold, findings in ((_FULL_MB, storage.problems), (_LOW_MB, storage.warnings)):
+        if storage.space["free_mb"] < threshold:
             findings.append(
                 f"{directory} has less than {threshold} MB free."
                 f" To see what uses the space, run on the host: du -xh -d2 {directory}"

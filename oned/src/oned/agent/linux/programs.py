@@ -6,8 +6,9 @@ import asyncio
 import os
 import shutil
 import signal
+import tempfile
 from contextlib import suppress
-from typing import NamedTuple
+from typing import IO, NamedTuple
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.system import Lock
@@ -20,6 +21,7 @@ _PACKAGES = {
     "ssh": ("openssh-client", "openssh-clients"),
     "ip": ("iproute2", "iproute"),
     "setpriv": ("util-linux", "util-linux"),
+    "prlimit": ("util-linux", "util-linux"),
     "mkswap": ("util-linux", "util-linux"),
     "mke2fs": ("e2fsprogs", "e2fsprogs"),
     "mkfs.xfs": ("xfsprogs", "xfsprogs"),
@@ -81,7 +83,7 @@ async def run(
         command = [find("setpriv"), "--pdeathsig", "KILL", *command]
     try:
         # A file rather than a pipe: the input is complete even if the agent is killed.
-        with os.fdopen(os.memfd_create("input"), "w+b") as file:
+        with _anonymous_file() as file:
             file.write(text.encode())
             file.seek(0)
             process = await asyncio.create_subprocess_exec(
@@ -110,3 +112,12 @@ async def run(
         message = " ".join(errors.decode(errors="replace").split())[-_MESSAGE_CHARACTERS:]
         raise ProgramFailed(message or f"{program} ended with status {status}", status)
     return (output or b"").decode(errors="replace")
+
+
+def _anonymous_file() -> IO[bytes]:
+    """In memory if possible: the content may be secret, and the disk may be full."""
+    with suppress(AttributeError, OSError):  # Some builds of Python lack the function.
+        return os.fdopen(os.memfd_create("input"), "w+b")
+    with suppress(OSError):
+        return tempfile.TemporaryFile(dir="/dev/shm")
+    return tempfile.TemporaryFile()

@@ -6,15 +6,17 @@ import asyncio
 import os
 import re
 import socket
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import asyncssh
 
-from oned.drivers.interface import Unreachable
+from oned import textfiles
+from oned.drivers.interface import LoginRefused, Unreachable
 from oned.drivers.ssh.advice import DEFAULT_PORT, DEFAULT_USER, Advice
 from oned.drivers.ssh.replies import one_line
 from oned.pki.ssh import CONFIG, KEY, KNOWN_HOSTS
@@ -85,7 +87,7 @@ class Login:
         except asyncssh.HostKeyNotVerifiable:
             problem = advice.changed_host_key() if is_known else advice.unknown_host_key()
         except asyncssh.PermissionDenied:
-            problem = advice.login_refused()
+            raise LoginRefused(advice.login_refused()) from None
         except OSError as error:
             problem = advice.no_answer(os.strerror(error.errno) if error.errno else "no answer")
         except (asyncssh.Error, ValueError) as error:
@@ -93,14 +95,24 @@ class Login:
         raise Unreachable(problem)
 
     def _read_settings(self, host: str) -> _Settings:
+        with ExitStack() as stack:
+            try:
+                config = _plain_config(self._directory / CONFIG, stack)
+            except OSError as error:
+                raise Unreachable(
+                    f"Cannot use {self._directory / CONFIG}: {error.strerror}"
+                ) from None
+            return self._settings(host, config)
+
+    def _settings(self, host: str, config: Path) -> _Settings:
         directory = self._directory
         try:
-            key = asyncssh.read_private_key(directory / KEY)
+            key = _read_key(directory / KEY)
         except (OSError, ValueError) as error:
             reason = getattr(error, "strerror", "it is damaged or has a passphrase")
             raise Unreachable(Advice(directory, host).no_key(reason)) from None
         try:
-            options = _options(host, key, directory / CONFIG)
+            options = _options(host, key, config)
             known_hosts = b""
             with suppress(FileNotFoundError):
                 known_hosts = (directory / KNOWN_HOSTS).read_bytes()
@@ -111,6 +123,25 @@ class Login:
         user = str(options.config.get("User", DEFAULT_USER))
         options.update(known_hosts=trusted, username=user)
         return _Settings(options, Advice(directory, options.host, options.port, user), any(trusted))
+
+
+def _read_key(path: Path) -> asyncssh.SSHKey:
+    try:
+        return asyncssh.read_private_key(path)
+    except ValueError:
+        return asyncssh.import_private_key(textfiles.read_text(path))
+
+
+def _plain_config(path: Path, stack: ExitStack) -> Path:
+    """The file, or a temporary copy in plain UTF-8: the library reads only paths."""
+    if not path.exists():
+        return path
+    plain = textfiles.read_text(path).encode()
+    if plain.splitlines() == path.read_bytes().splitlines():
+        return path
+    copy = Path(stack.enter_context(tempfile.TemporaryDirectory()), path.name)
+    copy.write_bytes(plain)
+    return copy
 
 
 def _options(host: str, key: asyncssh.SSHKey, config: Path) -> asyncssh.SSHClientConnectionOptions:
@@ -135,7 +166,9 @@ def _options(host: str, key: asyncssh.SSHKey, config: Path) -> asyncssh.SSHClien
 @lru_cache(maxsize=1)
 def _parse(known_hosts: bytes) -> asyncssh.SSHKnownHosts:
     parsed = asyncssh.SSHKnownHosts()
-    for line in known_hosts.decode(errors="replace").splitlines():
+    # Entries are ASCII. Dropping all else also reads a UTF-16 file to which `ssh-keyscan >>` has
+    # appended, and comments in any encoding.
+    for line in known_hosts.replace(b"\0", b"").decode("ascii", errors="ignore").splitlines():
         # As in OpenSSH, one bad line does not lock the zone out of all its hosts.
         with suppress(ValueError):
             parsed.load(line)

@@ -61,11 +61,22 @@ def open_permitted(origin: Origin, private: Sequence[Path]) -> BinaryIO | None:
         if (
             stat.S_ISREG(mode)
             and mode & stat.S_IROTH
-            and _is_within(path, filter(os.path.isabs, origin["safe_dirs"]))
+            and _is_reachable(path, filter(os.path.isabs, origin["safe_dirs"]))
             and not _is_within(path, [*PRIVATE_DIRECTORIES, *private])
         ):
             return pinned.open("rb")
     return None
+
+
+def _is_reachable(path: Path, safe_dirs: Iterable[str]) -> bool:
+    """Whether everybody may enter each directory between a safe one and the file."""
+    roots = {Path(os.path.realpath(root)) for root in safe_dirs}
+    for step in (path, *path.parents):
+        if step in roots:
+            return True
+        if step != path and not step.lstat().st_mode & stat.S_IXOTH:
+            break
+    return False
 
 
 def _is_within(path: Path, roots: Iterable[str | Path]) -> bool:

@@ -13,7 +13,7 @@ from oned.methods.given import Given
 from oned.methods.registry import Parameter, Registry, Type, integer, string, template
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
-from oned.resources.vms import allocation, deployment, transitions
+from oned.resources.vms import allocation, deployment, halts, transitions
 from oned.resources.vms.allocation import RESOURCE
 from oned.resources.vms.model import Vm
 from oned.state.groups import Group
@@ -108,7 +108,8 @@ def _recover(call: Call, oid: int, code: int) -> int:
 
 
 def _fire(call: Call, vm: Vm, event: Event) -> None:
-    if not transitions.accepts(vm, event):
+    is_awake = vm.phase is State.RUNNING and not halts.shown(vm)
+    if not transitions.accepts(vm, event) or (event is Event.RESUME and is_awake):
         raise action(
             f'Error performing action "{event.value}": This action is not available for state'
             f" {vm.phase.name}"

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import re
+
 from oned.agent.protocol import Control, Result, Work
 from oned.lifecycle.states import State
-from oned.lifecycle.table import TRANSITIONS, Action, Event, Transition, event_of
+from oned.lifecycle.table import TRANSITIONS, Action, Event, Transition, event_of, revives
 from oned.methods.call import Call
 from oned.methods.draft import Draft
 from oned.methods.failures import dated
@@ -18,8 +20,14 @@ from oned.template import Vector
 COPY_SECONDS = 6 * 3600
 COMMAND_SECONDS = 300
 
-_CHECKS_QUOTA = (Event.DEPLOY, Event.RESUME)
+_CHECKS_QUOTA = (Event.DEPLOY, Event.RESUME, Event.RECREATE, Event.RETRY, Event.RELEASE)
 """And a new VM. Other events say what has happened already, or lead to the VM's end."""
+
+_PORT_IN_USE = re.compile(
+    "Failed to reserve port|Failed to find an available port|Address already in use"
+    "|failed to initialize spice server"
+)
+"""How libvirt and QEMU say that another program has the port of a console."""
 
 
 def accepts(vm: Vm, event: Event | None) -> bool:
@@ -34,6 +42,10 @@ def fire(draft: Draft, vm: Vm, event: Event, *, cause: str = "") -> None:
     """
     before = vm.phase
     step = TRANSITIONS[before, event]
+    if revives(before, event):
+        # Terminating is never refused, so it may have taken the RUNNING_* quotas unchecked.
+        with holdings.recounted(draft, vm, check=False):
+            vm.state, vm.lcm_state = State.POWEROFF.value
     with holdings.recounted(draft, vm, check=before is State.INIT or event in _CHECKS_QUOTA):
         vm.state, vm.lcm_state = step.to.value
     if before.is_on_host or step.to.is_on_host:
@@ -58,7 +70,13 @@ def finish(draft: Draft, row: OpenOrder, result: Result) -> None:
     vm, action = draft.edit(Vm, row.oid), row.order["work"]["action"]
     event = event_of(vm.phase, action, Event[row.purpose], result)
     if event is Event.FAILED and result["outcome"] != "done":
-        explain(draft, vm, "ERROR", f"{action.upper()}: {result['message']}")
+        message = f"{action.upper()}: {result['message']}"
+        if action == "boot" and _PORT_IN_USE.search(message):
+            if port := holdings.change_port(draft, vm):
+                message += f". The console's port is in use: the next attempt gets port {port}"
+        explain(draft, vm, "ERROR", message)
+    if warning := result.get("warning"):
+        log(draft, vm, "W", xml.printable(f"{action.upper()}: {warning}"))
     if event is Event.SAVED:
         _set_saving(vm, "NO")  # a cleanup that fails halfway is retried without the disks
     cause = f"{action} on {row.target.host}: {event.value if event else result['outcome']}"
@@ -131,6 +149,8 @@ def _set_saving(vm: Vm, value: str) -> None:
 def _order(draft: Draft, vm: Vm, action: Action, event: Event) -> str:
     """Write an order; what it does."""
     wanted = _work(draft.call, vm, action)
+    if wanted["action"] == "inspect" and event is Event.RESUME:
+        wanted["wake"] = True
     seconds = {
         "prepare": COPY_SECONDS,
         "save": COPY_SECONDS,

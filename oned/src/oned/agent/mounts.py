@@ -1,0 +1,58 @@
+"""Deadlines for reading directories that may be on a hanging mount.
+
+A hard NFS mount blocks every system call while its server is away, and a thread in such a call
+cannot be cancelled. So a read that hangs is left running, and is not repeated until it returns.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from typing import Any, TypeVar
+
+from oned.agent.errors import Stalled
+from oned.agent.protocol import Space
+from oned.agent.system import System
+
+READ_SECONDS = 2.0
+"""Short enough for the first report after a reconnect to arrive before the host counts as lost."""
+SPACE_SECONDS = 5.0
+"""Longer, because a call fails when a datastore cannot be measured."""
+
+T = TypeVar("T")
+
+
+class Mounts:
+    """Reads of the directories that an administrator has configured, never of a user's path."""
+
+    def __init__(self, system: System) -> None:
+        self.system = system
+        self._reads: dict[tuple[str, str], tuple[asyncio.Future[Any], float]] = {}
+
+    async def space(self, directory: str) -> Space:
+        """Also tests whether the mount answers: no cache serves statfs(2)."""
+        return await self.read(self.system.space, directory, SPACE_SECONDS)
+
+    async def read(
+        self, function: Callable[[str], Awaitable[T]], directory: str, seconds: float = READ_SECONDS
+    ) -> T:
+        """Call ``function(directory)``, or join the call in progress; raises ``Stalled``."""
+        key, now = (function.__name__, directory), asyncio.get_running_loop().time()
+
+        def forget(ended: asyncio.Future[T]) -> None:
+            del self._reads[key]
+            if not ended.cancelled():
+                ended.exception()  # Its callers may have given up.
+
+        if key not in self._reads:
+            self._reads[key] = asyncio.ensure_future(function(directory)), now + seconds
+            self._reads[key][0].add_done_callback(forget)
+        task, deadline = self._reads[key]
+        await asyncio.wait([task], timeout=max(deadline - now, 0))
+        if not task.done():
+            raise Stalled(
+                f"{directory} does not answer: its mount may hang. To see which server or disk"
+                " it needs, run on the host: findmnt"
+            )
+        result: T = task.result()
+        return result

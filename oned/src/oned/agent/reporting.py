@@ -1,0 +1,79 @@
+"""The stream of a host's reports."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncGenerator
+from contextlib import suppress
+
+from oned.agent import directories, halts
+from oned.agent.attempt import clock
+from oned.agent.errors import Failed, Stalled, Unavailable
+from oned.agent.fence import Fence
+from oned.agent.mounts import SPACE_SECONDS, Mounts
+from oned.agent.protocol import Report
+from oned.agent.watch import DomainWatch
+
+_WATCH_SECONDS = 0.5
+_RECHECK_SECONDS = 10
+"""Between the reports of a host with problems, so that a repair shows soon."""
+_UNLISTED_MAX = 16
+"""Warnings about datastores in one report. The leader rejects a report with too many."""
+
+
+class Reporter:
+    def __init__(self, mounts: Mounts, fence: Fence, datastores: str) -> None:
+        self._system = mounts.system
+        self._mounts = mounts
+        self._fence = fence
+        self._datastores = datastores
+        self._resumer = halts.Resumer(mounts, fence, datastores)
+
+    async def stream(
+        self, hypervisor: str, interval_seconds: float
+    ) -> AsyncGenerator[Report, None]:
+        watch = DomainWatch(self._system)
+        while True:
+            await self._fence.check()
+            due = clock() + interval_seconds
+            host = await self._describe(hypervisor)
+            await watch.may_have_changed()
+            last = await self._complete(host)
+            yield last
+            while clock() < due:
+                await asyncio.sleep(min(_WATCH_SECONDS, interval_seconds))
+                await self._resumer.resume_next(last)
+                if await watch.may_have_changed():
+                    report = await self._complete(host)
+                    if any(report.get(key) != last.get(key) for key in ("domains", "halted")):
+                        yield (last := report)
+                if last["problems"] or last["warnings"] != host["warnings"]:
+                    due = min(due, clock() + _RECHECK_SECONDS)
+
+    async def _describe(self, hypervisor: str) -> Report:
+        report = await self._system.describe(hypervisor)
+        try:
+            report["space"], problems, warnings = await self._mounts.read(
+                self._system.check_storage, self._datastores, SPACE_SECONDS
+            )
+        except (Failed, Stalled) as error:
+            problems, warnings = [str(error)], []
+        report["problems"] += problems
+        report["warnings"] += warnings
+        return report
+
+    async def _complete(self, host: Report) -> Report:
+        report = host.copy()
+        report["directories"], errors = await directories.find_all(self._mounts, self._datastores)
+        report["warnings"] = [*host["warnings"], *errors[:_UNLISTED_MAX]]
+        try:
+            report["domains"] = domains = await self._system.domains()
+        except (Failed, Unavailable) as error:
+            report["domains"] = None
+            if str(error) not in host["problems"]:
+                report["problems"] = [str(error), *host["problems"]]
+            return report
+        with suppress(Failed, Unavailable):  # Without the key, the leader keeps what it knows.
+            states = await self._system.halted_domains() if domains else {}
+            report["halted"] = {it: halts.describe(states[it]) for it in states if it in domains}
+        return report

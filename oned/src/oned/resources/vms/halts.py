@@ -1,0 +1,49 @@
+"""Shows paused, sleeping and crashed domains in ERROR and in the log. The VM stays RUNNING."""
+
+from __future__ import annotations
+
+import json
+
+from oned.agent.protocol import Report
+from oned.lifecycle.states import State
+from oned.methods.call import Call
+from oned.methods.draft import Draft
+from oned.resources.hosts.model import Host
+from oned.resources.vms import transitions, work
+from oned.resources.vms.model import Vm
+from oned.state import xml
+
+_PREFIX = "MONITOR: The domain is "
+_SHOWN = "SELECT oid FROM vm_pool WHERE oid IN (SELECT value FROM json_each(?)) AND instr(body, ?)"
+
+
+def shown(vm: Vm) -> str:
+    """The reason that the VM's ERROR gives for a halt; empty if it gives none."""
+    return vm.template.get("ERROR").partition(_PREFIX)[2]
+
+
+def suspects(call: Call, host_id: int, report: Report) -> list[int]:
+    """The VMs that are halted or shown as halted. This searches the bodies of the host's VMs."""
+    vms = sorted(call.load(Host, host_id).vms)
+    marked = {oid for (oid,) in call.reader.rows(_SHOWN, (json.dumps(vms), _PREFIX))}
+    return [oid for oid in vms if oid in marked or f"one-{oid}" in report["halted"]]
+
+
+def compare(call: Call, oid: int, host_id: int, report: Report) -> None:
+    """Record that a domain has halted, or that it no longer is."""
+    vm = call.load(Vm, oid)
+    if not vm.phase.is_on_host or vm.stay.hid != host_id:
+        return
+    machine = work.machine(call, vm)
+    exists = (report["domains"] or {}).get(machine["domain"]) == machine["uuid"]
+    reason = xml.printable(report["halted"].get(machine["domain"], "")) if exists else ""
+    if reason == shown(vm) or (reason and vm.phase is not State.RUNNING):
+        return
+    with Draft(call) as draft:
+        vm = draft.edit(Vm, oid)
+        if reason:
+            transitions.explain(draft, vm, "ERROR", _PREFIX + reason)
+        else:
+            vm.template.remove("ERROR")
+            if exists:
+                transitions.log(draft, vm, "I", f"{_PREFIX}running again")
