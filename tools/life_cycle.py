@@ -14,6 +14,7 @@ Every state of a virtual machine, the events that change it, and the order that 
 action that is not listed for a state is refused. For the reasons, see
 [How VMs survive a leader failure](../explanation/virtual-machines.md).
 
+In RUNNING, `resume` is accepted only while ERROR says that the domain is paused or asleep.
 The diagram leaves out `onevm recover` and the `--hard` variants.
 """
 
