@@ -290,7 +290,7 @@ class _Told:
             return
         from obstore.exceptions import PermissionDeniedError, UnauthenticatedError  # noqa: PLC0415
 
-        reasons = {
+        reasons: dict[type[Exception], str] = {
             FileNotFoundError: "there is no such backup, bucket or user",
             PermissionDeniedError: _REFUSED,
             UnauthenticatedError: _REFUSED,
