@@ -34,7 +34,7 @@ watchNamespaces: []
 allowed:
   # allowed.images: images of servers, beside onedImage in every version.
   images: []
-  # allowed.secrets: Secrets of the zone's namespace, for certificates, passwords, S3 and SSH keys and pulling images.
+  # allowed.secrets: Secrets of the zone's namespace, for certificates, passwords, spec.config, S3 and SSH keys and pulling images.
   secrets: ["onezone-*"]
   # allowed.persistentVolumeClaims: PVCs of the zone's namespace that store backups.
   persistentVolumeClaims: ["onezone-*"]
@@ -53,6 +53,13 @@ allowed:
   priorityClasses: []
   # allowed.taints: keys of taints that servers may tolerate.
   taints: []
+  # allowed.config: attributes in spec.config that could run a program or expose files: drivers (*_MAD, DEFAULT_AUTH), hooks,
+  # paths such as DATASTORE_LOCATION, and VM_, IMAGE_ and DATASTORE_RESTRICTED_ATTR. Other attributes need no entry.
+  config: []
+
+# abandonZones: OneZones, as <namespace>/<name>, that an upgrade may leave unmanaged; * matches anything. `helm upgrade`
+# fails if watchNamespaces or allowed would exclude any other zone that this release manages. ["*"] skips the check.
+abandonZones: []
 
 # rbac.create: make the roles and bindings that the operator needs. false: bring your own.
 rbac:

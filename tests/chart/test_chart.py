@@ -294,3 +294,16 @@ def test_wrong_values_are_refused(setting: str, complaint: str):
     done = helm("template", "here", CHART, *options)
     assert done.returncode != 0
     assert complaint in done.stderr
+
+
+@needs_helm
+@pytest.mark.parametrize("enabled", ["true", "false"])
+def test_notes_say_when_the_connection_cleaner_is_off(enabled: str, tmp_path: Path):
+    # `helm template` prints no notes, so a copy of the chart includes them in a manifest.
+    chart = shutil.copytree(CHART, tmp_path / "chart")
+    notes = 'notes: {{ include (print .Template.BasePath "/NOTES.txt") . | toJson }}'
+    (chart / "templates" / "notes.yaml").write_text(notes)
+    setting = f"connectionCleaner.enabled={enabled}"
+    done = helm("template", chart, "--kube-version", "1.35", "--set", setting)
+    assert done.returncode == 0, done.stderr
+    assert ("The connection cleaner is off" in done.stdout) == (enabled == "false")

@@ -60,6 +60,10 @@ spec:
               value: {{ include "onezone-operator.namespaces" . | quote }}
             - name: ONEZONE_ALLOWED
               value: {{ toJson .Values.allowed | quote }}
+            - name: ONEZONE_POD_IP
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
             - name: ONEZONE_LEASE_NAMESPACE
               valueFrom:
                 fieldRef:

@@ -1,0 +1,105 @@
+{{/*
+The operator's check of `allowed` (reconcile/allowance.py), for upgrade-check.yaml. tests/apiserver/test_helm_upgrade.py
+compares the two. spec.config is left out: a zone whose configuration is refused is still managed.
+*/}}
+
+{{/* An image without tag and digest. */}}
+{{- define "onezone-operator.repository" -}}
+{{- regexReplaceAll ":[^/]*$" (splitList "@" . | first) "" -}}
+{{- end }}
+
+{{/* What a OneZone names, as a YAML list of [key of `allowed`, name]. Call with (dict "zone" … "image" <default image>). */}}
+{{- define "onezone-operator.uses" -}}
+{{- $spec := .zone.spec | default dict }}
+{{- if and $spec.image (ne (include "onezone-operator.repository" $spec.image) (include "onezone-operator.repository" .image)) }}
+- [images, {{ toJson $spec.image }}]
+{{- end }}
+{{- range concat ($spec.imagePullSecrets | default list) (list $spec.credentialsSecretRef ($spec.tls).secretRef) | compact }}
+- [secrets, {{ toJson .name }}]
+{{- end }}
+{{- with ($spec.tls).issuerRef }}
+- [issuers, {{ printf "%s/%s" .kind .name | toJson }}]
+{{- range concat ($spec.tls.dnsNames | default list) ($spec.tls.ipAddresses | default list) }}
+- [certificateNames, {{ toJson . }}]
+{{- end }}
+{{- end }}
+{{- with $spec.endpoint }}
+{{- range concat (list .loadBalancerIP (.metallb).pool) ((.metallb).address | default "" | nospace | splitList ",") | compact }}
+- [addresses, {{ toJson . }}]
+{{- end }}
+{{- range $key, $value := .annotations }}
+- [serviceAnnotations, {{ printf "%s=%s" $key $value | toJson }}]
+{{- end }}
+{{- end }}
+{{- with ($spec.scheduling).priorityClassName }}
+- [priorityClasses, {{ toJson . }}]
+{{- end }}
+{{- range ($spec.scheduling).tolerations }}
+- [taints, {{ .key | default "*" | toJson }}]
+{{- end }}
+{{- range list $spec.backup ($spec.bootstrap).restore | compact }}
+{{- $store := regexReplaceAll "/+$" (((.storage).s3).endpoint | default "https://s3.amazonaws.com") "" }}
+{{- with (.storage).volume }}
+- [persistentVolumeClaims, {{ toJson .claimName }}]
+{{- end }}
+{{- with (.storage).s3 }}
+- [buckets, {{ printf "%s/%s" $store .bucket | toJson }}]
+{{- range list .credentialsSecretRef .caSecretRef | compact }}
+- [secrets, {{ toJson .name }}]
+{{- end }}
+{{- end }}
+{{- if hasPrefix "s3://" (.location | default "") }}
+- [buckets, {{ printf "%s/%s" $store (index (splitList "/" .location) 2) | toJson }}]
+{{- end }}
+{{- end }}
+{{- $zone := .zone.metadata }}
+{{- with (lookup "v1" "Secret" $zone.namespace (printf "%s-ssh" $zone.name)).metadata }}
+{{- $own := and (not .ownerReferences) (eq (dig "labels" "onezone.dev/zone" "" .) $zone.name) }}
+{{- range .ownerReferences }}
+{{- $own = or $own (eq .uid $zone.uid) }}
+{{- end }}
+{{- if not $own }}
+- [secrets, {{ toJson .name }}]
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* "true" if a name matches one of the shell patterns. Call with (dict "name" … "patterns" …). */}}
+{{- define "onezone-operator.matches" -}}
+{{- $found := false -}}
+{{- range .patterns -}}
+{{- $regex := regexQuoteMeta . | replace `\*` ".*" | replace `\?` "." -}}
+{{- $regex = regexReplaceAll `\\\[(.+?)\\\]` $regex "[${1}]" | replace "[!" "[^" -}}
+{{- $found = or $found (eq . $.name) (regexMatch (printf "(?s)^%s$" $regex) $.name) -}}
+{{- end -}}
+{{- if $found }}true{{ end -}}
+{{- end }}
+
+{{/* One line for each reason why an operator does not manage a zone. Call with (dict "zone" … "env" <its variables>). */}}
+{{- define "onezone-operator.unmanaged" -}}
+{{- $zone := .zone.metadata }}
+{{- $watched := .env.ONEZONE_NAMESPACES | default "" | nospace | splitList "," | compact }}
+{{- if and $watched (not (has $zone.namespace $watched)) }}
+  {{ $zone.namespace }}/{{ $zone.name }}: add {{ quote $zone.namespace }} to watchNamespaces, which is {{ toJson $watched }}; ["*"] is all namespaces
+{{- end }}
+{{- /* Release 0.1 has no such variable, and allows everything. */}}
+{{- with .env.ONEZONE_ALLOWED }}
+{{- $allowed := fromJson . }}
+{{- range include "onezone-operator.uses" (dict "zone" $.zone "image" $.env.ONEZONE_ONED_IMAGE) | fromYamlArray | uniq }}
+{{- if not (include "onezone-operator.matches" (dict "name" (last .) "patterns" (index $allowed (first .)))) }}
+  {{ $zone.namespace }}/{{ $zone.name }}: add {{ quote (last .) }} to allowed.{{ first . }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The environment variables of the operator's Deployment, as JSON. */}}
+{{- define "onezone-operator.environment" -}}
+{{- $env := dict -}}
+{{- range .spec.template.spec.containers -}}
+{{- if eq .name "operator" -}}
+{{- range .env }}{{ $_ := set $env .name .value }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- toJson $env -}}
+{{- end }}

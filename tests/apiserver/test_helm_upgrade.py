@@ -1,0 +1,133 @@
+"""``helm upgrade`` fails, naming the value to set, if a OneZone would no longer be managed."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+import subprocess
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import pytest
+from rendering import CHART, RENDER_SECONDS
+
+from benchmarks.goprograms import HELM
+from benchmarks.scale.lab import ZONES, Lab
+from onezone_operator.config import Allowed, Settings
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile import allowance
+
+HOME, TEAM = "upgrade-home", "upgrade-team"
+RELEASE = "upgraded-onezone-operator"
+DEPLOYMENT = f"/apis/apps/v1/namespaces/{HOME}/deployments/{RELEASE}"
+IMAGE = Settings().oned_image
+STORE = {
+    "bucket": "old",
+    "endpoint": "https://[2001:db8::1]:9000/",
+    "credentialsSecretRef": {"name": "s3"},
+    "caSecretRef": {"name": "s3-ca"},
+}
+SPECS: dict[str, dict[str, Any]] = {
+    "plain": {"image": f"{IMAGE}.1", "credentialsSecretRef": {"name": "onezone-auth"}},
+    "first": {
+        "image": "example.org:5000/other:1",
+        "imagePullSecrets": [{"name": "pull"}],
+        "credentialsSecretRef": {"name": "auth"},
+        "tls": {
+            "enabled": True,
+            "issuerRef": {"name": "own"},
+            "dnsNames": ["www.example.org"],
+            "ipAddresses": ["192.0.2.1"],
+        },
+        "endpoint": {
+            "type": "LoadBalancer",
+            "metallb": {"address": "192.0.2.1, 2001:db8::2", "pool": "public"},
+            "annotations": {"example.org/name": "a: [b"},
+        },
+        "scheduling": {"priorityClassName": "high", "tolerations": [{"key": "dedicated"}]},
+        "backup": {"storage": {"volume": {"claimName": "backups"}}},
+        "bootstrap": {"restore": {"location": "s3://other/a.bck", "storage": {"s3": STORE}}},
+    },
+    "second": {
+        "tls": {"enabled": True, "secretRef": {"name": "tls"}},
+        "endpoint": {"type": "LoadBalancer", "loadBalancerIP": "192.0.2.2"},
+        "scheduling": {"tolerations": [{"operator": "Exists"}]},
+        "backup": {"storage": {"s3": {"bucket": "new", "credentialsSecretRef": {"name": "aws"}}}},
+    },
+}
+EVERYTHING = Allowed.everything().model_dump(by_alias=True)
+
+Upgrade = Callable[..., str]
+
+
+@pytest.fixture(scope="module")
+def upgrade(lab: Lab) -> Iterator[Upgrade]:
+    """Installs the chart. The function upgrades it from an operator with the given variables, and
+    returns Helm's error.
+    """
+    for namespace in (HOME, TEAM):
+        lab.api.make_namespace(namespace)
+    command = [shutil.which("helm") or HELM.binary(), "-n", HOME]
+    command += ["--kubeconfig", lab.api.kubeconfig("helm", groups=("system:masters",))]
+
+    def helm(*words: Any) -> str:
+        done = subprocess.run(
+            [*command, *words], capture_output=True, text=True, check=False, timeout=RENDER_SECONDS
+        )
+        return done.stderr if done.returncode else ""
+
+    def upgraded(before: dict[str, str], **values: Any) -> str:
+        live = lab.api.request("GET", DEPLOYMENT)
+        del live["metadata"]["resourceVersion"]
+        live["spec"]["template"]["spec"]["containers"][0]["env"] = [
+            {"name": f"ONEZONE_{name}", "value": value}
+            for name, value in {"ONED_IMAGE": IMAGE, **before}.items()
+        ]
+        lab.api.request("PUT", DEPLOYMENT, live)
+        options = [f"--set-json={name}={json.dumps(value)}" for name, value in values.items()]
+        return helm("upgrade", RELEASE, CHART, "--dry-run=server", "--reset-values", *options)
+
+    for name, spec in SPECS.items():
+        lab.declare(TEAM, name, **spec)
+    for name, labels in (("plain-ssh", {"onezone.dev/zone": "plain"}), ("second-ssh", {})):
+        secret = {"metadata": {"name": name, "labels": labels}}
+        lab.api.request("POST", f"/api/v1/namespaces/{TEAM}/secrets", secret)
+    assert helm("install", RELEASE, CHART, "--skip-crds", "--set=replicas=0") == ""
+    yield upgraded
+    lab.api.request("DELETE", f"{ZONES}/namespaces/{TEAM}/onezones")
+    assert helm("uninstall", RELEASE) == ""
+
+
+def asked_for(error: str) -> set[tuple[str, str, str]]:
+    """Zone, entry and value of each line."""
+    return set(re.findall(rf'{TEAM}/(\w+): add "(.*?)" to ([\w.]+)', error))
+
+
+def test_release_0_1_watched_all_namespaces_by_default(upgrade: Upgrade):
+    error = upgrade({"NAMESPACES": ""}, allowed=EVERYTHING)
+    assert asked_for(error) == {(name, TEAM, "watchNamespaces") for name in SPECS}, error
+    assert upgrade({"NAMESPACES": ""}, allowed=EVERYTHING, watchNamespaces=["*"]) == ""
+
+
+def test_the_chart_asks_for_exactly_what_the_operator_needs(upgrade: Upgrade, lab: Lab):
+    needed = {("second", "second-ssh", "allowed.secrets")}
+    for name in ("first", "second"):
+        spec = OneZone.model_validate(lab.zone(TEAM, name)).spec
+        for use in allowance._uses(spec, IMAGE):
+            needed.add((name, use.name, f"allowed.{Allowed.model_fields[use.kind].alias}"))
+    error = upgrade({"NAMESPACES": TEAM}, watchNamespaces=[TEAM])
+    assert asked_for(error) == needed, error
+
+    values = {f"allowed.{kind}": ["onezone-[a-c]?t*"] for kind in EVERYTHING.keys() - {"config"}}
+    assert {value for _, _, value in needed} == values.keys(), "SPECS must use every list"
+    for entry, value in {each[1:] for each in needed}:
+        values[value].append(entry)
+    assert upgrade({"NAMESPACES": TEAM}, watchNamespaces=[TEAM], **values) == ""
+
+
+def test_only_zones_that_are_managed_now_count(upgrade: Upgrade):
+    assert upgrade({"NAMESPACES": HOME}) == ""
+    before = {"NAMESPACES": TEAM, "ALLOWED": Allowed().model_dump_json(by_alias=True)}
+    assert asked_for(upgrade(before)) == {("plain", TEAM, "watchNamespaces")}
+    assert upgrade(before, abandonZones=[f"{TEAM}/plain"]) == ""
