@@ -55,7 +55,7 @@ def test_a_new_zone_has_three_that_users_see(known):
         ("DS_MAD=fs\nTM_MAD=shh", 'TM_MAD named "shh" is not defined'),
         ("DS_MAD=fs\nTM_MAD=ssh\nBRIDGE_LIST=-oProxyCommand", "must be a host name"),
         ('DS_MAD=fs\nTM_MAD=ssh\nBRIDGE_LIST="::1%$(id)"', "must be a host name"),
-        ("DS_MAD=fs\nTM_MAD=ssh\nLIMIT_MB=1G", "number of megabytes"),
+        ("DS_MAD=fs\nTM_MAD=ssh\nLIMIT_MB=much", "number of MB"),
         ("DS_MAD=fs\nTM_MAD=ssh\nSAFE_DIRS=.", "absolute paths"),
     ],
 )

@@ -39,6 +39,7 @@ def test_an_import_is_sized_by_the_storage_host_and_ready_when_it_has_copied(zon
     finish(zone, oid, format="qcow2", size_mb=200)
     shown = bindings.parseString(zone(ALICE, "one.image.info", oid, False).encode())
     assert (shown.STATE, shown.FORMAT, shown.SIZE, shown.DATASTORE) == (1, "qcow2", 200, "default")
+    assert shown.TEMPLATE.pop("WARNING").startswith("SIZE has no effect")
     assert (shown.SOURCE, dict(shown.TEMPLATE)) == (work["path"], {"DEV_PREFIX": "sd"})
     assert used(zone)["DATASTORE", "1", "SIZE"] == 200
 

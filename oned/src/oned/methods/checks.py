@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import TypeVar
 
-from oned.methods.failures import Code, Failure, action, internal, later
+from oned.methods.failures import Code, Failure, action, internal
 from oned.template import Template, types
 from oned.template.schema import InvalidAttribute, Schema, UnsupportedAttribute, refusal
 
@@ -16,8 +15,6 @@ D = TypeVar("D")
 
 Values = Mapping[str, str] | Template
 
-INT_MAX = types.INT_MAX
-
 
 def validate(schema: Schema, values: Values, *stored: Values) -> None:
     """Fail the call if the schema refuses a value that is not in ``stored`` already."""
@@ -25,6 +22,12 @@ def validate(schema: Schema, values: Values, *stored: Values) -> None:
         schema.check(values, *stored)
     except InvalidAttribute as error:
         raise _failure(error) from None
+
+
+def accept(schema: Schema, template: Template) -> None:
+    """Tidy and validate the template of a new object."""
+    schema.tidy(template)
+    validate(schema, template)
 
 
 def required(values: Values, key: str, kind: types.Type[T]) -> T:
@@ -53,48 +56,6 @@ def given(vector: Mapping[str, str] | None, *, without: Iterable[str] = ()) -> d
 def is_yes(values: Values, key: str, *, default: bool = False) -> bool:
     """Read a boolean that is stored, or was validated."""
     return types.BOOLEAN.read(values.get(key, ""), default)
-
-
-def integer(values: Values, key: str, least: int = 1, most: int = INT_MAX) -> int:
-    """A mandatory number."""
-    value = values.get(key, "").strip()
-    if not re.fullmatch(r"[0-9]{1,20}", value) or int(value) < min(least, 1):
-        raise internal(f"{key} attribute must be a positive integer value.")
-    if not least <= int(value) <= most:
-        raise internal(f"{key} must be between {least} and {most}")
-    return int(value)
-
-
-def choose(values: dict[str, str], key: str, *words: str) -> None:
-    """Let an optional item be one of ``words`` in any case, and write it in lower case."""
-    if key in values:
-        values[key] = values[key].lower()
-        if values[key] not in words:
-            raise internal(f"{key} must be one of {', '.join(words)}")
-
-
-def match(values: Values, key: str, pattern: str, expected: str) -> None:
-    value = values.get(key, "")
-    if value and not re.fullmatch(pattern, value, re.ASCII):
-        raise internal(f"{key} must be {expected}")
-
-
-def refuse_later(values: Values, *keys: str, **only: str) -> None:
-    """Refuse features that are not built yet.
-
-    Args:
-        values: what was given.
-        keys: features that must be missing or turned off.
-        only: features of which one value works.
-    """
-    for key in keys:
-        found = values.values(key) if isinstance(values, Template) else [values.get(key, "")]
-        for value in found:
-            if value.upper() not in {"", "NO", "0"} if isinstance(value, str) else given(value):
-                raise later(key)
-    for key, supported in only.items():
-        if values.get(key, "").upper() not in {"", supported.upper()}:
-            raise later(f"{key} other than {supported}")
 
 
 @contextmanager

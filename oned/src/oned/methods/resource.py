@@ -4,15 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Generic, Protocol, TypeVar
 
 from oned.methods.call import Call
 from oned.methods.failures import internal
+from oned.state import levels, names
 from oned.state.entry import Statement
 from oned.state.objects import Kind, PoolObject
 from oned.state.permissions import Right
 from oned.state.quotas import Usage
 from oned.template import Template
+from oned.template.headroom import ceiling
+from oned.template.schema import Schema
 
 T = TypeVar("T", bound=PoolObject)
 
@@ -44,6 +48,8 @@ def _unchanged(_found: PoolObject) -> None:
 def _as_stored(_call: Call, _oid: int, body: str) -> str:
     return body
 
+
+_FREE_FORM = Schema({})
 
 SYSTEM_IDS = 100
 """Groups, zones and clusters with a lower id are OpenNebula's own and stay."""
@@ -79,11 +85,18 @@ class Beside(Protocol):
 def at_most(most: int) -> Callable[[Call, int, int], Callable[[PoolObject], None]]:
     """The quota of a resource whose objects have ``most`` characters at most."""
 
-    def check(found: PoolObject) -> None:
-        if len(found.body()) > most:
-            raise internal(f"A {found.KIND.word} has {most >> 10} KiB at most")
+    def check(call: Call, oid: int, found: PoolObject) -> None:
+        if (size := len(found.body())) <= most:
+            return
+        if stored := found.load(call.reader, oid):
+            before = len(stored.template.to_xml())
+            # Release 0.1, whose kinds are those of the first level, had no such limit.
+            has_room = found.KIND.level == levels.FIRST and size <= ceiling(before, most)
+            if has_room or len(found.template.to_xml()) <= before:
+                return
+        raise internal(f"A {found.KIND.word} has {most >> 10} KiB at most: shorten its template")
 
-    return lambda _call, _uid, _oid: check
+    return lambda call, _uid, oid: partial(check, call, oid)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -93,6 +106,9 @@ class Resource(Generic[T]):
     Attributes:
         noun: in the methods' names: ``one.<noun>.info`` and ``one.<noun>pool.info``.
         model: its objects.
+        schema: the attributes that ``update`` checks, if it adds or changes them.
+        name_fault: why ``rename`` refuses a name; None when it does not.
+        handed_over: removes the former owner's secrets when ``chown`` changes the owner.
         update_right: needed for ``update``.
         rename_right: needed for ``rename``.
         delete_right: needed for ``delete``.
@@ -112,6 +128,9 @@ class Resource(Generic[T]):
 
     noun: str
     model: type[T]
+    schema: Schema = _FREE_FORM
+    name_fault: Callable[[str], str | None] = names.check_name
+    handed_over: Callable[[T], None] = _unchanged
     update_right: Right = Right.MANAGE
     rename_right: Right = Right.MANAGE
     delete_right: Right = Right.MANAGE

@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import TypeVar
 
-from oned.methods import lists, sealing
+from oned.methods import checks, lists, sealing
 from oned.methods.access import AccessCheck, needs
 from oned.methods.call import Call
 from oned.methods.failures import (
@@ -168,12 +168,14 @@ def register_update(registry: Registry, resource: Resource[T]) -> None:
         if how == APPEND:
             added, new = new, Template.stored(found.template)
             new.merge(added)
+        resource.schema.tidy(new, found.template)
         resource.keep(call, found, new)
         path = _changed_restricted(call, resource, found.template, new)
         if path:
             wrong = "User Template includes a" if how == APPEND else "Tried to change"
             colon = "" if how == APPEND else ":"
             raise internal(f"Cannot update template. {wrong} restricted attribute{colon} {path}")
+        checks.validate(resource.schema, new, found.template)
         old, found.template = found.template, new
         resource.normalize(found)
         resource.updated(call, found, old)
@@ -266,7 +268,7 @@ def register_rename(registry: Registry, resource: Resource[T]) -> None:
             raise action(
                 f"{word} cannot be renamed to {name} because it collides with {word} {taken}"
             )
-        fault = names.check_name(name)
+        fault = resource.name_fault(name)
         if fault:
             raise action(fault)
         found.name = name

@@ -12,6 +12,7 @@ from oned.methods.call import Call
 from oned.methods.draft import Draft
 from oned.methods.registry import Registry, Where, integer, string
 from oned.methods.resource import Resource, system_stays
+from oned.state import host_settings
 from oned.state.acl import IN_CLUSTERS, ObjectType
 from oned.state.elements import ID, NAME, TEMPLATE, ids
 from oned.state.entry import Statement
@@ -77,7 +78,11 @@ def _delete_blocker(call: Call, cluster: Cluster) -> str | None:
 
 
 RESOURCE: Resource[Cluster] = Resource(
-    noun="cluster", model=Cluster, delete_right=Right.ADMIN, delete_blocker=_delete_blocker
+    noun="cluster",
+    model=Cluster,
+    schema=host_settings.CLUSTER,
+    delete_right=Right.ADMIN,
+    delete_blocker=_delete_blocker,
 )
 
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import ClassVar
 
-from oned.methods import footprint, lists, ownership, sealing, verbs
+from oned.methods import checks, footprint, lists, ownership, sealing, verbs
 from oned.methods.access import Condition, create, needs
 from oned.methods.call import Call
 from oned.methods.failures import internal
@@ -19,7 +19,8 @@ from oned.state.acl import ObjectType
 from oned.state.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
 from oned.state.objects import NO_OID, Kind, PoolObject
 from oned.state.permissions import Right
-from oned.template import Template
+from oned.template import Template, types
+from oned.template.schema import Repeated, Schema
 
 KIND = Kind(
     type=ObjectType.DOCUMENT,
@@ -77,6 +78,7 @@ def register(registry: Registry) -> None:
 def _allocate(call: Call, given: Given, kind: int) -> int:
     template = given.accept()
     call.authorize(create(Document.KIND))
+    checks.validate(Schema({"NAME": Repeated(types.TEXT)}), template)
     name = template.get("NAME")
     template.remove("NAME")
     return _insert(call, name, kind, template)

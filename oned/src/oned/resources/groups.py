@@ -15,7 +15,7 @@ from oned.methods.quotas import Limits
 from oned.methods.registry import Registry, integer, string, template
 from oned.methods.resource import Resource, system_stays
 from oned.resources import acls
-from oned.state import levels, orders, vlans
+from oned.state import levels, orders, preferences, vlans
 from oned.state import quotas as quota_state
 from oned.state.entry import Statement
 from oned.state.groups import Group
@@ -54,6 +54,7 @@ def _delete_blocker(call: Call, group: Group) -> str | None:
 RESOURCE: Resource[Group] = Resource(
     noun="group",
     model=Group,
+    schema=preferences.GROUP,
     update_right=Right.ADMIN,
     delete_right=Right.ADMIN,
     self_id=lambda call: call.caller.gid,

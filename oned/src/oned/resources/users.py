@@ -9,17 +9,22 @@ from oned.methods.failures import action, internal, unauthorized
 from oned.methods.quotas import Limits
 from oned.methods.registry import Parameter, Registry, Type, boolean, integer, string
 from oned.methods.resource import Resource, at_most
-from oned.state import delegation, disclosure, names
+from oned.state import delegation, disclosure, names, preferences
 from oned.state import quotas as quota_state
 from oned.state.callers import ONEADMIN, USERS_GROUP
 from oned.state.entry import Statement
 from oned.state.groups import Group
 from oned.state.permissions import Right
 from oned.state.users import CORE_DRIVER, User, stored_password
-from oned.template import Template
+from oned.template import Template, types
 
 PASSWORD_CHANGE = frozenset({CORE_DRIVER, "ssh", "ldap", "saml"})
 """Drivers whose users may change their own password (AUTH_MAD_CONF)."""
+
+_DRIVER = types.Choice(*sorted(PASSWORD_CHANGE), "public", "x509", "server_cipher", "server_x509")
+"""OpenNebula's drivers. "Core" must not count as another one: its password would not be hashed."""
+
+_AUTH_WARNING = "AUTH_WARNING"
 
 BODY_MAX = 256 * 1024
 """Characters of a user with all attributes: it is read whenever the user calls."""
@@ -47,6 +52,7 @@ def _keep_hidden(call: Call, user: User, new: Template) -> None:
 RESOURCE: Resource[User] = Resource(
     noun="user",
     model=User,
+    schema=preferences.USER,
     delete_right=Right.ADMIN,
     self_id=lambda call: call.caller.uid,
     delete_blocker=_delete_blocker,
@@ -97,7 +103,7 @@ def register(registry: Registry) -> None:
 
 
 def _allocate(call: Call, name: str, password: str, driver: str, group_ids: tuple[int, ...]) -> int:
-    caller, driver = call.caller, driver or CORE_DRIVER
+    caller, driver = call.caller, _DRIVER.canonical(driver) or CORE_DRIVER
     wanted = [create(User.KIND)]
     for gid in group_ids:
         group = call.load(Group, gid)
@@ -125,6 +131,7 @@ def _allocate(call: Call, name: str, password: str, driver: str, group_ids: tupl
         driver=driver,
     )
     user.template.set(disclosure.TOKEN_PASSWORD, call.fresh)
+    _note_login(user)
     call.change(user.insert(), counter, *[group.update() for group in members])
     return oid
 
@@ -133,6 +140,21 @@ def _check_driver(call: Call, driver: str) -> None:
     """Refuse a driver whose users act for others, unless the caller may do that anyway."""
     if not delegation.may_set_driver(call.caller, driver):
         raise unauthorized(call.caller.uid, f"Only group oneadmin may set the driver {driver}")
+
+
+def _note_login(user: User) -> None:
+    """Say in the template that no password works; a failed login must not reveal why.
+
+    Such users are not refused, since they can log in with a token or through a service.
+    """
+    if user.driver in {CORE_DRIVER, "server_cipher", "public"}:
+        user.template.remove(_AUTH_WARNING)
+    else:
+        user.template.set(
+            _AUTH_WARNING,
+            "This authentication driver is not supported yet. The user can log in only with a"
+            " token: oneuser token-create",
+        )
 
 
 def _passwd(call: Call, oid: int, password: str) -> int:
@@ -153,8 +175,9 @@ def _set_password(user: User, password: str) -> None:
 
 def _chauth(call: Call, oid: int, driver: str, password: str) -> int:
     user = call.load_authorized(User, oid, Right.ADMIN)
-    user.driver = driver or CORE_DRIVER
+    user.driver = _DRIVER.canonical(driver) or CORE_DRIVER
     _check_driver(call, user.driver)
+    _note_login(user)
     if password:
         _set_password(user, password)
     call.change(user.update())

@@ -7,7 +7,7 @@ row and the member set change in one log entry.
 from __future__ import annotations
 
 from oned.errors import TemplateError
-from oned.methods import verbs
+from oned.methods import checks, verbs
 from oned.methods.access import create
 from oned.methods.call import Call
 from oned.methods.effects import SendSnapshot, StepDown
@@ -19,10 +19,28 @@ from oned.raft.types import Configuration, Role, ServerId
 from oned.state import counters, recognition, zones
 from oned.state.permissions import Right
 from oned.state.zones import Zone
+from oned.template import Template, types
+from oned.template.schema import Schema
+
+_SERVER = Schema(
+    dict.fromkeys(("NAME", "ENDPOINT", "ENDPOINT_PEER"), types.TEXT), guarded=("ENDPOINT_PEER",)
+)
+
+
+def _check_servers(_call: Call, zone: Zone, new: Template) -> None:
+    """A template may repeat the zone's servers, but not add or change one."""
+    for value in new.values("SERVER"):
+        if isinstance(value, str) or not any(
+            checks.given(value).items() <= server.items() for server in zone.servers.values()
+        ):
+            raise internal("Change the servers of a zone with onezone server-add and server-del")
+
 
 RESOURCE: Resource[Zone] = Resource(
     noun="zone",
     model=Zone,
+    schema=Schema({"ENDPOINT": types.Pattern(r"\S+", "a URL")}),
+    keep=_check_servers,
     delete_right=Right.ADMIN,
     delete_blocker=system_stays,
     normalize=Zone.normalize_template,
@@ -78,11 +96,13 @@ def _allocate(call: Call, given: Given) -> int:
     call.authorize(create(Zone.KIND))
     name = template.get("NAME")
     verbs.check_free_name(call, RESOURCE, name)
+    checks.accept(RESOURCE.schema, template)
     if not template.get("ENDPOINT"):
         raise internal("ENDPOINT not present in template.")
     template.remove("NAME")
     oid, counter = call.new_id(Zone.KIND.table)
     zone = Zone(oid=oid, name=name, template=template)
+    _check_servers(call, zone, template)
     zone.normalize_template()
     call.change(zone.insert(), counter)
     return oid
@@ -111,7 +131,9 @@ def _add_server(call: Call, oid: int, given: Given) -> int:
     _require_own(call, oid, "Servers have to be added through the target zone endpoints")
     zone = _obtain(call, oid)
     try:
-        vector = given.read().vector("SERVER")
+        text = given.read()
+        Schema({"SERVER": _SERVER}).check(text)
+        vector = text.vector("SERVER")
     except TemplateError as error:
         raise action(str(error)) from None
     if vector is None:

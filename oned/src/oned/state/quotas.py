@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from decimal import Decimal
 from typing import Self, TypeAlias
@@ -10,13 +10,40 @@ from typing import Self, TypeAlias
 from oned.state import attributes, xml
 from oned.state.attached import Attached
 from oned.state.entry import Reader, Statement
-from oned.template import Template, Vector
+from oned.template import Template, Vector, types
+from oned.template.schema import InvalidAttribute, Repeated, Schema
 
 USE_DEFAULT = "-1"
 UNLIMITED = "-2"
 
 _CLUSTERS = "CLUSTER_IDS"
 _USAGE = "USAGE"
+
+_MOST = 2**63
+_ID = types.Integer()
+_IDS = types.ListOf(_ID)
+
+
+@dataclass(frozen=True)
+class _Limit(types.Type[Decimal | int]):
+    """An amount, -1 for the default limit, or -2 for none."""
+
+    amount: types.Type[int] | types.Type[Decimal]
+    meaning: str
+
+    def parse(self, text: str) -> Decimal | int:
+        limit = types.Integer(-2, -1).read(text, None) or self.amount.read(text, None)
+        if limit is None:
+            raise types.BadValue(f"{self.meaning}, -1 (default) or -2 (unlimited)")
+        return limit
+
+    def format(self, value: Decimal | int) -> str:
+        return _shown(value)
+
+
+_COUNT = _Limit(types.Integer(0, _MOST), "a whole number")
+_CPU = _Limit(types.Number(0, _MOST), "a number such as 2 or 0.5")
+_SIZE = _Limit(types.Size(0, _MOST), "a whole number of MB, a size such as 2G")
 
 Usage: TypeAlias = dict[tuple[str, str, str], Decimal | int]
 """Amounts by item, key and metric, such as ``{("NETWORK", "3", "LEASES"): 1}``.
@@ -35,34 +62,44 @@ class Section:
 
     element: str
     item: str
-    limits: tuple[str, ...]
+    limits: Mapping[str, _Limit]
     key: str = "ID"
 
     def key_of(self, vector: Vector) -> str:
-        """What an item is for; a ``ValueError`` says that it is for nothing."""
+        """What an item is for; an ``InvalidAttribute`` says that it is for nothing."""
         key = vector.get(self.key, "")
-        if self.key == _CLUSTERS and not key:
-            return ""
-        parts = key.split(",") if self.key == _CLUSTERS else [key]
-        if not all(part.isdecimal() for part in parts):
-            raise ValueError(key)
-        return ",".join(map(str, sorted(set(map(int, parts)))))
+        try:
+            ids = _IDS.parse(key) if self.key == _CLUSTERS else [_ID.parse(key)]
+        except types.BadValue as error:
+            raise InvalidAttribute(f"{self.key} must be {error}") from None
+        return ",".join(map(str, sorted(set(ids))))
 
+    def limits_of(self, vector: Vector, stored: Mapping[str, str]) -> dict[str, str]:
+        """Read the limits that an item names; raises ``InvalidAttribute``."""
+        # Clients send the usage back, and other releases' limits with a value that limits nothing.
+        harmless = {
+            name: text
+            for name, text in vector.items()
+            if name.endswith("_USED") or types.bare(text) == USE_DEFAULT
+        }
+        schema = Schema({**self.limits, self.key: types.TEXT}, closed=True)
+        schema.check(vector, stored, harmless)
+        limits = schema.canonical(vector)
+        return {name: limits[name] for name in self.limits if limits.get(name)}
+
+
+_OF_VMS = {"CPU": _CPU, "MEMORY": _SIZE, "PCI_DEV": _COUNT, "PCI_NIC": _COUNT, "VMS": _COUNT}
+_OF_RUNNING_VMS = {f"RUNNING_{name}": limit for name, limit in _OF_VMS.items()}
 
 SECTIONS = (
-    Section("DATASTORE_QUOTA", "DATASTORE", ("IMAGES", "SIZE")),
-    Section("NETWORK_QUOTA", "NETWORK", ("LEASES",)),
+    Section("DATASTORE_QUOTA", "DATASTORE", {"IMAGES": _COUNT, "SIZE": _SIZE}),
+    Section("NETWORK_QUOTA", "NETWORK", {"LEASES": _COUNT}),
     Section(
-        "VM_QUOTA",
-        "VM",
-        (
-            *("CPU", "MEMORY", "PCI_DEV", "PCI_NIC", "RUNNING_CPU", "RUNNING_MEMORY"),
-            *("RUNNING_PCI_DEV", "RUNNING_PCI_NIC", "RUNNING_VMS", "SYSTEM_DISK_SIZE", "VMS"),
-        ),
-        key=_CLUSTERS,
+        "VM_QUOTA", "VM", {**_OF_VMS, **_OF_RUNNING_VMS, "SYSTEM_DISK_SIZE": _SIZE}, key=_CLUSTERS
     ),
-    Section("IMAGE_QUOTA", "IMAGE", ("RVMS",)),
+    Section("IMAGE_QUOTA", "IMAGE", {"RVMS": _COUNT}),
 )
+_TEMPLATE = Schema({section.item: Repeated(Schema({})) for section in SECTIONS}, closed=True)
 
 
 class QuotaError(ValueError):
@@ -105,27 +142,43 @@ class Quotas:
         Raises:
             QuotaError: a limit is no number, too low, or has no place here.
         """
+        try:
+            _TEMPLATE.check(template)
+        except InvalidAttribute as error:
+            raise QuotaError(
+                f"Bad format in quota template, which has vectors such as VM = [ VMS = 5 ]: {error}"
+            ) from None
         for section in SECTIONS:
-            for vector in template.vectors(section.item):
-                try:
-                    key = section.key_of(vector)
-                    has_default = not default and not (section.key == _CLUSTERS and key)
-                    new = {
-                        name: _limit(vector.get(name, ""), has_default=has_default)
-                        for name in section.limits
-                    }
-                except ValueError:
-                    given = ",".join(f"{name}={vector[name]}" for name in sorted(vector))
-                    raise QuotaError(
-                        f"Negative limits or bad format in quota {section.item} = [ {given} ]"
-                    ) from None
+            for key, named in self._read(section, template).items():
+                has_default = not default and not (section.key == _CLUSTERS and key)
+                unset = USE_DEFAULT if has_default else UNLIMITED
+                new = dict.fromkeys(section.limits, unset)
+                new |= {name: limit for name, limit in named.items() if limit != USE_DEFAULT}
                 items = self.limits.setdefault(section.item, {})
                 if section.key == _CLUSTERS and key not in items:
                     _check_clusters(key, items, is_cluster)
-                if set(new.values()) == {USE_DEFAULT if has_default else UNLIMITED}:
+                if set(new.values()) == {unset}:
                     items.pop(key, None)
                 else:
                     items[key] = new
+
+    def _read(self, section: Section, template: Template) -> dict[str, dict[str, str]]:
+        """The limits that a template names, by key. Several vectors of one key are combined."""
+        found: dict[str, dict[str, str]] = {}
+        for vector in template.vectors(section.item):
+            try:
+                key = section.key_of(vector)
+                limits = section.limits_of(vector, self.limits.get(section.item, {}).get(key, {}))
+            except InvalidAttribute as error:
+                given = ",".join(f"{name}={vector[name]}" for name in sorted(vector))[:512]
+                raise QuotaError(
+                    f"Negative limits or bad format in quota {section.item} = [ {given} ]: {error}"
+                ) from None
+            combined = found.setdefault(key, {})
+            for name, limit in limits.items():
+                if combined.setdefault(name, limit) != limit:
+                    raise QuotaError(f"Quota {section.item} has two different limits for {name}")
+        return found
 
     def add(self, usage: Usage) -> None:
         """Count ``usage``, whatever the limits are."""
@@ -177,7 +230,7 @@ class Quotas:
         parts = {section.key: key} if key else {}
         for name in section.limits:
             parts[name] = self._limit(section.item, key, name)
-            parts[f"{name}_USED"] = _shown(_total(self.used, section.item, key, name))
+            parts[f"{name}_USED"] = _shown(round(_total(self.used, section.item, key, name), 2))
         inner = "".join([f"<{name}>{xml.cdata(parts[name])}</{name}>" for name in sorted(parts)])
         return f"<{section.item}>{inner}</{section.item}>"
 
@@ -187,18 +240,10 @@ def _total(usage: Usage, item: str, key: str, metric: str) -> Decimal | int:
     return sum(usage.get((item, single, metric), 0) for single in key.split(","))
 
 
-def _shown(number: Decimal | float) -> str:
-    return str(int(number)) if number == int(number) else f"{number:.2f}"
-
-
-def _limit(text: str, *, has_default: bool) -> str:
-    """A limit as OpenNebula writes it; a ``ValueError`` says that it is none."""
-    limit = float(text or USE_DEFAULT)
-    if limit == float(USE_DEFAULT):
-        return USE_DEFAULT if has_default else UNLIMITED
-    if not (0 <= limit < float("inf") or limit == float(UNLIMITED)):
-        raise ValueError(text)
-    return _shown(limit)
+def _shown(number: Decimal | int) -> str:
+    """Write a fraction with two decimals, as OpenNebula does, or with more if it has them."""
+    whole, _, fraction = types.Number().format(Decimal(number)).partition(".")
+    return f"{whole}.{fraction:0<2}" if fraction else str(int(number))
 
 
 def _check_clusters(key: str, known: Iterable[str], is_cluster: Callable[[int], bool]) -> None:

@@ -6,7 +6,8 @@ import re
 
 from oned.state import xml
 from oned.state.attached import Attached
-from oned.template import Template, Vector
+from oned.template import Template, Vector, types
+from oned.template.schema import Repeated, Schema
 
 RULES = Attached("group_vlans", "group_oid")
 
@@ -17,6 +18,8 @@ _ROOT = "VLAN_RULES"
 _SCOPES = frozenset({"VLAN_ID", "OUTER_VLAN_ID", "CVLAN", "VLAN_TAGGED_ID", "ANY"})
 _ANY_TEMPLATE = "-1"
 _RANGES = re.compile(r"[0-9]{1,9}(-[0-9]{1,9})?(,[0-9]{1,9}(-[0-9]{1,9})?)*")
+_RULE = Schema(dict.fromkeys(("ID", "SCOPE", "VNTEMPLATE"), types.TEXT), guarded=("VNTEMPLATE",))
+_SCHEMA = Schema({"RULE": Repeated(_RULE)}, guarded=("RULE",))
 
 
 class VlanError(ValueError):
@@ -27,8 +30,9 @@ def written(oid: int, template: Template) -> str:
     """The rules of group ``oid`` as XML, from a template with any number of them.
 
     Raises:
-        VlanError: one is malformed.
+        VlanError, InvalidAttribute: one is malformed.
     """
+    _SCHEMA.check(template)
     rules = Template()
     rules.set("ID", str(oid))
     for vector in template.vectors("RULE"):
@@ -41,7 +45,8 @@ def none(oid: int) -> str:
     return f"<{_ROOT}><ID>{xml.cdata(str(oid))}</ID></{_ROOT}>"
 
 
-def _checked(vector: Vector) -> Vector:
+def _checked(given: Vector) -> Vector:
+    vector = {name: types.bare(text).replace(", ", ",") for name, text in given.items()}
     scope = vector.get("SCOPE", "").upper()
     _check_ranges("ID", vector.get("ID", ""))
     if scope not in _SCOPES:

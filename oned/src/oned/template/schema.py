@@ -1,7 +1,8 @@
 """The declared attributes of a template or vector, and the check of input against them.
 
 Only what a call adds or changes is checked, so objects that an older release stored can still be
-updated. The check changes nothing: clients get back what they sent.
+updated. Values are stored as they were sent, since clients compare them; ``Schema.tidy`` makes the
+few exceptions.
 """
 
 from __future__ import annotations
@@ -13,9 +14,13 @@ from typing import Any, TypeAlias
 from oned.errors import TemplateError
 from oned.template.attributes import Value, Vector
 from oned.template.model import Template
-from oned.template.types import BadValue, NotSupported, Type, Unsupported, bare
+from oned.template.types import BadValue, NotSupported, Text, Type, Unsupported, bare
 
 Values: TypeAlias = Mapping[str, str] | Template
+Fields: TypeAlias = "Mapping[str, Type[Any] | Schema | Repeated]"
+
+_SPELLINGS_MAX = 4
+"""Of a single attribute that is given repeatedly: each one is parsed, to compare them."""
 
 
 class InvalidAttribute(TemplateError):
@@ -51,11 +56,15 @@ class Schema:
         closed: refuse other names. By default they are the user's own, and are kept.
         guarded: names whose misspellings are refused although the schema is open, because
             ignoring one would silently drop a limit or a protection.
+        rewritten: names that ``tidy`` makes canonical, because hosts or older releases read them.
+        later_vectors: names that are not supported as vectors, and the user's own as plain values.
     """
 
-    fields: Mapping[str, Type[Any] | Schema | Repeated]
+    fields: Fields
     closed: bool = False
     guarded: tuple[str, ...] = ()
+    rewritten: tuple[str, ...] = ()
+    later_vectors: tuple[str, ...] = ()
 
     def check(self, given: Values, *stored: Values) -> None:
         """Check the values of ``given`` that none of ``stored`` has. Empty values always pass.
@@ -63,7 +72,8 @@ class Schema:
         Raises:
             InvalidAttribute: for the first value that is refused.
         """
-        self._check(given, _by_name(stored))
+        if self.fields or self.closed:
+            self._check(given, _by_name(stored))
 
     def canonical(self, values: Mapping[str, str]) -> dict[str, str]:
         """Rewrite declared items with ``Type.canonical``; others stay as they are."""
@@ -72,7 +82,23 @@ class Schema:
             for name, text in values.items()
         }
 
-    def _check(self, given: Values, stored: Mapping[str, _Stored]) -> None:
+    def tidy(self, template: Template, stored: Template | None = None) -> None:
+        """Apply ``tidied`` to the value that readers take of each attribute that has changed."""
+        for name in filter(template.__contains__, self.fields):
+            first, *others = values = template.values(name)
+            if isinstance(first, str) and (stored is None or stored.values(name) != values):
+                template.set(name, self.tidied(name, first))
+                for value in others:
+                    template.add(name, value)
+
+    def tidied(self, name: str, text: str) -> str:
+        """The value to store: without stray quotes and blanks, and canonical if ``rewritten``."""
+        kind = self.fields.get(name)
+        if not isinstance(kind, Type) or isinstance(kind, Text):
+            return text
+        return kind.canonical(text) if name in self.rewritten else bare(text)
+
+    def _check(self, given: Values, stored: Mapping[str, _Occurrences]) -> None:
         for name, new in _by_name([given]).items():
             old = stored.get(name, _NOTHING)
             if new.values == old.values:
@@ -80,10 +106,15 @@ class Schema:
             field = self.fields.get(name)
             if field is not None:
                 _check_field(name, field, new.values, old)
+            elif name in self.later_vectors:
+                vectors = [value for value in new.values if isinstance(value, Vector)]
+                _check_field(name, Unsupported(), vectors, old)
             elif not old.values and not all(map(_is_empty, new.values)):
                 self._check_unknown(name)
 
     def _check_unknown(self, name: str) -> None:
+        if name[-1].isdigit() and not self.closed:
+            return  # GATEWAY2 is a name of the user's own, not a slip
         if meant := near_miss(name, self.fields if self.closed else self.guarded):
             raise InvalidAttribute(f"Unknown attribute {name}. Did you mean {meant}?")
         if self.closed:
@@ -91,22 +122,22 @@ class Schema:
 
 
 @dataclass(frozen=True)
-class _Stored:
+class _Occurrences:
     """The values of one name, in order and as a set, which keeps the check linear."""
 
     values: Sequence[Value]
     distinct: frozenset[Value]
 
 
-_NOTHING = _Stored((), frozenset())
+_NOTHING = _Occurrences((), frozenset())
 
 
-def _by_name(sources: Iterable[Values]) -> dict[str, _Stored]:
+def _by_name(sources: Iterable[Values]) -> dict[str, _Occurrences]:
     found: dict[str, list[Value]] = {}
     for source in sources:
         for pair in source if isinstance(source, Template) else source.items():
             found.setdefault(pair[0], []).append(pair[1])
-    return {name: _Stored(values, frozenset(values)) for name, values in found.items()}
+    return {name: _Occurrences(values, frozenset(values)) for name, values in found.items()}
 
 
 def _is_empty(value: Value) -> bool:
@@ -114,10 +145,14 @@ def _is_empty(value: Value) -> bool:
 
 
 def _check_field(
-    name: str, field: Type[Any] | Schema | Repeated, values: Sequence[Value], old: _Stored
+    name: str, field: Type[Any] | Schema | Repeated, values: Sequence[Value], old: _Occurrences
 ) -> None:
     kind = field.each if isinstance(field, Repeated) else field
     old_items = None
+    if not isinstance(field, Repeated) and not isinstance(kind, Unsupported):
+        values = list(dict.fromkeys(values))
+        if len(values) > _SPELLINGS_MAX:
+            raise _ambiguous(name)
     for number, value in enumerate(values):
         if value in old.distinct or _is_empty(value):
             continue
@@ -159,21 +194,29 @@ def _check_single(name: str, kind: Type[Any] | Schema, values: Sequence[Value]) 
         for value in values
     )
     if any(other != first and not _is_empty(other) for other in others):
-        raise InvalidAttribute(f"Only one {name} attribute can be defined.")
+        raise _ambiguous(name)
+
+
+def _ambiguous(name: str) -> InvalidAttribute:
+    return InvalidAttribute(f"Only one {name} attribute can be defined.")
 
 
 def near_miss(name: str, known: Iterable[str]) -> str | None:
     """The known name that ``name`` misspells: by underscores, and by one letter or one swap."""
-    letters = name.replace("_", "")
-    for candidate in known:
-        if _within_one_edit(letters, candidate.replace("_", "")):
-            return candidate
-    return None
+    letters = _letters(name)
+    return next((each for each in known if _within_one_edit(letters, _letters(each))), None)
+
+
+def _letters(name: str) -> str:
+    # OpenNebula's own names are not consistent: RESERVED_MEM, but RUNNING_MEMORY.
+    return name.replace("_MEMORY", "_MEM").replace("_", "")
 
 
 def _within_one_edit(one: str, other: str) -> bool:
     if abs(len(one) - len(other)) > 1:
         return False
+    if len(one) > 3 and one[0] != other[:1] and one[-1] != other[-1:]:  # noqa: PLR2004
+        return False  # the usual case: one edit cannot change both ends
     while one and other and one[0] == other[0]:
         one, other = one[1:], other[1:]
     return one[1:] in {other, other[1:]} or one in {other[1:], other[1::-1] + other[2:]}

@@ -253,6 +253,15 @@ class Unsupported(Type[str]):
         raise NotSupported(self.neutral)
 
 
+class Never(Unsupported):
+    """An unsupported feature that any value asks for, even the id 0."""
+
+    def parse(self, text: str) -> str:
+        if bare(text):
+            raise NotSupported
+        return ""
+
+
 @dataclass(frozen=True)
 class Ip(Type[IPv4Address | IPv6Address]):
     """An IP address, of either version unless one is named."""
@@ -326,6 +335,7 @@ class ListOf(Type[tuple[T, ...]]):
 TEXT = Text()
 BOOLEAN = Boolean()
 UNSUPPORTED = Unsupported()
+NEVER = Never()
 IP = Ip()
 IP4 = Ip(4)
 IP6 = Ip(6)

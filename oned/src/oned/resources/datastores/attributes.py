@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import re
 from contextlib import suppress
+from ipaddress import ip_network
 
 from oned.config import Config
 from oned.config.kinds import is_host
+from oned.methods import checks
 from oned.methods.failures import internal, later
 from oned.resources.clusters import DEFAULT
-from oned.resources.datastores.model import MOUNTED, NO_DRIVER, Datastore, Type
+from oned.resources.datastores.model import LIMIT, MOUNTED, NO_DRIVER, Datastore, Type
 from oned.state.orders import DUMMY
 from oned.state.permissions import MEMBERS_USE
-from oned.template import Template
+from oned.template import Template, types
+from oned.template.schema import Schema
 
 _COPYING = ("ssh", "local", DUMMY)
 _OTHER_DRIVERS = (
@@ -24,21 +27,66 @@ _OTHER_DRIVERS = (
 _OF_SYSTEM = dict.fromkeys(("SHARED", "DS_MIGRATE", "DS_LIVE_MIGRATE", "DS_MIGRATE_SNAP"), "NO")
 _OF_OTHERS = dict.fromkeys(("LN_TARGET", "CLONE_TARGET"), "SYSTEM")
 
-_DIRECTORIES = r"\s*/\S*(\s+/\S*)*\s*", "absolute paths, separated by spaces"
-_FORMS = {
-    "LIMIT_MB": (r"-1|[0-9]{1,15}", "a number of megabytes"),
-    "DATASTORE_CAPACITY_CHECK": ("(?i)yes|no", "YES or NO"),
-    "DRIVER": ("raw|qcow2", "raw or qcow2"),
-    "SAFE_DIRS": _DIRECTORIES,
-    "RESTRICTED_DIRS": _DIRECTORIES,
-}
 _LENGTH_MAX = 4096
 _LATER = (
-    "CACHE_ENABLE",
-    "COMPATIBLE_SYS_DS",
-    "LIMIT_TRANSFER_BW",
-    "NFS_AUTO_ENABLE",
-    "REPLICA_HOST",
+    *("CACHE_ENABLE", "LIMIT_TRANSFER_BW", "NFS_AUTO_ENABLE", "REPLICA_HOST", "QCOW2_OPTIONS"),
+)
+
+
+def directories(text: str) -> list[str]:
+    """Split at blanks, and at a comma, colon or semicolon that ends a path."""
+    return re.sub(r"[,:;](?=[/\s]|$)", " ", types.bare(text)).split()
+
+
+class _Directories(types.Type[str]):
+    def parse(self, text: str) -> str:
+        paths = directories(text[: _LENGTH_MAX + 1])
+        if len(text) > _LENGTH_MAX or not paths or not all(it.startswith("/") for it in paths):
+            raise types.BadValue(
+                f"absolute paths, separated by spaces ({_LENGTH_MAX} characters at most)"
+            )
+        return text if paths == text.split() else " ".join(paths)
+
+
+class _Subnet(types.Type[str]):
+    def parse(self, text: str) -> str:
+        try:
+            ip_network(types.bare(text), strict=False)
+        except ValueError:
+            raise types.BadValue("an IP address or a network such as 192.0.2.0/24") from None
+        return types.bare(text)
+
+
+class _StorageHost(types.Type[str]):
+    def parse(self, text: str) -> str:
+        host = types.bare(text)
+        if re.search(r"[\s,]", host):
+            raise types.NotSupported(("one host",))
+        if "%" in host or not is_host(host):  # an IPv6 scope can be any text
+            raise types.BadValue("a host name or an IP address.")
+        return host
+
+
+ADDRESSES = types.ListOf(_Subnet(), " ", most=64)
+MOVED = "IMAGES_MOVED"
+
+_GUARDS = ("LIMIT_MB", "SAFE_DIRS", "RESTRICTED_DIRS", "BRIDGE_LIST")
+SCHEMA = Schema(
+    {
+        **dict.fromkeys(("TYPE", "DS_MAD", "TM_MAD", "BASE_PATH"), types.TEXT),
+        **dict.fromkeys(("DATASTORE_CAPACITY_CHECK", "NO_DECOMPRESS", MOVED), types.BOOLEAN),
+        **dict.fromkeys(("SAFE_DIRS", "RESTRICTED_DIRS"), _Directories()),
+        **dict.fromkeys(_LATER, types.UNSUPPORTED),
+        "SAFE_ADDRESSES": ADDRESSES,
+        "BRIDGE_LIST": _StorageHost(),
+        "LIMIT_MB": LIMIT,
+        "DRIVER": types.Choice("raw", "qcow2"),
+        "DISK_TYPE": types.Unsupported("FILE"),
+        "SPARSE": types.Unsupported("YES"),
+        "COMPATIBLE_SYS_DS": types.NEVER,
+    },
+    guarded=(*_GUARDS, "SAFE_ADDRESSES", "DATASTORE_CAPACITY_CHECK", "LIMIT_TRANSFER_BW"),
+    rewritten=(*_GUARDS, "DRIVER"),
 )
 
 
@@ -60,6 +108,8 @@ def initialize(datastore: Datastore, template: Template, config: Config) -> None
     """Complete a new datastore that has its id."""
     datastore.base_path = f"{config.datastore_location}/{datastore.oid}"
     datastore.permissions, datastore.template = MEMBERS_USE, template
+    checks.accept(SCHEMA, template)
+    template.remove(MOVED)
     apply_template(datastore)
 
 
@@ -70,7 +120,7 @@ def apply_template(datastore: Datastore) -> None:
         Failure: an attribute is wrong, or asks for what this release does not have.
     """
     template = datastore.template
-    datastore.type = kind = _type(template.get("TYPE") or Type(datastore.type).name)
+    datastore.type = kind = _type(types.bare(template.get("TYPE")) or Type(datastore.type).name)
     if datastore.is_system:
         if template.get("DS_MAD") not in ("", NO_DRIVER):
             raise internal("SYSTEM datastores cannot have DS_MAD defined.")
@@ -80,8 +130,10 @@ def apply_template(datastore: Datastore) -> None:
     else:
         datastore.ds_mad = _driver(datastore, "DS_MAD", datastore.ds_mad, ("fs", DUMMY))
         datastore.tm_mad = _driver(datastore, "TM_MAD", datastore.tm_mad, (*_COPYING, *MOUNTED))
-        derived = _OF_OTHERS | ({"DRIVER": "qcow2"} if datastore.tm_mad == "qcow2" else {})
-    _check(datastore)
+        derived = _OF_OTHERS
+        if datastore.tm_mad == "qcow2" and not template.get("DRIVER"):
+            template.set("DRIVER", "qcow2")
+    _check_base_path(datastore)
     for name in ("NAME", "BASE_PATH", *_OF_SYSTEM, *_OF_OTHERS):
         template.remove(name)
     for name, value in (derived | {"TYPE": kind.name, "DISK_TYPE": "FILE"}).items():
@@ -101,7 +153,7 @@ def _type(text: str) -> Type:
 
 
 def _driver(datastore: Datastore, attribute: str, current: str, supported: tuple[str, ...]) -> str:
-    name = datastore.template.get(attribute) or current
+    name = types.bare(datastore.template.get(attribute)).lower() or current
     if name in ("", NO_DRIVER):
         raise internal(f"No {attribute} in template.")
     if name in supported:
@@ -113,18 +165,12 @@ def _driver(datastore: Datastore, attribute: str, current: str, supported: tuple
     raise internal(f'{attribute} named "{name[:64]}" is not defined in oned.conf')
 
 
-def _check(datastore: Datastore) -> None:
-    template, bridge = datastore.template, datastore.bridge
-    for name, (form, meaning) in _FORMS.items():
-        value = template.get(name)
-        if value and not (len(value) <= _LENGTH_MAX and re.fullmatch(form, value)):
-            raise internal(f"{name} must be {meaning}.")
-    if template.get("DISK_TYPE").upper() not in ("", "FILE"):
-        raise later("A DISK_TYPE other than FILE")
-    for name in _LATER:
-        if template.get(name).upper() not in ("", "NO"):
-            raise later(name)
-    if " " in bridge:
-        raise later("More than one host in BRIDGE_LIST")
-    if bridge and ("%" in bridge or not is_host(bridge)):  # an IPv6 scope can be any text
-        raise internal("BRIDGE_LIST must be a host name or an IP address.")
+def _check_base_path(datastore: Datastore) -> None:
+    """Accept the zone's location, also with an id: templates are copied between datastores."""
+    location = datastore.base_path.rpartition("/")[0]
+    given = types.bare(datastore.template.get("BASE_PATH"))
+    if given and not re.fullmatch(rf"{re.escape(location)}(/+[0-9]*)?/?", given):
+        raise internal(
+            f"BASE_PATH cannot be set: a datastore is in {location}/ID. Mount or link the storage"
+            " there"
+        )

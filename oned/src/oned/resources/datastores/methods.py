@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from oned.lifecycle.states import State
-from oned.methods import ownership, sealing, verbs
+from oned.methods import checks, ownership, sealing, verbs
 from oned.methods.call import Call
 from oned.methods.draft import Draft
 from oned.methods.failures import internal
@@ -14,12 +14,12 @@ from oned.methods.registry import Parameter, Registry, Type, boolean, integer, t
 from oned.methods.resource import Resource, at_most
 from oned.resources import clusters
 from oned.resources.datastores import attributes
+from oned.resources.datastores.attributes import MOVED
 from oned.resources.datastores.model import DISABLED, READY, Datastore
 from oned.state import orders, rows
 from oned.state.permissions import Right
 from oned.template import Template
 
-_MOVED = "IMAGES_MOVED"
 _VM_LIKE = rows.search(
     "vm_pool", "SELECT oid FROM vm_pool WHERE state != ? AND body LIKE ? LIMIT 1"
 )
@@ -42,8 +42,8 @@ def _in_use(call: Call, datastore: Datastore) -> str | None:
 def _updated(call: Call, datastore: Datastore, former: Template) -> None:
     """Apply a new template, unless that separates images or VMs from their files."""
     old = replace(datastore, template=former)
-    is_confirmed = datastore.template.get(_MOVED).upper() == "YES" and call.caller.is_admin
-    datastore.template.remove(_MOVED)
+    is_confirmed = checks.is_yes(datastore.template, MOVED) and call.caller.is_admin
+    datastore.template.remove(MOVED)
     attributes.apply_template(datastore)
     if datastore.oid == 0 and not datastore.is_system:
         raise internal("Cannot update template. Datastore 0 must be a SYSTEM_DS.")
@@ -64,7 +64,7 @@ def _check_move(call: Call, datastore: Datastore, *, is_confirmed: bool) -> None
     if not is_confirmed:
         raise internal(
             f"Cannot update template. The images of datastore {datastore.oid} would stay behind."
-            f" Copy {path} to the new storage, then repeat the update as oneadmin with {_MOVED}=YES"
+            f" Copy {path} to the new storage, then repeat the update as oneadmin with {MOVED}=YES"
         )
     for (name,) in call.reader.rows(*_ORDER_LIKE(f'%"{path}/%', f'%"{path}"%')):
         raise internal(
@@ -76,6 +76,7 @@ def _check_move(call: Call, datastore: Datastore, *, is_confirmed: bool) -> None
 RESOURCE: Resource[Datastore] = Resource(
     noun="datastore",
     model=Datastore,
+    schema=attributes.SCHEMA,
     delete_blocker=_in_use,
     cascade=clusters.leave_all,
     updated=_updated,
@@ -113,7 +114,6 @@ def _allocate(call: Call, given: Given, cluster_id: int) -> int:
     cluster_id = clusters.authorize_creation(call, Datastore.KIND, cluster_id)
     verbs.check_restricted(call, RESOURCE, template)
     verbs.check_free_name(call, RESOURCE, template.get("NAME"))
-    template.remove(_MOVED)
     with Draft(call) as draft:
         datastore = draft.insert(call.own(Datastore(name=template.get("NAME"))))
         attributes.initialize(datastore, template, call.config)

@@ -21,8 +21,12 @@ from oned.state.elements import (
     quoted,
 )
 from oned.state.objects import Kind
+from oned.template import types
 
 READY, DISABLED = 0, 1
+LIMIT = types.Size(-1, 10**15 - 1)
+"""The type of LIMIT_MB; -1 means no limit."""
+
 NO_DRIVER = "-"
 MOUNTED = ("shared", "qcow2")
 """Values of TM_MAD for a directory that every host has mounted."""
@@ -97,5 +101,5 @@ class Datastore(Member):
 
     @property
     def available_mb(self) -> int:
-        limit = int(self.template.get("LIMIT_MB") or -1)
+        limit = LIMIT.read(self.template.get("LIMIT_MB"), -1)
         return self.free_mb if limit < 0 else max(0, min(self.free_mb, limit - self.used_mb))

@@ -12,6 +12,7 @@ from oned.resources.datastores.model import Datastore
 from oned.resources.hosts.model import MONITORED, Host
 from oned.state import rows
 from oned.state.orders import DUMMY, SSH, Target
+from oned.template import types
 
 _HOSTS = rows.loose(Host.KIND.table, "SELECT body FROM host_pool ORDER BY oid")
 
@@ -59,8 +60,8 @@ def measured(draft: Draft, oid: int, space: Space) -> None:
 
 def check_space(call: Call, datastore: Datastore, size_mb: int) -> None:
     """Refuse an image that does not fit, unless DATASTORE_CAPACITY_CHECK is off."""
-    own = datastore.template.get("DATASTORE_CAPACITY_CHECK").upper()
-    is_checked = own == "YES" if own else call.config.images.capacity_check
+    own = datastore.template.get("DATASTORE_CAPACITY_CHECK")
+    is_checked = types.BOOLEAN.read(own, call.config.images.capacity_check)
     if not is_checked or size_mb <= datastore.available_mb:
         return
     # The last measurement may be minutes old, and a new datastore has none.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 
 from oned.methods import verbs
 from oned.methods.access import create, needs
@@ -14,12 +15,32 @@ from oned.resources import clusters
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.hosts import reports
 from oned.resources.hosts.model import DISABLED, INIT, MONITORED, OFFLINE, Host
+from oned.state import host_settings
 from oned.state.entry import Statement
 from oned.state.permissions import Right
-from oned.template import Template
+from oned.template import Template, types
 
 _STATUS = {1: DISABLED, 2: OFFLINE}
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,61}[A-Za-z0-9]")
+_DRIVER = types.Pattern(r"[\w.-]{1,128}", "the name of a driver, such as kvm")
+_SCHEMA = replace(
+    host_settings.CLUSTER,
+    fields={
+        **host_settings.CLUSTER.fields,
+        "IM_MAD": _DRIVER,
+        "VM_MAD": _DRIVER,
+        "EMULATOR": types.Pattern(r"/[\w./+-]{1,255}", "an absolute path"),
+    },
+)
+
+
+def _name_fault(name: str) -> str | None:
+    if _NAME.fullmatch(name):
+        return None
+    return (
+        "Invalid HOSTNAME, it has 2 to 63 letters, digits, '-', '.' or '_', and begins and ends"
+        " with a letter or a digit"
+    )
 
 
 def _delete_blocker(_call: Call, host: Host) -> str | None:
@@ -39,6 +60,8 @@ def _reserve(call: Call, host: Host, _former: Template) -> None:
 RESOURCE: Resource[Host] = Resource(
     noun="host",
     model=Host,
+    schema=_SCHEMA,
+    name_fault=_name_fault,
     rename_right=Right.ADMIN,
     update_right=Right.ADMIN,
     delete_right=Right.ADMIN,
@@ -98,13 +121,10 @@ def _allocate(call: Call, name: str, im_mad: str, vm_mad: str, cluster_id: int) 
 
 
 def _check(name: str, im_mad: str, vm_mad: str) -> None:
-    if not _NAME.fullmatch(name):
-        raise internal(
-            "Invalid HOSTNAME, it has 2 to 63 letters, digits, '-', '.' or '_', and begins and ends"
-            " with a letter or a digit"
-        )
+    if fault := _name_fault(name):
+        raise internal(fault)
     for driver, value in (("IM_MAD_NAME", im_mad), ("VMM_MAD_NAME", vm_mad)):
-        if not value:
+        if not types.bare(value):
             raise internal(f"{driver} cannot be empty.")
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass, field
 from typing import ClassVar
 
@@ -11,9 +10,11 @@ from oned.resources.clusters import Cluster
 from oned.state import xml
 from oned.state.acl import ObjectType
 from oned.state.elements import ID, NAME, TEMPLATE, Element, constant, ids, number, quoted, text
+from oned.state.host_settings import RESERVED
 from oned.state.objects import Kind, PoolObject
 from oned.state.orders import DUMMY, SSH, Target
 from oned.state.xml import Body
+from oned.template import types
 
 INIT, MONITORED, ERROR, DISABLED, OFFLINE = 0, 2, 3, 4, 8
 
@@ -24,7 +25,7 @@ _CAPACITY = ("MEM_USAGE", "CPU_USAGE", "TOTAL_MEM", "TOTAL_CPU", "MAX_MEM", "MAX
 _SHARE = (*_CAPACITY, "RUNNING_VMS", "VMS_THREAD")
 _DISK = ("DISK_USAGE", "FREE_DISK", "MAX_DISK", "USED_DISK")
 _NO_CAPACITY = dict.fromkeys((*_SHARE, *_DISK), 0) | {"VMS_THREAD": 1}
-_RESERVED = re.compile(r"\s*(-?\d{1,15}(?:\.\d+)?)\s*(%?)\s*")
+_DRIVER = types.Choice(*DRIVERS)
 
 
 def _write_share(share: dict[str, int]) -> str:
@@ -93,13 +94,13 @@ class Host(PoolObject):
         self.cluster_id, self.cluster = cluster.oid, cluster.name
         for kind in ("CPU", "MEM"):
             name, total = f"RESERVED_{kind}", self.share[f"TOTAL_{kind}"]
-            given = _RESERVED.fullmatch(self.template.get(name) or cluster.template.get(name))
-            reserved = float(given[1]) * (total / 100 if given[2] else 1) if given and total else 0
-            self.share[f"MAX_{kind}"] = max(total - int(reserved), 0)
+            given = self.template.get(name) or cluster.template.get(name)
+            reserved = RESERVED[name].part_of(total, given) if given and total else 0
+            self.share[f"MAX_{kind}"] = max(total - reserved, 0)
 
     def normalize_template(self) -> None:
         """Its drivers stand in the template, too: an update may name others, not remove them."""
-        self.im_mad = self.template.get("IM_MAD") or self.im_mad
-        self.vm_mad = self.template.get("VM_MAD") or self.vm_mad
+        self.im_mad = _DRIVER.canonical(self.template.get("IM_MAD") or self.im_mad)
+        self.vm_mad = _DRIVER.canonical(self.template.get("VM_MAD") or self.vm_mad)
         self.template.set("IM_MAD", self.im_mad)
         self.template.set("VM_MAD", self.vm_mad)

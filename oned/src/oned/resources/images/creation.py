@@ -3,30 +3,25 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from pathlib import PurePosixPath
 
-from oned.agent.protocol import Create, Disk, Import, Location, Origin, Stat
-from oned.methods import sealing, usage, verbs
+from oned.agent.protocol import LOOPBACK, Create, Disk, Import, Location, Origin, Stat
+from oned.methods import checks, sealing, usage, verbs
 from oned.methods.access import create, needs
 from oned.methods.call import Call
 from oned.methods.draft import Draft
 from oned.methods.failures import action, internal, later, unauthorized
 from oned.resources import datastores
 from oned.resources.datastores import Datastore
-from oned.resources.images import files
-from oned.resources.images.model import (
-    RESOURCE,
-    Image,
-    State,
-    Type,
-    parse_size,
-    parse_type,
-    refuse_unsupported,
-)
+from oned.resources.datastores.attributes import ADDRESSES, directories
+from oned.resources.images import attributes, files
+from oned.resources.images.model import RESOURCE, Image, State, Type, check_count, parse_type
+from oned.state import preferences
 from oned.state.groups import Group
 from oned.state.permissions import Right
 from oned.state.users import User
-from oned.template import Template
+from oned.template import Template, types
 
 _IN_BODY = ("NAME", "TYPE", "PERSISTENT", "SIZE", "FS", "DRIVER", "PATH", "SOURCE", "FORMAT")
 _SCHEME = re.compile(r"([a-z0-9]{1,16})://")
@@ -42,16 +37,23 @@ def allocate(draft: Draft, template: Template, datastore_id: int, *, check_space
     if template.get("SOURCE") and not call.caller.is_admin:
         # Whatever oned.conf says: it gives access to any file of the storage host.
         raise unauthorized(call.caller.uid, "Template includes a restricted attribute SOURCE")
+    given = Template.stored(template)
     with verbs.creating(Image.KIND):
         image = _from_template(call, template, datastore)
         target = datastores.required_target(call, datastore)
-    origin = _origin(datastore, image.path)
+    _check_quotas(call, datastore, max(image.size, 1))
+    origin = _origin(call, datastore, image.path)
     if image.path:
         result = call.reader.ask(target, Stat(query="stat", origin=origin))
         if result["outcome"] != "done":
             reason = result.get("message", "")
             raise internal(f"Cannot determine Image SIZE on host {target.host}: {reason}")
-        image.size = parse_size(str(max(result["size_mb"], 1)))
+        image.size = max(result["size_mb"], 1)
+        if image.size > attributes.SIZE.most:
+            raise internal(f"An image has {attributes.SIZE.most} MB at most")
+        _check_quotas(call, datastore, image.size)
+    if warning := " ".join(_without_effect(image, given)):
+        template.set("WARNING", warning)
     if not image.source and (check_space or not call.caller.is_admin):
         datastores.check_space(call, datastore, image.size)
     draft.add(*sealing.seal(call, Image.KIND, template, old=Template()))
@@ -90,10 +92,11 @@ def clone(
         verbs.check_free_name(call, RESOURCE, name)
         target = datastores.required_target(call, datastore)
         holder = datastores.required_target(call, home)
+    _check_quotas(call, datastore, original.size)
     datastores.check_space(call, datastore, original.size)
     if persistent is None:
         wanted = _default(call, "DEFAULT_IMAGE_PERSISTENT") or call.config.images.persistent_clone
-        persistent = wanted.upper() == "YES" if wanted else original.persistent
+        persistent = types.BOOLEAN.read(wanted, original.persistent)
     image = Image(
         name=name,
         type=original.type,
@@ -113,18 +116,35 @@ def clone(
     return image
 
 
+def _check_quotas(call: Call, datastore: Datastore, size_mb: int) -> None:
+    """Refuse a caller who is over quota before any host is asked. Nothing is charged."""
+    wanted = Image(name="", datastore_id=datastore.oid, size=size_mb).usage()
+    usage.charge(Draft(call), call.caller.uid, call.caller.gid, wanted)
+
+
+def _without_effect(image: Image, given: Template) -> Iterator[str]:
+    """Name the values that cannot apply. OpenNebula accepts them, so clients send them."""
+    if image.type == Type.CDROM and checks.is_yes(given, "PERSISTENT"):
+        yield "PERSISTENT has no effect on a CDROM, which is read-only."
+    if image.path and checks.optional(given, "SIZE", types.Size(), 0) not in {0, image.size}:
+        yield "SIZE has no effect with PATH. For a larger disk, set SIZE in the VM's DISK."
+    if image.path and given.get("FS"):
+        yield "FS has no effect with PATH."
+
+
 def _from_template(call: Call, template: Template, datastore: Datastore) -> Image:
     settings = call.config.images
     if datastore.is_system:
         raise internal("New images can only be allocated in a files or image datastore.")
-    refuse_unsupported(template)
+    check_count(template)
+    checks.accept(attributes.TEMPLATE, template)
     persistent = template.get("PERSISTENT") or _default(call, "DEFAULT_IMAGE_PERSISTENT_NEW")
     image = Image(
         name=template.get("NAME"),
         type=parse_type(template.get("TYPE") or settings.type),
-        persistent=(persistent or settings.persistent_new).upper() == "YES",
-        path=template.get("PATH"),
-        source=template.get("SOURCE"),
+        persistent=types.BOOLEAN.read(persistent or settings.persistent_new, False),
+        path=types.bare(template.get("PATH")),
+        source=types.bare(template.get("SOURCE")),
         template=template,
     )
     if datastore.type == datastores.Type.FILE_DS:
@@ -159,7 +179,7 @@ def _check_import(image: Image) -> None:
 def _describe_file(image: Image, datastore: Datastore) -> None:
     """Take size and format of an existing or an empty file from the template."""
     template = image.template
-    given = (template.get("FORMAT") or template.get("DRIVER")).lower()
+    given = template.get("FORMAT") or template.get("DRIVER")
     if image.source:
         if not given:
             raise internal("SOURCE needs FORMAT to be set.")
@@ -168,12 +188,11 @@ def _describe_file(image: Image, datastore: Datastore) -> None:
         image.state = State.READY
     elif image.type == Type.CDROM:
         raise internal("No PATH nor SOURCE in template.")
-    image.size, image.fs = parse_size(template.get("SIZE")), template.get("FS")
-    image.format = given or datastore.template.get("DRIVER") or "raw"
-    if image.format not in ("raw", "qcow2"):
+    image.size = checks.required(template, "SIZE", attributes.SIZE)
+    image.fs = checks.optional(template, "FS", attributes.FILE_SYSTEM, "")
+    image.format = attributes.FORMAT.read(given or datastore.template.get("DRIVER") or "raw", "")
+    if not image.format:
         raise internal("FORMAT must be raw or qcow2.")
-    if image.fs not in ("", "ext4", "swap"):
-        raise later("An FS other than ext4 or swap")
 
 
 def _is_line(path: str) -> bool:
@@ -183,17 +202,18 @@ def _is_line(path: str) -> bool:
 def _default(call: Call, name: str) -> str:
     """A setting of the caller, or else of its group, in the vector OPENNEBULA or by itself."""
     for owner in (call.load(User, call.caller.uid), call.load(Group, call.caller.gid)):
-        vector = owner.template.vector("OPENNEBULA")
-        if value := (vector and vector.get(name)) or owner.template.get(name):
+        if value := preferences.setting(owner.template, name):
             return value
     return ""
 
 
-def _origin(datastore: Datastore, path: str) -> Origin:
+def _origin(call: Call, datastore: Datastore, path: str) -> Origin:
+    addresses = ADDRESSES.read(datastore.template.get("SAFE_ADDRESSES"), ())
     return Origin(
         path=path,
-        safe_dirs=datastore.template.get("SAFE_DIRS").split(),
-        restricted_dirs=datastore.template.get("RESTRICTED_DIRS").split(),
+        safe_dirs=directories(datastore.template.get("SAFE_DIRS")),
+        restricted_dirs=directories(datastore.template.get("RESTRICTED_DIRS")),
+        safe_addresses=[*addresses, *(LOOPBACK if call.caller.is_admin else ())],
     )
 
 

@@ -5,17 +5,18 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from oned.agent.protocol import Location
-from oned.methods import references
+from oned.methods import checks, references
 from oned.methods.access import needs
 from oned.methods.call import Call
 from oned.methods.draft import Draft
 from oned.methods.failures import internal
 from oned.resources.datastores import Datastore
-from oned.resources.images.model import Image, State, Type, parse_size
+from oned.resources.images import attributes
+from oned.resources.images.model import Image, State, Type
 from oned.state.objects import PoolObject
 from oned.state.permissions import Right
+from oned.template import types
 
-_INHERITED = ("DEV_PREFIX", "TARGET", "READONLY", "SERIAL")
 _FLAGS = ("PERSISTENT", "SHAREABLE", "CLONING")
 """Keys that only some disks get: what a user wrote there must not stay."""
 
@@ -38,12 +39,14 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
         raise internal(f"Cannot acquire image {image.oid}, it is persistent and already in use")
     if not (image.is_locked or image.state in (State.READY, State.USED)):
         raise internal(f"Cannot acquire image {image.oid}, it is in state: {image.state_name}")
-    size = _size(image, disk.get("SIZE", ""))
+    size = checks.optional(disk, "SIZE", attributes.SIZE, image.size)
+    _check_size(image, size)
+    inherited = {name: image.template.get(name) for name in attributes.OF_DISKS.fields}
     image.vms.add(vm.oid)
     image.update_state()
     return {
-        "READONLY": "NO",
-        **{name: value for name in _INHERITED if (value := image.template.get(name))},
+        **checks.given(attributes.OF_DISKS.canonical(inherited)),
+        "READONLY": types.BOOLEAN.format(checks.is_yes(inherited, "READONLY")),
         **{name: value for name, value in disk.items() if value and name not in _FLAGS},
         **_image_keys(image),
         **_datastore_keys(call.load(Datastore, image.datastore_id)),
@@ -51,8 +54,7 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
     }
 
 
-def _size(image: Image, given: str) -> int:
-    size = parse_size(given) if given else image.size
+def _check_size(image: Image, size: int) -> None:
     if size != image.size and (image.persistent or image.type == Type.CDROM):
         kind = "persistent" if image.persistent else "CDROM"
         raise internal(f"SIZE attribute is not supported for {kind} image [{image.oid}].")
@@ -60,7 +62,6 @@ def _size(image: Image, given: str) -> int:
         raise internal(
             f"SIZE of {size}MB is less than the image [{image.oid}] size of {image.size}MB."
         )
-    return size
 
 
 def _image_keys(image: Image) -> dict[str, str]:

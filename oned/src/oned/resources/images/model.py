@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import re
 from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import IntEnum
-from typing import ClassVar
+from typing import ClassVar, TypeVar
 
+from oned.methods.call import Call
 from oned.methods.failures import dated, internal, later
 from oned.methods.resource import Resource, at_most
+from oned.resources.images import attributes, urls
 from oned.state import orders
 from oned.state.acl import ObjectType
 from oned.state.elements import (
@@ -28,12 +31,14 @@ from oned.state.elements import (
 )
 from oned.state.objects import NO_OID, Kind, PoolObject
 from oned.state.quotas import Usage
-from oned.template import Template
+from oned.template import Template, types
 
-SIZE_MAX_MB = 2**31 - 1
+V = TypeVar("V")
+
 ATTRIBUTES_MAX = 128
 """Of its template. Creating a VM reads all its images, and nobody else is answered meanwhile."""
 
+_MAY_HAVE_URL = re.compile(r"<PATH><!\[CDATA\[[^/\]]")
 _NO_SNAPSHOTS = (
     "<ALLOW_ORPHANS>NO</ALLOW_ORPHANS><CURRENT_BASE>-1</CURRENT_BASE>"
     "<NEXT_SNAPSHOT>0</NEXT_SNAPSHOT>"
@@ -70,7 +75,7 @@ class Image(PoolObject):
 
     Attributes:
         source: its file.
-        path: where that was copied from.
+        path: where that was copied from. A URL's secrets are shown to the owner alone.
         format: raw or qcow2; empty during an import, and when the file could not be created.
         size: in MB, as a guest sees it.
         cloning_id: the image that it is being copied from.
@@ -111,6 +116,23 @@ class Image(PoolObject):
     datastore: str = ""
     vms: set[int] = field(default_factory=set)
     clones: set[int] = field(default_factory=set)
+
+    def __post_init__(self) -> None:
+        self.clean_template()
+
+    def clean_template(self) -> None:
+        """Remove the secrets from a PATH that an update has put into the template.
+
+        Clones copy the template, and anybody who may use the image reads it with $IMAGE[PATH].
+        """
+        if paths := self.template.values("PATH"):
+            self.template.remove("PATH")
+            for path in paths:
+                safe = urls.without_secrets(path) if isinstance(path, str) else path
+                self.template.add("PATH", safe)
+
+    def hide_url_secrets(self) -> None:
+        self.path = urls.without_secrets(self.path)
 
     @property
     def is_locked(self) -> bool:
@@ -155,6 +177,7 @@ class Image(PoolObject):
 
 def parse_type(name: str) -> Type:
     """The type with this name, or a ``Failure``."""
+    name = types.bare(name)
     with suppress(KeyError):
         return Type[name.upper()]
     if name.upper() in ("KERNEL", "RAMDISK", "CONTEXT", "BACKUP", "FILESYSTEM"):
@@ -162,29 +185,49 @@ def parse_type(name: str) -> Type:
     raise internal(f"Unknown type {name[:64]}. Use one of {', '.join(Type.__members__)}.")
 
 
-def parse_size(digits: str) -> int:
-    """A SIZE in MB, or a ``Failure``."""
-    with suppress(ValueError):
-        if digits.isdecimal() and 0 < int(digits) <= SIZE_MAX_MB:
-            return int(digits)
-    raise internal("SIZE attribute must be a positive integer value.")
-
-
-def refuse_unsupported(template: Template) -> None:
-    """Refuse too many attributes, and those that have an effect in OpenNebula but none here."""
-    if template.count() > ATTRIBUTES_MAX:
+def check_count(template: Template, stored: int = 0) -> None:
+    if template.count() > max(ATTRIBUTES_MAX, stored):
         raise internal(f"An image has {ATTRIBUTES_MAX} attributes at most")
-    for name in ("FROM_APP", "FROM_BACKUP_DS", "PERSISTENT_TYPE", "LUKS_SECRET", "MD5", "SHA1"):
-        if template.get(name):
-            raise later(f"{name} in an image")
-    if template.get("DISK_TYPE").upper() not in ("", "FILE"):
-        raise later("A DISK_TYPE other than FILE")
+
+
+def _updated(_call: Call, image: Image, former: Template) -> None:
+    """Refuse values that look like a change of the image, which an update cannot make."""
+    check_count(image.template, former.count())
+
+    def differs(name: str, kind: types.Type[V], present: V) -> bool:
+        text = image.template.get(name)
+        return text != former.get(name) and kind.read(text, present) != present
+
+    if image.type != Type.CDROM and differs("PERSISTENT", types.BOOLEAN, image.persistent):
+        verb = "nonpersistent" if image.persistent else "persistent"
+        raise internal(f"An update cannot change PERSISTENT. Run: oneimage {verb} {image.oid}")
+    if differs("TYPE", types.Choice(*Type.__members__), Type(image.type).name):
+        raise internal(f"An update cannot change TYPE. Run: oneimage chtype {image.oid} TYPE")
+    # An import takes both from its file, whatever its template has said.
+    if not image.path and differs("SIZE", attributes.SIZE, image.size):
+        raise internal("An update cannot change SIZE. For a larger disk, set SIZE in the VM's DISK")
+    if not image.path and differs("FORMAT", attributes.FORMAT, image.format):
+        raise internal("An update cannot change FORMAT. Create another image")
+
+
+def _shown(call: Call, _oid: int, body: str) -> str:
+    """The owner gets the URL back whole: Terraform replaces an image whose PATH differs."""
+    if not _MAY_HAVE_URL.search(body) or not any(mark in body for mark in "@?#;"):
+        return body
+    image = Image.parse(body)
+    if image.uid != call.caller.uid:
+        image.hide_url_secrets()
+    return image.body()
 
 
 RESOURCE: Resource[Image] = Resource(
     noun="image",
     model=Image,
-    normalize=lambda image: refuse_unsupported(image.template),
+    schema=attributes.TEMPLATE,
+    normalize=Image.clean_template,
+    updated=_updated,
+    handed_over=Image.hide_url_secrets,
+    show=_shown,
     quota=at_most(64 << 10),
     usage=Image.usage,
 )

@@ -10,16 +10,18 @@ from oned.methods.call import Call
 from oned.methods.failures import internal, later
 from oned.methods.given import Given
 from oned.methods.registry import Parameter, Registry, Type, integer, template
-from oned.resources.networks import ranges
-from oned.resources.networks.model import Network, check_link, check_size
+from oned.resources.networks import attributes, overlaps, ranges
+from oned.resources.networks.model import SIZE_MAX, Network, check_size
 from oned.resources.networks.ranges import HELD, Lease, Range
 from oned.state.permissions import Right
-from oned.template import Attribute, Template, Vector
+from oned.template import Attribute, Template, Vector, types
+from oned.template.schema import Schema
 
 RANGES_MAX = 256
-LATER = ("SHARED", "IPAM_MAD", "PORT_START", "PORT_SIZE", "GLOBAL_PREFIX", "ULA_PREFIX")
 
 _MULTICAST = 1 << 40
+_FIXED = Schema({"TYPE": attributes.RANGE_TYPE, "IP": types.IP4, "MAC": types.MAC})
+_DEFINITION = Schema({**attributes.RANGE.fields, **_FIXED.fields, "SIZE": types.Integer()})
 
 
 def register(registry: Registry) -> None:
@@ -32,8 +34,10 @@ def register(registry: Registry) -> None:
     ) -> None:
         def change(call: Call, oid: int, *arguments: object) -> int:
             network = call.load_authorized(Network, oid, right)
+            before = overlaps.extents(network)
             handler(call, network, *arguments)
             check_size(network)
+            overlaps.check(call, network, before)
             call.change(network.update())
             return oid
 
@@ -56,11 +60,13 @@ def add_range(call: Call, network: Network, vector: Vector) -> None:
     """Add the range that an AR attribute describes."""
     if len(network.ranges) >= RANGES_MAX:
         raise internal(f"A virtual network has {RANGES_MAX} address ranges at most")
-    kind = vector.get("TYPE", "").upper()
-    if kind in {"IP6", "IP6_STATIC", "IP4_6", "IP4_6_STATIC"}:
+    kind = types.bare(vector.get("TYPE", "")).upper()
+    if kind in attributes.RANGE_TYPE.later:
         raise later(f"An address range of TYPE {kind}")
-    if kind not in {"IP4", "ETHER"}:
+    if kind not in attributes.RANGE_TYPE.words:
         raise internal("Unknown or missing address range TYPE.")
+    if kind == "ETHER" and vector.get("IP"):
+        raise internal("An address range of TYPE ETHER has no IP. Remove it, or set TYPE = IP4")
     range_id = network.ranges[-1].id + 1 if network.ranges else 0
     ip = ranges.parse_ip(vector.get("IP", "")) if kind == "IP4" else None
     if vector.get("MAC"):
@@ -69,21 +75,57 @@ def add_range(call: Call, network: Network, vector: Vector) -> None:
         chance = int.from_bytes(sha256(f"{call.fresh} {range_id}".encode()).digest()[:4])
         mac = ranges.parse_mac(f"{call.config.mac_prefix}:00:00:00:00")
         mac += chance if ip is None else ip
-    added = Range(id=range_id, mac=mac, ip=ip, size=0, attributes=_attributes(vector))
+    added = Range(id=range_id, mac=mac, ip=ip, size=0, attributes=_attributes(vector, {}))
     _resize(added, vector)
     network.ranges.append(added)
 
 
-def _attributes(vector: Mapping[str, str]) -> dict[str, str]:
-    values = checks.given(vector, without=(*ranges.DERIVED, *ranges.COMPUTED))
-    checks.refuse_later(values, *LATER)
-    check_link(values)
+def check_repeated(network: Network, template: Template) -> None:
+    """Accept the AR attributes of an update only if they describe ranges that the network has.
+
+    Ansible sends the text that created a network again on every run.
+    """
+    if "AR" not in template:
+        return
+    vectors = vectors_of(template)
+    present = [_DEFINITION.canonical(each.values()) for each in network.ranges]
+    for number, vector in enumerate(vectors):
+        given = checks.given(vector, without=("NEXT_INDEX", "ALLOCATED", *ranges.COMPUTED))
+        wanted = _DEFINITION.canonical(given).items()
+        if not any(wanted <= each.items() for each in present):
+            raise internal(
+                f"AR {number} differs from the ranges of this network. Change address ranges with"
+                " onevnet addar, updatear and rmar"
+            )
+
+
+def vectors_of(template: Template) -> list[Vector]:
+    """The AR attributes that are not empty, within the limits of a network."""
+    vectors = [vector for vector in template.vectors("AR") if any(vector.values())]
+    if len(vectors) > RANGES_MAX:
+        raise internal(f"A virtual network has {RANGES_MAX} address ranges at most")
+    # Before any address is parsed, which bounds that work.
+    if sum(len(text) for vector in vectors for text in vector.values()) > 2 * SIZE_MAX:
+        raise internal(f"The attributes of a virtual network have {SIZE_MAX >> 10} KiB at most")
+    checks.validate(attributes.RANGES, template)
+    return vectors
+
+
+def _attributes(vector: Mapping[str, str], stored: Mapping[str, str]) -> dict[str, str]:
+    schema = attributes.RANGE
+    values = {
+        key: text if text == stored.get(key) else schema.tidied(key, text)
+        for key, text in vector.items()
+        if key not in (*ranges.DERIVED, *ranges.COMPUTED) and (text or key not in schema.fields)
+    }
+    checks.validate(schema, values, stored)
     return values
 
 
 def _resize(changed: Range, vector: Vector) -> None:
     with checks.within("Wrong SIZE for address range"):
-        size = checks.integer(vector, "SIZE", most=min(checks.INT_MAX, 2**32 - (changed.ip or 0)))
+        most = min(types.INT_MAX, 2**32 - (changed.ip or 0))
+        size = checks.required(vector, "SIZE", types.Integer(1, most))
     if size <= max(changed.leases, default=0):
         raise internal(
             "New SIZE cannot be applied. There are used leases that would fall outside the range."
@@ -95,10 +137,14 @@ def _resize(changed: Range, vector: Vector) -> None:
         changed.next_index = 0
 
 
-def _vectors(given: Given) -> list[Vector]:
-    vectors = given.accept().vectors("AR")
+def _vectors(network: Network, given: Given) -> list[Vector]:
+    text = given.accept()
+    vectors = vectors_of(text)
     if not vectors:
         raise internal("Wrong AR definition. AR vector attribute is missing.")
+    for name in text.names():
+        if name not in {"AR", "NAME"} and text.values(name) != network.template.values(name):
+            raise internal(f"{name} is outside AR = [ ... ]. Move it there, or use onevnet update")
     return vectors
 
 
@@ -114,15 +160,27 @@ def _as_template(values: Mapping[str, str]) -> Template:
 
 
 def _add(call: Call, network: Network, given: Given) -> None:
-    for vector in _vectors(given):
+    for vector in _vectors(network, given):
         verbs.check_restricted_over(call, Network.KIND, _as_template(vector), Template())
         add_range(call, network, vector)
 
 
 def _update(call: Call, network: Network, given: Given) -> None:
-    vector = _vectors(given)[0]
-    found = _find(network, checks.integer(vector, "AR_ID", 0))
-    old, new = found.attributes, _attributes(vector)
+    changed: set[int] = set()
+    for vector in _vectors(network, given):
+        found = _find(network, checks.required(vector, "AR_ID", attributes.RANGE_ID))
+        if found.id in changed:
+            raise internal(f"Address range {found.id} is given twice")
+        changed.add(found.id)
+        _update_range(call, found, vector)
+
+
+def _update_range(call: Call, found: Range, vector: Vector) -> None:
+    wanted, present = _FIXED.canonical(vector), found.values()
+    for key in _FIXED.fields:
+        if wanted.get(key) and wanted[key] != present.get(key):
+            raise internal(f"{key} of an address range cannot change. Use onevnet rmar and addar")
+    old, new = found.attributes, _attributes(vector, found.attributes)
     verbs.check_restricted_over(call, Network.KIND, _as_template(new), _as_template(old))
     restricted = verbs.restricted(call, Network.KIND)
     found.attributes = new | {key: old[key] for key in old if f"AR/{key}" in restricted}
@@ -139,14 +197,16 @@ def _remove(_call: Call, network: Network, range_id: int, force: bool = False) -
 
 def _named(network: Network, given: Given) -> list[Lease]:
     """The addresses that a LEASES attribute means."""
-    wanted = checks.given(given.accept().vector("LEASES"))
+    text = given.accept()
+    wanted = checks.given(text.vector("LEASES"))
     if not wanted:
         raise internal("Empty lease description.")
-    checks.refuse_later(wanted, "IP6")
+    checks.validate(attributes.LEASES, text)
     if "IP" not in wanted and "MAC" not in wanted:
         raise internal("Missing MAC, IP or IP6.")
     if "AR_ID" in wanted:
-        return ranges.matching([_find(network, checks.integer(wanted, "AR_ID", 0))], wanted)
+        found = _find(network, checks.required(wanted, "AR_ID", attributes.RANGE_ID))
+        return ranges.matching([found], wanted)
     return ranges.matching(network.ranges, wanted)
 
 
@@ -156,6 +216,7 @@ def _hold(_call: Call, network: Network, given: Given) -> None:
 
 
 def _release(_call: Call, network: Network, given: Given) -> None:
+    """A VM keeps its lease, and that is no error: Cluster API releases addresses blindly."""
     for each, index in _named(network, given):
-        if each.leases.pop(index, HELD) != HELD:
-            raise internal("The address is not on hold: a VM has it until it is terminated")
+        if each.leases.get(index) == HELD:
+            del each.leases[index]

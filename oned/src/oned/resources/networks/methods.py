@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from oned.methods import access, ownership, sealing, verbs
+from oned.methods import access, checks, ownership, sealing, verbs
 from oned.methods.call import Call
 from oned.methods.draft import Draft
 from oned.methods.failures import action, internal
@@ -12,8 +12,8 @@ from oned.methods.given import Given
 from oned.methods.registry import Parameter, Registry, Type, integer, template
 from oned.methods.resource import Resource
 from oned.resources import clusters
-from oned.resources.networks import addresses
-from oned.resources.networks.model import Network, check_link, check_size
+from oned.resources.networks import addresses, attributes, overlaps
+from oned.resources.networks.model import Network, check_size
 from oned.resources.networks.ranges import HELD
 from oned.state.acl import ObjectType
 from oned.state.objects import MODELS
@@ -25,13 +25,11 @@ _RECOVERIES = ("failure", "success", "delete", "retry")
 
 def _normalize(network: Network) -> None:
     given = network.template
-    network.vn_mad, network.phydev = given.get("VN_MAD"), given.get("PHYDEV")
+    link = attributes.LINK.canonical({key: given.get(key) for key in attributes.LINK.rewritten})
+    network.vn_mad, network.phydev = link["VN_MAD"], link["PHYDEV"]
     if not network.vn_mad:
         raise internal("No VN_MAD in template for Virtual Network.")
-    if "AR" in given:
-        raise internal("Change address ranges with onevnet addar, updatear and rmar")
-    check_link(given)
-    bridge = given.get("BRIDGE") or network.bridge
+    bridge = link["BRIDGE"] or network.bridge
     if not bridge and network.vn_mad == "dummy":
         raise internal("BRIDGE is mandatory for driver dummy")
     network.bridge = bridge or f"onebr{network.oid}"
@@ -41,8 +39,19 @@ def _normalize(network: Network) -> None:
     check_size(network)
 
 
-def _keep_restricted(call: Call, network: Network, new: Template) -> None:
+def _complete(call: Call, network: Network, new: Template) -> None:
+    """Make an update with the text that created the network change nothing."""
+    addresses.check_repeated(network, new)
+    new.remove("AR")
+    if new.values("NAME") == [network.name] and "NAME" not in network.template:
+        new.remove("NAME")
+    if "SECURITY_GROUPS" not in new and (groups := network.template.get("SECURITY_GROUPS")):
+        new.set("SECURITY_GROUPS", groups)
     verbs.keep_restricted(call, Network.KIND, new, network.template)
+
+
+def _check_bridge(call: Call, network: Network, former: Template) -> None:
+    overlaps.check(call, network, overlaps.extents(replace(network, bridge=former.get("BRIDGE"))))
 
 
 def _delete_blocker(_call: Call, network: Network) -> str | None:
@@ -66,7 +75,9 @@ RESOURCE: Resource[Network] = Resource(
     model=Network,
     delete_blocker=_delete_blocker,
     cascade=clusters.leave_all,
-    keep=_keep_restricted,
+    schema=attributes.NETWORK,
+    keep=_complete,
+    updated=_check_bridge,
     normalize=_normalize,
     show=lambda _call, _oid, body: Network.parse(body).shown(None),
 )
@@ -104,12 +115,13 @@ def _allocate(call: Call, given: Given, cluster_id: int) -> int:
     new = given.accept()
     cluster_id = clusters.authorize_creation(call, Network.KIND, cluster_id)
     verbs.check_restricted(call, RESOURCE, new)
-    name, ranges = new.get("NAME"), new.vectors("AR")
+    name, ranges = new.get("NAME"), addresses.vectors_of(new)
     if not name:
         raise internal("No NAME in template for Virtual Network.")
     verbs.check_free_name(call, RESOURCE, name)
     new.remove("NAME")
     new.remove("AR")
+    checks.accept(attributes.NETWORK, new)
     new.set("SECURITY_GROUPS", new.get("SECURITY_GROUPS") or "0")
     with Draft(call) as draft:
         network = draft.insert(call.own(Network(name=name, template=new)))
@@ -117,6 +129,7 @@ def _allocate(call: Call, given: Given, cluster_id: int) -> int:
         for vector in ranges:
             addresses.add_range(call, network, vector)
         _normalize(network)
+        overlaps.check(call, network, {})
         draft.add(*sealing.seal(call, Network.KIND, new, old=Template()))
     return network.oid
 

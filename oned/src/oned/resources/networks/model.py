@@ -6,10 +6,9 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import ClassVar
 
-from oned.config import restricted
-from oned.methods import checks
-from oned.methods.failures import internal, later
+from oned.methods.failures import internal
 from oned.resources.clusters import Member
+from oned.resources.networks.attributes import LINK, NETWORK_ADDRESS
 from oned.resources.networks.ranges import HELD, Range
 from oned.state import orders, xml
 from oned.state.acl import ObjectType
@@ -33,27 +32,12 @@ _READY = "1"
 ATTRIBUTES_MAX = 1024
 SIZE_MAX = 64 * 1024
 
-LATER = (
-    *("VLAN_ID", "AUTOMATIC_VLAN_ID", "OUTER_VLAN_ID", "AUTOMATIC_OUTER_VLAN_ID"),
-    *("VLAN_TAGGED_ID", "CVLANS", *restricted.FILTERS, *restricted.BANDWIDTH_LIMITS),
-    *("CONF", "BRIDGE_CONF", "OVS_BRIDGE_CONF", "IP_LINK_CONF", "EXTERNAL", "IP6"),
-)
-
 _RANGES = Element(
     "ranges",
     "AR_POOL",
     lambda ranges: f"<AR_POOL>{''.join([each.stored() for each in ranges])}</AR_POOL>",
     lambda body: [Range.read(each) for each in body.nested("AR_POOL")],
 )
-
-
-def check_link(values: checks.Values) -> None:
-    """Check what a network, an address range or a NIC says about the link to the guest."""
-    if values.get("VN_MAD", "") not in {"", "bridge", "dummy"}:
-        raise later("VN_MAD other than bridge and dummy")
-    checks.refuse_later(values, *LATER, SECURITY_GROUPS="0", BRIDGE_TYPE="linux", MTU="1500")
-    for key in ("BRIDGE", "PHYDEV"):
-        checks.match(values, key, r"\w[\w.-]{0,14}", "an interface name of up to 15 characters")
 
 
 @dataclass(slots=True, kw_only=True)
@@ -98,7 +82,15 @@ class Network(Member):
         return next((each for each in self.ranges if each.id == range_id), None)
 
     def attribute(self, range_id: int, name: str) -> str:
-        """The value in an address range, else that of the network."""
+        """The value in an address range, else that of the network, in the form that guests read."""
+        text = self._given(range_id, name)
+        if name == "NETWORK_MASK" and not text:
+            address = self._given(range_id, "NETWORK_ADDRESS")
+            if "/" in address and (subnet := NETWORK_ADDRESS.read(address, None)):
+                return str(subnet.netmask)
+        return LINK.canonical({name: text})[name]
+
+    def _given(self, range_id: int, name: str) -> str:
         found = self.range(range_id)
         return (found.values().get(name) if found else "") or self.template.get(name)
 

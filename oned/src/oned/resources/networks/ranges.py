@@ -6,7 +6,6 @@ an address is free when no lease of any range has its IP or its MAC.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from ipaddress import IPv4Address
@@ -15,7 +14,7 @@ from typing import NamedTuple, Self
 
 from oned.methods.failures import internal
 from oned.state import xml
-from oned.template import Vector
+from oned.template import Vector, types
 from oned.template.xml import element
 
 HELD = -1
@@ -30,15 +29,18 @@ COMPUTED = ("MAC_END", "IP_END", "USED_LEASES", "LEASES")
 
 def parse_ip(text: str) -> int:
     try:
-        return int(IPv4Address(text))
+        return int(types.IP4.parse(text))
     except ValueError:
         raise internal("Wrong or empty IP attribute, it must look like 192.168.0.10") from None
 
 
 def parse_mac(text: str) -> int:
-    if not re.fullmatch(r"([0-9a-fA-F]{2}:){5}[0-9a-fA-F]{2}", text):
-        raise internal("Wrong format for MAC attribute, it must look like 02:00:c0:a8:00:0a")
-    return int(text.replace(":", ""), 16)
+    try:
+        return types.MAC.parse(text)
+    except ValueError:
+        raise internal(
+            "Wrong format for MAC attribute, it must look like 02:00:c0:a8:00:0a"
+        ) from None
 
 
 @dataclass(slots=True, kw_only=True)
@@ -64,6 +66,13 @@ class Range:
         """IP, if the range has one, and MAC."""
         mac = {"MAC": (self.mac + index).to_bytes(6).hex(":")}
         return mac if self.ip is None else {"IP": str(IPv4Address(self.ip + index)), **mac}
+
+    def overlaps(self, other: Range) -> bool:
+        """Whether the two have an IP or a MAC address in common."""
+        return any(
+            own is not None and theirs is not None and -other.size < theirs - own < self.size
+            for own, theirs in ((self.mac, other.mac), (self.ip, other.ip))
+        )
 
     def values(self) -> dict[str, str]:
         return {

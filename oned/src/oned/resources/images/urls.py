@@ -1,0 +1,19 @@
+"""Removes the secrets from an image's URL."""
+
+from __future__ import annotations
+
+import re
+
+_URL = re.compile(r"(\W{0,8}[A-Za-z0-9+]{1,16}://)([^/?#]*)(.*)", re.DOTALL)
+
+
+def without_secrets(path: str) -> str:
+    """Drop user, password, query and fragment. A file's path is returned as it is."""
+    found = _URL.fullmatch(path)
+    if not found:
+        return path
+    scheme, authority, rest = found.groups()
+    if ":" in authority and "@" in rest:
+        # The password may have an unescaped "/", "?" or "#", so no part is known to be safe.
+        return f"{scheme}***"
+    return scheme + authority.rpartition("@")[2] + re.split("[?#;]", rest, maxsplit=1)[0]

@@ -1,0 +1,116 @@
+"""The attributes of networks, address ranges and leases."""
+
+from __future__ import annotations
+
+from ipaddress import IPv4Interface, ip_network
+
+from oned.config import restricted
+from oned.template import types
+from oned.template.schema import Fields, Repeated, Schema
+
+
+class _NetworkAddress(types.Type[IPv4Interface]):
+    """An address with an optional prefix length. Guests get the address alone."""
+
+    def parse(self, text: str) -> IPv4Interface:
+        try:
+            return IPv4Interface(types.bare(text))
+        except ValueError:
+            raise types.BadValue("an IPv4 address such as 192.0.2.0 or 192.0.2.0/24") from None
+
+    def format(self, value: IPv4Interface) -> str:
+        return str(value.ip)
+
+
+class _Routes(types.Type[str]):
+    """Static routes of a guest, as its context scripts read them."""
+
+    MOST = 128
+
+    def parse(self, text: str) -> str:
+        routes = [part for part in types.bare(text).split(",", self.MOST) if part.strip()]
+        if len(routes) > self.MOST or not all(map(self._is_route, routes)):
+            raise types.BadValue(
+                f'up to {self.MOST} routes such as "198.51.100.0/24 via 192.0.2.1", separated by'
+                " commas"
+            )
+        return types.bare(text)
+
+    @staticmethod
+    def _is_route(text: str) -> bool:
+        try:
+            destination, via, gateway = text.split(maxsplit=3)[:3]
+            types.IP.parse(gateway)
+            if destination != "default":
+                ip_network(destination, strict=False)
+        except ValueError:
+            return False
+        return via == "via"
+
+
+NETWORK_ADDRESS = _NetworkAddress()
+RANGE_ID = types.Integer()
+RANGE_TYPE = types.Choice("IP4", "ETHER", later=("IP6", "IP6_STATIC", "IP4_6", "IP4_6_STATIC"))
+
+_INTERFACE = types.Pattern(r"\w[\w.-]{0,14}", "an interface name of up to 15 characters")
+_PROTECTIONS = ("FILTER_IP_SPOOFING", "FILTER_MAC_SPOOFING", *restricted.BANDWIDTH_LIMITS)
+_LATER = (
+    *("VLAN_ID", "AUTOMATIC_VLAN_ID", "OUTER_VLAN_ID", "AUTOMATIC_OUTER_VLAN_ID"),
+    *("VLAN_TAGGED_ID", "CVLANS", *restricted.FILTERS, *restricted.BANDWIDTH_LIMITS),
+    *("CONF", "BRIDGE_CONF", "OVS_BRIDGE_CONF", "IP_LINK_CONF", "EXTERNAL", "IP6"),
+)
+
+LINK = Schema(
+    {
+        "VN_MAD": types.Unsupported("bridge", "dummy"),
+        "BRIDGE": _INTERFACE,
+        "PHYDEV": _INTERFACE,
+        "BRIDGE_TYPE": types.Unsupported("linux"),
+        "SECURITY_GROUPS": types.Unsupported("0"),
+        "MTU": types.Unsupported("1500"),
+        **dict.fromkeys(_LATER, types.UNSUPPORTED),
+        "NETWORK_ADDRESS": NETWORK_ADDRESS,
+        "NETWORK_MASK": types.MASK,
+        "GATEWAY": types.IP,
+        "GATEWAY6": types.IP6,
+        "PREFIX_LENGTH": types.Integer(0, 128),
+        "DNS": types.ListOf(types.IP, " ", most=32),
+        "SEARCH_DOMAIN": types.ListOf(types.Pattern(r"~?[\w.-]{1,253}", "a domain"), " ", most=64),
+        "GUEST_MTU": types.Integer(0, 65535),
+        "METRIC": types.Integer(0, 2**32 - 1),
+        "IP6_METRIC": types.Integer(0, 2**32 - 1),
+        "METHOD": types.Choice("static", "dhcp", "skip"),
+        "IP6_METHOD": types.Choice("static", "auto", "dhcp", "disable", "skip"),
+        "ROUTES": _Routes(),
+    },
+    guarded=(*_PROTECTIONS, "SECURITY_GROUPS", "VLAN_ID", "NETWORK_MASK", "GATEWAY", "PHYDEV"),
+    rewritten=("VN_MAD", "BRIDGE", "PHYDEV"),
+)
+"""What a network, an address range or a NIC says about the link to the guest."""
+
+_INHERITED: Fields = {**LINK.fields, "IPAM_MAD": types.Unsupported("internal")}
+_LATER_IN_RANGE = ("SHARED", "PORT_START", "PORT_SIZE", "GLOBAL_PREFIX", "ULA_PREFIX")
+
+RANGE = Schema(
+    {**_INHERITED, **dict.fromkeys(_LATER_IN_RANGE, types.UNSUPPORTED)},
+    guarded=LINK.guarded,
+    rewritten=LINK.rewritten,
+)
+"""The attributes with which a range overrides its network."""
+
+RANGES = Schema(
+    {
+        "AR": Repeated(
+            Schema(dict.fromkeys((*RANGE.fields, "TYPE", "IP", "MAC", "SIZE"), types.TEXT))
+        )
+    }
+)
+"""Only the shape of AR attributes: each is read together with the range that it changes."""
+
+NETWORK = Schema(_INHERITED, guarded=LINK.guarded, rewritten=LINK.rewritten)
+
+_LEASE = Schema(
+    {**dict.fromkeys(("IP", "MAC", "VM"), types.TEXT), "AR_ID": RANGE_ID, "IP6": types.UNSUPPORTED},
+    closed=True,
+)
+LEASES = Schema({"LEASES": _LEASE}, closed=True)

@@ -1,0 +1,55 @@
+"""Keeps a tenant's address ranges out of the other networks on the same bridge.
+
+Leases are unique only within a network. With an overlapping range, a tenant could lease the IP and
+MAC address of somebody else's VM. Administrators may create overlaps.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from oned.methods.call import Call
+from oned.methods.failures import unauthorized
+from oned.resources.networks.model import Network
+from oned.resources.networks.ranges import Range
+from oned.state import rows, xml
+
+_WITH_TEXT = rows.search(
+    Network.KIND.table, "SELECT body FROM network_pool WHERE oid != ? AND instr(body, ?)"
+)
+
+Extents = Mapping[tuple[int, str], int]
+"""The size of each range, by its id and bridge."""
+
+
+def extents(network: Network) -> Extents:
+    return {(each.id, _bridge(network, each)): each.size for each in network.ranges}
+
+
+def check(call: Call, network: Network, before: Extents) -> None:
+    """Refuse addresses that ``network`` has gained since ``before``, if another one has them."""
+    if call.caller.is_admin:
+        return
+    gained: dict[str, list[Range]] = {}
+    for each in network.ranges:
+        bridge = _bridge(network, each)
+        start = before.get((each.id, bridge), 0)
+        if each.size > start:
+            ip = None if each.ip is None else each.ip + start
+            part = Range(id=each.id, mac=each.mac + start, ip=ip, size=each.size - start)
+            gained.setdefault(bridge, []).append(part)
+    for bridge, parts in gained.items():
+        for (body,) in call.reader.rows(*_WITH_TEXT(network.oid, f"<BRIDGE>{xml.cdata(bridge)}")):
+            other = Network.parse(str(body))
+            taken = [each for each in other.ranges if _bridge(other, each) == bridge]
+            for part in parts:
+                if any(map(part.overlaps, taken)):
+                    raise unauthorized(
+                        call.caller.uid,
+                        f"Address range {part.id} would overlap virtual network {other.oid} on"
+                        f" bridge {bridge}. Only group oneadmin may do that",
+                    )
+
+
+def _bridge(network: Network, of: Range) -> str:
+    return of.attributes.get("BRIDGE") or network.bridge
