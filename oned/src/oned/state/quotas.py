@@ -230,7 +230,8 @@ class Quotas:
         parts = {section.key: key} if key else {}
         for name in section.limits:
             parts[name] = self._limit(section.item, key, name)
-            parts[f"{name}_USED"] = _shown(round(_total(self.used, section.item, key, name), 2))
+            used = Decimal(_total(self.used, section.item, key, name))
+            parts[f"{name}_USED"] = _shown(round(used, 2))
         inner = "".join([f"<{name}>{xml.cdata(parts[name])}</{name}>" for name in sorted(parts)])
         return f"<{section.item}>{inner}</{section.item}>"
 
@@ -242,8 +243,10 @@ def _total(usage: Usage, item: str, key: str, metric: str) -> Decimal | int:
 
 def _shown(number: Decimal | int) -> str:
     """Write a fraction with two decimals, as OpenNebula does, or with more if it has them."""
+    if number == int(number):
+        return str(int(number))
     whole, _, fraction = types.Number().format(Decimal(number)).partition(".")
-    return f"{whole}.{fraction:0<2}" if fraction else str(int(number))
+    return f"{whole}.{fraction:0<2}"
 
 
 def _check_clusters(key: str, known: Iterable[str], is_cluster: Callable[[int], bool]) -> None:

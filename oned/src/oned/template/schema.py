@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import Any, TypeAlias
 
 from oned.errors import TemplateError
@@ -204,7 +205,14 @@ def _ambiguous(name: str) -> InvalidAttribute:
 def near_miss(name: str, known: Iterable[str]) -> str | None:
     """The known name that ``name`` misspells: by underscores, and by one letter or one swap."""
     letters = _letters(name)
-    return next((each for each in known if _within_one_edit(letters, _letters(each))), None)
+    similar = _of_length(tuple(known), len(letters))
+    return next((each for each, theirs in similar if _within_one_edit(letters, theirs)), None)
+
+
+@lru_cache(maxsize=1024)
+def _of_length(known: tuple[str, ...], length: int) -> list[tuple[str, str]]:
+    """The names that have about ``length`` letters. Cached: a template has thousands of names."""
+    return [(each, _letters(each)) for each in known if abs(len(_letters(each)) - length) <= 1]
 
 
 def _letters(name: str) -> str:
@@ -213,8 +221,6 @@ def _letters(name: str) -> str:
 
 
 def _within_one_edit(one: str, other: str) -> bool:
-    if abs(len(one) - len(other)) > 1:
-        return False
     if len(one) > 3 and one[0] != other[:1] and one[-1] != other[-1:]:  # noqa: PLR2004
         return False  # the usual case: one edit cannot change both ends
     while one and other and one[0] == other[0]:
