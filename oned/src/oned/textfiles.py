@@ -99,6 +99,11 @@ def _encoding_of(content: bytes) -> str:
             return "UTF-16LE"
         case [False, True, *_]:
             return "UTF-16BE"
+        case _:
+            return _declared_or_utf8(content)
+
+
+def _declared_or_utf8(content: bytes) -> str:
     declared = _DECLARED.match(content)
     # An editor that saves as UTF-8 leaves the old declaration in place.
     if declared and content.decode(errors="ignore").encode() != content:

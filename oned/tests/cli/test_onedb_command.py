@@ -261,3 +261,8 @@ def test_after_a_restore_the_advice_is_for_this_server(
     monkeypatch.setenv("ONED_VAR", str(tmp_path / "new"))
     assert run("restore", tmp_path / "zone.bck", "-c", tmp_path / "oned.conf") == 0
     assert advice in capsys.readouterr().out
+
+
+def test_a_malformed_url_gets_a_message(capsys):
+    assert exit_code(onedb, "onedb", ["verify", "file://["]) == 255
+    assert capsys.readouterr().err == "file://[: Invalid IPv6 URL\n"

@@ -51,6 +51,10 @@ def test_text_is_read_as_meant(text):
     assert Template.parse(text) == Template.parse('A="x #y" V=[B=1]')
 
 
+def test_any_number_of_comments_is_skipped():
+    assert Template.parse("# A=0\n" * 1000 + "A=1").line("A") == 1001
+
+
 def test_quotes_inside_a_value_stay():
     assert Template.parse("A=\"'x'\" A=it's A='\"x\"'").values("A") == ["'x'", "it's", '"x"']
 

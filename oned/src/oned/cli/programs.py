@@ -157,7 +157,7 @@ def _add_orphans(group: click.Group, program: Program, vector: str, attribute: s
         used = {each.findtext(attribute) for each in devices}
         for each in session.pool(Resource(program.noun)):
             if each.findtext("ID") not in ids and each.findtext("NAME") not in used:
-                echo(each.findtext("ID"))
+                echo(each.findtext("ID") or "")
 
     about = f"Print the ids of {program.plural} that no VM template refers to."
     _register(group, "orphans", about, command)

@@ -87,7 +87,10 @@ def place(location: str, environ: Mapping[str, str] | None = None) -> Place:
     scheme, separator, _ = location.partition("://")
     if not separator:
         return Directory(Path(location))
-    url = urlsplit(location)
+    try:
+        url = urlsplit(location)
+    except ValueError as error:
+        raise StorageError(f"{location}: {error}") from None
     if scheme == "file":
         if url.netloc not in ("", "localhost") or not url.path.startswith("/"):
             raise StorageError(f"{location}: a file is given as file:///directory/name{SUFFIX}")

@@ -14,7 +14,7 @@ from oned.template.attributes import (
     too_many_names,
 )
 from oned.template.headroom import ceiling
-from oned.template.text import WHITESPACE, assignment, parse_text
+from oned.template.text import assignment, parse_text, stripped
 from oned.template.xml import element, parse_xml
 
 
@@ -48,7 +48,7 @@ class Template:
 
     def read(self, text: str, *, literal: bool = False) -> Iterator[None]:
         """Add what ``parse`` finds, an attribute a step, so that others can go on in between."""
-        if text.lstrip(WHITESPACE).startswith("<"):
+        if stripped(text).startswith("<"):
             for name, value, line in parse_xml(text):
                 self.add(name, value, line=line)
                 yield

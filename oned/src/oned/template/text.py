@@ -30,7 +30,10 @@ _SPACES = " \t\u00a0\u202f\u205f\u3000" + "".join(map(chr, range(0x2000, 0x200B)
 WHITESPACE = f"{_SPACES}\r\n"
 """Includes the no-break and zero-width spaces of text copied from web pages."""
 
-_BLANKS = re.compile(rf"[{WHITESPACE}]*(?:#[^\n]*[{WHITESPACE}]*)*")
+_LEADING_WHITESPACE = re.compile(f"[{WHITESPACE}]*")
+_BLANKS = re.compile(rf"[{WHITESPACE}]*(?:#[^\n]*[{WHITESPACE}]*){{0,256}}")
+"""The engine keeps state for each repetition, so comments are skipped in batches."""
+
 _EQUAL = re.compile(rf'=[{_SPACES}]*|(?P<json>:=)[{_SPACES}]*(?=")')
 BARE = re.compile(r"[^=#\s,\[\]]+")
 _VALUE_END = re.compile(rf"[{WHITESPACE},\]#]|\Z")
@@ -74,6 +77,11 @@ def assignment(name: str, value: str) -> str:
         # OpenNebula skips the colon, and would read \\" as an escaped quote.
         body = body.removesuffix("\\\\") + "\\u005c"
     return f'{name}:="{body}"'
+
+
+def stripped(text: str) -> str:
+    """The text without leading whitespace; on megabytes of it, faster than ``str.lstrip``."""
+    return _LEADING_WHITESPACE.sub("", text, count=1)
 
 
 def repeated_item(vector: str, name: str) -> str:
@@ -261,9 +269,10 @@ class _TextParser:
         return bool(equal["json"])
 
     def _skip_blanks(self) -> None:
-        match = _BLANKS.match(self._text, self._at)
-        if match:
+        while match := _BLANKS.match(self._text, self._at):
             self._at = match.end()
+            if not self._text.startswith("#", self._at):
+                return
 
     def _line(self, position: int) -> int:
         """Line of ``position``, counted on from the last one asked for."""

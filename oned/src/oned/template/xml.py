@@ -17,7 +17,7 @@ from oned.template.attributes import (
     too_many_names,
 )
 from oned.template.markup import has_more_tags
-from oned.template.text import WHITESPACE, repeated_item
+from oned.template.text import repeated_item, stripped
 
 _MALFORMED_XML = "Parse error: XML Template malformed."
 _TAGS_MAX = 4 * NAMES_MAX
@@ -50,7 +50,7 @@ def parse_xml(text: str) -> Iterator[Attribute]:
 
 def _document(text: str) -> etree._Element:
     # Nothing may precede an XML declaration. Blank lines move behind it to keep line numbers.
-    body = text.lstrip(WHITESPACE)
+    body = stripped(text)
     blank_lines = "\n" * text.count("\n", 0, len(text) - len(body))
     declaration, end, rest = body.partition("?>") if body.startswith("<?xml") else ("", "", body)
     parser = etree.XMLParser(
@@ -64,7 +64,7 @@ def _document(text: str) -> etree._Element:
         encoding="utf-8",
     )
     try:
-        data = f"{declaration}{end}{blank_lines}{rest.rstrip(WHITESPACE)}".encode()
+        data = f"{declaration}{end}{blank_lines}{rest.rstrip()}".encode()
         if has_more_tags(data, _TAGS_MAX):
             raise too_many_names()
         root = etree.fromstring(data, parser)
@@ -103,9 +103,9 @@ def _name(element: etree._Element) -> str:
 
 def _refuse_unread(element: etree._Element, *, has_value: bool) -> None:
     """Refuse content for which a template has no place, rather than drop it."""
-    if not has_value and (element.text or "").strip(WHITESPACE):
+    if not has_value and stripped(element.text or ""):
         raise _malformed_at(element, f"{_name(element)} has text where elements are expected")
-    if (element.tail or "").strip(WHITESPACE):
+    if stripped(element.tail or ""):
         raise _malformed_at(element, f"the text after {_name(element)} belongs to no attribute")
     for key in map(str, element.attrib):
         if not key.startswith("{") and not (key == "type" and element.get(key) in _TYPE_NOTES):
