@@ -15,7 +15,7 @@ MUTANTS = (
     Mutant(
         "pending-vms-not-taken-over",
         "A new leader places the VMs that are pending.",
-        (Edit(CONTROLLER, "self._scheduler.follow(oid, state)", "pass"),),
+        (Edit(CONTROLLER, "self._scheduler.follow(*row)", "pass"),),
         runs="create/leader-killed",
     ),
     Mutant(

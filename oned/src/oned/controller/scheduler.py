@@ -5,16 +5,23 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 
+import structlog
+
 from oned.api.changes import Changes
+from oned.api.turns import Work, pause
+from oned.errors import NotLeader, OnedError
 from oned.methods.failures import Failure
+from oned.placement.backlog import Backlog
 from oned.resources.vms import scheduling
-from oned.resources.vms.scheduling import Offers
+from oned.resources.vms.scheduling import Offers, Screening
 
 RETRY_SECONDS = 10.0
 """Between looks at the VMs that wait, for changes that are not followed, such as rights."""
 
 PAUSE_FACTOR = 9
 """VMs that fit nowhere get a tenth of the leader's time at most."""
+
+_log = structlog.get_logger()
 
 
 class Scheduler:
@@ -23,20 +30,25 @@ class Scheduler:
     def __init__(self, changes: Changes, offers: Offers) -> None:
         self._changes = changes
         self._offers = offers
-        self._new: dict[int, None] = {}
-        self._waiting: set[int] = set()
+        self._owners: dict[int, int] = {}
+        self._waiting: dict[int, set[int]] = {}  # the same VMs, by owner
+        self._new, self._retries = Backlog(), Backlog()
+        self._due: set[int] = set()  # owners whose VMs get another pass after the current one
         self._has_new = asyncio.Event()
         self._zone_changed = asyncio.Event()
         self._one_at_a_time = asyncio.Lock()  # each sees the capacity that the last one took
 
-    def follow(self, oid: int, state: object, uid: int = 0) -> None:
-        """A VM was written with this STATE."""
+    def follow(self, oid: int, state: object, uid: int) -> None:
+        """A VM was written with this STATE and owner."""
+        if (former := self._owners.pop(oid, None)) is not None:
+            self._waiting[former].remove(oid)
+            if not self._waiting[former]:
+                del self._waiting[former]
         if state in scheduling.WAITING:
-            self._waiting.add(oid)
-            self._new[oid] = None
+            self._owners[oid] = uid
+            self._waiting.setdefault(uid, set()).add(oid)
+            self._new.add(uid, oid)
             self._has_new.set()
-        else:
-            self._waiting.discard(oid)
 
     def zone_changed(self) -> None:
         """A host, a datastore or an image has."""
@@ -45,31 +57,71 @@ class Scheduler:
     async def place_new(self) -> None:
         while True:
             while self._new:
-                del self._new[oid := next(iter(self._new))]
-                await self._place(oid)
+                await self._try_next(self._new)
                 await asyncio.sleep(0)
             self._has_new.clear()
             await self._has_new.wait()
 
     async def retry_waiting(self) -> None:
         loop = asyncio.get_running_loop()
+        retry_at = loop.time() + RETRY_SECONDS
         while True:
-            with suppress(TimeoutError):
-                async with asyncio.timeout(RETRY_SECONDS):
-                    await self._zone_changed.wait()
-            self._zone_changed.clear()
-            for oid in sorted(self._waiting - self._new.keys()):
-                started = loop.time()
-                await self._place(oid)
-                spent = loop.time() - started if oid in self._waiting else 0
-                await asyncio.sleep(min(max(PAUSE_FACTOR * spent, 0.005), 1.0))
+            if not self._retries and not self._due:
+                with suppress(TimeoutError):
+                    async with asyncio.timeout_at(retry_at):
+                        await self._zone_changed.wait()
+                self._zone_changed.set()
+            if self._zone_changed.is_set() or loop.time() >= retry_at:
+                self._zone_changed.clear()
+                self._due, retry_at = set(self._waiting), loop.time() + RETRY_SECONDS
+            self._begin_passes()
+            wasted = await self._try_next(self._retries) if self._retries else 0
+            await asyncio.sleep(min(max(PAUSE_FACTOR * wasted, 0.005), 1.0))
 
-    async def _place(self, oid: int) -> None:
+    def _begin_passes(self) -> None:
+        """Queue the VMs of each owner who is due: nobody waits for the end of another's pass."""
+        for uid in [uid for uid in self._due if not self._retries.has_owner(uid)]:
+            self._due.remove(uid)
+            for oid in sorted(self._waiting.get(uid, ())):
+                self._retries.add(uid, oid)
+
+    async def _try_next(self, backlog: Backlog) -> float:
+        """Try to place the next VM; return the seconds that this took if the VM still waits."""
+        now = self._changes.services.sources.now
         async with self._one_at_a_time:
-            if oid not in self._waiting or self._changes.services.zone_disabled:
-                return
+            (uid, oid), started = backlog.pop(), now()
             try:
-                plan = self._changes.read(scheduling.plan, oid, self._offers)
-                await self._changes.decide(scheduling.carry_out, oid, plan)
-            except Failure as failure:
-                await self._changes.decide(scheduling.explain, oid, failure.text)
+                if self._is_current(uid, oid) and not self._changes.services.zone_disabled:
+                    await self._place(uid, oid)
+            except NotLeader:
+                raise
+            except (OnedError, Failure) as error:
+                _log.warning("a VM is not placed, and is tried again", vm=oid, error=str(error))
+            except Exception:  # noqa: BLE001  # one VM must not stop the others
+                _log.exception("placing a VM failed unexpectedly", vm=oid)
+            backlog.charge(uid, seconds := now() - started)
+        return seconds if oid in self._owners else 0
+
+    def _is_current(self, uid: int, oid: int) -> bool:
+        """Whether the VM still waits, and was not queued again by a later change."""
+        return self._owners.get(oid) == uid and not self._new.has(uid, oid)
+
+    async def _place(self, uid: int, oid: int) -> None:
+        changes, turns = self._changes, self._changes.services.turns
+        try:
+            screening = changes.read(Screening, oid, self._offers)
+            for _ in screening.slices:
+                # One slice was not enough. The rest takes turns like a call by the VM's owner.
+                work = Work(turns.account(uid), is_authenticated=True)
+                await turns.run(work, _finish(screening))
+            if self._is_current(uid, oid):
+                plan = changes.read(scheduling.plan, oid, self._offers, screening)
+                await changes.decide(scheduling.carry_out, oid, plan)
+        except Failure as failure:
+            await changes.decide(scheduling.explain, oid, failure.text)
+
+
+async def _finish(screening: Screening) -> None:
+    await pause()
+    for _ in screening.slices:
+        await pause()

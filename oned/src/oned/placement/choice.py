@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple, TypeVar
 
-from oned.placement.requirements import Attributes, Requirement
-
 T = TypeVar("T")
 
 _IDS_SHOWN = 10
@@ -27,7 +25,7 @@ class HostOffer(NamedTuple):
     cluster: int
     free: Capacity
     vms: int
-    attributes: Attributes
+    meets_requirements: bool
 
 
 class DatastoreOffer(NamedTuple):
@@ -35,7 +33,7 @@ class DatastoreOffer(NamedTuple):
 
     oid: int
     clusters: frozenset[int]
-    attributes: Attributes
+    meets_requirements: bool
 
 
 class Request(NamedTuple):
@@ -43,8 +41,7 @@ class Request(NamedTuple):
 
     needs: Capacity
     clusters: frozenset[int] | None
-    host_requirement: Requirement
-    datastore_requirement: Requirement
+    has_port_on: Callable[[int], bool]
     may_use_host: Callable[[int], bool]
     may_use_datastore: Callable[[int], bool]
 
@@ -96,9 +93,12 @@ def _suitable_hosts(request: Request, hosts: Iterable[HostOffer]) -> list[HostOf
         (host for host in hosts if request.clusters is None or host.cluster in request.clusters),
         "No host is in a cluster that has the VM's images and networks",
     )
+    hosts = _some(
+        (host for host in hosts if host.meets_requirements), "No host meets SCHED_REQUIREMENTS"
+    )
     return _some(
-        (host for host in hosts if request.host_requirement(host.attributes)),
-        "No host meets SCHED_REQUIREMENTS",
+        (host for host in hosts if request.has_port_on(host.oid)),
+        "Requested VNC port already assigned to a VM",
     )
 
 
@@ -109,7 +109,7 @@ def _suitable_datastores(request: Request, found: Iterable[DatastoreOffer]) -> l
         "User is not authorized to use any system datastore",
     )
     return _some(
-        (each for each in found if request.datastore_requirement(each.attributes)),
+        (each for each in found if each.meets_requirements),
         "No system datastore meets SCHED_DS_REQUIREMENTS",
     )
 

@@ -10,15 +10,19 @@ import operator
 import re
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
-from fnmatch import fnmatchcase
 from typing import TypeAlias
 
+from oned.placement.patterns import Budget, Pattern
+
 Attributes: TypeAlias = Mapping[str, Sequence[str]]
-Requirement: TypeAlias = Callable[[Attributes], bool]
+Requirement: TypeAlias = Callable[[Attributes, Budget], bool]
 
 LENGTH_MAX = 4096
 TOKENS_MAX = 256
 """Users write these, and each is evaluated for every host."""
+
+_CHARACTERS_A_STEP = 16
+"""For what is scanned in C."""
 
 _TOKEN = re.compile(r'"[^"]*"|[\w.-]+|!=|@>|\S')
 _OPERAND = re.compile(r'"[^"]*"|[\w.-]+')
@@ -36,7 +40,7 @@ def parse(text: str) -> Requirement:
     if len(text) > LENGTH_MAX or len(tokens) > TOKENS_MAX:
         raise ExpressionError(f"more than {LENGTH_MAX} characters or {TOKENS_MAX} words")
     if not tokens:
-        return lambda _attributes: True
+        return lambda _attributes, _budget: True
     requirement = _expression(tokens)
     if tokens:
         raise ExpressionError(f"unexpected {tokens[0]}")
@@ -48,10 +52,12 @@ def _expression(tokens: deque[str]) -> Requirement:
     while tokens and tokens[0] in ("&", "|"):
         terms.append((tokens.popleft(), _term(tokens)))
 
-    def evaluate(attributes: Attributes) -> bool:
+    def evaluate(attributes: Attributes, budget: Budget) -> bool:
+        budget.spend(len(terms))
         holds = True
         for sign, term in terms:
-            holds = (holds and term(attributes)) if sign == "&" else (holds or term(attributes))
+            if holds == (sign == "&"):
+                holds = term(attributes, budget)
         return holds
 
     return evaluate
@@ -60,8 +66,7 @@ def _expression(tokens: deque[str]) -> Requirement:
 def _term(tokens: deque[str]) -> Requirement:
     first = _next(tokens)
     if first == "!":
-        negated = _term(tokens)
-        return lambda attributes: not negated(attributes)
+        return _negation(_term(tokens))
     if first == "(":
         inner = _expression(tokens)
         if (last := _next(tokens)) != ")":
@@ -70,7 +75,7 @@ def _term(tokens: deque[str]) -> Requirement:
     name, sign, value = _operand(first).upper(), _next(tokens), _operand(_next(tokens))
     if sign not in ("=", "!=", "@>", *_ORDER):
         raise ExpressionError(f"unexpected {sign}")
-    return lambda attributes: _compare(attributes.get(name), sign, value)
+    return _comparison(name, sign, value)
 
 
 def _next(tokens: deque[str]) -> str:
@@ -85,13 +90,27 @@ def _operand(token: str) -> str:
     return token.strip('"')
 
 
-def _compare(found: Sequence[str] | None, sign: str, value: str) -> bool:
-    if found is None:
-        return False
-    return any(_matches(each, sign, value) for each in found) != (sign == "!=")
+def _negation(term: Requirement) -> Requirement:
+    def evaluate(attributes: Attributes, budget: Budget) -> bool:
+        budget.spend(1)
+        return not term(attributes, budget)
+
+    return evaluate
 
 
-def _matches(found: str, sign: str, value: str) -> bool:
-    if _NUMBER.fullmatch(found) and _NUMBER.fullmatch(value):
-        return bool(_ORDER.get(sign, operator.eq)(float(found), float(value)))
-    return sign not in _ORDER and fnmatchcase(found, value)
+def _comparison(name: str, sign: str, value: str) -> Requirement:
+    pattern = Pattern(value)
+    number = float(value) if _NUMBER.fullmatch(value) else None
+
+    def matches(found: str, budget: Budget) -> bool:
+        budget.spend(1 + len(found) // _CHARACTERS_A_STEP)
+        if number is not None and _NUMBER.fullmatch(found):
+            return bool(_ORDER.get(sign, operator.eq)(float(found), number))
+        return sign not in _ORDER and pattern.matches(found, budget)
+
+    def evaluate(attributes: Attributes, budget: Budget) -> bool:
+        if (found := attributes.get(name)) is None:
+            return False
+        return any(matches(each, budget) for each in found) != (sign == "!=")
+
+    return evaluate

@@ -9,18 +9,11 @@ from decimal import Decimal
 from math import ceil
 
 from oned.methods.draft import Draft
-from oned.methods.failures import action
 from oned.methods.usage import Usage, charge
 from oned.placement.choice import Capacity
 from oned.resources.hosts.model import Host
+from oned.resources.vms import vnc_ports
 from oned.resources.vms.model import Vm
-from oned.state import attributes
-from oned.template import Vector
-
-_EPHEMERAL_PORTS = 32768
-"""From here on Linux gives ports to outgoing connections."""
-
-_PORTS_TRIED = 32
 
 
 def capacity(vm: Vm) -> Capacity:
@@ -69,30 +62,15 @@ def recounted(draft: Draft, vm: Vm, *, check: bool) -> Iterator[None]:
 def arrive(draft: Draft, vm: Vm) -> None:
     """Take capacity and a port on the host of its history record."""
     draft.edit(Host, vm.stay.hid).book(vm.oid, capacity(vm), arrives=True)
-    if graphics := vm.spec.vector("GRAPHICS"):
-        port = _free_port(draft, vm, graphics.get("PORT", ""))
-        draft.add(*attributes.put(_port_row(vm, port), str(vm.oid)))
-        vm.spec.set("GRAPHICS", Vector({**graphics, "PORT": port}))
+    vnc_ports.assign(draft, vm)
 
 
 def leave(draft: Draft, vm: Vm) -> None:
     """Give back what ``arrive`` took."""
     draft.edit(Host, vm.stay.hid).book(vm.oid, capacity(vm), arrives=False)
-    if graphics := dict(vm.spec.vector("GRAPHICS") or {}):
-        draft.add(attributes.delete(_port_row(vm, graphics.pop("PORT"))))
-        vm.spec.set("GRAPHICS", Vector(graphics))
+    vnc_ports.release(draft, vm)
 
 
-def _free_port(draft: Draft, vm: Vm, wanted: str) -> str:
-    start = draft.call.config.vnc_ports.start
-    count = max(_EPHEMERAL_PORTS - start, 1000)
-    ports = [start + (vm.oid + step) % count for step in range(_PORTS_TRIED)]
-    is_given = wanted.isdecimal()
-    for port in map(str, [int(wanted)] if is_given else ports):
-        if attributes.read(draft.call.reader, _port_row(vm, port)) is None:
-            return port
-    raise action("Requested VNC port already assigned to a VM" if is_given else "No free VNC ports")
-
-
-def _port_row(vm: Vm, port: str) -> str:
-    return f"VNC_PORT_{vm.stay.hid}_{port}"
+def change_port(draft: Draft, vm: Vm) -> str | None:
+    """Give up a port that something else uses on the host: see ``vnc_ports.change``."""
+    return vnc_ports.change(draft, vm)

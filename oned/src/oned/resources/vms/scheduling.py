@@ -1,5 +1,6 @@
 """The scheduler's decisions.
 
+``Screening`` evaluates a VM's requirements in slices, since its owner decides what they cost.
 ``plan`` looks at all hosts, as the leader has them in memory. ``carry_out`` reads only the host
 that was chosen, and checks it again: so a placement does not wait for changes of the other hosts.
 """
@@ -7,7 +8,7 @@ that was chosen, and checks it again: so a placement does not wait for changes o
 from __future__ import annotations
 
 from collections import ChainMap
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 
 from oned.lifecycle.states import State
 from oned.methods import access
@@ -16,10 +17,13 @@ from oned.methods.draft import Draft
 from oned.methods.failures import action
 from oned.placement import requirements
 from oned.placement.choice import DatastoreOffer, HostOffer, NoPlacement, Placement, Request, choose
+from oned.placement.patterns import Budget, TooExpensive
+from oned.placement.requirements import Attributes
 from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
+from oned.resources.hosts import reports
 from oned.resources.hosts.model import MONITORED, Host
-from oned.resources.vms import allocation, deployment, holdings, spec, transitions
+from oned.resources.vms import allocation, deployment, holdings, spec, transitions, vnc_ports
 from oned.resources.vms.model import Vm
 from oned.state import xml
 from oned.state.callers import Caller
@@ -30,6 +34,18 @@ from oned.state.users import User
 
 WAITING = (State.PENDING.value[0], State.CLONING.value[0])
 """The values of STATE in which the scheduler looks at a VM."""
+
+STEPS_EACH = 50_000
+STEPS_MAX = 2_000_000
+"""What an expression may cost on one host or datastore, and on all of them."""
+
+SLICE_STEPS = 4000
+"""Steps between two pauses: a few milliseconds."""
+
+_LOOKUP_STEPS = 100
+"""What gathering the attributes of one host costs."""
+
+_HOSTS, _DATASTORES = "SCHED_REQUIREMENTS", "SCHED_DS_REQUIREMENTS"
 
 _Attributes = dict[str, list[str]]
 
@@ -53,36 +69,91 @@ class Offers:
             self.datastores[oid] = datastore, xml.leaves(datastore.body())
 
 
-def waiting(reader: Reader) -> list[tuple[int, int]]:
-    """Id and STATE of the VMs that wait."""
-    sql = "SELECT oid, state FROM vm_pool INDEXED BY vm_pool_access WHERE state IN (?, ?)"
-    return [(int(oid or 0), int(state or 0)) for oid, state in reader.rows(sql, WAITING)]
+class Screening:
+    """Finds the hosts and datastores that meet the requirements of one VM.
+
+    Attributes:
+        slices: each step of it does a bounded part of the work. It raises a ``Failure`` for an
+            expression that is malformed or too expensive.
+    """
+
+    def __init__(self, call: Call, oid: int, offers: Offers) -> None:
+        self.vm = call.load(Vm, oid)
+        self.slices = self._screen(call, offers)
+        self._accepted: dict[str, set[int]] = {}
+
+    def accepts(self, requirement: str, oid: int) -> bool:
+        return requirement not in self._accepted or oid in self._accepted[requirement]
+
+    def _screen(self, call: Call, offers: Offers) -> Iterator[None]:
+        stores = [(oid, attributes) for oid, (_, attributes) in offers.datastores.items()]
+        for name, candidates in ((_HOSTS, _host_attributes(call, offers)), (_DATASTORES, stores)):
+            try:
+                if _is_placeable(self.vm) and self.vm.template.get(name):
+                    yield from self._evaluate(name, candidates)
+            except requirements.ExpressionError as error:
+                raise action(f"Error in {name}: {error}") from None
+            except TooExpensive:
+                raise action(
+                    f"Error in {name}: it takes more than {STEPS_EACH} steps for one candidate or"
+                    f" {STEPS_MAX} for all. Use fewer comparisons or simpler patterns"
+                ) from None
+
+    def _evaluate(self, name: str, candidates: Iterable[tuple[int, Attributes]]) -> Iterator[None]:
+        requirement = requirements.parse(self.vm.template.get(name))
+        accepted = self._accepted[name] = set()
+        total, unpaused = Budget(STEPS_MAX), 0
+        for oid, attributes in candidates:
+            if requirement(attributes, budget := Budget(STEPS_EACH)):
+                accepted.add(oid)
+            total.spend(budget.spent)
+            unpaused += budget.spent + _LOOKUP_STEPS
+            if unpaused >= SLICE_STEPS:
+                unpaused = 0
+                yield
 
 
-def plan(call: Call, oid: int, offers: Offers) -> Placement | None:
+def waiting(reader: Reader) -> list[tuple[int, int, int]]:
+    """Id, STATE and owner of the VMs that wait."""
+    sql = "SELECT oid, state, uid FROM vm_pool INDEXED BY vm_pool_access WHERE state IN (?, ?)"
+    found = reader.rows(sql, WAITING)
+    return sorted((int(oid or 0), int(state or 0), int(uid or 0)) for oid, state, uid in found)
+
+
+def plan(
+    call: Call, oid: int, offers: Offers, screening: Screening | None = None
+) -> Placement | None:
     """Where a VM should go; None when it is not to be placed now.
+
+    What is left of the ``screening`` is done here, without pauses.
 
     Raises:
         Failure: it fits nowhere.
     """
-    vm = call.load(Vm, oid)
+    screening = screening or Screening(call, oid, offers)
+    for _ in screening.slices:
+        pass
+    vm = screening.vm
     if not _is_placeable(vm):
         return None
-    may = _rights_of_owner(call, vm)
+    may, port = _rights_of_owner(call, vm), vnc_ports.port_of(vm)
     request = Request(
         holdings.capacity(vm),
         spec.clusters(call, vm),
-        _requirement(vm, "SCHED_REQUIREMENTS"),
-        _requirement(vm, "SCHED_DS_REQUIREMENTS"),
+        has_port_on=lambda host: port is None or vnc_ports.is_free(call, host, port),
         may_use_host=lambda host: may(Right.MANAGE, offers.hosts[host][0]),
         may_use_datastore=lambda datastore: may(Right.USE, offers.datastores[datastore][0]),
     )
+    hosts = [
+        HostOffer(it.oid, it.cluster_id, it.free, len(it.vms), screening.accepts(_HOSTS, it.oid))
+        for it, _ in offers.hosts.values()
+    ]
     datastores = [
-        DatastoreOffer(datastore.oid, datastore.cluster_ids, attributes)
-        for datastore, attributes in offers.datastores.values()
+        DatastoreOffer(it.oid, it.cluster_ids, screening.accepts(_DATASTORES, it.oid))
+        for it, _ in offers.datastores.values()
     ]
     try:
-        return choose(request, _host_offers(call, offers), datastores)
+        return choose(request, hosts, datastores)
     except NoPlacement as reason:
         raise action(str(reason)) from None
 
@@ -113,13 +184,6 @@ def _is_placeable(vm: Vm) -> bool:
     return vm.phase is State.PENDING and vm.lock is None
 
 
-def _requirement(vm: Vm, name: str) -> requirements.Requirement:
-    try:
-        return requirements.parse(vm.template.get(name))
-    except requirements.ExpressionError as error:
-        raise action(f"Error in {name}: {error}") from None
-
-
 def _rights_of_owner(call: Call, vm: Vm) -> Callable[[Right, PoolObject], bool]:
     user, rules = User.load(call.reader, vm.uid), call.rules
     groups = frozenset(user.groups if user else ())
@@ -127,17 +191,12 @@ def _rights_of_owner(call: Call, vm: Vm) -> Callable[[Right, PoolObject], bool]:
     return lambda right, it: not access.refusal(owner, access.needs(right, it, it.KIND), rules)
 
 
-def _host_offers(call: Call, offers: Offers) -> list[HostOffer]:
-    """A host has the attributes of its cluster, too."""
-    ids = {host.cluster_id for host, _ in offers.hosts.values()}
-    inherited = {oid: xml.leaves(call.load(Cluster, oid).template.to_xml()) for oid in ids}
-    return [
-        HostOffer(
-            it.oid,
-            it.cluster_id,
-            it.free,
-            len(it.vms),
-            ChainMap[str, list[str]](own, inherited[it.cluster_id]),
-        )
-        for it, own in offers.hosts.values()
-    ]
+def _host_attributes(call: Call, offers: Offers) -> Iterator[tuple[int, Attributes]]:
+    """Yield each host's attributes: its own, then its last report's, then its cluster's."""
+    inherited: dict[int, _Attributes] = {}
+    for host, own in list(offers.hosts.values()):  # they may change during a pause
+        if host.cluster_id not in inherited:
+            template = call.load(Cluster, host.cluster_id).template.to_xml("CLUSTER_TEMPLATE")
+            inherited[host.cluster_id] = xml.leaves(f"<HOST>{template}</HOST>")
+        sample = xml.leaves(reports.with_sample(call, host.oid, "<HOST><MONITORING/></HOST>"))
+        yield host.oid, ChainMap[str, list[str]](own, sample, inherited[host.cluster_id])

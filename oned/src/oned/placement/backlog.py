@@ -1,0 +1,56 @@
+"""The order in which pending VMs are tried: owners get equal shares of the scheduler's time."""
+
+from __future__ import annotations
+
+import heapq
+from collections import OrderedDict
+
+LEAST_SECONDS = 0.001
+"""What one attempt costs at least."""
+
+
+class Backlog:
+    """Start-time fair queueing among owners; each owner's VMs keep their order.
+
+    It holds one entry for each VM, and one number for each owner that it has seen.
+    """
+
+    def __init__(self) -> None:
+        self._vms: dict[int, OrderedDict[int, None]] = {}
+        self._used: dict[int, float] = {}
+        self._owners: list[tuple[float, int]] = []
+        self._clock = 0.0
+
+    def __bool__(self) -> bool:
+        return bool(self._vms)
+
+    def has(self, uid: int, oid: int) -> bool:
+        return oid in self._vms.get(uid, ())
+
+    def has_owner(self, uid: int) -> bool:
+        return uid in self._vms
+
+    def add(self, uid: int, oid: int) -> None:
+        """Queue a VM, unless it is queued. An owner saves up no time while idle."""
+        if uid not in self._vms:
+            self._vms[uid] = OrderedDict()
+            self._used[uid] = max(self._used.get(uid, 0.0), self._clock)
+            heapq.heappush(self._owners, (self._used[uid], uid))
+        self._vms[uid][oid] = None
+
+    def pop(self) -> tuple[int, int]:
+        """Return the owner who has used the least time, and that owner's next VM."""
+        used, uid = self._owners[0]
+        while used != self._used[uid]:  # charged since it was ranked
+            heapq.heapreplace(self._owners, (self._used[uid], uid))
+            used, uid = self._owners[0]
+        self._clock = used
+        oid, _ = self._vms[uid].popitem(last=False)
+        if not self._vms[uid]:
+            del self._vms[uid]
+            heapq.heappop(self._owners)
+        return uid, oid
+
+    def charge(self, uid: int, seconds: float) -> None:
+        """Record how long the attempt for a popped VM took."""
+        self._used[uid] += max(seconds, LEAST_SECONDS)

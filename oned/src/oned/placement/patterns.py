@@ -1,0 +1,149 @@
+"""Shell patterns as C's ``fnmatch`` reads them, matched within a budget of steps.
+
+Users write these patterns. Python's ``fnmatch`` compiles and caches a regular expression for each,
+which takes seconds for a few hundred wide character classes.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+_NAMED_CLASSES = {
+    "[:alnum:]": ("09", "AZ", "az"),
+    "[:alpha:]": ("AZ", "az"),
+    "[:blank:]": ("\t\t", "  "),
+    "[:cntrl:]": ("\x00\x1f", "\x7f\x7f"),
+    "[:digit:]": ("09",),
+    "[:graph:]": ("!~",),
+    "[:lower:]": ("az",),
+    "[:print:]": (" ~",),
+    "[:punct:]": ("!/", ":@", "[`", "{~"),
+    "[:space:]": ("\t\r", "  "),
+    "[:upper:]": ("AZ",),
+    "[:xdigit:]": ("09", "AF", "af"),
+}
+_NAME_MAX = max(map(len, _NAMED_CLASSES))
+
+
+class TooExpensive(Exception):
+    """The budget is used up."""
+
+
+class Budget:
+    """Counts steps, each about as costly as comparing one character."""
+
+    def __init__(self, limit: int) -> None:
+        self.spent = 0
+        self._limit = limit
+
+    def spend(self, steps: int) -> None:
+        """Count steps before they are taken; raises ``TooExpensive`` beyond the limit."""
+        self.spent += steps
+        if self.spent > self._limit:
+            raise TooExpensive
+
+
+class _Class(NamedTuple):
+    """Matches one character. Each range is a string of its first and last character."""
+
+    ranges: tuple[str, ...]
+    is_negated: bool = False
+
+    def accepts(self, character: str, budget: Budget) -> bool:
+        budget.spend(1 + len(self.ranges))
+        for bounds in self.ranges:
+            if bounds[0] <= character <= bounds[1]:
+                return not self.is_negated
+        return self.is_negated
+
+
+_ANY = _Class((), is_negated=True)
+
+
+class Pattern:
+    """A pattern with ``*``, ``?``, ``[a-z]``, ``[!a-z]``, ``[[:digit:]]`` and backslash escapes."""
+
+    def __init__(self, text: str) -> None:
+        is_plain = not any(special in text for special in "?[\\")
+        self._pieces = text.split("*") if is_plain else []
+        self._items = [] if is_plain else _parse(text)
+
+    def matches(self, text: str, budget: Budget) -> bool:
+        """Whether all of ``text`` matches; raises ``TooExpensive``."""
+        if self._pieces:
+            budget.spend(len(self._pieces))
+            return _has_pieces(text, self._pieces)
+        items, item, at = self._items, 0, 0
+        after_star, star_end = 0, 0
+        budget.spend(len(items))
+        while at < len(text):
+            wanted = items[item] if item < len(items) else _Class(())
+            if wanted is None:
+                item = after_star = item + 1
+                star_end = at
+            elif wanted.accepts(text[at], budget):
+                item, at = item + 1, at + 1
+            elif after_star:  # only the last star ever needs to take more
+                star_end += 1
+                item, at = after_star, star_end
+            else:
+                return False
+        return not any(items[item:])
+
+
+def _has_pieces(text: str, pieces: list[str]) -> bool:
+    """Whether the text consists of these pieces with anything between them."""
+    if len(pieces) == 1:
+        return text == pieces[0]
+    at, end = len(pieces[0]), len(text) - len(pieces[-1])
+    if at > end or not (text.startswith(pieces[0]) and text.endswith(pieces[-1])):
+        return False
+    for piece in pieces[1:-1]:
+        if (at := text.find(piece, at, end)) < 0:
+            return False
+        at += len(piece)
+    return True
+
+
+def _parse(text: str) -> list[_Class | None]:
+    """Return the items of a pattern, with None for a star."""
+    items: list[_Class | None] = []
+    at, may_close = 0, True
+    while at < len(text):
+        if text[at] in "*?":
+            items.append(None if text[at] == "*" else _ANY)
+            at += 1
+        elif text[at] == "[" and may_close and (found := _bracket(text, at + 1)):
+            items.append(found[0])
+            at = found[1]
+        else:
+            may_close = may_close and text[at] != "["  # searching again would be quadratic
+            character, at = _character(text, at)
+            items.append(_Class((2 * character,)))
+    return items
+
+
+def _bracket(text: str, at: int) -> tuple[_Class, int] | None:
+    """Read a class after its ``[``, and return where it ends; None if it is never closed."""
+    is_negated = text.startswith(("!", "^"), at)
+    at += is_negated
+    ranges: list[str] = []
+    while at < len(text):
+        if text[at] == "]" and ranges:
+            return _Class(tuple(ranges), is_negated), at + 1
+        if (name := text[at : text.find("]", at, at + _NAME_MAX) + 1]) in _NAMED_CLASSES:
+            ranges += _NAMED_CLASSES[name]
+            at += len(name)
+            continue
+        first, at = _character(text, at)
+        last = first
+        if text.startswith("-", at) and text[at + 1 : at + 2] not in ("", "]"):
+            last, at = _character(text, at + 1)
+        ranges.append(first + last)
+    return None
+
+
+def _character(text: str, at: int) -> tuple[str, int]:
+    if text[at] == "\\" and at + 1 < len(text):
+        at += 1
+    return text[at], at + 1
