@@ -18,7 +18,7 @@ from oned.agent.protocol import Query, Result
 from oned.api import templates
 from oned.api.effects import Effects
 from oned.api.facts import Bulky, Contended, Current, Gathered, Unasked
-from oned.api.holds import CHANGE_MAX, Hold, Room
+from oned.api.holds import CHANGE_MAX, Hold, Room, change_limit
 from oned.api.pending import Pending
 from oned.api.services import Services
 from oned.api.throttle import BULK, Throttle, characters
@@ -57,7 +57,7 @@ class Decision(Struct, frozen=True):
     error: Exception | None = None
 
 
-async def _no_hosts(target: Target, _query: Query) -> Result:
+async def _no_hosts(target: Target, _query: Query, _uid: int) -> Result:
     return Result(outcome="failed", message=f"this server has no driver {target.driver}")
 
 
@@ -65,12 +65,12 @@ class Changes:
     """Carries out the calls that change something, and the leader's own decisions.
 
     Attributes:
-        ask: gets the answer of a host that a decision needs.
+        ask: gets the answer of a host that a decision needs, for the user with this id.
     """
 
     def __init__(self, services: Services) -> None:
         self.services = services
-        self.ask: Callable[[Target, Query], Awaitable[Result]] = _no_hosts
+        self.ask: Callable[[Target, Query, int], Awaitable[Result]] = _no_hosts
         self._effects = Effects(services.database, services.sources.now)
         self._pending = Pending()
         self._room = Room()
@@ -128,7 +128,9 @@ class Changes:
                     await hold.wait_for(decision)
                 elif isinstance(decision, Unasked):
                     hold.release()
-                    replies[decision.key] = await self.ask(decision.target, decision.query)
+                    replies[decision.key] = await self.ask(
+                        decision.target, decision.query, caller.uid
+                    )
                 elif isinstance(decision, Bulky):
                     await hold.admit(decision.size)
                 elif not hold.try_room(size := decision.size):
@@ -178,9 +180,11 @@ class Changes:
                 raise internal(ZONE_DISABLED)
             answer = write_success(method.handler(call, *arguments))
             size = sum([characters(each.parameters) for each in call.changes])
-            if size > CHANGE_MAX:
-                limit = CHANGE_MAX >> 20
-                raise internal(f"Nothing was changed: a change has {limit} MiB at most")
+            if size > CHANGE_MAX and size > (limit := change_limit(facts.sizes())):
+                raise internal(
+                    f"Nothing was changed: a change has {limit >> 20} MiB at most. Replace the"
+                    " object's template with a shorter one"
+                )
         except Contended as contended:
             return contended.key
         except Unasked as unasked:

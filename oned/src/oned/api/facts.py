@@ -123,6 +123,11 @@ class Gathered:
     def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
         yield from self.rows(sql, parameters)
 
+    def sizes(self) -> list[int]:
+        """Return the length of each distinct text that was read."""
+        values = {value for answer in self._answers.values() for row in answer for value in row}
+        return [len(value) for value in values if isinstance(value, str)]
+
     @property
     def rules(self) -> Rules:
         self.rest_on(Key(RULES))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Iterable
 from typing import Self
 
 from oned.api.budget import Budget
@@ -11,12 +12,16 @@ from oned.api.throttle import Throttle
 from oned.errors import Busy
 from oned.state.callers import Caller
 from oned.state.rows import Key
+from oned.template.headroom import ceiling
 
 CHANGE_MAX = 2 * 2**20
 """Characters of one change: a whole request's template, and what an object has beside it.
 
 An entry of the log is sent to other servers in one frame, and a frame has a limit, too.
 """
+
+OVERSIZED_CHANGE_MAX = 15 * 2**20
+"""The same for objects that release 0.1 stored: at four bytes a character it fits in a frame."""
 
 LARGE_CHANGE = 4 * 1024
 """From here on a change counts as large: even a small request can write a large object again."""
@@ -29,6 +34,15 @@ LARGE_CHANGES_EACH = 12 * 2**20
 
 IN_FLIGHT = CHANGE_MAX
 """Characters of large changes in flight: servers and their disks take them all at once."""
+
+
+def change_limit(stored: Iterable[int]) -> int:
+    """Return the characters that a change may have, given the sizes of the values that it read.
+
+    Only release 0.1 can have stored a value above ``CHANGE_MAX``. It must stay writable.
+    """
+    room = sum(ceiling(size, CHANGE_MAX) for size in stored if size > CHANGE_MAX)
+    return min(room, OVERSIZED_CHANGE_MAX) or CHANGE_MAX
 
 
 class Room:
