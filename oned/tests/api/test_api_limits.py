@@ -261,7 +261,7 @@ async def test_a_cancelled_call_hears_of_it_while_it_waits_for_its_turn():
         await asyncio.sleep(0)
     for task in tasks:
         task.cancel()
-    await asyncio.wait(tasks, timeout=5)
+    await asyncio.wait(tasks)
     assert all(task.cancelled() for task in tasks)
     assert ended == [True] * 3
 

@@ -89,9 +89,8 @@ def hold(server) -> socket.socket:
 
 
 async def until(condition) -> None:
-    async with asyncio.timeout(10):
-        while not condition():
-            await asyncio.sleep(0.01)
+    while not condition():
+        await asyncio.sleep(0.01)
 
 
 async def test_oneadmin_gets_all_of_it_with_its_checksum(server, backup, results, tmp_path):
@@ -209,6 +208,6 @@ async def test_what_did_not_arrive_whole_is_no_backup(server, backup, tmp_path, 
         else:
             file.seek(SIZE // 2)
             file.write(bytes(16))
-    client = Client(f"http://127.0.0.1:{server.port}/RPC2", ONEADMIN, timeout_seconds=5)
+    client = Client(f"http://127.0.0.1:{server.port}/RPC2", ONEADMIN, timeout_seconds=600)
     with pytest.raises(ClientError):
         await asyncio.to_thread(client.fetch_backup, tmp_path / "fetched")

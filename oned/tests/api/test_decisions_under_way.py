@@ -41,23 +41,21 @@ class Disk:
 
     async def one_after_the_other(self, first, second) -> list:
         """What becomes of two calls, the second of which waits for the change of the first."""
-        async with asyncio.timeout(10):
-            calls = [asyncio.create_task(first)]
-            await self._changes.acquire()
-            calls.append(asyncio.create_task(second))
-            await self._waiting.acquire()
-            assert self._changes.locked(), "both are in flight"
-            self.works.set()
-            return await asyncio.gather(*calls, return_exceptions=True)
+        calls = [asyncio.create_task(first)]
+        await self._changes.acquire()
+        calls.append(asyncio.create_task(second))
+        await self._waiting.acquire()
+        assert self._changes.locked(), "both are in flight"
+        self.works.set()
+        return await asyncio.gather(*calls, return_exceptions=True)
 
     async def beside_each_other(self, *calls) -> list:
         """What becomes of calls that do not wait for each other."""
-        async with asyncio.timeout(10):
-            tasks = [asyncio.create_task(call) for call in calls]
-            for _ in calls:
-                await self._changes.acquire()
-            self.works.set()
-            return await asyncio.gather(*tasks)
+        tasks = [asyncio.create_task(call) for call in calls]
+        for _ in calls:
+            await self._changes.acquire()
+        self.works.set()
+        return await asyncio.gather(*tasks)
 
 
 @pytest.fixture

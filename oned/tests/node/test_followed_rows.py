@@ -2,11 +2,14 @@
 
 from collections import defaultdict
 
+import pytest
 from zone_of_nodes import running_zone, until
 
 from oned.node.settings import Observers
 from oned.state import attributes
 from oned.state.entry import Change
+
+pytestmark = pytest.mark.usefixtures("virtual_time")
 
 
 async def test_all_servers_tell_the_same(tmp_path):
@@ -17,6 +20,7 @@ async def test_all_servers_tell_the_same(tmp_path):
 
     async with running_zone(tmp_path, observers=observers) as zone:
         leader = await zone.leader()
+        await until(lambda: all(n.core.applied == leader.core.commit for n in zone.nodes.values()))
         for rows in told.values():
             rows.clear()
         for change in (attributes.put("key", "1"), attributes.put("key", "2")):

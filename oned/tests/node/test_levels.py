@@ -4,6 +4,7 @@ import asyncio
 
 import aiohttp
 import pytest
+from structlog.testing import capture_logs
 from zone_of_nodes import running_zone, until
 from zone_with_api import Client, ZoneWithApi
 
@@ -13,6 +14,8 @@ from oned.resources.clusters import Cluster
 from oned.state import levels
 from oned.state.entry import Change
 from oned.state.rules import Rules
+
+pytestmark = pytest.mark.usefixtures("virtual_time")
 
 SERVERS = ("server-0", "server-1", "server-2")
 
@@ -65,7 +68,7 @@ async def test_a_level_that_is_held_stays(tmp_path, monkeypatch):
 
 
 @pytest.fixture
-async def of_level_two(tmp_path):
+async def of_level_two(tmp_path, virtual_time):
     zone = ZoneWithApi(tmp_path)
     zone.former, zone.former_level = {"server-0"}, 2
     await zone.start("server-0", seed=True)
@@ -78,7 +81,9 @@ async def test_the_new_level_waits_for_a_change_in_flight(of_level_two):
     renamed = node.propose(Change((Cluster(oid=0, name="main").update(),)), term=node.core.term)
     node.settings.latest_level = LATEST
     node._levels.reconcile()
-    await asyncio.gather(renamed, node.level_change())
+    with capture_logs() as lines:
+        await asyncio.gather(renamed, node.level_change())
+    assert [line["zone_level"] for line in lines if "is raised" in line["event"]] == [LATEST]
     cluster = Cluster.load(node.reader, 0)
     assert (cluster.name, cluster.datastores) == ("main", {0, 1, 2})
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from types import SimpleNamespace
 
 import pytest
@@ -20,7 +19,7 @@ UNKNOWN = OutcomeUnknown("leadership was lost")
 
 @pytest.fixture
 async def proposals():
-    return PendingProposals(time.monotonic)
+    return PendingProposals(lambda: 0.0)
 
 
 @pytest.fixture

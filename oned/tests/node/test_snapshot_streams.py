@@ -13,8 +13,7 @@ from oned.state.entry import Change, Statement
 from oned.storage import snapshot
 from oned.transport import snapshot_streams
 
-PATIENT = 2.0
-"""Election timeout in seconds: these tests need one leader all along, on a busy machine too."""
+pytestmark = pytest.mark.usefixtures("virtual_time")
 
 SLOWLY = 200_000
 """Bytes of a snapshot a second: what is looked at or stopped under way takes seconds more."""
@@ -53,7 +52,7 @@ def received(zone, name: str) -> int:
 async def test_broken_stream_goes_on_where_it_ended(tmp_path, monkeypatch):
     monkeypatch.setattr(snapshot_streams, "BYTES_A_SECOND", SLOWLY)
     monkeypatch.setattr(snapshot_streams, "BLOCK", 20_000)
-    async with running_zone(tmp_path, retention=10, election_timeout=PATIENT) as zone:
+    async with running_zone(tmp_path, retention=10) as zone:
         name, leader = await falls_behind(zone)
         await zone.start(name)
         await until(lambda: received(zone, name) > 200_000)
@@ -72,7 +71,7 @@ async def test_broken_stream_goes_on_where_it_ended(tmp_path, monkeypatch):
 async def test_stream_under_way_is_told_by_both_and_counted_at_its_end(tmp_path, monkeypatch):
     monkeypatch.setattr(snapshot_streams, "BYTES_A_SECOND", SLOWLY)
     monkeypatch.setattr(snapshot_streams, "BLOCK", 20_000)
-    async with running_zone(tmp_path, retention=10, election_timeout=PATIENT) as zone:
+    async with running_zone(tmp_path, retention=10) as zone:
         name, leader = await falls_behind(zone)
         node = await zone.start(name)
         scraped = {each: zone.metrics[each.settings.name] for each in (node, leader)}
@@ -107,13 +106,14 @@ async def test_stream_under_way_is_told_by_both_and_counted_at_its_end(tmp_path,
 
 
 async def test_two_servers_share_one_export(tmp_path):
-    async with running_zone(tmp_path, servers=5, retention=10, election_timeout=PATIENT) as zone:
+    async with running_zone(tmp_path, servers=5, retention=10) as zone:
         leader = await zone.leader()
         made = []
         write = leader.snapshots._exports._export
 
         async def counted(*which):
             made.append(which)
+            await until(lambda: leader.snapshots._exports._file.streams == 2)
             return await write(*which)
 
         leader.snapshots._exports._export = counted
@@ -127,7 +127,7 @@ async def test_two_servers_share_one_export(tmp_path):
             await zone.start(name)
         for name in names:
             await until(lambda name=name: attributes(zone.nodes[name]) == attributes(leader))
-        assert 1 <= len(made) <= 2
+        assert len(made) == 1
         await until(lambda: not list((zone.directory / "server-0" / "snapshots").iterdir()))
 
 
@@ -136,7 +136,7 @@ async def test_two_servers_share_one_export(tmp_path):
     [(b'"format":1', b'"format":2', "format 2"), (b'"table":"acl"', b'"table":"new"', "table new")],
 )
 async def test_a_snapshot_of_a_newer_release_stops_the_server(tmp_path, known, newer, reason):
-    async with running_zone(tmp_path, retention=10, election_timeout=PATIENT) as zone:
+    async with running_zone(tmp_path, retention=10) as zone:
         await zone.write("before")
         await until(lambda: all("before" in attributes(node) for node in zone.nodes.values()))
         name, leader = await falls_behind(zone)

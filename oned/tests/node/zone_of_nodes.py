@@ -7,18 +7,20 @@ import time
 import uuid
 from collections.abc import Callable, Collection
 from contextlib import asynccontextmanager
+from functools import partial
 from pathlib import Path
 
 from benchmarks.processes import free_ports
 from oned import pki
 from oned.bootstrap import bootstrap_change
-from oned.node import Metrics, Node, Settings
+from oned.node import Metrics, Node, Runtime, Settings
 from oned.node.settings import Observers
 from oned.raft.timing import Options
 from oned.raft.types import Configuration, Member, Role, ServerId
 from oned.resources.catalogue import LATEST
 from oned.state.entry import Change, Statement
 from oned.state.levels import FIRST
+from oned.storage import export
 from oned.storage.store import Store
 from oned.telemetry import metrics as telemetry
 from oned.transport.peers import Peers
@@ -47,6 +49,10 @@ class Zone:
         self.former = set(former)
         self.former_level = FIRST
         self.observers = observers
+        # The loop's clock and threads, which the fixture ``virtual_time`` controls.
+        self.runtime = Runtime(
+            now=asyncio.get_running_loop().time, export=partial(asyncio.to_thread, export.write)
+        )
         self.authority = pki.create_authority(directory / "ca")
         self.nodes: dict[str, Node] = {}
         self.ports: dict[str, int] = {}
@@ -92,16 +98,22 @@ class Zone:
         self.metrics[name] = telemetry.Metrics(name, process=False)
         metrics = Metrics(self.metrics[name].registry)
         node = Node(
-            store, settings, home / "snapshots", observers=self.observers(name), metrics=metrics
+            store,
+            settings,
+            home / "snapshots",
+            observers=self.observers(name),
+            metrics=metrics,
+            runtime=self.runtime,
         )
         if seed:
-            node.core.election_deadline = time.monotonic()  # the only voter waits for nobody
+            node.core.election_deadline = self.runtime.now()  # the only voter waits for nobody
         peers = Peers(
             directory=home / "tls",
             name=name,
             host="127.0.0.1",
             port=self.ports[name],
             events=node.peer_events,
+            sources=self.runtime,
         )
         await node.start(peers)
         self.peers[name] = peers

@@ -39,7 +39,9 @@ def promise(index: int) -> Remembered:
     return Remembered("disk", "run", (1, index))
 
 
-async def test_a_greeting_is_compared_only_with_promises_from_before_its_connection(tmp_path):
+async def test_a_greeting_is_compared_only_with_promises_from_before_its_connection(
+    tmp_path, virtual_time
+):
     authority = pki.create_authority(tmp_path / "ca")
     ports = dict(zip(("acceptor", "dialer"), free_ports(2), strict=True))
     promises = dict.fromkeys(ports, promise(1))

@@ -11,6 +11,8 @@ from aiohttp.test_utils import TestServer as Server
 
 from oned.transport import snapshot_streams
 
+pytestmark = pytest.mark.usefixtures("virtual_time")
+
 PATH = f"/snapshot/{'0' * 64}"
 
 
@@ -31,11 +33,6 @@ class Receiver:
         app = web.Application()
         app.add_routes(snapshot_streams.routes(self, lambda _request: "leader"))
         return Server(app)
-
-
-@pytest.fixture(autouse=True)
-def short_timeout(monkeypatch):
-    monkeypatch.setattr(snapshot_streams, "STALL_SECONDS", 0.2)
 
 
 async def test_the_receiver_aborts_a_stream_whose_sender_is_silent():
@@ -64,7 +61,7 @@ async def test_the_sender_aborts_a_stream_that_the_receiver_does_not_read(tmp_pa
 async def test_the_sender_waits_longer_while_the_receiver_installs(tmp_path):
     (path := tmp_path / "snapshot").write_bytes(b"whole")
     receiver = Receiver()
-    asyncio.get_running_loop().call_later(5 * snapshot_streams.STALL_SECONDS, receiver.running.set)
+    asyncio.get_running_loop().call_later(2 * snapshot_streams.STALL_SECONDS, receiver.running.set)
     async with receiver.server() as server, aiohttp.ClientSession() as session:
         url = str(server.make_url(PATH))
         assert await snapshot_streams.send(session, url, path, {}, connect_seconds=10) == 5

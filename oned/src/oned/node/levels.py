@@ -72,7 +72,7 @@ class Levels:
         return is_due and not (self._held() or self.lagging(latest))
 
     def report(self, *, serves: bool) -> dict[str, Any]:
-        """What ``/status`` shows: see ARCHITECTURE.md."""
+        """What ``/status`` shows: see docs/reference/admin-api.md."""
         return {
             "zone": self._replica.store.state.level,
             "known": self._settings.latest_level,
@@ -103,4 +103,4 @@ class Levels:
             self._retry_at = asyncio.get_running_loop().time() + _RETRY_SECONDS
             _log.info("the zone's level is not raised yet", error=str(error))
         else:
-            _log.info("the zone's level is raised", level=latest)
+            _log.info("the zone's level is raised", zone_level=latest)
