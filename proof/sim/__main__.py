@@ -51,7 +51,7 @@ def main() -> int:
     if not given.hashes:
         print("\n".join([*lacking, totals.line(seeds, time.monotonic() - started)]))
     if given.write_table:
-        write_table(suite.page, commit, totals, seeds, time.monotonic() - started)
+        write_table(suite.mark, commit, totals, seeds, time.monotonic() - started)
     return 1 if totals.violations or lacking else 0
 
 

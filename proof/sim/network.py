@@ -108,7 +108,7 @@ class End:
     host: str
     loop: Loop
     deliver: Callable[[bytes], None]
-    closed: Callable[[], None]
+    closed: Callable[..., None]
     connection: Connection | None = None
     arrives_at: float = 0.0
     held: deque[bytes] = field(default_factory=deque)
@@ -176,6 +176,17 @@ class Connection:
             to.arrives_at = max(to.arrives_at, self.network.agenda.now) + self.pause
             self.send(end, data)
 
+    def refuse(self, end: End, code: int, reason: str) -> None:
+        """Close with a reason, which arrives after what was sent before it."""
+        network, to = self.network, self.other(end)
+
+        def arrive() -> None:
+            if self.open and (end.host, to.host) not in network.cut:
+                to.closed(code, reason)
+            self.break_off(told=(to,))
+
+        network.agenda.at(to.arrives_at, to.loop, Callback(arrive))
+
     def break_off(self, *, told: tuple[End, ...] | None = None) -> None:
         """Nothing arrives any more; the ends in ``told`` (both when not given) learn of it."""
         if not self.open:
@@ -192,7 +203,8 @@ class _Message:
     """What a WebSocket's ``receive`` gives."""
 
     type: aiohttp.WSMsgType
-    data: bytes = b""
+    data: Any = b""
+    extra: str = ""
 
 
 class Socket:
@@ -207,7 +219,9 @@ class Socket:
         self._arrived.append(_Message(aiohttp.WSMsgType.BINARY, data))
         self._wake()
 
-    def _closed(self) -> None:
+    def _closed(self, code: int = 0, reason: str = "") -> None:
+        if code:
+            self._arrived.append(_Message(aiohttp.WSMsgType.CLOSE, code, reason))
         self._arrived.append(_Message(aiohttp.WSMsgType.CLOSED))
         self._wake()
 
@@ -229,8 +243,10 @@ class Socket:
         connection.network.on_send(self.end.host, data)
         connection.send(self.end, data)
 
-    async def close(self, **_reason: Any) -> None:
+    async def close(self, *, code: int = 0, message: bytes = b"") -> None:
         connection = self.end.connection
-        if connection is not None:
+        if connection is not None and code:
+            connection.refuse(self.end, code, message.decode())
+        elif connection is not None:
             connection.break_off(told=(connection.other(self.end),))
         self._closed()  # as in aiohttp, who waits in ``receive`` at this end learns of it, too

@@ -3,23 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from pathlib import Path
 from typing import NamedTuple
 
 from proof.sim import faults, liveness, run
 from proof.sim.cloud import faults as cloud_faults
 from proof.sim.cloud import run as cloud_run
-from proof.table import DEVELOPMENT
 
 
 class Suite(NamedTuple):
-    """``expected`` has the faults and scenarios that a long run must reach, ``page`` its table."""
+    """``expected`` has the faults and scenarios that a long run must reach, ``mark`` its result."""
 
     command: str
     simulate: Callable[..., run.Result]
     plan: Callable[[int], list[faults.Fault]]
     expected: set[str]
-    page: Path
+    mark: str
 
 
 ZONE = Suite(
@@ -27,12 +25,12 @@ ZONE = Suite(
     run.simulate,
     run.plan,
     {*faults.KINDS, *liveness.SCENARIOS},
-    DEVELOPMENT / "simulator.md",
+    "zone",
 )
 CLOUD = Suite(
     "python -m proof.sim --cloud",
     cloud_run.simulate,
     cloud_run.plan,
     {*cloud_faults.KINDS, *cloud_run.OPERATIONS},
-    DEVELOPMENT / "simulator-vms.md",
+    "vms",
 )

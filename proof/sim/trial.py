@@ -83,6 +83,7 @@ class Trial:
         return all(
             machine.node is not None
             and not machine.stopping
+            and not machine.node.is_removed
             and _position(machine.node.core) == where
             for machine in self.world.machines.values()
         )

@@ -299,3 +299,15 @@ def test_a_purge_that_began_on_the_healthy_disk_is_not_expected_to_hang() -> Non
     assert world.run(0.1, lambda: leader.loop.is_working)
     purge_on_a_stuck_disk(trial)
     """)
+
+
+def test_a_removed_server_learns_of_it_and_can_be_added_again() -> None:
+    run_in_a_world("""
+    from proof.sim.scenarios.members import remove
+
+    trial.wait(5, trial.is_one, "a leader is elected")
+    removed = next(m for m in machines if m is not trial.leader())
+    remove(trial, removed)
+    assert world.run(2, lambda: removed.node.is_removed)
+    trial.converge()
+    """)

@@ -306,6 +306,7 @@ def _build(config: Config, environment: Environment, store: Store) -> _Parts:
         following=following,
         followed=controller.FOLLOWED,
         troubles=floating.troubles,
+        membership=lambda: node.spawn(api.follow_membership()),
         installed=lambda: node.spawn(
             asyncio.to_thread(services.provide, environment.var, node.store)
         ),
@@ -392,10 +393,11 @@ def _api_certificates(config: Config) -> tls.Certificates | None:
 
 
 async def _serve(config: Config, environment: Environment) -> int:
-    for warning in config.warnings[:WARNINGS_SHOWN]:
+    shown = len(config.slips) + WARNINGS_SHOWN  # slips come first, and each one is logged
+    for warning in config.warnings[:shown]:
         _log.warning("oned.conf", warning=warning)
-    if len(config.warnings) > WARNINGS_SHOWN:
-        more = len(config.warnings) - WARNINGS_SHOWN
+    if len(config.warnings) > shown:
+        more = len(config.warnings) - shown
         _log.warning("more settings have no effect: 'oned check' lists them", more=more)
     ends = _Ends(Fence(environment.fence_file))
     # Before all that may fail: a crash may have left an address that another server needs.

@@ -79,6 +79,7 @@ class Listener:
         host: address to listen on; ``::`` is every address, IPv6 and IPv4.
         port: 0 for any.
         shared_port: another one, which other processes may listen on, too; 0 for none.
+            It is opened by ``share``.
         backlog: connections that the kernel queues.
         most: connections at a time.
         most_by_address: of one address.
@@ -126,14 +127,38 @@ class Listener:
         """
         try:
             await self._listen(self._port)
-            if self._shared_port:
-                await self._listen(self._shared_port, is_shared=True)
         except OSError:
             self.stop()
             raise
         loop = asyncio.get_running_loop()
         for listening in self._sockets:
             loop.add_reader(listening, self._accept, listening)
+
+    async def share(self, *, wanted: bool) -> None:
+        """Join or leave the shared port. Leaving closes its idle connections.
+
+        Raises:
+            OSError: the port cannot be bound.
+        """
+        loop, port = asyncio.get_running_loop(), self._shared_port
+        shared = [each for each in self._sockets if each.getsockname()[1] == port]
+        if not port or wanted == bool(shared):
+            return
+        if wanted:
+            before = len(self._sockets)
+            try:
+                await self._listen(port, is_shared=True)
+            finally:
+                for listening in self._sockets[before:]:
+                    loop.add_reader(listening, self._accept, listening)
+            return
+        for listening in shared:
+            loop.remove_reader(listening)
+            self._sockets.remove(listening)
+            listening.close()
+        for transport in [each.transport for each in self._waiting if each.transport]:
+            if (address := transport.get_extra_info("sockname")) and address[1] == port:
+                transport.close()
 
     async def _listen(self, port: int, *, is_shared: bool = False) -> None:
         if _is_dual_stack(self._host):

@@ -60,6 +60,7 @@ class Database:
             configuration=self.members,
         )
         self.barriers = 0
+        self.is_removed = False
         self.error: Exception | None = None
         self.resets: list[int] = []
         self.can_hand_over = False

@@ -73,12 +73,12 @@ async def test_a_follower_forwards_writes_with_the_callers_session(zone):
     assert await one("system.version") == "7.4.0"
 
 
-async def test_a_follower_reads_its_own_tables(zone):
+async def test_a_follower_that_no_leader_answers_reads_its_own_tables(zone):
     (leader, _), (follower, database) = zone
     await Client(leader.port, ONEADMIN)("group.allocate", "lab")
     with pytest.raises(pyone.OneNoExistsException):
         await Client(follower.port, ONEADMIN)("group.info", 100)
-    assert database.barriers == 0
+    assert database.barriers > 0
     body = encode("one.group.info", 100)
     _, answer = await post(follower.port, body, **{"X-One-Consistency": "linearizable"})
     assert decode(answer)[0] is True

@@ -26,7 +26,7 @@ from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from oned.api.guesses import FREE, Guesses
 from oned.errors import StorageError
 from oned.sources import Sources
-from oned.state import users
+from oned.state import preferences, users
 from oned.state.callers import ONEADMIN, Caller
 from oned.state.entry import Reader
 from oned.state.groups import Group
@@ -56,6 +56,7 @@ class _Session:
     users: tuple[User, ...]
     expires: float
     version: int
+    address: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,6 +137,7 @@ class Authenticator:
         if known is not None:
             if now < known.expires and self._unchanged(known, reader, version):
                 self._sessions.move_to_end(key)
+                known.address = address
                 return known.caller
             del self._sessions[key]
         names, accepted = self._accept(session, reader, now)
@@ -149,10 +151,20 @@ class Authenticator:
         caller = self._caller_of(accepted, reader)
         if self._expiration > 0:
             expires = min(now + self._expiration, accepted.expires)
-            self._sessions[key] = _Session(caller, tuple(names), expires, version)
+            self._sessions[key] = _Session(caller, tuple(names), expires, version, address)
             if len(self._sessions) > SESSIONS_MAX:
                 self._sessions.popitem(last=False)
         return caller
+
+    def is_known(self, session: str, *, reader: Reader, version: int, address: str) -> bool:
+        """Whether the session was last accepted from this address, and is still good here.
+
+        This counts no guess, so it must not reveal a session to other addresses.
+        """
+        known = self._sessions.get(self._hash(session[: _SESSION_LENGTH_MAX + 1]))
+        if known is None or known.address != address or self._clock() >= known.expires:
+            return False
+        return self._unchanged(known, reader, version)
 
     def _hash(self, text: str) -> bytes:
         return hashlib.blake2b(text.encode(), digest_size=32, key=self._key).digest()
@@ -273,7 +285,7 @@ class Authenticator:
             gname=gname,
             groups=frozenset([accepted.egid]) if restricted else frozenset(user.groups),
             umask=_umask(user, self._default_umask),
-            list_order=user.template.get("API_LIST_ORDER").upper(),
+            list_order=preferences.list_order(user.template),
             restricted=restricted,
             token=accepted.token if restricted else "",
         )

@@ -18,8 +18,9 @@ import structlog
 from aiohttp import web
 
 from oned.api.auth import TooManyGuesses
+from oned.api.freshness import REMOVED
 from oned.api.services import Services
-from oned.errors import Busy, NotLeader, StorageError
+from oned.errors import StorageError
 from oned.state import users
 from oned.storage.export import Export
 
@@ -48,6 +49,7 @@ class Backups:
     def __init__(self, services: Services) -> None:
         self._database = services.database
         self._authenticator = services.authenticator
+        self._freshness = services.freshness
         self._metrics = services.metrics
         self._now = services.sources.now
         self._under_way = asyncio.Lock()
@@ -56,6 +58,10 @@ class Backups:
         """A stream, or why there is none."""
         if request.method != "GET":
             return _refusal(405, "A backup is asked for with GET", {"Allow": "GET"})
+        # Without a leader, a backup of what this server has is better than none.
+        await self._freshness.catch_up()
+        if self._database.is_removed:
+            return _refusal(503, REMOVED)
         try:
             refused = self._refusal_to(
                 request.headers.get("Authorization", ""), request.remote or ""
@@ -90,10 +96,6 @@ class Backups:
 
     async def _make(self, request: web.BaseRequest) -> web.StreamResponse:
         started, size = self._now(), 0
-        # A follower waits until it has what was acknowledged anywhere before it was asked. Where
-        # nobody can tell it, a backup of what it has is better than none.
-        with suppress(NotLeader, Busy):
-            await self._database.read_barrier()
         try:
             async with self._database.backup() as (path, export):
                 response, whole = await _send(

@@ -7,7 +7,7 @@ text, parsed, and as an entry of the log.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 
 from aiohttp import web
@@ -43,7 +43,10 @@ class Bodies:
     """
 
     def __init__(
-        self, most: int, seconds: float, refusal: Callable[[bytes, Work], web.Response | None]
+        self,
+        most: int,
+        seconds: float,
+        refusal: Callable[[bytes, Work], Awaitable[web.Response | None]],
     ) -> None:
         self.most = most
         self._seconds = seconds
@@ -60,7 +63,7 @@ class Bodies:
             Refused: it is too long, comes from nobody who may call, or there is no memory.
             TimeoutError: it did not arrive in time.
         """
-        refusal = self._refusal(start[:SMALL], work)
+        refusal = await self._refusal(start[:SMALL], work)
         if refusal is not None:
             raise Refused(refusal)
         size = request.content_length or self.most

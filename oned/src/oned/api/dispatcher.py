@@ -8,6 +8,8 @@ ours: it is never called a failure.
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
+from contextlib import nullcontext, suppress
 from typing import Any
 
 import structlog
@@ -19,7 +21,8 @@ from oned.api.auth import NoUsers, TooManyGuesses
 from oned.api.changes import Changes
 from oned.api.effects import PassToNewLeader
 from oned.api.facts import Current
-from oned.api.forwarding import HOPS_MAX, Forwarder
+from oned.api.forwarding import HOPS_MAX, SLOW_METHODS, Forwarder
+from oned.api.freshness import REMOVED, Tables
 from oned.api.services import Services
 from oned.api.turns import Work, pause
 from oned.api.xmlrpc import (
@@ -34,7 +37,6 @@ from oned.api.xmlrpc import (
     write_success,
 )
 from oned.errors import (
-    Busy,
     NotLeader,
     ProposalError,
     StorageError,
@@ -59,6 +61,12 @@ LEADERLESS_SECONDS = 0.5
 """How long a server lets a call wait while it does not lead yet, or knows no leader: to transfer
 leadership takes less."""
 
+CALLS_EACH = 1024
+"""Calls in progress for one user who is no administrator: a quarter of each shared queue.
+
+The limit on connections does not bound them, since a call goes on when its client hangs up.
+"""
+
 _POLL_SECONDS = 0.02
 _DEBUG_LEVEL = 3
 
@@ -71,7 +79,8 @@ class Envelope(Struct, frozen=True):
     Attributes:
         body: the call as it came.
         hops: how often it was sent on.
-        linearizable: the caller wants to read what is true now, on a follower too.
+        linearizable: a read fails unless a leader confirms that it is up to date.
+        stale: a read does not wait for that confirmation.
         work: what the call has cost, and who pays for it.
     """
 
@@ -79,6 +88,7 @@ class Envelope(Struct, frozen=True):
     work: Work
     hops: int = 0
     linearizable: bool = False
+    stale: bool = False
 
 
 class Dispatcher:
@@ -96,16 +106,18 @@ class Dispatcher:
         self.changes = Changes(services)
         self._long_answers = LongAnswers()
         self._heavy_seconds = services.config.raft.election_timeout_ms / 2000
+        self._in_progress: Counter[int] = Counter()
         self.is_stopping = False
         self._logs_calls = services.config.log.debug_level >= _DEBUG_LEVEL
 
-    def refusal(self, start: bytes, work: Work) -> bytes | None:
+    async def refusal(self, start: bytes, work: Work) -> bytes | None:
         """Why the rest of a long call is not read: nobody who may call sent it. None when it is."""
         name = UNKNOWN_METHOD
         try:
             parsed = parse_start(start)
             method = self._registry.get(parsed.name)
             name = method.name
+            await self._catch_up_for_login(parsed, work)
             self._authenticate(method, parsed, work)
         except Fault as fault:
             answer, outcome = write_fault(fault), "fault"
@@ -171,24 +183,42 @@ class Dispatcher:
     async def _run(
         self, method: Method, parsed: MethodCall, envelope: Envelope
     ) -> bytes | LongAnswer:
-        must = _must_be_true_now(method, envelope)
-        if must or method.where is Where.LEADER:
-            await self._until_decided()
-        # Who calls is read from the same tables, and must be true now as well.
-        is_confirmed = must and await self._is_confirmed(method)
         try:
+            # First, because the session is checked against the same tables.
+            tables = await self._catch_up(method, parsed, envelope)
             caller = self._authenticate(method, parsed, envelope.work)
         except StorageError as error:
             raise internal(failures.NO_DATABASE) from error
+        if self._in_progress[caller.uid] >= CALLS_EACH and not caller.is_admin:
+            raise internal(
+                f"Cannot process request, you have {CALLS_EACH} calls in progress, try again"
+            )
+        self._in_progress[caller.uid] += 1
+        try:
+            return await self._route(method, parsed, envelope, caller, tables)
+        finally:
+            self._in_progress[caller.uid] -= 1
+            if not self._in_progress[caller.uid]:
+                del self._in_progress[caller.uid]
+
+    async def _route(
+        self, method: Method, parsed: MethodCall, envelope: Envelope, caller: Caller, tables: Tables
+    ) -> bytes | LongAnswer:
+        """Execute the call here, or forward it to the leader."""
+        must = _must_be_true_now(method, envelope)
         status = self._services.database.status()
         if status.role is Role.FOLLOWER and method.where is Where.LEADER:
-            return await self._forward(method, envelope, wait=LEADERLESS_SECONDS)
+            async with nullcontext() if caller.is_admin else self._forwarder.turn(caller.uid):
+                return await self._forward(method, envelope, wait=LEADERLESS_SECONDS)
         if must or method.where is Where.LEADER:
             _refuse_while_useless(status)
-            if must and status.role is Role.FOLLOWER and not is_confirmed:
+            if must and tables is not Tables.CURRENT:
                 return await self._forward(method, envelope, wait=SUCCESSOR_TIMEOUT_SECONDS)
+        elif tables is Tables.BEHIND:
+            with suppress(Failure):  # an unreachable leader counts as none
+                return await self._forward(method, envelope, wait=0)
         try:
-            return await self._execute(method, parsed, envelope, caller, status)
+            return await self._execute(method, parsed, envelope, caller)
         except NotLeader:
             # Certainly not done here, so that whoever leads now, or soon, may do it: but not what
             # kept this server from leading.
@@ -207,27 +237,47 @@ class Dispatcher:
         ):
             await asyncio.sleep(_POLL_SECONDS)
 
-    async def _is_confirmed(self, method: Method) -> bool:
-        """Whether this server follows, and its tables show what is true now."""
-        database = self._services.database
-        if method.where is Where.LEADER or database.status().role is not Role.FOLLOWER:
-            return False
-        try:
-            await database.read_barrier()
-        except (NotLeader, Busy):
-            return False
-        return True
+    async def _catch_up(self, method: Method, parsed: MethodCall, envelope: Envelope) -> Tables:
+        """Wait until this server's tables are as recent as the call needs them."""
+        database, freshness = self._services.database, self._services.freshness
+        if database.is_removed:
+            return Tables.UNCONFIRMED
+        if method.where is Where.LEADER:
+            await self._catch_up_for_login(parsed, envelope.work)
+            await self._until_decided()
+            if method.linearizable and database.status().role is not Role.FOLLOWER:
+                return await freshness.confirm()
+        elif _must_be_true_now(method, envelope):
+            await self._until_decided()
+            return await freshness.confirm()
+        elif method.linearizable and not envelope.stale:
+            return await freshness.catch_up()
+        return Tables.UNCONFIRMED
+
+    async def _catch_up_for_login(self, parsed: MethodCall, work: Work) -> None:
+        """Catch up before a follower checks a new session: its user or password may be new too."""
+        services, database = self._services, self._services.database
+        session = parsed.parameters[0] if parsed.parameters else None
+        if database.status().role is not Role.FOLLOWER or not isinstance(session, str):
+            return
+        version = database.table_version(users.KIND.table)
+        if not services.authenticator.is_known(
+            session, reader=database.reader, version=version, address=work.address
+        ):
+            await services.freshness.confirm()
 
     def _authenticate(self, method: Method, parsed: MethodCall, work: Work) -> Caller:
         """The caller, who pays for the call from now on.
 
         Raises:
             Fault: there is no session.
-            Failure: it is not good.
+            Failure: it is not good, or this server was removed from its zone.
         """
         if not parsed.parameters or not isinstance(parsed.parameters[0], str):
             raise Fault(FaultCode.TYPE, f"Parameter 0 of {method.name}, the session, is a string")
         services = self._services
+        if services.database.is_removed:
+            raise internal(REMOVED)
         try:
             caller = services.authenticator.caller(
                 parsed.parameters[0],
@@ -255,14 +305,9 @@ class Dispatcher:
         return caller
 
     async def _execute(
-        self,
-        method: Method,
-        parsed: MethodCall,
-        envelope: Envelope,
-        caller: Caller,
-        status: RaftStatus,
+        self, method: Method, parsed: MethodCall, envelope: Envelope, caller: Caller
     ) -> bytes | LongAnswer:
-        """Run the method on this server, whose ``status`` is that of right now."""
+        """Run the method on this server."""
         services = self._services
         services.check_level(method)
         arguments = method.bind(parsed.parameters[1:])
@@ -275,12 +320,6 @@ class Dispatcher:
             )
         if not method.when_disabled and services.zone_disabled:
             raise internal(failures.ZONE_DISABLED)
-        if method.linearizable and status.serving and status.role in (Role.LEADER, Role.SOLO):
-            try:
-                await services.database.read_barrier()
-            except (NotLeader, Busy):
-                if _must_be_true_now(method, envelope):
-                    raise
         call = services.call(method.name, caller, Current(services))
 
         def read() -> Any:
@@ -310,6 +349,7 @@ class Dispatcher:
             hops=envelope.hops,
             writes=method.writes,
             linearizable=envelope.linearizable,
+            is_slow=method.name in SLOW_METHODS,
         )
 
     async def _leader_endpoint(self, wait: float) -> str | None:

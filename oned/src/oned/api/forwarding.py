@@ -6,7 +6,11 @@ never sent again from here: the caller is told, and decides.
 
 from __future__ import annotations
 
+import asyncio
 import ssl
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from weakref import WeakValueDictionary
 
 import aiohttp
 
@@ -19,6 +23,9 @@ CONSISTENCY_HEADER = "X-One-Consistency"
 LINEARIZABLE = "linearizable"
 """What a caller wants of a read; a server that a call is sent on to must know it too."""
 
+STALE = "stale"
+"""The caller accepts this server's tables as they are, without waiting for a leader."""
+
 NOT_RUN_HEADER = "X-One-Not-Run"
 """On an HTTP error of ours: the call was not run. An error of a proxy proves nothing."""
 
@@ -27,6 +34,13 @@ HOPS_MAX = 2
 
 TIMEOUT_SECONDS = 10.0
 """For the whole exchange, as in OpenNebula."""
+
+SLOW_METHODS = frozenset({"one.image.allocate", "one.image.clone"})
+SLOW_TIMEOUT_SECONDS = 90.0
+"""These methods wait for a host: the leader's own timeout must end first, and give the reason."""
+
+CONNECTIONS_EACH = 64
+"""For one user who is no administrator, so that slow calls leave connections for others."""
 
 CONNECT_TIMEOUT_SECONDS = 3.0
 CONNECTIONS_MAX = 256
@@ -55,6 +69,10 @@ class Forwarder:
         self._timeout = aiohttp.ClientTimeout(
             total=timeout_seconds, connect=min(CONNECT_TIMEOUT_SECONDS, timeout_seconds)
         )
+        self._slow_timeout = aiohttp.ClientTimeout(
+            total=SLOW_TIMEOUT_SECONDS, connect=self._timeout.connect
+        )
+        self._by_user: WeakValueDictionary[int, asyncio.Semaphore] = WeakValueDictionary()
         self._session: aiohttp.ClientSession | None = None
 
     def _client(self) -> aiohttp.ClientSession:
@@ -76,8 +94,36 @@ class Forwarder:
             await self._session.close()
             self._session = None
 
+    @asynccontextmanager
+    async def turn(self, uid: int) -> AsyncIterator[None]:
+        """Hold one of a user's connections.
+
+        Raises:
+            Failure: none became free in time.
+        """
+        connections = self._by_user.setdefault(uid, asyncio.Semaphore(CONNECTIONS_EACH))
+        try:
+            async with asyncio.timeout(self._timeout.total):
+                await connections.acquire()
+        except TimeoutError:
+            raise internal(
+                f"Cannot process request, {CONNECTIONS_EACH} of your calls wait for the leader,"
+                " try again"
+            ) from None
+        try:
+            yield
+        finally:
+            connections.release()
+
     async def forward(
-        self, endpoint: str, body: bytes, *, hops: int, writes: bool, linearizable: bool = False
+        self,
+        endpoint: str,
+        body: bytes,
+        *,
+        hops: int,
+        writes: bool,
+        linearizable: bool = False,
+        is_slow: bool = False,
     ) -> bytes:
         """The answer of the server at ``endpoint``, byte by byte.
 
@@ -87,6 +133,7 @@ class Forwarder:
             hops: how often it was sent on before.
             writes: whether it can change anything.
             linearizable: whether the caller wants to read what is true now.
+            is_slow: whether it is one of ``SLOW_METHODS``.
 
         Raises:
             Failure: there is no answer. For a write that may have been carried out it says so.
@@ -98,7 +145,11 @@ class Forwarder:
             # aiohttp repeats a request by itself only for methods that HTTP calls idempotent,
             # of which POST is none.
             async with self._client().post(
-                endpoint, data=body, headers=headers, allow_redirects=False
+                endpoint,
+                data=body,
+                headers=headers,
+                allow_redirects=False,
+                timeout=self._slow_timeout if is_slow else self._timeout,
             ) as response:
                 if response.status == _OK:
                     return await response.read()

@@ -20,6 +20,11 @@ class ReplicatedDatabase(Protocol):
         """This server's own tables, at its applied index. Not to be kept across an await."""
         ...
 
+    @property
+    def is_removed(self) -> bool:
+        """Whether this server knows that it was removed from its zone: its tables are frozen."""
+        ...
+
     def status(self) -> RaftStatus: ...
 
     def configuration(self) -> Configuration:
@@ -54,7 +59,7 @@ class ReplicatedDatabase(Protocol):
 
         Raises:
             NotLeader: nobody confirms it; another server may be able to.
-            Busy: too many wait for the same.
+            Busy: too many wait for the same, or this follower is too far behind its leader.
         """
         ...
 

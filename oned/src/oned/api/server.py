@@ -22,6 +22,7 @@ from oned.api.forwarding import (
     HOPS_MAX,
     LINEARIZABLE,
     NOT_RUN_HEADER,
+    STALE,
     Forwarder,
 )
 from oned.api.metrics import Metrics
@@ -101,6 +102,7 @@ class ApiServer:
         certificates: Certificates | None = None,
         keys: Sequence[Path] = (),
     ) -> None:
+        self._database = database
         self._config = config
         self._certificates = certificates
         self._forwarder = forwarder or Forwarder(
@@ -120,6 +122,7 @@ class ApiServer:
         self._under_way: set[asyncio.Task[Any]] = set()
         self._all_answered = asyncio.Event()
         self._stopping = False
+        self._sharing = asyncio.Lock()
         self._runner: web.ServerRunner | None = None
         self._listener: Listener | None = None
 
@@ -154,6 +157,7 @@ class ApiServer:
             until_due=self._turns.until_due,
         )
         await self._listener.start()
+        await self._listener.share(wanted=not self._database.is_removed)
         if self._certificates is not None:
             self._certificates.start()
         _log.info(
@@ -163,11 +167,21 @@ class ApiServer:
             scheme=self._config.api_scheme,
         )
 
+    async def follow_membership(self) -> None:
+        """Listen on SHARED_PORT only while this server has not been removed from its zone."""
+        async with self._sharing:
+            if self._listener is not None and not self._stopping:
+                try:
+                    await self._listener.share(wanted=not self._database.is_removed)
+                except OSError as error:
+                    _log.error("cannot listen on SHARED_PORT until a restart", error=str(error))
+
     async def stop(self) -> None:
         """Stop listening, and wait a little for calls under way; the others are told so."""
         if self._runner is not None:
             if self._listener is not None:
-                self._listener.stop()
+                async with self._sharing:
+                    self._listener.stop()
             await self._settle_calls()
             await self._runner.cleanup()
             self._runner = None
@@ -230,7 +244,7 @@ class ApiServer:
             self._under_way.discard(task)
             if not self._under_way:
                 self._all_answered.set()
-        if self._stopping:
+        if self._stopping or self._database.is_removed:
             response.force_close()
         return response
 
@@ -260,13 +274,15 @@ class ApiServer:
     async def _call(self, request: web.BaseRequest, body: bytes, work: Work) -> web.StreamResponse:
         """Answer a request that has arrived."""
         headers = request.headers
+        consistency = headers.get(CONSISTENCY_HEADER, "").lower()
         with self._at_work(request):
             answer = await self._dispatcher.answer(
                 Envelope(
                     body,
                     work,
                     hops=_hops(headers.get(HOPS_HEADER)),
-                    linearizable=headers.get(CONSISTENCY_HEADER, "").lower() == LINEARIZABLE,
+                    linearizable=consistency == LINEARIZABLE,
+                    stale=consistency == STALE,
                 )
             )
             if isinstance(answer, LongAnswer):
@@ -306,8 +322,8 @@ class ApiServer:
             answer.close()
         return response
 
-    def _refuse_long(self, start: bytes, work: Work) -> web.Response | None:
-        refusal = self._dispatcher.refusal(start, work)
+    async def _refuse_long(self, start: bytes, work: Work) -> web.Response | None:
+        refusal = await self._dispatcher.refusal(start, work)
         if refusal is None:
             return None
         self._rejected("long_request_without_session")

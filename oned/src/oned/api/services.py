@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Generic, TypeVar
 
 from oned.api.auth import Authenticator
+from oned.api.freshness import Freshness
 from oned.api.metrics import Metrics
 from oned.api.ports import ReplicatedDatabase
 from oned.api.turns import Turns
@@ -69,6 +70,7 @@ class Services:
         self.metrics = metrics or Metrics()
         self.observed = Observed()
         self.turns = Turns(sources.now)
+        self.freshness = Freshness(database, sources.now)
         self.vault = Vault(keys)
         self.authenticator = Authenticator(
             default_umask=config.default_umask,

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Callable, Iterable
+from weakref import WeakValueDictionary
 
 from oned.methods.failures import internal
 from oned.state.callers import Caller
@@ -58,7 +59,7 @@ class Schedule:
 
 
 class Throttle:
-    """Lets bulk writes wait for the schedule, first come first served."""
+    """Lets bulk writes wait for the schedule. Users take turns."""
 
     def __init__(
         self, rate: int, clock: Callable[[], float], rejected: Callable[[str], None]
@@ -67,6 +68,7 @@ class Throttle:
         self._clock = clock
         self._rejected = rejected
         self._queue = asyncio.Lock()
+        self._by_user: WeakValueDictionary[int, asyncio.Lock] = WeakValueDictionary()
 
     def record(self, caller: Caller, size: int) -> None:
         """Count a change."""
@@ -78,8 +80,9 @@ class Throttle:
         Raises:
             Failure: it has waited too long.
         """
+        own = self._by_user.setdefault(caller.uid, asyncio.Lock())
         try:
-            async with asyncio.timeout(WAIT_SECONDS), self._queue:
+            async with asyncio.timeout(WAIT_SECONDS), own, self._queue:
                 while delay := self._schedule.delay(caller, self._clock()):  # noqa: ASYNC110
                     await asyncio.sleep(delay)
                 self.record(caller, size)

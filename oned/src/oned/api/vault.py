@@ -7,9 +7,18 @@ from pathlib import Path
 
 import structlog
 
+from oned import textfiles
 from oned.state.encryption import AttributeCipher
 
 _log = structlog.get_logger()
+
+
+def _read_key(path: Path) -> str:
+    try:
+        # A UTF-8 byte order mark stays part of the key: stored values were encrypted with it.
+        return path.read_text(encoding="utf-8").strip()
+    except UnicodeDecodeError:
+        return textfiles.read_text(path).strip()
 
 
 class Vault:
@@ -29,7 +38,7 @@ class Vault:
         if self._cipher is None:
             for place in self._places:
                 try:
-                    self._cipher = AttributeCipher(place.read_text(encoding="utf-8").strip())
+                    self._cipher = AttributeCipher(_read_key(place))
                     break
                 except FileNotFoundError:
                     continue

@@ -90,6 +90,8 @@ def register_chown(registry: Registry, resource: Resource[T]) -> None:
                 raise internal(
                     f"USER [{uid}] already owns {kind.type.name} [{taken}] with NAME {found.name}"
                 )
+            if uid != found.uid:
+                resource.handed_over(found)
             found.uid, found.uname = uid, user.name
             resource.quota(call, uid, oid)(found)
         if group:

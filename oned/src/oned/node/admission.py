@@ -24,6 +24,11 @@ from oned.transport.links import Link
 _log = structlog.get_logger()
 
 
+def not_a_member(name: str) -> str:
+    """The reason given to a refused peer. Peers compare this text, so it must not change."""
+    return f"{name} is not a member of this zone"
+
+
 class Admission:
     """What one server knows of the others' right to speak.
 
@@ -79,7 +84,7 @@ class Admission:
         if link is None or link.hello is None:
             raise PeerError("it has not greeted")
         if not self.admits(link):
-            raise PeerError(f"{link.name} is not a member of this zone")
+            raise PeerError(not_a_member(link.name))
         return link.hello
 
     def reconcile(self) -> None:

@@ -12,6 +12,7 @@ from oned.node.metrics import Metrics
 from oned.node.peer_handler import PeerHandler
 from oned.node.pending_proposals import PendingProposals
 from oned.node.pending_reads import PendingReads
+from oned.node.removal import Removal
 from oned.node.replica import Replica
 from oned.node.role_changes import RoleChanges
 from oned.node.server_status import ServerStatus
@@ -37,6 +38,7 @@ class Driver:
         roles: RoleChanges,
         commits: GroupCommit,
         membership: Membership,
+        removal: Removal,
         admission: Admission,
         levels: Levels,
         corruption: CorruptionCheck,
@@ -54,6 +56,7 @@ class Driver:
         self._roles = roles
         self._commits = commits
         self._membership = membership
+        self._removal = removal
         self._admission = admission
         self._levels = levels
         self._corruption = corruption
@@ -86,6 +89,7 @@ class Driver:
             # Not only when it serves: its no-op may wait for the very server that needs one.
             self._snapshots.reconcile()
         self._roles.note()
+        self._removal.reconcile()
         self._peer_handler.reach_members()
         self._peer_handler.tell_news(now)
         messages = core.take_messages()

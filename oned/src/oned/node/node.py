@@ -11,7 +11,7 @@ from contextlib import AbstractAsyncContextManager
 from pathlib import Path
 from typing import Any
 
-from oned.errors import MembershipPending, NotLeader, OutcomeUnknown, StorageError
+from oned.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, StorageError
 from oned.node.admission import Admission
 from oned.node.adoption import Adoption
 from oned.node.connections import Connections
@@ -29,6 +29,7 @@ from oned.node.peer_handler import PeerHandler
 from oned.node.pending_proposals import PendingProposals
 from oned.node.pending_reads import PendingReads
 from oned.node.recovery import Recovery
+from oned.node.removal import Removal
 from oned.node.replica import Replica
 from oned.node.report import Report
 from oned.node.role_changes import RoleChanges
@@ -108,6 +109,7 @@ class Node:
         replica, connections, settings = self._replica, self._connections, self.settings
         self.lineage = Lineage(replica, runtime.token)
         self._admission = Admission(replica, self.propose, settings.name, runtime.token)
+        self._removal = Removal(replica, self.lineage, settings.name, self.observers.membership)
         self._levels = Levels(replica, connections, settings, self._proposals, self.propose)
         self._membership = Membership(
             replica,
@@ -184,6 +186,7 @@ class Node:
             adoption=adoption,
             lineage=self.lineage,
             membership=self._membership,
+            removal=self._removal,
             corruption=self.corruption,
             snapshots=self.snapshots,
             database_failed=self._database_failed,
@@ -198,6 +201,7 @@ class Node:
             roles=self.roles,
             commits=self.commits,
             membership=self._membership,
+            removal=self._removal,
             admission=self._admission,
             levels=self._levels,
             corruption=self.corruption,
@@ -210,6 +214,7 @@ class Node:
             self._replica,
             self._status,
             membership=self._membership,
+            removal=self._removal,
             corruption=self.corruption,
             snapshots=self.snapshots,
             levels=self._levels,
@@ -291,6 +296,10 @@ class Node:
         return self._report.of_raft()
 
     @property
+    def is_removed(self) -> bool:
+        return self._removal.is_removed
+
+    @property
     def database(self) -> str:
         """``ok``, or what is wrong with it: see ``ServerStatus``."""
         return self._status.database
@@ -325,6 +334,8 @@ class Node:
             return
         if self._status.trouble is not None:
             raise NotLeader("the database of this server does not work")
+        if core.leadership is None and not core.hears_leader(now):
+            raise NotLeader("no leader is heard")
         try:
             if core.leadership is not None:
                 done = self._reads.add(*core.read_round(now))
@@ -337,6 +348,8 @@ class Node:
             async with asyncio.timeout(READ_SECONDS):
                 await done
         except TimeoutError:
+            if self._replica.core.hears_leader(self._now()):
+                raise Busy("this server is too far behind its leader") from None
             raise NotLeader("this server cannot show in time what is true now") from None
 
     async def transfer_leadership(self, to: ServerId | None = None) -> bool:
@@ -374,7 +387,7 @@ class Node:
         self._steps.schedule()
 
     def report(self) -> dict[str, Any]:
-        """What ``/status`` shows: see ARCHITECTURE.md."""
+        """What ``/status`` shows: see docs/reference/admin-api.md."""
         return self._report.of_all()
 
     # --- what the parts tell ---------------------------------------------------------

@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Callable, Mapping
 
 from oned.errors import PeerError, StorageError
-from oned.node.admission import Admission
+from oned.node.admission import Admission, not_a_member
 from oned.node.adoption import Adoption
 from oned.node.connections import Connections
 from oned.node.corruption import CorruptionCheck
 from oned.node.lineage import Lineage, Refusal
 from oned.node.mailbox import Mailbox
 from oned.node.membership import Membership
+from oned.node.removal import Removal
 from oned.node.replica import Replica
 from oned.node.server_status import ServerStatus
 from oned.node.settings import Settings
@@ -53,6 +54,7 @@ class PeerHandler:
         adoption: Adoption,
         lineage: Lineage,
         membership: Membership,
+        removal: Removal,
         corruption: CorruptionCheck,
         snapshots: Snapshots,
         database_failed: Callable[[StorageError], None],
@@ -68,6 +70,7 @@ class PeerHandler:
         self._adoption = adoption
         self._lineage = lineage
         self._membership = membership
+        self._removal = removal
         self._corruption = corruption
         self._snapshots = snapshots
         self._database_failed = database_failed
@@ -122,6 +125,7 @@ class PeerHandler:
             link.send(self.hello(link.name))  # it may not have heard yet what is remembered of it
 
     def link_closed(self, link: Link) -> None:
+        self._removal.link_closed(link)
         self._mailbox.forget(link)
         core = self._replica.core
         member = core.configuration.named(link.name)
@@ -211,4 +215,4 @@ class PeerHandler:
         peers.reach({m.name: m.peer_endpoint for m in known[0].members})
         for link in peers.greeted():
             if not self._admission.admits(link):
-                peers.refuse(link, f"{link.name} is not a member of this zone")
+                peers.refuse(link, not_a_member(link.name))

@@ -9,6 +9,7 @@ from oned import __version__
 from oned.node.corruption import CorruptionCheck
 from oned.node.levels import Levels
 from oned.node.membership import Membership
+from oned.node.removal import Removal
 from oned.node.replica import Replica
 from oned.node.server_status import ServerStatus
 from oned.node.settings import Observers
@@ -25,6 +26,7 @@ class Report:
         status: ServerStatus,
         *,
         membership: Membership,
+        removal: Removal,
         corruption: CorruptionCheck,
         snapshots: Snapshots,
         levels: Levels,
@@ -35,12 +37,17 @@ class Report:
         self._replica = replica
         self._status = status
         self._membership = membership
+        self._removal = removal
         self._corruption = corruption
         self._snapshots = snapshots
         self._levels = levels
         self._observers = observers
         self._name = name
         self._now = now
+
+    def _serves(self) -> bool:
+        is_usable = self._status.database == "ok" and not self._removal.is_removed
+        return self._replica.core.serving and is_usable
 
     def of_raft(self) -> RaftStatus:
         """See ``oned.api.ports.ReplicatedDatabase.status``."""
@@ -55,7 +62,7 @@ class Report:
             applied_index=core.applied,
             last_index=core.log.last_index,
             last_term=core.log.last_term,
-            serving=core.serving and self._status.database == "ok",
+            serving=self._serves(),
             configuration=core.configuration,
         )
 
@@ -83,10 +90,10 @@ class Report:
         return Follower(core.log.last_index - progress.match, silence)
 
     def of_all(self) -> dict[str, Any]:
-        """What ``/status`` shows: see ARCHITECTURE.md."""
+        """What ``/status`` shows: see docs/reference/admin-api.md."""
         core, state, now = self._replica.core, self._replica.store.state, self._now()
         database, staleness = self._status.database, core.staleness(now)
-        serves = core.serving and database == "ok"
+        serves = self._serves()
         return {
             "version": __version__,
             "zone_uuid": state.zone_uuid,
@@ -103,6 +110,7 @@ class Report:
             "log_term": core.log.last_term,
             "log_base": core.log.base_index,
             "serving": serves,
+            "removed": self._removal.is_removed,
             "database": database,
             "databases_differ": self._corruption.disagreement,
             "initialised": core.initialised,

@@ -38,11 +38,13 @@ class Observers:
     ``installed`` is called when a snapshot has replaced this server's tables. ``troubles`` is asked
     for what is wrong beside the node. ``changed`` gets what became of the rows of the tables that
     are ``followed``, in the order of the log, on each server that applies it.
+    ``membership`` is called when this server was removed from its zone, or is back in it.
     """
 
     leading: Callable[[Term], None] = lambda _term: None
     following: Callable[[Term], None] = lambda _term: None
     installed: Callable[[], None] = lambda: None
+    membership: Callable[[], None] = lambda: None
     troubles: Callable[[], Iterable[str]] = tuple
     followed: frozenset[str] = frozenset()
     changed: Callable[[Sequence[RowChange]], None] = lambda _rows: None

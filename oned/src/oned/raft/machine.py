@@ -85,6 +85,11 @@ class Raft(State):
             fresh_at = max(fresh_at, self.leadership.lease_start)
         return None if fresh_at == NOT_YET else max(0.0, now - fresh_at)
 
+    def hears_leader(self, now: float) -> bool:
+        """Whether this server follows a leader that has spoken within an election timeout."""
+        follows = self.role is Role.FOLLOWER and self.leader_id != NO_SERVER
+        return follows and now < self.last_contact + self.options.election_timeout
+
     def lease_read(self, now: float) -> bool:
         """Whether a read is linearizable here and now, without asking anybody."""
         if self.role is Role.SOLO:

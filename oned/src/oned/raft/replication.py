@@ -95,6 +95,9 @@ def answer_questions(state: State, leadership: Leadership) -> None:
             state.outbox.append(
                 ReadIndexReply(state.term, state.server_id, peer, question.number, question.index)
             )
+            if leadership.tell_commit_at != NEVER and peer in leadership.untold(state.commit):
+                # Its readers wait for this commit index, so it is sent without the usual delay.
+                state.outbox.append(leadership.heartbeat_to(peer, state.commit))
 
 
 def continue_reads(state: State, leadership: Leadership, now: float) -> None:

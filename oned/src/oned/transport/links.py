@@ -41,6 +41,7 @@ class Link:
         self.hello: Hello | None = None
         self.remembered = remembered
         self.refused = ""
+        self._close_reason = ""
         self._socket = socket
         self._queue: deque[bytes] = deque()
         self._queued_bytes = 0
@@ -50,6 +51,10 @@ class Link:
     def supports(self, name: str) -> bool:
         """Whether the peer said that it can do this: see ``codec.SUPPORTS``."""
         return self.hello is not None and name in self.hello.supports
+
+    def was_closed_for(self, refusal: str) -> bool:
+        """Whether the peer closed the connection with this reason."""
+        return self._close_reason.encode() == refusal.encode()[:REASON_BYTES]
 
     def send(self, frame: Frame) -> bool:
         """Queue a frame; False when it was dropped because the peer is too slow."""
@@ -77,6 +82,7 @@ class Link:
         if message.type is aiohttp.WSMsgType.TEXT:
             raise PeerError("text where a frame was expected")
         if message.type is aiohttp.WSMsgType.CLOSE and message.data == REFUSED:
+            self._close_reason = message.extra or ""
             raise PeerError(f"refused by the peer: {message.extra}")
         return None
 
