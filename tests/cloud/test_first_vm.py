@@ -47,6 +47,7 @@ def shell(tmp_path: Path) -> Iterator[Shell]:
     yield run
     Lab(tmp_path / "lab").down()
     run("[ ! -e zone ] || .venv/bin/oned zone down --dir zone")
+    run("[ ! -e lab-zone ] || .venv/bin/oned zone down --dir lab-zone")
 
 
 def test_tutorial(shell: Shell, tmp_path: Path) -> None:

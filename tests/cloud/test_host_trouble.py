@@ -89,17 +89,27 @@ def count(host: Host, module: str) -> int:
     return host.run("ps", "-eww", "-o", "args").count(f"oned.agent.{module}")
 
 
-def test_a_guest_is_paused_by_a_full_disk_and_resumed(cloud: Cloud, host: Host) -> None:
-    store, image = f"{DATASTORES}/0", cloud.import_image("linux", guests.linux())
+@pytest.fixture
+def store(host: Host) -> Iterator[str]:
+    """The system datastore, on a small file system."""
+    store = f"{DATASTORES}/0"
     mount = f"mkdir -p {store}; mount -t tmpfs -o size=120m,mode=755,uid=oneadmin tmpfs {store}"
     host.run("sh", "-c", mount, user="root")
+    yield store
+    host.run("sh", "-c", f"umount --lazy {store} && chown oneadmin {store}", user="root")
+
+
+def test_a_full_disk_pauses_a_guest_until_it_has_space(
+    store: str, cloud: Cloud, host: Host
+) -> None:
+    image = cloud.import_image("linux", guests.linux())
     template = vm_template(image, guests.LINUX_MEMORY_MB).replace(
         "CONTEXT = [", 'CONTEXT = [START_SCRIPT = "yes | dd of=/dev/vdb bs=1M; sync", '
     )
     vm = deploy(cloud, f"{template}DISK = [TYPE = fs, FORMAT = raw, SIZE = 120, TARGET = vdb]")
     settle(lambda: "paused (I/O error)" not in error_of(cloud, vm))
     cloud.call("vm.action", "reboot", vm)
-    settle(lambda: f"REBOOT: one-{vm} is paused" not in cloud.call("vm.log", vm))
+    settle(lambda: "REBOOT: The domain is paused" not in cloud.call("vm.log", vm))
     host.run("mount", "-o", "remount,size=400m", store, user="root")
     settle(lambda: "running again" not in cloud.call("vm.log", vm))
     assert error_of(cloud, vm) == ""

@@ -226,6 +226,8 @@ def test_a_halt_is_logged_once_and_shown_while_it_lasts(cloud):
         assert cloud.known.decide(halts.suspects, 0, paused) == [0]
         cloud.known.decide(halts.compare, 0, 0, paused)
     assert cloud.vm().template.get("ERROR").endswith("The domain is paused (user)")
+    cloud.act("reboot")
+    cloud.answer("reboot", "failed", message="The domain is paused (user)", running=True)
     cloud.act("resume")
     assert cloud.order().order["work"]["wake"]
     cloud.answer("inspect", running=True)

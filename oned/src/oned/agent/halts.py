@@ -8,7 +8,7 @@ from oned.agent.attempt import Attempt, clock
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.fence import Fence
 from oned.agent.mounts import Mounts
-from oned.agent.protocol import Machine, Report
+from oned.agent.protocol import HALTED, Machine, Report
 from oned.agent.system import ASLEEP, CRASHED, IO_ERROR
 
 RESUME_FREE_MB = 16
@@ -39,7 +39,7 @@ async def wake(attempt: Attempt, machine: Machine) -> None:
     if state == CRASHED or (
         state == IO_ERROR and not await _has_space(attempt.mounts, machine["directory"])
     ):
-        raise Failed(f"{machine['domain']} is {describe(state)}")
+        raise Failed(HALTED + describe(state))
     await attempt.check()
     await attempt.system.resume_domain(machine["uuid"], state)
 

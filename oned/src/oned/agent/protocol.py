@@ -11,6 +11,9 @@ from typing import Literal, TypedDict, Union
 LOOPBACK = ("127.0.0.0/8", "::1", "0.0.0.0/32", "::")
 """As ``safe_addresses`` of an ``Origin``, these allow downloads from the host itself."""
 
+HALTED = "The domain is "
+"""Precedes the reason for a halt in a message, so that the leader can clear it when that ends."""
+
 STAT_SECONDS = 50
 """A host answers a ``Stat`` within this time, before the leader and its client give up."""
 

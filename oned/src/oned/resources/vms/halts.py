@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from oned.agent.protocol import Report
+from oned.agent.protocol import HALTED, Report
 from oned.lifecycle.states import State
 from oned.methods.call import Call
 from oned.methods.draft import Draft
@@ -13,19 +13,18 @@ from oned.resources.vms import transitions, work
 from oned.resources.vms.model import Vm
 from oned.state import xml
 
-_PREFIX = "MONITOR: The domain is "
 _SHOWN = "SELECT oid FROM vm_pool WHERE oid IN (SELECT value FROM json_each(?)) AND instr(body, ?)"
 
 
 def shown(vm: Vm) -> str:
     """The reason that the VM's ERROR gives for a halt; empty if it gives none."""
-    return vm.template.get("ERROR").partition(_PREFIX)[2]
+    return vm.template.get("ERROR").partition(HALTED)[2]
 
 
 def suspects(call: Call, host_id: int, report: Report) -> list[int]:
     """The VMs that are halted or shown as halted. This searches the bodies of the host's VMs."""
     vms = sorted(call.load(Host, host_id).vms)
-    marked = {oid for (oid,) in call.reader.rows(_SHOWN, (json.dumps(vms), _PREFIX))}
+    marked = {oid for (oid,) in call.reader.rows(_SHOWN, (json.dumps(vms), HALTED))}
     return [oid for oid in vms if oid in marked or f"one-{oid}" in report["halted"]]
 
 
@@ -42,8 +41,8 @@ def compare(call: Call, oid: int, host_id: int, report: Report) -> None:
     with Draft(call) as draft:
         vm = draft.edit(Vm, oid)
         if reason:
-            transitions.explain(draft, vm, "ERROR", _PREFIX + reason)
+            transitions.explain(draft, vm, "ERROR", f"MONITOR: {HALTED}{reason}")
         else:
             vm.template.remove("ERROR")
             if exists:
-                transitions.log(draft, vm, "I", f"{_PREFIX}running again")
+                transitions.log(draft, vm, "I", f"MONITOR: {HALTED}running again")
