@@ -266,6 +266,19 @@ def test_the_right_of_an_operation_can_be_changed_for_a_user(cloud):
     assert cloud.vm().phase is State.DONE
 
 
+@pytest.mark.parametrize("verb", ["update", "rename"])
+def test_update_and_rename_can_be_reserved_for_administrators(cloud, verb):
+    def change(text):
+        arguments = (Given.parse(f"A={text}"), 1) if verb == "update" else (text,)
+        cloud.known(ALICE, f"one.vm.{verb}", 0, *arguments)
+
+    cloud.create()
+    change("first")
+    cloud.admin("user.update", 2, Given.parse(f"VM_ADMIN_OPERATIONS={verb}"), 1)
+    with pytest.raises(Failure, match="ADMIN VM"):
+        change("second")
+
+
 def test_vms_are_spread_until_the_hosts_are_full(cloud):
     text = "CPU=1\nMEMORY=16"
     assert [cloud.vm(cloud.start(text)).stay.hid for _ in range(4)] == [0, 1, 0, 1]

@@ -6,7 +6,7 @@ is in its own module. Parameter order, codes and texts are OpenNebula's (``Share
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from typing import TypeVar
@@ -154,11 +154,14 @@ def register_filtered_pool_info(registry: Registry, resource: Resource[T]) -> No
     )
 
 
-def register_update(registry: Registry, resource: Resource[T]) -> None:
-    """``update(id, template, append=0)``."""
+def register_update(
+    registry: Registry, resource: Resource[T], *, right: Callable[[Call, str], Right] | None = None
+) -> None:
+    """``update(id, template, append=0)``; ``right`` says what an operation needs, if that varies."""
 
     def update(call: Call, oid: int, given: Given, how: int) -> int:
-        found = call.load_authorized(resource.model, oid, resource.update_right)
+        required = right(call, "update") if right else resource.update_right
+        found = call.load_authorized(resource.model, oid, required)
         check_quota = resource.quota(call, found.uid, oid)
         if how not in (REPLACE, APPEND):
             raise wrong_parameter("Wrong update type")
@@ -254,14 +257,17 @@ def _part(template: Template, name: str, item: str) -> list[object]:
     return [vector[item] for vector in template.vectors(name) if item in vector]
 
 
-def register_rename(registry: Registry, resource: Resource[T]) -> None:
+def register_rename(
+    registry: Registry, resource: Resource[T], *, right: Callable[[Call, str], Right] | None = None
+) -> None:
     """``rename(id, name)``; the same name is accepted without any right."""
 
     def rename(call: Call, oid: int, name: str) -> int:
         found = call.load(resource.model, oid)
         if found.name == name:
             return oid
-        call.authorize(needs(resource.rename_right, found, resource.kind))
+        required = right(call, "rename") if right else resource.rename_right
+        call.authorize(needs(required, found, resource.kind))
         kind, word = resource.kind, resource.kind.word
         taken = objects.named(call.reader, kind, name, found.uid) if kind.taken_by else None
         if taken is not None:

@@ -71,8 +71,8 @@ def register(registry: Registry) -> None:
         rights=verbs.needed(Right.ADMIN, Vm.KIND),
         summary="Failure (0), success (1), retry (2), delete (3), recreate (4) or delete-db (5)",
     )
-    verbs.register_update(registry, RESOURCE)
-    verbs.register_rename(registry, RESOURCE)
+    verbs.register_update(registry, RESOURCE, right=_right)
+    verbs.register_rename(registry, RESOURCE, right=_right)
     ownership.register_chmod(registry, RESOURCE)
     ownership.register_chown(registry, RESOURCE)
     ownership.register_lock(registry, RESOURCE)
