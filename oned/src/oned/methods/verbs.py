@@ -157,7 +157,7 @@ def register_filtered_pool_info(registry: Registry, resource: Resource[T]) -> No
 def register_update(
     registry: Registry, resource: Resource[T], *, right: Callable[[Call, str], Right] | None = None
 ) -> None:
-    """``update(id, template, append=0)``; ``right`` says what an operation needs, if that varies."""
+    """``update(id, template, append=0)``; ``right`` overrides the right that it needs."""
 
     def update(call: Call, oid: int, given: Given, how: int) -> int:
         required = right(call, "update") if right else resource.update_right
