@@ -140,9 +140,10 @@ def test_a_new_domain_suits_cloud_images(inventory):
     assert domain(inventory, vm).xpath(
         "cpu/model/text() | on_crash/text() | pm/*/@enabled | //@error_policy | //serial/@type"
         " | //video/model/@type | //panic/@model"
-    ) == ["Nehalem", "preserve", "no", "no", "enospace", "pty", "vga", "isa"]
+    ) == ["Nehalem", "preserve", "no", "no", "enospace", "pty", "vga"]
     assert "CPU_MODEL" not in shown(inventory, vm)
-    assert not domain(inventory, inventory.vm("FEATURES=[PVPANIC=NO]")).xpath("//panic")
+    watched = inventory.vm("FEATURES=[PVPANIC=YES]")
+    assert domain(inventory, watched).xpath("//panic/@model") == ["isa"]
 
 
 def test_the_cpu_model_comes_from_vm_host_cluster_or_zone(inventory):

@@ -66,7 +66,7 @@ def build_xml(vm: Vm, machine: Machine, drives: list[Drive], host: Template, cpu
     if is_yes(features, "GUEST_AGENT", default=True):
         channel = _add(devices, "channel", type="unix")
         _add(channel, "target", type="virtio", name="org.qemu.guest_agent.0")
-    if is_yes(features, "PVPANIC", default=not hardware.is_legacy(vm)):
+    if is_yes(features, "PVPANIC"):  # not by default: it keeps a guest from rebooting itself
         _add(devices, "panic", model="isa")
     return etree.tostring(root, encoding="unicode")
 
