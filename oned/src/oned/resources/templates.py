@@ -1,4 +1,4 @@
-"""VM templates: any attributes, which are checked when a VM is created from them."""
+"""VM templates: any attributes, most of which are checked only when a VM is created from them."""
 
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ from oned.methods.registry import Parameter, Registry, Type, integer, string, te
 from oned.methods.resource import Resource
 from oned.resources import images
 from oned.resources.images import Image
-from oned.resources.vms import allocation, attributes, disks, spec
+from oned.resources.vms import allocation, attributes, disks, leniency, spec
+from oned.resources.vms.origin import Origin
 from oned.state import orders
 from oned.state.acl import ObjectType
 from oned.state.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
@@ -59,6 +60,7 @@ def _check_limits(given: Template) -> None:
 
 def _updated(call: Call, found: VmTemplate, old: Template) -> None:
     _check_limits(found.template)
+    leniency.check_template(found.template, old)
     sealing.check_own(call, KIND, found.template, old=old)
 
 
@@ -132,7 +134,9 @@ def _allocate(call: Call, given: Given) -> int:
     new = given.accept()
     sealing.check_own(call, KIND, new, old=Template())
     with Draft(call) as draft:
-        return _insert(draft, new.get("NAME"), new).oid
+        made = _insert(draft, new.get("NAME"), new)
+        leniency.check_template(given.accept(), Template())  # as given: ``new`` is encrypted now
+    return made.oid
 
 
 def _insert(draft: Draft, name: str, new: Template) -> VmTemplate:
@@ -180,8 +184,11 @@ def _instantiate(  # noqa: PLR0917  # the parameters of the API
 ) -> int:
     source = call.load_authorized(VmTemplate, oid, Right.USE)
     new, extra = source.template, given.accept()
-    if checks.is_yes(new, "VROUTER"):
+    origin = Origin(Template.stored(new))
+    if new.get("VROUTER").upper() == "YES":
         raise action("Virtual router templates cannot be instantiated")
+    if checks.is_yes(new, "VROUTER"):
+        origin.warnings.append("VROUTER of the template is ignored: only YES marks a router")
     verbs.check_restricted_over(call, KIND, extra, new)
     sealing.check_own(call, KIND, extra, old=new)
     new.merge(extra)
@@ -194,7 +201,7 @@ def _instantiate(  # noqa: PLR0917  # the parameters of the API
         new.set("TEMPLATE_NAME", source.name)
         new.set("TEMPLATE_ID", str(source.oid))
         try:
-            return allocation.allocate(draft, new, hold=hold).oid
+            return allocation.allocate(draft, new, hold=hold, origin=origin).oid
         except Failure as failure:
             if failure.code is not Code.INTERNAL:
                 raise

@@ -60,6 +60,23 @@ _LATER = (
     *("CONF", "BRIDGE_CONF", "OVS_BRIDGE_CONF", "IP_LINK_CONF", "EXTERNAL", "IP6"),
 )
 
+GUEST: Fields = {
+    "NETWORK_ADDRESS": NETWORK_ADDRESS,
+    "NETWORK_MASK": types.MASK,
+    "GATEWAY": types.IP,
+    "GATEWAY6": types.IP6,
+    "PREFIX_LENGTH": types.Integer(0, 128),
+    "DNS": types.ListOf(types.IP, " ", most=32),
+    "SEARCH_DOMAIN": types.ListOf(types.Pattern(r"~?[\w.-]{1,253}", "a domain"), " ", most=64),
+    "GUEST_MTU": types.Integer(0, 65535),
+    "METRIC": types.Integer(0, 2**32 - 1),
+    "IP6_METRIC": types.Integer(0, 2**32 - 1),
+    "METHOD": types.Choice("static", "dhcp", "skip"),
+    "IP6_METHOD": types.Choice("static", "auto", "dhcp", "disable", "skip"),
+    "ROUTES": _Routes(),
+}
+"""The settings that only guests read, from their context."""
+
 LINK = Schema(
     {
         "VN_MAD": types.Unsupported("bridge", "dummy"),
@@ -69,19 +86,7 @@ LINK = Schema(
         "SECURITY_GROUPS": types.Unsupported("0"),
         "MTU": types.Unsupported("1500"),
         **dict.fromkeys(_LATER, types.UNSUPPORTED),
-        "NETWORK_ADDRESS": NETWORK_ADDRESS,
-        "NETWORK_MASK": types.MASK,
-        "GATEWAY": types.IP,
-        "GATEWAY6": types.IP6,
-        "PREFIX_LENGTH": types.Integer(0, 128),
-        "DNS": types.ListOf(types.IP, " ", most=32),
-        "SEARCH_DOMAIN": types.ListOf(types.Pattern(r"~?[\w.-]{1,253}", "a domain"), " ", most=64),
-        "GUEST_MTU": types.Integer(0, 65535),
-        "METRIC": types.Integer(0, 2**32 - 1),
-        "IP6_METRIC": types.Integer(0, 2**32 - 1),
-        "METHOD": types.Choice("static", "dhcp", "skip"),
-        "IP6_METHOD": types.Choice("static", "auto", "dhcp", "disable", "skip"),
-        "ROUTES": _Routes(),
+        **GUEST,
     },
     guarded=(*_PROTECTIONS, "SECURITY_GROUPS", "VLAN_ID", "NETWORK_MASK", "GATEWAY", "PHYDEV"),
     rewritten=("VN_MAD", "BRIDGE", "PHYDEV"),

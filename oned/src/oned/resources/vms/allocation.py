@@ -12,6 +12,7 @@ from oned.methods.resource import Resource, at_most
 from oned.resources.images import Image
 from oned.resources.vms import holdings, spec, transitions
 from oned.resources.vms.model import Vm
+from oned.resources.vms.origin import Origin
 from oned.state import names
 from oned.template import Template
 
@@ -20,25 +21,27 @@ RESOURCE: Resource[Vm] = Resource(
 )
 
 
-def allocate(draft: Draft, template: Template, *, hold: bool) -> Vm:
+def allocate(draft: Draft, template: Template, *, hold: bool, origin: Origin | None = None) -> Vm:
     """Create a VM of the caller, with its images, leases and quota usage.
 
     Restricted attributes are not checked here: a VM template may have them.
     """
-    call = draft.call
+    call, origin = draft.call, origin or Origin()
     call.authorize(create(Vm.KIND))
     vm = draft.insert(call.own(Vm(name="", stime=call.now, template=template)))
     vm.name = template.get("NAME") or f"{template.get('TEMPLATE_NAME')[:100] or 'one'}-{vm.oid}"
     if fault := names.check_name(vm.name):
         raise internal(fault)
-    spec.validate(call, vm)
+    spec.validate(call, vm, origin)
     hold = hold or call.config.vm_submit_on_hold or checks.is_yes(template, "SUBMIT_ON_HOLD")
     for name in ("NAME", "TEMPLATE_NAME", "SUBMIT_ON_HOLD"):
-        template.remove(name)
-    spec.resolve(draft, vm)
+        vm.template.remove(name)
+    spec.resolve(draft, vm, origin)
     if hold:
         vm.spec.set("SUBMIT_ON_HOLD", "YES")
     transitions.fire(draft, vm, readiness(call, vm), cause=f"created by {call.caller.uname}")
+    for line in origin.log_lines():
+        transitions.log(draft, vm, "W", line)
     return vm
 
 

@@ -41,7 +41,7 @@ CPUS_MAX = 4096
 VCPUS_MAX = 255
 """QEMU needs an IOMMU for more."""
 
-_REPEATS_MAX = 32
+REPEATS_MAX = 32
 """Of any one vector, empty ones included. It is checked first, to bound the time for the rest."""
 
 _KEYMAPS = Choice(
@@ -88,6 +88,7 @@ def _unsupported(*names: str) -> dict[str, Unsupported]:
 
 CPU_MODEL = _CpuModel()
 TOPOLOGY = ("SOCKETS", "CORES", "THREADS")
+SWITCHES = ("ACPI", "APIC", "PAE", "LOCALTIME", "GUEST_AGENT", "PVPANIC")
 OF_HOST = ("VN_MAD", "BRIDGE", "BRIDGE_TYPE", "PHYDEV")
 """A NIC always has its network's: the right to use one network opens no other bridge."""
 
@@ -124,7 +125,7 @@ _OS: Fields = {
     **_unsupported("KERNEL", "KERNEL_DS", "INITRD", "INITRD_DS", "BOOTLOADER", "UUID"),
 }
 _FEATURES: Fields = {
-    **dict.fromkeys(("ACPI", "APIC", "PAE", "LOCALTIME", "GUEST_AGENT", "PVPANIC"), BOOLEAN),
+    **dict.fromkeys(SWITCHES, BOOLEAN),
     "VIRTIO_SCSI_QUEUES": _QUEUES,
     "VIRTIO_BLK_QUEUES": _QUEUES,
     "MIGRATE_COMPRESSED": BOOLEAN,
@@ -228,7 +229,7 @@ VECTORS = {
 }
 """The vectors that move to a new VM's TEMPLATE."""
 
-_VM = Schema(
+VM = Schema(
     {
         **SINGLES,
         **VECTORS,
@@ -254,11 +255,11 @@ def validate(vm: Vm, old: Template) -> None:
     new = vm.template
     names = {name for name in new.names() if new.values(name) != old.values(name)}
     for name in sorted(names & VECTORS.keys()):
-        if len(new.values(name)) > _REPEATS_MAX:
-            raise internal(f"Too many {name} attributes: more than {_REPEATS_MAX}")
+        if len(new.values(name)) > REPEATS_MAX:
+            raise internal(f"Too many {name} attributes: more than {REPEATS_MAX}")
     changed = Template.stored(attribute for attribute in new if attribute.name in names)
     owner = Schema({"AS_UID": Unsupported(str(vm.uid)), "AS_GID": Unsupported(str(vm.gid))})
-    for schema in (_VM, owner):
+    for schema in (VM, owner):
         checks.validate(schema, changed, old, vm.spec)
 
 

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from oned.methods import checks
 from oned.methods.draft import Draft
+from oned.methods.failures import Failure
 from oned.resources.networks import Network
 from oned.resources.vms import attributes
 from oned.resources.vms.model import Vm
+from oned.resources.vms.origin import Origin
 from oned.resources.vms.variables import Variables
-from oned.template import Vector
+from oned.template import Template, Vector
 
 _OF_NIC = (
     *("IP", "MAC", "IP6", "IP6_ULA", "EXTERNAL"),
@@ -33,11 +35,23 @@ def take(vm: Vm) -> dict[str, str] | None:
     return attributes.VECTORS["CONTEXT"].canonical(vectors[0]) if vectors else None
 
 
-def resolve(draft: Draft, vm: Vm, given: dict[str, str], variables: Variables) -> Vector:
+def network_switch(template: Template) -> dict[str, str]:
+    """The item NETWORK of a template's context, as written."""
+    return {"NETWORK": (template.vector("CONTEXT") or Vector()).get("NETWORK", "")}
+
+
+def resolve(
+    draft: Draft, vm: Vm, given: dict[str, str], variables: Variables, origin: Origin
+) -> Vector:
     """The context with variables replaced, and the settings of each NIC if it asks for them."""
     with checks.within("CONTEXT"):
         switch = {"NETWORK": variables.context_item("NETWORK")}
-        checks.validate(attributes.EXPANDED_CONTEXT, switch)
+        try:
+            checks.validate(attributes.EXPANDED_CONTEXT, switch)
+        except Failure as failure:
+            if given["NETWORK"] != network_switch(origin.template)["NETWORK"]:
+                raise
+            origin.warnings.append(f"CONTEXT/NETWORK of the template is read as NO: {failure.text}")
         network = _network_items(draft, vm) if checks.is_yes(switch, "NETWORK") else {}
         variables.override_context(checks.given(network))
         return Vector({key: variables.context_item(key) for key in given | network})

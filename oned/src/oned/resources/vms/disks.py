@@ -12,6 +12,7 @@ from oned.resources import images
 from oned.resources.images import Image
 from oned.resources.vms import attributes, hardware
 from oned.resources.vms.model import Vm
+from oned.resources.vms.origin import Origin
 from oned.template.types import BOOLEAN, bare
 
 _DERIVED = (
@@ -24,9 +25,12 @@ _DERIVED = (
 _IDE_LETTERS = "abcd"
 
 
-def resolve(draft: Draft, vm: Vm, context: dict[str, str] | None) -> list[dict[str, str]]:
+def resolve(
+    draft: Draft, vm: Vm, context: dict[str, str] | None, origin: Origin
+) -> list[dict[str, str]]:
     """Take the images; the disks. The context, if there is one, gets DISK_ID and TARGET."""
     disks = []
+    written = [disk for disk in vm.template.vectors("DISK") if attributes.items("DISK", disk)]
     for number, given in enumerate(attributes.take(vm, "DISK")):
         with checks.within(f"DISK {number}"):
             disks.append(_disk(draft, vm, number, checks.given(given, without=_DERIVED)))
@@ -41,9 +45,30 @@ def resolve(draft: Draft, vm: Vm, context: dict[str, str] | None) -> list[dict[s
         if disk["TARGET"].startswith("vd"):
             raise internal(f"A CD-ROM cannot be {disk['TARGET']}: use a TARGET with hd or sd")
     for disk in (*system, *others):
+        spelling = _stored_read_only(draft, disk, written[int(disk["DISK_ID"])], origin)
+        if bare(spelling) and BOOLEAN.read(spelling, None) is None:
+            origin.warnings.append(
+                f"READONLY of the image of {disk['TARGET']} is ignored: it must be YES or NO"
+            )
         if is_read_only(disk) and bus(vm, disk) in {"ide", "sata"}:
-            raise internal(f"The read-only disk {disk['TARGET']} needs virtio: set DEV_PREFIX=vd")
+            fault = f"The read-only disk {disk['TARGET']} needs virtio: set DEV_PREFIX=vd"
+            if spelling.upper() in {"", "YES"}:
+                raise internal(fault)
+            disk["READONLY"] = "NO"  # as release 0.2 read every other spelling
+            origin.warnings.append(f"READONLY is ignored: {fault}")
     return disks
+
+
+def _stored_read_only(
+    draft: Draft, disk: Mapping[str, str], written: Mapping[str, str], origin: Origin
+) -> str:
+    """How the VM template or the image spells a disk's READONLY; empty if the call sets it."""
+    if text := written.get("READONLY"):
+        stored = [each.get("READONLY") for each in origin.template.vectors("DISK")]
+        return text if text in stored else ""
+    if "IMAGE_ID" not in disk:
+        return ""
+    return draft.edit(Image, int(disk["IMAGE_ID"])).template.get("READONLY")
 
 
 def has_image(disk: Mapping[str, str]) -> bool:

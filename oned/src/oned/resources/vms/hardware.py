@@ -22,7 +22,7 @@ from oned.template.types import BadValue, Text
 VNC_PASSWORD_BYTES = 8
 """The VNC protocol uses no more: clients ignore the rest, and libvirt refuses it."""
 
-_SPICE_PASSWORD = Text(most=59)
+PASSWORD_BYTES = {"VNC": VNC_PASSWORD_BYTES, "SPICE": 59}
 
 _VERSION = "HARDWARE_VERSION"
 """The item of OS that marks VMs created since release 0.3.
@@ -52,7 +52,7 @@ def resolve(vm: Vm, fresh: str) -> None:
     completions: dict[str, Callable[[dict[str, str]], None]] = {
         "OS": lambda values: _os(values, UUID(bytes=uuid[:16], version=4)),
         "TOPOLOGY": lambda values: _topology(values, vcpus(vm)),
-        "GRAPHICS": lambda values: _graphics(values, urlsafe_b64encode(password).decode()),
+        "GRAPHICS": lambda values: complete_graphics(values, urlsafe_b64encode(password).decode()),
     }
     for name in attributes.SECTIONS:
         is_given = name in vm.template
@@ -102,7 +102,13 @@ def _topology(values: dict[str, str], count: int) -> None:
     values |= {key: str(numbers.get(key, 1)) for key in attributes.TOPOLOGY}
 
 
-def _graphics(values: dict[str, str], random_password: str) -> None:
+def password_slips(graphics: dict[str, str]) -> list[str]:
+    """The unknown items of GRAPHICS that seem meant to set a password."""
+    return [key for key in graphics if "PASS" in key and key not in {"PASSWD", "RANDOM_PASSWD"}]
+
+
+def complete_graphics(values: dict[str, str], random_password: str) -> None:
+    """Set and check the password of a console; without a console, remove all items."""
     if values.get("TYPE", "NONE") == "NONE":
         values.clear()
         return
@@ -110,10 +116,10 @@ def _graphics(values: dict[str, str], random_password: str) -> None:
         values.setdefault("PASSWD", random_password)
     if "PASSWD" not in values:
         # The console would be open to everybody, against the author's intent.
-        if slip := next((key for key in values if "PASS" in key and key != "RANDOM_PASSWD"), ""):
-            raise internal(f"Unknown attribute {slip}. Did you mean PASSWD or RANDOM_PASSWD?")
+        if slips := password_slips(values):
+            raise internal(f"Unknown attribute {slips[0]}. Did you mean PASSWD or RANDOM_PASSWD?")
     elif values["TYPE"] == "SPICE":
-        checks.required(values, "PASSWD", _SPICE_PASSWORD)
+        checks.required(values, "PASSWD", Text(most=PASSWORD_BYTES["SPICE"]))
     else:
         try:
             values["PASSWD"] = values["PASSWD"].encode()[:VNC_PASSWORD_BYTES].decode()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
+from dataclasses import replace
 
 from oned.methods import sealing
 from oned.methods.call import Call
@@ -11,8 +12,18 @@ from oned.methods.draft import Draft
 from oned.methods.failures import internal
 from oned.resources import images
 from oned.resources.datastores import Datastore
-from oned.resources.vms import attributes, context, disks, hardware, nics, requirements, written
+from oned.resources.vms import (
+    attributes,
+    context,
+    disks,
+    hardware,
+    leniency,
+    nics,
+    requirements,
+    written,
+)
 from oned.resources.vms.model import Vm
+from oned.resources.vms.origin import Origin
 from oned.resources.vms.variables import Variables
 from oned.template import Template, Vector
 from oned.template.types import bare
@@ -26,12 +37,22 @@ _DROPPED = (
 )
 
 
-def validate(call: Call, vm: Vm) -> None:
+def validate(call: Call, vm: Vm, origin: Origin) -> None:
     """Decrypt the template of a new VM, and check its size and the type of each attribute."""
     _check_size(vm)
     sealing.unseal(call, Vm.KIND, vm.template)  # a secret of a VM template may have variables
     hardware.check_capacity(vm.template)
-    attributes.validate(vm, Template())
+    if not origin.template:
+        attributes.validate(vm, Template())
+        return
+    review = leniency.Review(vm.template)
+    if review.faults:
+        sealing.unseal(call, Vm.KIND, origin.template)
+    for fault in review.added_to(origin.template):
+        raise fault.failure
+    attributes.validate(replace(vm, template=review.repaired), Template())
+    vm.template = review.usable
+    origin.warnings.extend(fault.warning for fault in review.faults)
 
 
 def updated(_call: Call, vm: Vm, old: Template) -> None:
@@ -40,7 +61,7 @@ def updated(_call: Call, vm: Vm, old: Template) -> None:
     requirements.resolve(vm.template, old)
 
 
-def resolve(draft: Draft, vm: Vm) -> None:
+def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
     """Move what the server knows from ``vm.template`` to ``vm.spec``; take images and leases.
 
     The VM must have passed ``validate``.
@@ -55,7 +76,10 @@ def resolve(draft: Draft, vm: Vm) -> None:
     hardware.resolve(vm, draft.call.fresh)
 
     wanted_context = context.take(vm)
-    devices = {"NIC": nics.resolve(draft, vm), "DISK": disks.resolve(draft, vm, wanted_context)}
+    devices = {
+        "NIC": nics.resolve(draft, vm),
+        "DISK": disks.resolve(draft, vm, wanted_context, origin),
+    }
     _set_boot_order(vm, devices)
     for name, found in devices.items():
         for device in found:
@@ -64,7 +88,7 @@ def resolve(draft: Draft, vm: Vm) -> None:
 
     variables = Variables(draft, vm, wanted_context or {})
     if wanted_context is not None:
-        vm.spec.set("CONTEXT", context.resolve(draft, vm, wanted_context, variables))
+        vm.spec.set("CONTEXT", context.resolve(draft, vm, wanted_context, variables, origin))
     requirements.resolve(given, Template(), variables.expand)
     written.record(vm, original, sealing.encrypted_paths(draft.call, Vm.KIND))
     for template in (vm.spec, given):

@@ -1,0 +1,29 @@
+"""What a new VM is created from."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from oned.template import Template
+
+_WARNINGS_MAX = 64
+
+
+@dataclass(frozen=True)
+class Origin:
+    """The stored part of a new VM's input, which an older release may have checked less.
+
+    Attributes:
+        template: the VM template, without extra attributes. Empty for ``vm.allocate``.
+        warnings: about stored values that would be refused as new input.
+    """
+
+    template: Template = field(default_factory=Template)
+    warnings: list[str] = field(default_factory=list)
+
+    def log_lines(self) -> list[str]:
+        """The warnings for the VM's log, each once and limited in number."""
+        lines = list(dict.fromkeys(self.warnings))
+        if rest := lines[_WARNINGS_MAX:]:
+            return [*lines[:_WARNINGS_MAX], f"The template has {len(rest)} more faults"]
+        return lines
