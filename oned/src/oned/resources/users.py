@@ -105,7 +105,7 @@ def register(registry: Registry) -> None:
 def _allocate(call: Call, name: str, password: str, driver: str, group_ids: tuple[int, ...]) -> int:
     caller, driver = call.caller, _DRIVER.canonical(driver) or CORE_DRIVER
     wanted = [create(User.KIND)]
-    for gid in group_ids:
+    for gid in dict.fromkeys(group_ids):
         group = call.load(Group, gid)
         if gid != caller.gid:
             wanted.append(needs(Right.MANAGE, group, Group.KIND))

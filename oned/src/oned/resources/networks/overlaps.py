@@ -6,7 +6,10 @@ MAC address of somebody else's VM. Administrators may create overlaps.
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Mapping
+from itertools import accumulate
+from operator import attrgetter
 
 from oned.methods.call import Call
 from oned.methods.failures import unauthorized
@@ -42,13 +45,24 @@ def check(call: Call, network: Network, before: Extents) -> None:
         for (body,) in call.reader.rows(*_WITH_TEXT(network.oid, f"<BRIDGE>{xml.cdata(bridge)}")):
             other = Network.parse(str(body))
             taken = [each for each in other.ranges if _bridge(other, each) == bridge]
-            for part in parts:
-                if any(map(part.overlaps, taken)):
-                    raise unauthorized(
-                        call.caller.uid,
-                        f"Address range {part.id} would overlap virtual network {other.oid} on"
-                        f" bridge {bridge}. Only group oneadmin may do that",
-                    )
+            if shared := _overlapping(parts, taken):
+                raise unauthorized(
+                    call.caller.uid,
+                    f"Address range {shared.id} would overlap virtual network {other.oid} on"
+                    f" bridge {bridge}. Only group oneadmin may do that",
+                )
+
+
+def _overlapping(parts: list[Range], taken: list[Range]) -> Range | None:
+    """Return a part that shares an address with ``taken``, without comparing every pair."""
+    for first in (attrgetter("mac"), attrgetter("ip")):
+        spans = sorted((first(it), first(it) + it.size) for it in taken if first(it) is not None)
+        ends = [0, *accumulate((end for _, end in spans), max)]
+        for part in parts:
+            start = first(part)
+            if start is not None and ends[bisect_left(spans, (start + part.size, 0))] > start:
+                return part
+    return None
 
 
 def _bridge(network: Network, of: Range) -> str:
