@@ -207,7 +207,10 @@ def _updated(_call: Call, image: Image, former: Template) -> None:
     if not image.path and differs("SIZE", attributes.SIZE, image.size):
         raise internal("An update cannot change SIZE. For a larger disk, set SIZE in the VM's DISK")
     if not image.path and differs("FORMAT", attributes.FORMAT, image.format):
-        raise internal("An update cannot change FORMAT. Create another image")
+        # Not refused: Terraform sends the format of a new image only in an update.
+        image.template.set(
+            "WARNING", f"FORMAT has no effect after creation: the file stays {image.format}."
+        )
 
 
 def _shown(call: Call, _oid: int, body: str) -> str:

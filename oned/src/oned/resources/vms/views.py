@@ -20,6 +20,7 @@ from oned.state import orders, series, xml
 from oned.state.observed import Progress
 from oned.state.permissions import Right
 from oned.template import Attribute, Template, Vector
+from oned.template.xml import element
 
 _ANY, _NOT_DONE, _LAST_STATE = -2, -1, 11
 _RECORDS = "<HISTORY_RECORDS>"
@@ -29,13 +30,15 @@ _SHORT_HEAD = (
     *("RESCHED", "STIME", "ETIME", "DEPLOY_ID", "LOCK"),
 )
 _SHORT_SPEC = {
-    **dict.fromkeys(("CPU", "MEMORY", "VCPU", "GRAPHICS"), ()),
+    **dict.fromkeys(("CPU", "MEMORY", "VCPU"), ()),
     "DISK": (
         *("DISK_ID", "DATASTORE", "DATASTORE_ID", "IMAGE", "IMAGE_ID", "SIZE", "TYPE", "CLONE"),
         *("CLONE_TARGET", "LN_TARGET", "DISK_SNAPSHOT_TOTAL_SIZE"),
     ),
     "NIC": ("IP", "EXTERNAL_IP", "MAC", "NETWORK", "NETWORK_ID", "NIC_ID", "SECURITY_GROUPS"),
+    "GRAPHICS": (),
 }
+"""In the order of OpenNebula's schema, which is not alphabetical here."""
 _SHORT_TEMPLATE = dict.fromkeys(
     ("LABELS", "ERROR", "SCHED_MESSAGE", "SCHED_REQUIREMENTS", "SCHED_DS_REQUIREMENTS"), ()
 )
@@ -118,8 +121,9 @@ def _short(_call: Call, _oid: int, body: str) -> str:
     record = ""
     if vm.record:
         record = xml.record("HISTORY", {name: getattr(vm.record, name) for name in _SHORT_RECORD})
+    spec = "".join([element(name, value) for name, value, _ in _part(vm.spec, _SHORT_SPEC)])
     return (
-        f"<VM>{''.join(head)}{_part(vm.spec, _SHORT_SPEC).to_xml()}<MONITORING/>"
+        f"<VM>{''.join(head)}<TEMPLATE>{spec}</TEMPLATE><MONITORING/>"
         f"{_part(vm.template, _SHORT_TEMPLATE).to_xml('USER_TEMPLATE')}"
         f"{_RECORDS}{record}</HISTORY_RECORDS></VM>"
     )
