@@ -227,7 +227,9 @@ def restricted(call: Call, kind: Kind) -> tuple[str, ...]:
     """The attributes that the caller may not set."""
     if call.caller.is_admin:
         return ()
-    return call.config.restricted_attributes.get(kind.setting_prefix, ())
+    names = call.config.restricted_attributes.get(kind.setting_prefix, ())
+    # The list in an oned.conf of 0.2 cannot name SAFE_ADDRESSES, which must not be left open.
+    return (*names, "SAFE_ADDRESSES") if "SAFE_DIRS" in names else names
 
 
 def check_restricted_over(call: Call, kind: Kind, extra: Template, base: Template) -> None:
