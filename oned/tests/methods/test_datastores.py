@@ -83,7 +83,9 @@ def test_a_working_host_creates_the_images_of_a_mounted_datastore(known):
     assert (open_order(known, oid).target.host, location(known, oid)["host"]) == ("up", "")
 
 
-@pytest.mark.parametrize("text", ["BRIDGE_LIST=mine", "SAFE_DIRS=/", "RESTRICTED_DIRS=/none"])
+@pytest.mark.parametrize(
+    "text", ["BRIDGE_LIST=mine", "SAFE_DIRS=/", "RESTRICTED_DIRS=/none", "SAFE_ADDRESSES=127.0.0.1"]
+)
 def test_its_owner_cannot_open_other_files_or_hosts(known, text):
     prepared(known)(ONEADMIN, "one.datastore.chown", 1, ALICE.uid, -1)
     configure(known, "LABELS=fast", caller=ALICE)
