@@ -14,7 +14,7 @@ from statistics import median
 
 from benchmarks import machine
 from benchmarks.processes import BenchmarkError, wait_until
-from oned.lifecycle.states import State
+from oned.model.vm_states import State
 from proof import table
 from proof.cloud import gates, servers
 from proof.cloud.cloud import DATASTORES, Cloud, vm_template

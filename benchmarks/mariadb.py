@@ -21,7 +21,7 @@ import pymysql
 
 from benchmarks.goprograms import NotBuilt
 from benchmarks.processes import BenchmarkError, Child, wait_until
-from oned.cli.local_zone import LocalZone
+from oned.cli.server.local_zone import LocalZone
 from oned.storage.tables import REPLICATED
 from oned.template import Template, Vector
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 from itertools import groupby
 
-from oned.methods.registry import Method, Parameter, Where
+from oned.model.calls.registry import Method, Parameter, Where
+from oned.model.tables.levels import FIRST
 from oned.resources.catalogue import all_methods
-from oned.state.levels import FIRST
 
 _HEAD = """\
 # XML-RPC methods

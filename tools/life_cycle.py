@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from oned.lifecycle.states import State
-from oned.lifecycle.table import TRANSITIONS, Event
+from oned.model.vm_states import State
+from oned.resources.vms.lifecycle import TRANSITIONS, Event
 
 _HEAD = """\
 # VM life cycle

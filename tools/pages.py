@@ -25,7 +25,8 @@ import variables
 import yaml
 from pydantic import BaseModel
 
-from oned.cli import main, onedb, programs
+from oned.cli import programs
+from oned.cli.server import main, onedb
 from oned.config import Environment, default_text
 from onezone_operator import cli as operator_cli
 from onezone_operator import naming

@@ -12,6 +12,7 @@ import importlib
 import re
 import tomllib
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from itertools import groupby
 from pathlib import Path
 from typing import Any
@@ -22,7 +23,8 @@ import monitoring
 import yaml
 
 from oned import __version__
-from oned.cli import main, onedb, programs
+from oned.cli import programs
+from oned.cli.server import main, onedb
 from oned.config import parse_config
 from oned.resources.catalogue import all_methods
 from oned.template import Vector
@@ -39,7 +41,7 @@ Groups = Iterator[tuple[str, Iterable[object]]]
 Names = set[tuple[str, str]]
 """Pairs of group and name."""
 
-_SERVING = ("oned.api.", "oned.telemetry.", "oned.enrolment.", "oned.transport.")
+_SERVING = ("oned.api.", "oned.telemetry.", "oned.server.enrolment.", "oned.node.transport.")
 _OPTIONAL_VECTORS = """
 API_TLS = [ CERTIFICATE = "/a", KEY = "/b" ]
 RAFT_LEADER_HOOK = [ COMMAND = "a" ]
@@ -49,7 +51,16 @@ RAFT_FOLLOWER_HOOK = [ COMMAND = "a" ]
 
 def present() -> Names:
     """The public names of this checkout."""
-    sources = (_methods, _programs, _settings, _sources, _monitoring, _kubernetes, _targets)
+    sources = (
+        _methods,
+        _programs,
+        _settings,
+        _sources,
+        _aliases,
+        _monitoring,
+        _kubernetes,
+        _targets,
+    )
     return {(group, str(name)) for each in sources for group, names in each() for name in names}
 
 
@@ -88,7 +99,7 @@ def _programs() -> Groups:
     yield from _command("kubectl-onezone", plugin.main)
     for name in programs.names():
         yield from _command(name, programs.load(name))
-        columns = importlib.import_module(f"oned.resources.{name}").PROGRAM.columns
+        columns = importlib.import_module(f"oned.cli.programs.{name}").PROGRAM.columns
         yield f"columns {name}", (each.name.replace(" ", "_") for each in columns)
 
 
@@ -125,7 +136,17 @@ def _sources() -> Groups:
             yield "environment", filter(re.compile(r"ONED?_[A-Z_]+").fullmatch, texts)
             if f"{package}.".startswith(_SERVING):
                 routes = filter(re.compile(r"/[\w.]+").fullmatch, texts)
-                yield f"routes {package.partition('.')[2]}", routes
+                yield f"routes {package.rpartition('.')[2]}", routes
+
+
+def _aliases() -> Groups:
+    """Recorded import paths that still work, whether or not a file has their name."""
+    for group, name in recorded():
+        if group.startswith("import "):
+            with suppress(ImportError):
+                package = group.removeprefix("import ")
+                if hasattr(__import__(package, fromlist=[name]), name):
+                    yield group, [name]
 
 
 def _strings(path: Path) -> list[str]:

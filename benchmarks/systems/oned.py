@@ -21,7 +21,7 @@ from benchmarks.mariadb import MariaDB
 from benchmarks.processes import BenchmarkError, has_ended, wait_until
 from benchmarks.systems.system import CLIENTS_MAX, PAYLOAD, SERVERS, System, http_request
 from oned import __version__
-from oned.cli.local_zone import LocalZone
+from oned.cli.server.local_zone import LocalZone
 
 DOCUMENT_TYPE = 7
 _UP_SECONDS = 300.0

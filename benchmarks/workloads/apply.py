@@ -18,12 +18,12 @@ import uvloop
 from benchmarks.plan import Plan, Results
 from benchmarks.systems.system import PAYLOAD
 from benchmarks.tables import Table
-from oned.bootstrap import bootstrap_change
+from oned.model.tables.entry import Change, Statement, encode
 from oned.node import Node, Settings
 from oned.raft.timing import Options
 from oned.raft.types import Configuration, Entry, Index, Member, ServerId
 from oned.raft.writes import Write
-from oned.state.entry import Change, Statement, encode
+from oned.storage.bootstrap import bootstrap_change
 from oned.storage.store import Store
 
 CALLERS = (64, 256)

@@ -9,7 +9,7 @@ import pytest
 from operator_facts import NOW, UUID, build_observed, build_zone
 from test_backups import S3, VOLUME, build_backup, build_taken
 
-from oned import forced_bootstrap
+from oned.server import forced_bootstrap
 from onezone_operator.models.observed import (
     ObservedAuthority,
     ObservedStatefulSet,

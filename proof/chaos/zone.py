@@ -15,8 +15,8 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks.mariadb import MariaDB
-from oned.cli.local_server import ADDRESS, LocalServer, stop
-from oned.cli.local_zone import GRACE_SECONDS, LocalZone
+from oned.cli.server.local_server import ADDRESS, LocalServer, stop
+from oned.cli.server.local_zone import GRACE_SECONDS, LocalZone
 from oned.storage import tables
 from proof.chaos.network import Network
 from proof.chaos.trouble import Machine, Trouble, build

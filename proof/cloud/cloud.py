@@ -11,7 +11,7 @@ from typing import Any
 from xml.etree import ElementTree as ET
 
 from oned.cli.client import Client, ClientError
-from oned.lifecycle.states import State
+from oned.model.vm_states import State
 from proof.hostlab import guests
 from proof.hostlab.lab import Lab
 from proof.hostlab.processes import LabError

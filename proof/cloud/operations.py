@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Literal, NamedTuple, TypeAlias
 from xml.etree import ElementTree as ET
 
-from oned.lifecycle.states import State
+from oned.model.vm_states import State
 from proof.cloud.cloud import IMAGE_READY, RECOVER, Cloud, id_of, state_of
 from proof.cloud.gates import Moment
 from proof.hostlab import guests

@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from oned.cli.client import Client
-from oned.cli.local_server import ssh_directory
-from oned.pki.ssh import KNOWN_HOSTS, PUBLIC_KEY
+from oned.cli.server.local_server import ssh_directory
+from oned.net.pki.ssh import KNOWN_HOSTS, PUBLIC_KEY
 from proof.chaos.zone import Zone
 from proof.hostlab.lab import Lab
 

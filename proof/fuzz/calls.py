@@ -18,15 +18,15 @@ from oned.api.answers import LongAnswer
 from oned.api.dispatcher import Dispatcher, Envelope
 from oned.api.forwarding import Forwarder
 from oned.api.services import Services
-from oned.api.turns import Account, Work
-from oned.bootstrap import bootstrap_change
 from oned.config import Config
-from oned.methods.registry import Parameter, Type
+from oned.model.calls.registry import Parameter, Type
 from oned.node import Node, Settings
 from oned.raft.timing import Options
 from oned.raft.types import Configuration, ServerId
 from oned.resources.catalogue import all_methods
+from oned.storage.bootstrap import bootstrap_change
 from oned.storage.store import Store
+from oned.transactions.turns import Account, Work
 from proof.fuzz.mutation import mutated
 
 SLOWEST_SECONDS = 0.5

@@ -5,6 +5,7 @@ from __future__ import annotations
 from random import Random
 
 from oned.errors import PeerError
+from oned.node.transport.codec import PROTOCOL, Adopt, Hello, decode, encode
 from oned.raft.messages import (
     AppendReply,
     AppendRequest,
@@ -15,7 +16,6 @@ from oned.raft.messages import (
     VoteRequest,
 )
 from oned.raft.types import Configuration, Entry, Index, Member, ServerId, Term
-from oned.transport.codec import PROTOCOL, Adopt, Hello, decode, encode
 from proof.fuzz.mutation import mutated
 
 _MEMBER = Member(ServerId(1), "zone-1", "http://zone-1:2633/RPC2", "zone-1:2635", voter=True)

@@ -18,7 +18,7 @@ from contextlib import asynccontextmanager, suppress
 from typing import Any, TypeAlias
 from urllib.parse import urlsplit
 
-from oned.api.throttle import BULK
+from oned.transactions.throttle import BULK
 
 CLIENTS = 60
 ADDRESSES = 4

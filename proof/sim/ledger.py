@@ -17,8 +17,8 @@ from operator import itemgetter
 
 import msgspec
 
+from oned.model.tables.entry import Row, Value
 from oned.raft.types import Entry
-from oned.state.entry import Row, Value
 from oned.storage import tables
 from proof.sim.disk import empty_content
 
@@ -82,7 +82,7 @@ class Reference:
         yield from self.rows(sql, parameters)
 
     def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:
-        """``oned.state.entry.Reader``."""
+        """``oned.model.tables.entry.Reader``."""
         return self._connection.execute(sql, parameters).fetchall()
 
 

@@ -9,8 +9,8 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from oned.node.corruption import ANSWER_SECONDS
+from oned.node.transport import codec
 from oned.raft.messages import AppendReply
-from oned.transport import codec
 from proof.sim.faults import DRIFT
 from proof.sim.machine import (
     DIGEST_PASS_SECONDS,

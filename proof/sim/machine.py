@@ -14,15 +14,15 @@ from typing import TYPE_CHECKING, Any
 
 from typing_extensions import override
 
-from oned import daemon
 from oned.api.dispatcher import Dispatcher, Envelope
 from oned.api.services import Services
 from oned.config import default_text, parse_config
+from oned.model.tables import levels
 from oned.node import Node, Observers, Runtime, Settings
 from oned.raft.timing import Options
 from oned.raft.writes import Write
 from oned.resources.catalogue import LATEST, all_methods
-from oned.state import levels
+from oned.server import daemon
 from oned.storage import durability_note, export, snapshot
 from oned.storage.applying import Applied
 from oned.storage.mirror import Mirror

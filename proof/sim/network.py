@@ -208,7 +208,7 @@ class _Message:
 
 
 class Socket:
-    """One end of a peers' WebSocket, as ``oned.transport.links`` uses it."""
+    """One end of a peers' WebSocket, as ``oned.node.transport.links`` uses it."""
 
     def __init__(self, host: str, loop: Loop) -> None:
         self.end = End(host, loop, self._deliver, self._closed)

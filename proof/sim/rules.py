@@ -12,12 +12,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from oned.node.transport import codec
 from oned.raft.machine import Raft
 from oned.raft.messages import AppendReply, AppendRequest, VoteReply, VoteRequest
 from oned.raft.timing import NEVER
 from oned.raft.types import Entry, Index, Member, Role, ServerId
 from oned.raft.writes import Write
-from oned.transport import codec
 from proof.sim.ledger import Ledger, digest
 from proof.sim.network import GREETING_KINDS
 

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TypeVar
 
-from oned.state import levels
+from oned.model.tables import levels
 from proof.linearizability import Outcome
 from proof.sim import faults, liveness
 from proof.sim.faults import Fault

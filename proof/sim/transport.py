@@ -1,6 +1,6 @@
 """The shipped peers and calls over simulated connections.
 
-``SimPeers`` is ``oned.transport.peers.Peers`` with everything but the sockets: dialing, greeting,
+``SimPeers`` is ``oned.node.transport.peers.Peers`` without the sockets: dialing, greeting,
 links and frames are the shipped ones. ``Session`` stands where the API's forwarder has aiohttp's
 client.
 """
@@ -19,10 +19,10 @@ import aiohttp
 
 from oned.api.dispatcher import Envelope
 from oned.api.forwarding import CONNECT_TIMEOUT_SECONDS, HOPS_HEADER, Forwarder
-from oned.api.turns import Account, Work
 from oned.errors import PeerError
-from oned.transport.links import Link
-from oned.transport.peers import CONNECT_SECONDS, PeerEvents, Peers
+from oned.node.transport.links import Link
+from oned.node.transport.peers import CONNECT_SECONDS, PeerEvents, Peers
+from oned.transactions.turns import Account, Work
 from proof.sim.network import Socket
 
 if TYPE_CHECKING:

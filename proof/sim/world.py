@@ -9,11 +9,11 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from oned.bootstrap import bootstrap_change
+from oned.model.tables import counters, levels
+from oned.model.tables.entry import Change
+from oned.model.zones import LOCAL_ZONE, Zone
 from oned.raft.types import Configuration, Member, Role, ServerId
-from oned.state import counters, levels
-from oned.state.entry import Change
-from oned.state.zones import LOCAL_ZONE, Zone
+from oned.storage.bootstrap import bootstrap_change
 from oned.storage.store import BOOTSTRAP_INDEX
 from proof.sim.ledger import Ledger, Reference
 from proof.sim.loop import Agenda, Callback, Loop

@@ -6,7 +6,7 @@ from typing import get_args
 
 import pytest
 
-from oned.lifecycle.table import Action
+from oned.resources.vms.lifecycle import Action
 from proof.cloud import rounds
 from proof.cloud.operations import OPERATIONS, moments_of
 from proof.cloud.servers import Fault

@@ -242,7 +242,7 @@ def test_followers_that_lost_each_other_reconnect_at_once_when_the_leader_dies()
 
 IN_A_WORLD = """
 from oned.raft.timing import Options
-from oned.state import levels
+from oned.model.tables import levels
 from proof.sim.run import run_world
 from proof.sim.trial import Trial
 from proof.sim.world import World

@@ -10,7 +10,7 @@ import sys
 
 import pytest
 
-from oned.lifecycle.table import Event
+from oned.resources.vms.lifecycle import Event
 from proof.sim.cloud import operations, run
 from proof.sim.cloud.files import FileSystem
 from proof.table import ROOT

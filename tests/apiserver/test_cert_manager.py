@@ -22,7 +22,7 @@ from cryptography import x509
 
 from benchmarks.processes import wait_until
 from benchmarks.scale.lab import Lab
-from oned import tls
+from oned.net import tls
 
 NAMESPACE = "cert-manager-zone"
 API = f"/apis/cert-manager.io/v1/namespaces/{NAMESPACE}"

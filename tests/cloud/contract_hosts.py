@@ -13,8 +13,8 @@ from oned.agent.agent import Agent
 from oned.agent.errors import Stale
 from oned.agent.protocol import Location, Order, Result
 from oned.agent.system import Lock
-from oned.drivers.interface import Connection, Fenced
-from oned.drivers.ssh.driver import SshDriver
+from oned.controller.drivers.interface import Connection, Fenced
+from oned.controller.drivers.ssh.driver import SshDriver
 from proof.hostlab import guests
 from proof.hostlab.lab import Lab
 from proof.orders import Vm

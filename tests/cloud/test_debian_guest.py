@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from oned.lifecycle.states import State
+from oned.model.vm_states import State
 from proof.cloud import servers
 from proof.cloud.cloud import NAME, Cloud
 from proof.hostlab import guests

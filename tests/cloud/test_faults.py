@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from oned.lifecycle.states import State
+from oned.model.vm_states import State
 from proof.cloud import gates, rounds, servers
 from proof.cloud.cloud import Cloud, settle
 from proof.cloud.operations import OPERATIONS

@@ -8,7 +8,7 @@ from contextlib import closing
 
 import pytest
 
-from oned.drivers.interface import Connection, Fenced
+from oned.controller.drivers.interface import Connection, Fenced
 from proof.orders import DATASTORES, Subject, Vm, disk, origin
 from tests.cloud.contract_hosts import (
     JOURNAL,

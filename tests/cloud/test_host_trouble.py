@@ -10,7 +10,7 @@ from contextlib import contextmanager
 import pytest
 
 from oned.cli.client import Client, ClientError
-from oned.lifecycle.states import State
+from oned.model.vm_states import State
 from proof.cloud import servers
 from proof.cloud.cloud import DATASTORES, NAME, RECOVER, Cloud, settle, state_of, vm_template
 from proof.hostlab import guests

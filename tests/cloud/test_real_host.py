@@ -7,7 +7,7 @@ from contextlib import closing
 
 import pytest
 
-from oned.drivers.interface import Fenced, Unreachable
+from oned.controller.drivers.interface import Fenced, Unreachable
 from proof.hostlab.lab import Lab
 from proof.orders import Vm, disk
 from tests.cloud.contract_hosts import RealHost, do, send, until

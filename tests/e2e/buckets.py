@@ -13,7 +13,7 @@ from typing import Any
 import lab
 import pytest
 
-from oned import pki
+from oned.net import pki
 
 sys.path.append(str(lab.ROOT / "tests" / "s3"))
 

@@ -10,7 +10,7 @@ from click.testing import CliRunner
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from oned.cli.main import oned
+from oned.cli.server.main import oned
 from oned.config import load_config, parse_config
 from oned.template import Template, Vector
 from onezone_operator.errors import BadConfig

@@ -13,7 +13,7 @@ sys.path.insert(0, str(HERE.parents[1] / "oned" / "tests" / "processes"))
 
 import server  # noqa: E402
 
-from oned import pki  # noqa: E402
+from oned.net import pki  # noqa: E402
 
 
 @pytest.fixture(scope="module")

@@ -11,7 +11,7 @@ import time
 import pytest
 from local_zone import LocalZone
 
-from oned.cli import local_zone as shipped
+from oned.cli.server import local_zone as shipped
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 

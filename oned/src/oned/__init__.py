@@ -1,3 +1,8 @@
 """OpenNebula front-end daemon in Python, kept available by Raft."""
 
+from oned.alias_finder import AliasFinder
+from oned.aliases import ALIASES
+
 __version__ = "0.3.0.dev0"
+
+AliasFinder(ALIASES).install()

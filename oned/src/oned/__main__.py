@@ -12,7 +12,7 @@ def main() -> None:
     """
     if os.getpid() == 1:
         signal.signal(signal.SIGTERM, lambda number, _: os._exit(128 + number))
-    from oned.cli import main as command  # noqa: PLC0415 (loading is most of that time)
+    from oned.cli.server import main as command  # noqa: PLC0415 (loading is most of that time)
 
     command.main()
 

@@ -13,7 +13,7 @@ CA_PORT = 2637
 """The zone's CA, on the one server that has its key: machines join and renew certificates there."""
 
 LEVEL = "ONED_LEVEL"
-"""The row of ``system_attributes`` with the zone's level: see ``oned.state.levels``."""
+"""The row of ``system_attributes`` with the zone's level: see ``oned.model.tables.levels``."""
 
 OPENNEBULA_VERSION = "7.4.0"
 """The OpenNebula release whose API we answer with; ``one.system.version`` says this."""

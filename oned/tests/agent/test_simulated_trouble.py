@@ -8,11 +8,11 @@ import pytest
 
 from oned.agent.agent import Agent
 from oned.agent.system import ASLEEP, CRASHED, IO_ERROR
+from oned.controller.drivers.interface import LoginRefused
 from oned.controller.links import Links
 from oned.controller.slots import Slots
 from oned.controller.tasks import Tasks
-from oned.drivers.interface import LoginRefused
-from oned.state.orders import Target
+from oned.model.tables.orders import Target
 from proof.orders import DATASTORES, Vm, origin
 from proof.sim.clock import Clock
 from proof.sim.cloud.files import DiskImage

@@ -15,9 +15,9 @@ import pytest
 
 from oned.api.metrics import Metrics
 from oned.api.server import ApiServer
-from oned.bootstrap import bootstrap_change
 from oned.config import Config
 from oned.errors import NotLeader, Rejected
+from oned.model.tables.entry import Change, decode, encode
 from oned.raft.types import (
     Configuration,
     Follower,
@@ -29,15 +29,15 @@ from oned.raft.types import (
     Term,
 )
 from oned.sources import SYSTEM
-from oned.state.entry import Change, decode, encode
 from oned.storage import tables
+from oned.storage.bootstrap import bootstrap_change
 
 ONEADMIN = "oneadmin:opennebula"
 ENDPOINT = "http://localhost:2633/RPC2"
 
 
 class Database:
-    """``oned.api.ports.ReplicatedDatabase`` over one SQLite database; counts what it applied."""
+    """A ``ReplicatedDatabase`` over one SQLite database; counts what it applied."""
 
     def __init__(self) -> None:
         self.connection = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)

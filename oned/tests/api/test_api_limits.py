@@ -11,16 +11,16 @@ import pytest
 from aiohttp import ClientSession
 
 from oned.api import bodies, listings
-from oned.api.budget import Budget
-from oned.api.holds import CHANGE_MAX
 from oned.api.metrics import Metrics
 from oned.api.server import ApiServer
-from oned.api.turns import BATCH_SECONDS, ROUND_SECONDS, Turns, Work, pause
 from oned.config.settings import DocumentQuotaSettings, XmlRpcSettings
 from oned.errors import NotLeader
-from oned.methods.call import Call
-from oned.methods.registry import Registry
-from oned.state import attributes
+from oned.model.calls.call import Call
+from oned.model.calls.registry import Registry
+from oned.model.tables import attributes
+from oned.transactions.budget import Budget
+from oned.transactions.holds import CHANGE_MAX
+from oned.transactions.turns import BATCH_SECONDS, ROUND_SECONDS, Turns, Work, pause
 
 from .conftest import ONEADMIN, Client
 

@@ -86,7 +86,7 @@ async def test_a_hand_over_not_seen_to_its_end_is_an_unknown_outcome(one, zone, 
     zone.can_hand_over = False
     with pytest.raises(pyone.OneInternalException, match=r"Outcome unknown: server 1 did not take"):
         await one("zone.transferleader", 0, 1)
-    monkeypatch.setattr("oned.api.effects.LEADER_KNOWN_SECONDS", 0.05)
+    monkeypatch.setattr("oned.transactions.effects.LEADER_KNOWN_SECONDS", 0.05)
     zone.can_hand_over, zone.elected = True, NO_SERVER
     with pytest.raises(pyone.OneInternalException, match=r"this server no longer leads"):
         await one("zone.transferleader", 0, 1)

@@ -15,9 +15,9 @@ from oned.api import server as server_module
 from oned.api.forwarding import NOT_RUN_HEADER, Forwarder
 from oned.api.server import ApiServer
 from oned.errors import NotLeader, OutcomeUnknown
-from oned.methods.registry import Registry
+from oned.model.calls.registry import Registry
+from oned.model.tables import attributes
 from oned.raft.types import Configuration, ServerId
-from oned.state import attributes
 
 from .conftest import ONEADMIN, Client, member  # type: ignore[import-not-found]
 

@@ -5,10 +5,10 @@ import asyncio
 import pyone
 import pytest
 
-from oned.api import changes, holds
-from oned.api.pending import Pending
 from oned.errors import Busy
-from oned.state.rows import Key
+from oned.model.tables.rows import Key
+from oned.transactions import changes, holds
+from oned.transactions.pending import Pending
 
 ROW, OTHER = Key("t", "oid", 1), Key("t", "oid", 2)
 

@@ -13,9 +13,9 @@ from oned.api import dispatcher
 from oned.api.forwarding import HOPS_HEADER, Forwarder
 from oned.api.server import ApiServer
 from oned.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, Rejected
+from oned.model.tables.entry import Change
+from oned.model.zones import Zone
 from oned.raft.types import NO_SERVER, Configuration, Role, ServerId
-from oned.state.entry import Change
-from oned.state.zones import Zone
 
 from .conftest import ONEADMIN, Client, make_database, member  # type: ignore[import-not-found]
 

@@ -4,15 +4,15 @@ from dataclasses import replace
 
 import pytest
 
-from oned.api.facts import Current
 from oned.api.services import Services
 from oned.config import Config
-from oned.methods import sealing
-from oned.methods.failures import Failure
-from oned.state.callers import Caller
-from oned.state.entry import Change
-from oned.state.users import User
+from oned.model.access.callers import Caller
+from oned.model.accounts.users import User
+from oned.model.calls.failures import Failure
+from oned.model.common import sealing
+from oned.model.tables.entry import Change
 from oned.template import Template
+from oned.transactions.facts import Current
 
 CONFIG = replace(Config(), encrypted_attributes={"USER": ("SSH_PASSPHRASE",)})
 ADMIN = Caller(0, 0, "oneadmin", "oneadmin", frozenset({0}), 0o177)

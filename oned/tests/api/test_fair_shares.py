@@ -7,15 +7,15 @@ import pyone
 import pytest
 
 from oned.api import dispatcher, forwarding
-from oned.api.throttle import BULK, Throttle
 from oned.controller.scheduler import Scheduler
-from oned.methods.failures import Failure
+from oned.model.access.callers import SERVER
+from oned.model.calls.failures import Failure
+from oned.model.tables.entry import Change
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import MONITORED, Host
-from oned.resources.vms import scheduling
 from oned.resources.vms.model import Vm
-from oned.state.callers import SERVER
-from oned.state.entry import Change
+from oned.resources.vms.scheduler import scheduling
+from oned.transactions.throttle import BULK, Throttle
 
 
 @pytest.fixture

@@ -5,9 +5,9 @@ import pytest
 from oned.api import guesses
 from oned.api.auth import Authenticator, NoUsers, TooManyGuesses
 from oned.api.guesses import FREE, MEMORY_SECONDS, PAUSE_MAX_SECONDS, Guesses
+from oned.model.accounts import users
+from oned.model.tables.entry import Change
 from oned.sources import Sources
-from oned.state import users
-from oned.state.entry import Change
 
 RIGHT = "oneadmin:opennebula"
 

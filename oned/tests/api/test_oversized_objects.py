@@ -3,9 +3,9 @@
 import pyone
 import pytest
 
+from oned.model.accounts.users import User
+from oned.model.tables.entry import Change
 from oned.resources.documents import Document
-from oned.state.entry import Change
-from oned.state.users import User
 
 MEGABYTE = "x" * 1_000_000
 

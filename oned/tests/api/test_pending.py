@@ -6,8 +6,8 @@ import asyncio
 
 import pytest
 
-from oned.api.pending import Pending
-from oned.state.rows import Key
+from oned.model.tables.rows import Key
+from oned.transactions.pending import Pending
 
 
 async def test_a_wait_can_be_cancelled_just_as_its_row_changes():

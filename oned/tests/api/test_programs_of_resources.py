@@ -81,7 +81,7 @@ async def test_top_lists_until_it_is_interrupted(typed, monkeypatch):
         if len(pauses) == 2:
             raise KeyboardInterrupt
 
-    monkeypatch.setattr("oned.cli.tables.time.sleep", sleep)
+    monkeypatch.setattr("oned.cli.toolkit.tables.time.sleep", sleep)
     await typed("onehost", "create", "node1", *KVM)
     code, out, _ = await typed("onehost", "top", "-l", "NAME", "--no-header")
     assert (code, out, pauses) == (255, "node1\nnode1\n", [1.0, 1.0])

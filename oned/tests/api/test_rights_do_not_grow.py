@@ -17,16 +17,16 @@ import pytest
 
 from oned.api import guesses, listings
 from oned.api.auth import seal_cipher_token
-from oned.api.changes import Changes
-from oned.api.facts import Current
 from oned.api.services import Services
 from oned.config import Config
 from oned.errors import ProposalError
-from oned.methods.failures import Failure
-from oned.methods.lists import Listing
-from oned.methods.registry import Type
+from oned.model.calls.failures import Failure
+from oned.model.calls.registry import Type
+from oned.model.common.lists import Listing
 from oned.resources.catalogue import all_methods
 from oned.sources import Sources
+from oned.transactions.changes import Changes
+from oned.transactions.facts import Current
 
 from .conftest import Database, make_database  # type: ignore[import-not-found]
 

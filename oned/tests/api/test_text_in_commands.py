@@ -11,11 +11,12 @@ import pytest
 import yaml
 from lxml import etree
 
-from oned.cli import programs, user_inputs
+from oned.cli import programs
 from oned.cli.command import exit_code, run
-from oned.cli.tables import ListOptions, Table
-from oned.commands import values, vm_values
-from oned.commands.program import Column
+from oned.cli.declare import values, vm_values
+from oned.cli.declare.program import Column
+from oned.cli.programs.onetemplate import user_inputs
+from oned.cli.toolkit.tables import ListOptions, Table
 
 ANN = ("--user", "ann", "--password", "secret")
 CONTROLS = "\x7f\x85\x9b\x9d\u202e\u2066"

@@ -7,11 +7,11 @@ from dataclasses import replace
 import pyone
 import pytest
 
-from oned.api import throttle
 from oned.api.server import ApiServer
-from oned.api.throttle import ACTIVE_SECONDS, BULK, Schedule
 from oned.config.settings import XmlRpcSettings
-from oned.state.callers import SERVER
+from oned.model.access.callers import SERVER
+from oned.transactions import throttle
+from oned.transactions.throttle import ACTIVE_SECONDS, BULK, Schedule
 
 from .conftest import ONEADMIN, Client
 

@@ -25,8 +25,8 @@ from oned.cli.credentials import (
     find_endpoint,
     find_session,
 )
-from oned.cli.session import Session
-from oned.pki import create_authority
+from oned.cli.toolkit.session import Session
+from oned.net.pki import create_authority
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ import click
 import pytest
 
 from oned.cli import programs
-from oned.cli.main import oned
+from oned.cli.server.main import oned
 
 PROGRAMS = [oned, *map(programs.load, programs.names())]
 
@@ -45,7 +45,7 @@ def test_every_program_of_a_resource_is_installed():
 @pytest.mark.integration
 @pytest.mark.parametrize("program", ["onezone", "onehost", "oned"])
 def test_shell_completion_script(program):
-    module = "main" if program == "oned" else "programs"
+    module = "server.main" if program == "oned" else "programs"
     completed = subprocess.run(
         [
             sys.executable,

@@ -11,12 +11,19 @@ from pathlib import Path
 
 import pytest
 
-from oned import pki
-from oned.cli import local_commands, local_server
-from oned.cli.local_server import LocalServer, Ports, choose_ports, create_server, read_status, stop
-from oned.cli.main import oned
-from oned.cli.resource import CommandError
+from oned.cli.server import local_commands, local_server
+from oned.cli.server.local_server import (
+    LocalServer,
+    Ports,
+    choose_ports,
+    create_server,
+    read_status,
+    stop,
+)
+from oned.cli.server.main import oned
+from oned.cli.toolkit.resource import CommandError
 from oned.config import AUTO, Config
+from oned.net import pki
 
 LEAVES_A_THREAD = """
 import ctypes, sys, threading

@@ -6,9 +6,9 @@ import signal
 
 import pytest
 
-from oned.cli.local_zone import LocalZone
-from oned.cli.main import oned
-from oned.cli.onezone import onezone
+from oned.cli.programs.onezone.commands import onezone
+from oned.cli.server.local_zone import LocalZone
+from oned.cli.server.main import oned
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
 

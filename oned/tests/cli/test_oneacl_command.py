@@ -2,8 +2,8 @@
 
 import pytest
 
-from oned.cli.oneacl import encode_rule, oneacl
-from oned.cli.resource import CommandError
+from oned.cli.programs.oneacl.commands import encode_rule, oneacl
+from oned.cli.toolkit.resource import CommandError
 
 RULES = (
     "<ACL_POOL><ACL><ID>0</ID><USER>200000001</USER><RESOURCE>1c800000000</RESOURCE>"

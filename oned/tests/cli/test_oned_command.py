@@ -5,11 +5,11 @@ import uuid
 
 import pytest
 
-from oned import pki
-from oned.cli.main import oned
+from oned.cli.server.main import oned
 from oned.config import default_text
+from oned.model.tables.entry import Change
+from oned.net import pki
 from oned.raft.types import Configuration, Member, ServerId
-from oned.state.entry import Change
 from oned.storage.store import Store
 
 

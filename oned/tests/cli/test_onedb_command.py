@@ -10,14 +10,14 @@ import sqlite3
 
 import pytest
 
-from oned import pki
-from oned.bootstrap import bootstrap_change
 from oned.cli.command import exit_code
-from oned.cli.onedb import onedb
+from oned.cli.server.onedb import onedb
+from oned.model.tables.entry import Change, Statement, encode
+from oned.model.zones import LOCAL_ZONE, Zone
+from oned.net import pki
 from oned.raft.types import Configuration, Entry, Index, Member, ServerId
 from oned.raft.writes import Write
-from oned.state.entry import Change, Statement, encode
-from oned.state.zones import LOCAL_ZONE, Zone
+from oned.storage.bootstrap import bootstrap_change
 from oned.storage.store import Store
 
 SERVER = Member(ServerId(3), "server-3", "http://a:2633/RPC2", "a:2635", voter=True)

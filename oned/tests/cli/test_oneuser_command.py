@@ -5,8 +5,8 @@ import json
 
 import pytest
 
-from oned.cli.onegroup import onegroup
-from oned.cli.oneuser import oneuser
+from oned.cli.programs.onegroup.commands import onegroup
+from oned.cli.programs.oneuser.commands import oneuser
 
 QUOTAS = (
     "<VM_QUOTA><VM><VMS>5</VMS><VMS_USED>2</VMS_USED><MEMORY>-1</MEMORY>"

@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from oned import __version__
-from oned.cli.onezone import onezone
+from oned.cli.programs.onezone.commands import onezone
 from oned.template import Template, Vector
 
 RAFT = (

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from oned.cli.onezone import onezone
-from oned.cli.shared_files import OWN, OWN_HA, File, changes, services
+from oned.cli.programs.onezone.commands import onezone
+from oned.cli.programs.onezone.shared_files import OWN, OWN_HA, File, changes, services
 from oned.config import default_text, parse_config
 from oned.errors import TemplateError
 from oned.template import with_attributes

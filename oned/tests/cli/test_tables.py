@@ -2,9 +2,9 @@
 
 import pytest
 
-from oned.cli.resource import CommandError
-from oned.cli.tables import ListOptions, Table
-from oned.commands.program import Column
+from oned.cli.declare.program import Column
+from oned.cli.toolkit.resource import CommandError
+from oned.cli.toolkit.tables import ListOptions, Table
 
 TABLE = Table(
     [

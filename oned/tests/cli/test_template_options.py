@@ -4,8 +4,9 @@ import shlex
 
 import pytest
 
-from oned.cli import programs, user_inputs
+from oned.cli import programs
 from oned.cli.command import exit_code
+from oned.cli.programs.onetemplate import user_inputs
 from oned.template import Template
 
 

@@ -2,9 +2,9 @@
 
 from lxml import etree
 
-from oned.commands import vm_values
-from oned.lifecycle.states import State
-from oned.lifecycle.table import TRANSITIONS
+from oned.cli.declare import vm_values
+from oned.model.vm_states import State
+from oned.resources.vms.lifecycle import TRANSITIONS
 
 
 def test_every_state_has_a_short_name():

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from oned.cli.command import exit_code
-from oned.cli.main import oned
+from oned.cli.server.main import oned
 from oned.config import Config, default_text, for_member, load_config, parse_config
 
 DEFAULTS = Config()

@@ -20,10 +20,10 @@ from oned.errors import (
     OutcomeUnknown,
     ProposalError,
 )
+from oned.model.tables.entry import Change, Statement
 from oned.node import Node
 from oned.node.group_commit import STUCK_SECONDS
 from oned.raft.types import Role
-from oned.state.entry import Change, Statement
 
 pytestmark = pytest.mark.integration
 

@@ -5,9 +5,9 @@ from collections import defaultdict
 import pytest
 from zone_of_nodes import running_zone, until
 
+from oned.model.tables import attributes
+from oned.model.tables.entry import Change
 from oned.node.settings import Observers
-from oned.state import attributes
-from oned.state.entry import Change
 
 pytestmark = pytest.mark.usefixtures("virtual_time")
 

@@ -8,12 +8,12 @@ from structlog.testing import capture_logs
 from zone_of_nodes import running_zone, until
 from zone_with_api import Client, ZoneWithApi
 
+from oned.model.access.rules import Rules
+from oned.model.tables import levels
+from oned.model.tables.entry import Change
 from oned.node.levels import Levels
 from oned.resources.catalogue import LATEST
 from oned.resources.clusters import Cluster
-from oned.state import levels
-from oned.state.entry import Change
-from oned.state.rules import Rules
 
 pytestmark = pytest.mark.usefixtures("virtual_time")
 

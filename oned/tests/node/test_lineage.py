@@ -9,13 +9,13 @@ from types import SimpleNamespace
 import pytest
 
 from oned.errors import ForeignDatabase, Superseded
+from oned.model.tables import zone_history
 from oned.node.lineage import Lineage, Refusal, has_diverged, is_rolled_back
+from oned.node.transport.codec import AppliedEntry, Hello, Holdings, Remembered
 from oned.raft.log import Log
 from oned.raft.messages import AppendReply, AppendRequest
 from oned.raft.types import Configuration, Entry, Index, Member, ServerId, Term
 from oned.sources import SYSTEM
-from oned.state import history
-from oned.transport.codec import AppliedEntry, Hello, Holdings, Remembered
 
 OWN, PEER = "own disk", "peer's disk"
 
@@ -117,7 +117,7 @@ def connection(to: Lineage, holds: Holdings) -> SimpleNamespace:
 
 
 def named(*beginnings: str) -> str:
-    return history.read(Content(*beginnings))
+    return zone_history.read(Content(*beginnings))
 
 
 def judged(by: Lineage, link: SimpleNamespace) -> str:
@@ -220,12 +220,12 @@ def test_what_may_be_cut_off_is_not_promised():
 
 def test_a_history_grows_with_each_forced_bootstrap():
     content = Content("a")
-    assert not history.was_rebuilt(named("a"))
-    assert history.was_rebuilt(named("a", "b"))
-    assert history.is_older(named("a"), than=named("a", "b"))
-    assert not history.is_older(named("a"), than=named("a"))
-    assert not history.is_older(named("a", "b"), than=named("a", "c"))
+    assert not zone_history.was_rebuilt(named("a"))
+    assert zone_history.was_rebuilt(named("a", "b"))
+    assert zone_history.is_older(named("a"), than=named("a", "b"))
+    assert not zone_history.is_older(named("a"), than=named("a"))
+    assert not zone_history.is_older(named("a", "b"), than=named("a", "c"))
     content.beginnings = [(5,)]
-    statements = [history.rebuilt(content, 1, SYSTEM.token) for _ in range(2)]
+    statements = [zone_history.rebuilt(content, 1, SYSTEM.token) for _ in range(2)]
     assert statements[0].parameters[0] == 6
     assert statements[0] != statements[1]

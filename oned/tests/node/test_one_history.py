@@ -8,12 +8,12 @@ import time
 import pytest
 from zone_of_nodes import Zone, attributes, running_zone, until
 
-from oned.bootstrap import bootstrap_change, forced_bootstrap_change
 from oned.errors import StorageError
+from oned.model.tables.entry import Change, Statement, encode
 from oned.node import Node
 from oned.raft.types import Configuration, Entry, Index, ServerId
 from oned.raft.writes import Write
-from oned.state.entry import Change, Statement, encode
+from oned.storage.bootstrap import bootstrap_change, forced_bootstrap_change
 from oned.storage.store import Store
 
 pytestmark = pytest.mark.integration

@@ -9,9 +9,9 @@ import pytest
 from zone_of_nodes import attributes, running_zone, until
 
 from oned.errors import NewerRelease
-from oned.state.entry import Change, Statement
+from oned.model.tables.entry import Change, Statement
+from oned.node.transport import snapshot_streams
 from oned.storage import snapshot
-from oned.transport import snapshot_streams
 
 pytestmark = pytest.mark.usefixtures("virtual_time")
 

@@ -11,9 +11,9 @@ import pytest
 from aiohttp import web
 from zone_of_nodes import attributes, running_zone, until
 
-from oned import pki, tls
 from oned.errors import PeerError
-from oned.transport.sockets import AcceptedSocket
+from oned.net import pki, tls
+from oned.node.transport.sockets import AcceptedSocket
 
 pytestmark = pytest.mark.integration
 

@@ -9,8 +9,8 @@ import pytest
 from zone_of_nodes import attributes, running_zone, until
 
 from oned.errors import MembershipPending, NotLeader, Rejected
+from oned.model.tables.entry import Change
 from oned.raft.types import ServerId
-from oned.state.entry import Change
 
 pytestmark = pytest.mark.integration
 

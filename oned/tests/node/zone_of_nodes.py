@@ -11,19 +11,19 @@ from functools import partial
 from pathlib import Path
 
 from benchmarks.processes import free_ports
-from oned import pki
-from oned.bootstrap import bootstrap_change
+from oned.model.tables.entry import Change, Statement
+from oned.model.tables.levels import FIRST
+from oned.net import pki
 from oned.node import Metrics, Node, Runtime, Settings
 from oned.node.settings import Observers
+from oned.node.transport.peers import Peers
 from oned.raft.timing import Options
 from oned.raft.types import Configuration, Member, Role, ServerId
 from oned.resources.catalogue import LATEST
-from oned.state.entry import Change, Statement
-from oned.state.levels import FIRST
 from oned.storage import export
+from oned.storage.bootstrap import bootstrap_change
 from oned.storage.store import Store
 from oned.telemetry import metrics as telemetry
-from oned.transport.peers import Peers
 
 
 class Zone:

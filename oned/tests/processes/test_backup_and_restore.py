@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from local_zone import LocalZone
 
-from oned.cli import local_zone as shipped
+from oned.cli.server import local_zone as shipped
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 

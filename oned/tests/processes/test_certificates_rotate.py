@@ -21,9 +21,9 @@ from pathlib import Path
 import pytest
 from local_zone import LocalZone
 
-from oned import pki, tls
 from oned.cli.client import Client, ClientError, load_authorities
-from oned.pki import issuing
+from oned.net import pki, tls
+from oned.net.pki import issuing
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
 

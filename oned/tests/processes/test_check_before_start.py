@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from oned import pki
+from oned.model.tables.entry import Change
+from oned.net import pki
 from oned.raft.types import Configuration, Member, ServerId
-from oned.state.entry import Change
 from oned.storage.store import Store
 
 pytestmark = pytest.mark.integration

@@ -88,7 +88,7 @@ def sh(zone, capsys, monkeypatch, tmp_path):
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.setenv("ONE_AUTH", str(zone.directory / "one_auth"))
     monkeypatch.setenv("ONE_XMLRPC", zone.leader()["endpoint"])
-    monkeypatch.setattr("oned.cli.sections._METHOD_SECONDS", 30)  # for a busy machine
+    monkeypatch.setattr("oned.cli.toolkit.sections._METHOD_SECONDS", 30)  # for a busy machine
     return Shell(capsys, monkeypatch)
 
 
@@ -332,7 +332,7 @@ def test_pyone_takes_a_users_vm_through_its_life(zone):
 
 
 def test_show_and_log_work_without_a_leader(sh, zone, monkeypatch):
-    monkeypatch.setattr("oned.cli.sections._METHOD_SECONDS", 1)
+    monkeypatch.setattr("oned.cli.toolkit.sections._METHOD_SECONDS", 1)
     sh("onevm create --name last --cpu 1 --memory 64")
     sh.wait("onevm", "last", "runn")
     log, leader = sh("onevm log last"), zone.leader()

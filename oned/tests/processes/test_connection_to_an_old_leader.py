@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 import pytest
 from local_zone import LocalZone
 
-from oned.cli.local_zone import leads
+from oned.cli.server.local_zone import leads
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(120)]
 

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
-from oned.cli import local_commands
-from oned.cli.local_cloud import VMS, DemoCloud
-from oned.cli.local_zone import LocalZone
+from oned.cli.server import local_commands
+from oned.cli.server.local_cloud import VMS, DemoCloud
+from oned.cli.server.local_zone import LocalZone
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 

@@ -4,9 +4,9 @@ import socket
 
 import pytest
 
-from oned.cli import local_commands
-from oned.cli.local_server import LocalServer
-from oned.cli.local_zone import LocalZone, members
+from oned.cli.server import local_commands
+from oned.cli.server.local_server import LocalServer
+from oned.cli.server.local_zone import LocalZone, members
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
 

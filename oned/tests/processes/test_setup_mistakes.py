@@ -11,8 +11,8 @@ import pytest
 from local_zone import LocalZone
 
 from benchmarks.processes import wait_until
-from oned import pki
-from oned.cli import local_zone as shipped
+from oned.cli.server import local_zone as shipped
+from oned.net import pki
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 

@@ -14,13 +14,13 @@ import pytest
 from local_zone import LocalZone
 
 from benchmarks.processes import free_ports
-from oned import pki, tls
-from oned.cli import local_zone as shipped
+from oned.cli.server import local_zone as shipped
+from oned.model.tables import recognition
+from oned.model.tables.entry import Change, Statement
+from oned.model.tables.entry import encode as encode_change
+from oned.net import pki, tls
+from oned.node.transport.codec import Adopt, Hello, encode
 from oned.raft.messages import AppendRequest, Entry, VoteRequest
-from oned.state import recognition
-from oned.state.entry import Change, Statement
-from oned.state.entry import encode as encode_change
-from oned.transport.codec import Adopt, Hello, encode
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(120)]
 

@@ -15,7 +15,7 @@ import pyone
 import pytest
 from local_zone import LocalZone
 
-from oned.cli import local_zone as shipped
+from oned.cli.server import local_zone as shipped
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
 

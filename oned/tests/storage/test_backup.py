@@ -9,9 +9,9 @@ import stat
 import pytest
 
 from oned.errors import StorageError
+from oned.model.tables.entry import Change, Statement, encode
 from oned.raft.types import Configuration, Entry, HardState, Index, Member, ServerId, Term
 from oned.raft.writes import Write
-from oned.state.entry import Change, Statement, encode
 from oned.storage import backup, durability_note
 from oned.storage.store import Store
 

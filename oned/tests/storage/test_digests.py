@@ -8,11 +8,11 @@ import time
 
 import pytest
 
-from oned.bootstrap import bootstrap_change
+from oned.model.tables.entry import Change, Statement, encode
 from oned.raft.types import Configuration, Entry, Index, ServerId
 from oned.raft.writes import Write
-from oned.state.entry import Change, Statement, encode
 from oned.storage import digests, tables
+from oned.storage.bootstrap import bootstrap_change
 from oned.storage.digests import Range
 from oned.storage.store import Store
 

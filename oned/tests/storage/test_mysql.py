@@ -12,9 +12,9 @@ from benchmarks import mariadb
 from benchmarks.mariadb import PASSWORD, USER, MariaDB
 from oned.config.settings import DatabaseSettings
 from oned.errors import DatabaseFailed, DatabaseFull, StorageError
+from oned.model.tables.entry import Change, Statement, encode
 from oned.raft.types import Configuration, Entry, Index, Member, ServerId, Term
 from oned.raft.writes import Write
-from oned.state.entry import Change, Statement, encode
 from oned.storage import mysql, tables
 from oned.storage.backends import open_store
 from oned.storage.digests import Range

@@ -6,12 +6,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as some
 
+from oned.model.tables import attributes, counters, rows
+from oned.model.tables.entry import Change, Statement, encode
+from oned.model.tables.row_changes import subject
 from oned.raft.types import Configuration, Entry, Index, Member, ServerId, Term
 from oned.raft.writes import Write
 from oned.resources.catalogue import MODELS
-from oned.state import attributes, counters, rows
-from oned.state.entry import Change, Statement, encode
-from oned.state.row_changes import subject
 from oned.storage.store import Store
 
 TABLE = attributes.TABLE

@@ -8,9 +8,9 @@ import sqlite3
 import pytest
 
 from oned.errors import NewerRelease, StorageError
+from oned.model.tables.entry import Change, Statement, decode, encode
 from oned.raft.types import Configuration, Entry, HardState, Index, Member, ServerId, Term
 from oned.raft.writes import Write
-from oned.state.entry import Change, Statement, decode, encode
 from oned.storage import export
 from oned.storage.store import Store
 

@@ -48,7 +48,7 @@ def test_lines_are_opennebulas():
     stream = io.StringIO()
     logs.setup(3, stream, Lines(0))
     log_from("node")("info", "role changed", role="leader", term=3)
-    log_from("hooks")("error", "hook failed", error="exit code 1", told='"a"')
+    log_from("failover")("error", "hook failed", error="exit code 1", told='"a"')
     log_from("api")("debug", "call")
     logging.getLogger("aiohttp").warning("a library's")
     found = [LINE.fullmatch(line).groups() for line in stream.getvalue().splitlines()]

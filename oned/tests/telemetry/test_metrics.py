@@ -1,6 +1,6 @@
 import pytest
 
-from oned.hooks.metrics import Metrics as HookMetrics
+from oned.failover.metrics import Metrics as HookMetrics
 from oned.telemetry import metrics
 from oned.telemetry.metrics import Metrics
 

@@ -1,0 +1,5 @@
+"""The Kubernetes operator for OneZone."""
+
+from onezone_operator import aliases
+
+aliases.install()

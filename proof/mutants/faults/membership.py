@@ -48,7 +48,7 @@ MUTANTS = (
         "A server that is registered is not taken for a new one, so that no quorum grows silently.",
         (
             Edit(
-                "oned.state.zones",
+                "oned.model.zones",
                 '                return f"{name} {attributes[name]} is already taken by server'
                 " {server['ID']}\"\n",
                 "                continue\n",
@@ -93,7 +93,7 @@ MUTANTS = (
         (
             Edit(QUORUM, "return len(before.symmetric_difference(after)) <= 1", "return True"),
             Edit(
-                "oned.state.zones",
+                "oned.model.zones",
                 "        peer_endpoint(attributes),\n        voter=voter,\n",
                 "        peer_endpoint(attributes),\n        voter=True,\n",
             ),

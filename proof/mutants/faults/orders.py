@@ -43,7 +43,7 @@ MUTANTS = (
     Mutant(
         "sequence-from-the-clock",
         "Each order of a VM has a higher sequence number than the last.",
-        (Edit("oned.methods.draft", "sequence=sequence,", "sequence=self.call.now,"),),
+        (Edit("oned.model.calls.draft", "sequence=sequence,", "sequence=self.call.now,"),),
         runs=CLOUD,
     ),
     Mutant(

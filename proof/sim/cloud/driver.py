@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 from oned.agent.agent import Agent
 from oned.agent.errors import AgentError, Stale
 from oned.agent.protocol import Order, Query, Report, Result, Token
-from oned.drivers.interface import Fenced, NoAnswer, Unreachable
+from oned.controller.drivers.interface import Fenced, NoAnswer, Unreachable
 from proof.sim.cloud.hypervisor import Hypervisor
 from proof.sim.cloud.judge import JOB, Job, Judge
 from proof.sim.cloud.system import SimSystem
@@ -20,7 +20,7 @@ from proof.sim.loop import Callback, Loop
 from proof.sim.world import World
 
 SILENT_SECONDS = 10.0
-"""After which a connection is given up, as ``oned.drivers.interface`` says."""
+"""After which a connection is given up, as ``oned.controller.drivers.interface`` says."""
 
 T = TypeVar("T")
 _Reply = Callable[[object, float], None]

@@ -12,7 +12,7 @@ from typing import Any
 from typing_extensions import override
 
 from oned.agent.protocol import Token
-from oned.drivers.interface import Fenced
+from oned.controller.drivers.interface import Fenced
 from proof.sim.cloud import faults
 from proof.sim.cloud.driver import Route
 from proof.sim.cloud.hypervisor import Health, Hypervisor

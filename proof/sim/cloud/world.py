@@ -10,12 +10,12 @@ from typing_extensions import override
 from oned.agent.protocol import Token
 from oned.api.dispatcher import Dispatcher
 from oned.controller import FOLLOWED, Controller
+from oned.model.tables import orders, zone_history
+from oned.model.tables.entry import Change
 from oned.node import Node, Observers, Settings
 from oned.raft.timing import Options
 from oned.raft.types import Member
 from oned.resources.catalogue import LATEST
-from oned.state import history, orders
-from oned.state.entry import Change
 from proof.sim.cloud.driver import SimDriver
 from proof.sim.cloud.files import DiskImage
 from proof.sim.cloud.hypervisor import Hypervisor
@@ -32,7 +32,7 @@ UPLOAD = "/var/tmp/linux.qcow2"
 
 
 class FrontEnd(Machine):
-    """A server whose controller is wired as in ``oned.daemon``."""
+    """A server whose controller is wired as in ``oned.server.daemon``."""
 
     world: CloudWorld
     config = replace(CONFIG, shutdown_timeout_seconds=5)
@@ -79,7 +79,9 @@ class CloudWorld(World):
         self.hosts = {name: Hypervisor(name, self.outside, seed) for name in names}
         self.judge = Judge(self, self.hosts)
         self.driver = SimDriver(self, self.hosts, self.judge)
-        self.former_token = Token(history=history.read(ledger.reference).split(".")[0], term=1000)
+        self.former_token = Token(
+            history=zone_history.read(ledger.reference).split(".")[0], term=1000
+        )
         self.reinstalled: set[str] = set()
         ledger.on_commit = self.judge.committed
         for host in self.hosts.values():
@@ -89,7 +91,7 @@ class CloudWorld(World):
     @override
     def _first_change(self, members: tuple[Member, ...]) -> Change:
         change = super()._first_change(members)
-        return change + Change((history.rebuilt(Reference(b"", 0), now=2, token=self.token),))
+        return change + Change((zone_history.rebuilt(Reference(b"", 0), now=2, token=self.token),))
 
     @property
     def is_upgraded(self) -> bool:

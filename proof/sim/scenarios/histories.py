@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from oned.model.tables.entry import Change, Statement, encode
 from oned.node.lineage import GREETING_SECONDS
 from oned.raft.types import Entry, Index
 from oned.raft.writes import Write
-from oned.state.entry import Change, Statement, encode
 from proof.sim.liveness import ELECTED, TIMEOUT
 from proof.sim.machine import HEARTBEAT, Machine
 from proof.sim.situations import another_leads, cut_between, others

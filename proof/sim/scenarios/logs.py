@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from oned.errors import ProposalError, Rejected
+from oned.model.tables.entry import Change, Statement
 from oned.raft.types import Term
-from oned.state.entry import Change, Statement
 from proof.sim.liveness import ELECTED, HANDED_OVER, STEPPED_DOWN, TIMEOUT
 from proof.sim.machine import Machine
 from proof.sim.situations import another_leads, cut_between, others, transfer

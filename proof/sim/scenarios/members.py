@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from oned.errors import ProposalError
+from oned.model.tables.entry import Change
+from oned.model.zones import LOCAL_ZONE, Zone
 from oned.raft.types import Role
-from oned.state.entry import Change
-from oned.state.zones import LOCAL_ZONE, Zone
 from proof.sim.liveness import ELECTED, STEPPED_DOWN, TIMEOUT
 from proof.sim.machine import HEARTBEAT, Machine
 from proof.sim.situations import another_leads, cut_between, others

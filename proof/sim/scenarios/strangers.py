@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from oned.model.tables.entry import Change, Statement, encode
+from oned.node.transport import codec
+from oned.node.transport.links import Link
 from oned.raft.messages import AppendRequest
 from oned.raft.types import Entry, Index, Term
-from oned.state.entry import Change, Statement, encode
-from oned.transport import codec
-from oned.transport.links import Link
 from proof.sim.liveness import TIMEOUT
 from proof.sim.machine import HEARTBEAT, Machine
 from proof.sim.network import Socket

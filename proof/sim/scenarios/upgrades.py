@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from oned.model.tables import levels
 from oned.raft.timing import Options
-from oned.state import levels
 from proof.sim.liveness import ELECTED, TIMEOUT
 from proof.sim.machine import Former
 from proof.sim.situations import others

@@ -19,7 +19,7 @@ STAT_SECONDS = 50
 
 
 class Token(TypedDict):
-    """The fencing token of a leader; ``history`` is that of ``oned.state.history``."""
+    """The fencing token of a leader; ``history`` is that of ``oned.model.tables.zone_history``."""
 
     history: str
     term: int

@@ -1,0 +1,1 @@
+"""The public port: HTTP, XML-RPC, authentication, and forwarding to the leader."""

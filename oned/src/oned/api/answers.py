@@ -10,9 +10,9 @@ from collections.abc import Callable, Generator, Iterable
 from functools import partial
 from typing import Any
 
-from oned.api.budget import Budget
 from oned.api.listings import LongList
 from oned.api.xmlrpc import PIECE, write_success_in_pieces
+from oned.transactions.budget import Budget
 
 TOTAL = 64 * 2**20
 """Characters of long answers that are on their way to clients at a time."""

@@ -25,12 +25,12 @@ from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 
 from oned.api.guesses import FREE, Guesses
 from oned.errors import StorageError
+from oned.model.access.callers import ONEADMIN, Caller
+from oned.model.accounts import preferences, users
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
+from oned.model.tables.entry import Reader
 from oned.sources import Sources
-from oned.state import preferences, users
-from oned.state.callers import ONEADMIN, Caller
-from oned.state.entry import Reader
-from oned.state.groups import Group
-from oned.state.users import User
 
 SERVER_CIPHER = "server_cipher"
 

@@ -21,7 +21,7 @@ from oned.api.auth import TooManyGuesses
 from oned.api.freshness import REMOVED
 from oned.api.services import Services
 from oned.errors import StorageError
-from oned.state import users
+from oned.model.accounts import users
 from oned.storage.export import Export
 
 PATH = "/backup"

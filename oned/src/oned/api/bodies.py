@@ -12,8 +12,8 @@ from contextlib import asynccontextmanager
 
 from aiohttp import web
 
-from oned.api.budget import Budget
-from oned.api.turns import Work
+from oned.transactions.budget import Budget
+from oned.transactions.turns import Work
 
 SMALL = 64 * 1024
 """Bytes that are read before it is known who sends them; hardly any call has more."""

@@ -18,13 +18,9 @@ from msgspec import Struct
 from oned.api import listings
 from oned.api.answers import LongAnswer, LongAnswers, is_short
 from oned.api.auth import NoUsers, TooManyGuesses
-from oned.api.changes import Changes
-from oned.api.effects import PassToNewLeader
-from oned.api.facts import Current
 from oned.api.forwarding import HOPS_MAX, SLOW_METHODS, Forwarder
 from oned.api.freshness import REMOVED, Tables
 from oned.api.services import Services
-from oned.api.turns import Work, pause
 from oned.api.xmlrpc import (
     PIECE,
     MethodCall,
@@ -42,14 +38,18 @@ from oned.errors import (
     StorageError,
     TemplateError,
 )
-from oned.methods import failures
-from oned.methods.failures import Code, Failure, from_proposal, internal, lost
-from oned.methods.lists import Listing
-from oned.methods.registry import INTROSPECTION, Method, Registry, Where
-from oned.methods.values import Fault, FaultCode
+from oned.model.access.callers import Caller
+from oned.model.accounts import users
+from oned.model.calls import failures
+from oned.model.calls.failures import Code, Failure, from_proposal, internal, lost
+from oned.model.calls.registry import INTROSPECTION, Method, Registry, Where
+from oned.model.calls.values import Fault, FaultCode
+from oned.model.common.lists import Listing
 from oned.raft.types import NO_SERVER, RaftStatus, Role
-from oned.state import users
-from oned.state.callers import Caller
+from oned.transactions.changes import Changes
+from oned.transactions.effects import PassToNewLeader
+from oned.transactions.facts import Current
+from oned.transactions.turns import Work, pause
 
 UNKNOWN_METHOD = "unknown"
 """Method in metrics for calls of methods that do not exist: callers must not make up labels."""

@@ -14,7 +14,7 @@ from weakref import WeakValueDictionary
 
 import aiohttp
 
-from oned.methods.failures import internal, lost
+from oned.model.calls.failures import internal, lost
 
 HOPS_HEADER = "X-One-Hops"
 """How often a call was sent on; a call that goes round in circles ends with an error."""

@@ -6,9 +6,9 @@ import asyncio
 from collections.abc import Callable
 from enum import Enum, auto
 
-from oned.api.ports import ReplicatedDatabase
 from oned.errors import Busy, NotLeader
 from oned.raft.types import NO_SERVER, Role
+from oned.transactions.database import ReplicatedDatabase
 
 GRACE_SECONDS = 1.0
 """How long reads wait for a leader after a start or during an election, once for each outage."""

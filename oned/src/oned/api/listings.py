@@ -6,9 +6,9 @@ from collections.abc import Generator, Iterator
 from contextlib import closing
 
 from oned.api.xmlrpc import PIECE
-from oned.methods.failures import internal
-from oned.methods.lists import Listing
-from oned.state.entry import Reader, Row
+from oned.model.calls.failures import internal
+from oned.model.common.lists import Listing
+from oned.model.tables.entry import Reader, Row
 
 LIST_MAX = 256 * 2**20
 """Characters of the longest list that can be had at once, where it can be had in parts."""

@@ -26,18 +26,18 @@ from oned.api.forwarding import (
     Forwarder,
 )
 from oned.api.metrics import Metrics
-from oned.api.ports import ReplicatedDatabase
 from oned.api.services import Services
-from oned.api.turns import Work, pause
 from oned.api.xmlrpc import write_fault
 from oned.config import Config
 from oned.errors import StorageError
-from oned.listener import Listener
-from oned.methods.registry import Registry
-from oned.methods.values import Fault, FaultCode
+from oned.model.calls.registry import Registry
+from oned.model.calls.values import Fault, FaultCode
+from oned.net.listener import Listener
+from oned.net.tls import Certificates
 from oned.resources.catalogue import all_methods
 from oned.sources import SYSTEM, Sources
-from oned.tls import Certificates
+from oned.transactions.database import ReplicatedDatabase
+from oned.transactions.turns import Work, pause
 
 PATH = "/RPC2"
 

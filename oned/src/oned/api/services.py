@@ -1,60 +1,22 @@
-"""What all calls of a server share."""
+"""The state that all API calls of a server share."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
-from typing import Generic, TypeVar
 
 from oned.api.auth import Authenticator
 from oned.api.freshness import Freshness
 from oned.api.metrics import Metrics
-from oned.api.ports import ReplicatedDatabase
-from oned.api.turns import Turns
-from oned.api.vault import Vault
+from oned.api.xmlrpc import write_success
 from oned.config import Config
-from oned.methods.call import Call, Facts
-from oned.methods.failures import action
-from oned.methods.registry import Method
 from oned.sources import SYSTEM, Sources
-from oned.state import attributes, levels, rules, zones
-from oned.state.callers import Caller
-from oned.state.entry import Reader
-from oned.state.observed import Observed
-from oned.state.rules import Rules
-
-T = TypeVar("T")
+from oned.transactions.database import ReplicatedDatabase
+from oned.transactions.services import TransactionServices
 
 
-class Followed(Generic[T]):
-    """What is read from one table, again only after that has changed."""
-
-    def __init__(
-        self, database: ReplicatedDatabase, table: str, read: Callable[[Reader], T]
-    ) -> None:
-        self._database = database
-        self._table = table
-        self._read = read
-        self._found: tuple[int, T] | None = None
-
-    @property
-    def value(self) -> T:
-        version = self._database.table_version(self._table)
-        if self._found is None or self._found[0] != version:
-            self._found = version, self._read(self._database.reader)
-        return self._found[1]
-
-
-class Services:
-    """What all calls of a server share.
-
-    Args:
-        database: the replicated database.
-        config: oned.conf.
-        sources: clocks and random numbers.
-        keys: files that may hold the key of encrypted attributes.
-        metrics: where calls are counted.
-    """
+class Services(TransactionServices):
+    """Adds authentication, metrics and XML-RPC encoding to the services of transactions."""
 
     def __init__(
         self,
@@ -65,71 +27,19 @@ class Services:
         keys: Sequence[Path] = (),
         metrics: Metrics | None = None,
     ) -> None:
-        self.database = database
-        self.config = config
         self.metrics = metrics or Metrics()
-        self.observed = Observed()
-        self.turns = Turns(sources.now)
+        super().__init__(
+            database,
+            config,
+            sources=sources,
+            keys=keys,
+            count_rejection=self.metrics.reject,
+            encode=write_success,
+        )
         self.freshness = Freshness(database, sources.now)
-        self.vault = Vault(keys)
         self.authenticator = Authenticator(
             default_umask=config.default_umask,
             expiration=config.session_expiration_time_seconds,
             sources=sources,
             refused=self.metrics.reject,
-        )
-        self.sources = sources
-        zone_id = config.federation.zone_id
-        self._rules = Followed(
-            database, rules.TABLE, lambda tables: Rules.read(tables, zone_id=zone_id)
-        )
-        self._disabled = Followed(
-            database, zones.KIND.table, lambda tables: zones.is_disabled(tables, zone_id)
-        )
-        self._level = Followed(database, attributes.TABLE, levels.of)
-
-    @property
-    def rules(self) -> Rules:
-        """The access rules at the applied index."""
-        return self._rules.value
-
-    @property
-    def zone_disabled(self) -> bool:
-        """Whether this zone refuses changes."""
-        return self._disabled.value
-
-    @property
-    def level(self) -> int:
-        return self._level.value
-
-    def check_level(self, method: Method) -> None:
-        """Refuse a call that not all servers of the zone could carry out yet.
-
-        Raises:
-            Failure: it names those that have to be upgraded.
-        """
-        if method.level <= self.level:
-            return
-        lagging = ", ".join(self.database.lagging(method.level))
-        reason = (
-            f"these run a former release, or are not connected: {lagging}"
-            if lagging
-            else "the zone's level is held, see 'onezone level --help'"
-        )
-        raise action(f"{method.name} works once all servers of the zone know it: {reason}")
-
-    def now(self) -> int:
-        """Seconds since the epoch."""
-        return int(self.sources.wall())
-
-    def call(self, method: str, caller: Caller, facts: Facts) -> Call:
-        """A call that begins now."""
-        return Call(
-            method=method,
-            caller=caller,
-            facts=facts,
-            servers=self.database,
-            config=self.config,
-            now=self.now(),
-            fresh=self.sources.token(32),
         )

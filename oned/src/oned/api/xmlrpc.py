@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 from lxml import etree
 
-from oned.methods.values import Answer, Fault, FaultCode, Int64, Unsupported, Value
+from oned.model.calls.values import Answer, Fault, FaultCode, Int64, Unsupported, Value
 from oned.template.markup import has_more_tags
 
 

@@ -1,5 +1,7 @@
-"""Command lines: ``oned`` runs and prepares servers; ``onezone``, ``oneuser``, ``onegroup`` and
-``oneacl`` are clients of the API, with OpenNebula's arguments, tables, messages and exit codes.
+"""The command-line programs.
 
-They parse, ask and print, and decide nothing.
+server    ``oned`` and ``onedb``, which run and administer a server
+programs  the API clients, such as ``onevm``: one module or folder each
+toolkit   builds and runs those clients
+declare   the columns, sections and commands from which they are declared
 """

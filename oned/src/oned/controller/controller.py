@@ -6,23 +6,23 @@ import asyncio
 from collections.abc import Mapping, Sequence
 
 from oned.agent.protocol import Query, Result, Token
-from oned.api.changes import Changes
+from oned.controller.drivers.interface import Driver
 from oned.controller.links import Links
 from oned.controller.monitor import Monitor
 from oned.controller.scheduler import Scheduler
 from oned.controller.sender import Sender
 from oned.controller.tasks import Tasks
-from oned.drivers.interface import Driver
 from oned.errors import NotLeader
+from oned.model.tables import levels, orders, rows, zone_history
+from oned.model.tables.entry import Value
+from oned.model.tables.orders import OpenOrder, Target
+from oned.model.tables.row_changes import RowChange
 from oned.raft.types import Term
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
-from oned.resources.vms import scheduling
 from oned.resources.vms.model import Vm
-from oned.state import history, levels, orders, rows
-from oned.state.entry import Value
-from oned.state.orders import OpenOrder, Target
-from oned.state.row_changes import RowChange
+from oned.resources.vms.scheduler import scheduling
+from oned.transactions.changes import Changes
 
 _HOSTS, _DATASTORES, _VMS = Host.KIND.table, Datastore.KIND.table, Vm.KIND.table
 
@@ -130,7 +130,7 @@ class Controller:
         reader = self._services.database.reader
         if self._term is None or levels.of(reader) < orders.LEVEL:
             return
-        token = Token(history=history.read(reader), term=self._term)
+        token = Token(history=zone_history.read(reader), term=self._term)
         links = Links(self._drivers, token, self._tasks)
         self._leadership = _Leadership(self._changes, links, self._tasks)
         self._tasks.start("load", self._leadership.load)

@@ -9,10 +9,16 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from oned.agent.protocol import STAT_SECONDS, Query, Result, Token
+from oned.controller.drivers.interface import (
+    Connection,
+    Driver,
+    LoginRefused,
+    NoAnswer,
+    Unreachable,
+)
 from oned.controller.slots import Slots
 from oned.controller.tasks import Tasks
-from oned.drivers.interface import Connection, Driver, LoginRefused, NoAnswer, Unreachable
-from oned.state.orders import Target
+from oned.model.tables.orders import Target
 
 RECONNECT_SECONDS = (0.1, 5.0)
 """First and longest pause after a connection has failed."""

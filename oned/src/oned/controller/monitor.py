@@ -6,18 +6,18 @@ import asyncio
 from functools import partial
 
 from oned.agent.protocol import Measure, Report
-from oned.api.changes import Changes
+from oned.controller.drivers.interface import Unreachable
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
-from oned.drivers.interface import Unreachable
-from oned.methods.failures import later
+from oned.model.access.callers import SERVER
+from oned.model.calls.failures import later
+from oned.model.tables.orders import Target
 from oned.resources import datastores, results
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import reports
 from oned.resources.hosts.model import INIT, OFFLINE, Host
 from oned.resources.vms import halts, monitoring
-from oned.state.callers import SERVER
-from oned.state.orders import Target
+from oned.transactions.changes import Changes
 
 LATE_SECONDS = 10.0
 """How late a report may be before its connection is given up."""

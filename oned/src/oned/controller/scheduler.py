@@ -7,13 +7,13 @@ from contextlib import suppress
 
 import structlog
 
-from oned.api.changes import Changes
-from oned.api.turns import Work, pause
 from oned.errors import NotLeader, OnedError
-from oned.methods.failures import Failure
-from oned.placement.backlog import Backlog
-from oned.resources.vms import scheduling
-from oned.resources.vms.scheduling import Offers, Screening
+from oned.model.calls.failures import Failure
+from oned.resources.vms.scheduler import scheduling
+from oned.resources.vms.scheduler.backlog import Backlog
+from oned.resources.vms.scheduler.scheduling import Offers, Screening
+from oned.transactions.changes import Changes
+from oned.transactions.turns import Work, pause
 
 RETRY_SECONDS = 10.0
 """Between looks at the VMs that wait, for changes that are not followed, such as rights."""

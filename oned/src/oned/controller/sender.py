@@ -8,15 +8,15 @@ from contextlib import AbstractAsyncContextManager, nullcontext
 from functools import partial
 
 from oned.agent.protocol import Result
-from oned.api.changes import Changes
+from oned.controller.drivers.interface import Unreachable
 from oned.controller.links import Links
 from oned.controller.slots import Slots
 from oned.controller.tasks import Tasks
-from oned.drivers.interface import Unreachable
-from oned.methods.failures import Failure
+from oned.model.calls.failures import Failure
+from oned.model.observed import Progress
+from oned.model.tables.orders import OpenOrder, Target
 from oned.resources import results
-from oned.state.observed import Progress
-from oned.state.orders import OpenOrder, Target
+from oned.transactions.changes import Changes
 
 GRACE_SECONDS = 30
 """After an order's own time and this, it is sent again over a new connection."""

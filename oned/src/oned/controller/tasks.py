@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Hashable
 import structlog
 
 from oned.errors import OnedError
-from oned.methods.failures import Failure
+from oned.model.calls.failures import Failure
 
 RETRY_SECONDS = (0.2, 10.0)
 """First and longest pause before work that failed starts again."""

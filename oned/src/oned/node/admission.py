@@ -1,7 +1,7 @@
 """Who may use the peers' port: the zone's members, and who else it is that shows to be one.
 
 The certificate tells a peer's name. A name in the member set is enough, and one that is not there
-needs proof: see ``oned.state.recognition``. An empty server knows no member yet, and takes its
+needs proof: see ``oned.model.tables.recognition``. An empty server knows no member yet, and takes its
 content from the first server of its CA that offers it.
 """
 
@@ -14,12 +14,12 @@ from contextlib import suppress
 import structlog
 
 from oned.errors import PeerError, ProposalError, StorageError
+from oned.model.tables import recognition
+from oned.model.tables.entry import Change
 from oned.node.pending_proposals import Propose
 from oned.node.replica import Replica
-from oned.state import recognition
-from oned.state.entry import Change
-from oned.transport.codec import Hello
-from oned.transport.links import Link
+from oned.node.transport.codec import Hello
+from oned.node.transport.links import Link
 
 _log = structlog.get_logger()
 

@@ -7,14 +7,14 @@ from collections.abc import Callable
 import structlog
 
 from oned.errors import ForeignDatabase, OnedError
+from oned.model.tables import zone_history
 from oned.node.group_commit import GroupCommit
 from oned.node.lineage import Lineage
 from oned.node.replica import Replica
 from oned.node.server_status import ServerStatus
+from oned.node.transport.codec import Adopt
+from oned.node.transport.links import Link
 from oned.raft.types import HardState, ServerId
-from oned.state import history
-from oned.transport.codec import Adopt
-from oned.transport.links import Link
 
 _log = structlog.get_logger()
 
@@ -118,11 +118,11 @@ class Adoption:
 
     def _may_join(self, link: Link, own: str, others: str) -> bool:
         """Whether nobody misses this server's history when it takes that of a leader."""
-        if history.is_older(own, than=others):
+        if zone_history.is_older(own, than=others):
             return True
         core = self._replica.core
         leader = core.configuration.named(link.name)
         is_fellow = leader is not None and leader.voter
-        return not history.is_older(others, than=own) and (
+        return not zone_history.is_older(others, than=own) and (
             is_fellow or core.server_id not in core.voters
         )

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from oned.node.transport.links import Link
+from oned.node.transport.peers import Peers
 from oned.raft.types import Member
-from oned.transport.links import Link
-from oned.transport.peers import Peers
 
 
 class Connections:

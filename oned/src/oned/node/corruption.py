@@ -26,13 +26,13 @@ from oned.node.database_jobs import DatabaseJobs
 from oned.node.digests import Judgement, judge
 from oned.node.replica import Replica
 from oned.node.steps import Steps
+from oned.node.transport.codec import DIGESTS, DigestReply, DigestRequest, DigestVerdict
+from oned.node.transport.links import Link
 from oned.raft.types import NO_SERVER, Index, ServerId
 from oned.raft.writes import Write
 from oned.storage import tables
 from oned.storage.applying import Applied
 from oned.storage.digests import Range, ReadBack
-from oned.transport.codec import DIGESTS, DigestReply, DigestRequest, DigestVerdict
-from oned.transport.links import Link
 
 SHARE = 0.02
 """Of a core, at most, for reading back; the time that a busy machine takes for it counts, too."""

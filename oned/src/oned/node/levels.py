@@ -1,4 +1,4 @@
-"""Raises the zone's level when all members know the next one: see ``oned.state.levels``."""
+"""Raises the zone's level when all members know the next one: see ``oned.model.tables.levels``."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from typing import Any
 
 import structlog
 
-from oned.bootstrap import raised
 from oned.errors import ProposalError
+from oned.model.tables import levels
 from oned.node.connections import Connections
 from oned.node.pending_proposals import PendingProposals, Propose
 from oned.node.replica import Replica
 from oned.node.settings import Settings
 from oned.raft.types import Term
-from oned.state import levels
+from oned.storage.bootstrap import raised
 
 _RETRY_SECONDS = 1.0
 """Writes wait during an attempt: attempts that fail must leave them time."""

@@ -19,13 +19,13 @@ from enum import StrEnum
 import structlog
 
 from oned.errors import ForeignDatabase, StorageError, Superseded
+from oned.model.tables import zone_history
 from oned.node.replica import Replica
+from oned.node.transport.codec import AppliedEntry, Hello, Holdings, Position, Remembered
+from oned.node.transport.links import Link
 from oned.raft.machine import Raft
 from oned.raft.messages import AppendReply, AppendRequest, Message
 from oned.raft.types import Index, Term
-from oned.state import history
-from oned.transport.codec import AppliedEntry, Hello, Holdings, Position, Remembered
-from oned.transport.links import Link
 
 GREETING_SECONDS = 1.0
 """How often peers are told what this disk holds, while it changes."""
@@ -79,7 +79,7 @@ class Lineage:
 
     Attributes:
         run: a random name for the time since the core began with this disk.
-        history: of the content, see ``oned.state.history``; empty while there is none.
+        history: of the content, see ``oned.model.tables.zone_history``; empty while there is none.
     """
 
     def __init__(self, replica: Replica, token: Callable[[int], str]) -> None:
@@ -102,7 +102,9 @@ class Lineage:
 
     def read_history(self) -> None:
         """The content may be another one."""
-        self.history = history.read(self._replica.store) if self._replica.core.initialised else ""
+        self.history = (
+            zone_history.read(self._replica.store) if self._replica.core.initialised else ""
+        )
         self._applied = None
 
     @property
@@ -190,7 +192,7 @@ class Lineage:
         if hello.history == self.history:
             return True
         if hello.history:
-            if history.is_older(self.history, than=hello.history) and self._is_member(name):
+            if zone_history.is_older(self.history, than=hello.history) and self._is_member(name):
                 raise Superseded(
                     f"the zone was rebuilt from {name}, without the data of this server. Add"
                     " this server to the zone with 'onezone server-add': it is sent a copy, and"
@@ -200,7 +202,7 @@ class Lineage:
         # A former release does not say. Its disk may be known as one that got its content here.
         members = self._replica.core.configuration.members
         return (
-            not history.was_rebuilt(self.history)
+            not zone_history.was_rebuilt(self.history)
             or self._empty.get(name) == hello.disk
             or hello.disk in {member.disk for member in members}
         )

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Sequence
 
+from oned.model.tables import levels
 from oned.node.connections import Connections, is_bound
 from oned.node.replica import Replica
+from oned.node.transport.links import Link
 from oned.raft.messages import TO_BE_COUNTED, Message
 from oned.raft.types import Member, ServerId
-from oned.state import levels
-from oned.transport.links import Link
 
 MAX_INBOX = 8192
 """Messages that may wait for the core; beyond that they are lost, which Raft expects."""

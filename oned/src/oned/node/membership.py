@@ -21,16 +21,16 @@ from typing import Any
 import structlog
 
 from oned.errors import ProposalError
+from oned.model.tables.entry import Change
 from oned.node.admission import Admission
 from oned.node.connections import Connections, is_bound
 from oned.node.lineage import Lineage
 from oned.node.pending_proposals import Propose
 from oned.node.replica import Replica
+from oned.node.transport.codec import Adopt
+from oned.node.transport.links import Link
 from oned.raft.messages import COUNTED, Message
 from oned.raft.types import NO_SERVER, Configuration, Member, ServerId
-from oned.state.entry import Change
-from oned.transport.codec import Adopt
-from oned.transport.links import Link
 
 CAUGHT_UP_ENTRIES = 64
 """A learner that is no further behind is made a voter: less than what a moment writes."""

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from oned.errors import Busy, MembershipPending, NotLeader, OutcomeUnknown, StorageError
+from oned.model.tables.entry import Change, Reader, encode
 from oned.node.admission import Admission
 from oned.node.adoption import Adoption
 from oned.node.connections import Connections
@@ -38,15 +39,14 @@ from oned.node.server_status import ServerStatus
 from oned.node.settings import Observers, Settings
 from oned.node.snapshots import Snapshots
 from oned.node.steps import Steps
+from oned.node.transport.peers import PeerEvents, Peers
 from oned.raft.errors import NotLeading
 from oned.raft.machine import Raft
 from oned.raft.types import Configuration, Follower, RaftStatus, ServerId, Term
 from oned.raft.writes import Write
-from oned.state.entry import Change, Reader, encode
 from oned.storage.applying import Applied
 from oned.storage.export import Export
 from oned.storage.store import Store
-from oned.transport.peers import PeerEvents, Peers
 
 READ_SECONDS = 5.0
 """How long a read waits for the proof that it is up to date; another server may be quicker."""
@@ -271,7 +271,7 @@ class Node:
         """Run something beside the steps; ``stop`` waits for it."""
         self._steps.spawn(work)
 
-    # --- what the API asks (oned.api.ports.ReplicatedDatabase) ------------------------------------
+    # --- what the API asks (oned.transactions.database.ReplicatedDatabase) ------------------------------------
 
     @property
     def store(self) -> Store:
@@ -307,7 +307,7 @@ class Node:
     def propose(
         self, change: Change, *, term: Term, configuration: Configuration | None = None
     ) -> asyncio.Future[None]:
-        """See ``oned.api.ports.ReplicatedDatabase.propose``."""
+        """See ``oned.transactions.database.ReplicatedDatabase.propose``."""
         core = self._replica.core
         if not core.is_leading or core.term != term:
             raise NotLeader("this server does not lead")
@@ -323,7 +323,7 @@ class Node:
         return done
 
     async def read_barrier(self) -> None:
-        """See ``oned.api.ports.ReplicatedDatabase.read_barrier``."""
+        """See ``oned.transactions.database.ReplicatedDatabase.read_barrier``."""
         now, core = self._now(), self._replica.core
         if core.lease_read(now):
             if core.leadership is not None and core.applied < core.commit:
@@ -357,28 +357,28 @@ class Node:
         return await self.roles.transfer(to)
 
     def backup(self) -> AbstractAsyncContextManager[tuple[Path, Export]]:
-        """See ``oned.api.ports.ReplicatedDatabase.backup``."""
+        """See ``oned.transactions.database.ReplicatedDatabase.backup``."""
         return self.snapshots.backup()
 
     def successor(self) -> ServerId | None:
-        """See ``oned.api.ports.ReplicatedDatabase.successor``."""
+        """See ``oned.transactions.database.ReplicatedDatabase.successor``."""
         leadership = self._replica.core.leadership
         return None if leadership is None else leadership.successor()
 
     def lagging(self, level: int) -> tuple[str, ...]:
-        """See ``oned.api.ports.ReplicatedDatabase.lagging``."""
+        """See ``oned.transactions.database.ReplicatedDatabase.lagging``."""
         return self._levels.lagging(level)
 
     def level_change(self) -> asyncio.Future[None] | None:
-        """See ``oned.api.ports.ReplicatedDatabase.level_change``."""
+        """See ``oned.transactions.database.ReplicatedDatabase.level_change``."""
         return self._levels.change
 
     def follower(self, server_id: ServerId) -> Follower | None:
-        """See ``oned.api.ports.ReplicatedDatabase.follower``."""
+        """See ``oned.transactions.database.ReplicatedDatabase.follower``."""
         return self._report.of_follower(server_id)
 
     def troubles(self) -> list[str]:
-        """See ``oned.api.ports.ReplicatedDatabase.troubles``."""
+        """See ``oned.transactions.database.ReplicatedDatabase.troubles``."""
         return list(self._report.of_troubles())
 
     async def reset_server(self, server_id: ServerId) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Callable, Mapping
 
 from oned.errors import PeerError, StorageError
+from oned.model.tables import levels
 from oned.node.admission import Admission, not_a_member
 from oned.node.adoption import Adoption
 from oned.node.connections import Connections
@@ -18,10 +19,8 @@ from oned.node.server_status import ServerStatus
 from oned.node.settings import Settings
 from oned.node.snapshots import Snapshots
 from oned.node.steps import Steps
-from oned.raft.types import Configuration, ServerId
-from oned.state import levels
-from oned.transport import codec
-from oned.transport.codec import (
+from oned.node.transport import codec
+from oned.node.transport.codec import (
     Adopt,
     DigestReply,
     DigestRequest,
@@ -30,7 +29,8 @@ from oned.transport.codec import (
     Hello,
     Remembered,
 )
-from oned.transport.links import Link
+from oned.node.transport.links import Link
+from oned.raft.types import Configuration, ServerId
 
 _NOBODY = (None, ())
 
@@ -38,7 +38,7 @@ _NOBODY = (None, ())
 class PeerHandler:
     """Greets the peers, and gives what they say to whom it concerns.
 
-    It is the ``PeerEvents`` of ``oned.transport.peers``.
+    It is the ``PeerEvents`` of ``oned.node.transport.peers``.
     """
 
     def __init__(

@@ -21,10 +21,10 @@ from oned.errors import (
     ProposalError,
     Rejected,
 )
+from oned.model.tables.entry import Change
 from oned.raft.errors import ChangePending, NotLeading, UnsafeChange
 from oned.raft.machine import Raft
 from oned.raft.types import Configuration, Index, Term
-from oned.state.entry import Change
 
 MAX_PROPOSALS = 4096
 """Proposals that may wait, queued or in flight; further ones are refused as busy."""
@@ -37,7 +37,7 @@ An election takes less, and clients wait longer; beyond that the outcome is unkn
 
 
 class Propose(Protocol):
-    """Has a change replicated: see ``oned.api.ports.ReplicatedDatabase.propose``."""
+    """Has a change replicated: see ``oned.transactions.database.ReplicatedDatabase.propose``."""
 
     def __call__(
         self, change: Change, *, term: Term, configuration: Configuration | None = None

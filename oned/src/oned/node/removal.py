@@ -19,8 +19,8 @@ from oned.errors import StorageError
 from oned.node.admission import not_a_member
 from oned.node.lineage import Lineage
 from oned.node.replica import Replica
+from oned.node.transport.links import Link
 from oned.storage import backup
-from oned.transport.links import Link
 
 _log = structlog.get_logger()
 

@@ -50,7 +50,7 @@ class Report:
         return self._replica.core.serving and is_usable
 
     def of_raft(self) -> RaftStatus:
-        """See ``oned.api.ports.ReplicatedDatabase.status``."""
+        """See ``oned.transactions.database.ReplicatedDatabase.status``."""
         core = self._replica.core
         return RaftStatus(
             server_id=core.server_id,
@@ -67,7 +67,7 @@ class Report:
         )
 
     def of_troubles(self) -> Iterator[str]:
-        """See ``oned.api.ports.ReplicatedDatabase.troubles``."""
+        """See ``oned.transactions.database.ReplicatedDatabase.troubles``."""
         database = self._status.database
         if database != "ok":
             yield f"takes no part in the zone: its database is {database}"
@@ -80,7 +80,7 @@ class Report:
         yield from self._observers.troubles()
 
     def of_follower(self, server_id: ServerId) -> Follower | None:
-        """See ``oned.api.ports.ReplicatedDatabase.follower``."""
+        """See ``oned.transactions.database.ReplicatedDatabase.follower``."""
         core = self._replica.core
         progress = core.leadership.progress.get(server_id) if core.leadership else None
         if progress is None:

@@ -89,7 +89,7 @@ class RoleChanges:
         self._metrics.election("won" if won else "lost", now - since if won else None)
 
     async def transfer(self, to: ServerId | None) -> bool:
-        """See ``oned.api.ports.ReplicatedDatabase.transfer_leadership``."""
+        """See ``oned.transactions.database.ReplicatedDatabase.transfer_leadership``."""
         core = self._replica.core
         try:
             core.transfer(self._now(), to)

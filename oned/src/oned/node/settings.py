@@ -6,10 +6,10 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 
 from oned.config import Config
+from oned.model.tables.row_changes import RowChange
 from oned.raft.timing import Options
 from oned.raft.types import ServerId, Term
 from oned.resources.catalogue import LATEST
-from oned.state.row_changes import RowChange
 
 
 @dataclass(slots=True)

@@ -85,7 +85,7 @@ class Snapshots:
 
     @asynccontextmanager
     async def backup(self) -> AsyncIterator[tuple[Path, Export]]:
-        """See ``oned.api.ports.ReplicatedDatabase.backup``."""
+        """See ``oned.transactions.database.ReplicatedDatabase.backup``."""
         core = self._replica.core
         if not core.initialised:
             raise StorageError("this server holds no zone yet")

@@ -52,7 +52,7 @@ class Configuration:
     """The members of a zone, ordered by id. It takes effect when appended (Ongaro, 4.1).
 
     Attributes:
-        level: what they have to know to apply the log, see ``oned.state.levels``.
+        level: what they have to know to apply the log, see ``oned.model.tables.levels``.
     """
 
     members: tuple[Member, ...] = ()

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from oned.config import Config
-from oned.methods.access import AccessCheck
-from oned.methods.call import Call
-from oned.methods.failures import internal
-from oned.methods.registry import Parameter, Registry, Type, Where, integer, string
-from oned.state import acl, malformed, rules
-from oned.state.acl import ALL, GROUP, ObjectType, Rule
-from oned.state.callers import USERS_GROUP
-from oned.state.entry import Statement
-from oned.state.permissions import Right
+from oned.model.access import acl, acl_validation, rules
+from oned.model.access.acl import ALL, GROUP, ObjectType, Rule
+from oned.model.access.callers import USERS_GROUP
+from oned.model.access.permissions import Right
+from oned.model.calls.access import AccessCheck
+from oned.model.calls.call import Call
+from oned.model.calls.failures import internal
+from oned.model.calls.registry import Parameter, Registry, Type, Where, integer, string
+from oned.model.tables.entry import Statement
 
 _MAY_CREATE = (
     ObjectType.VM
@@ -102,7 +102,7 @@ def _add_rule(call: Call, user: str, resource: str, rights: str, zone: str) -> i
             raise internal(f"Rule is malformed: [{name}] is not a hexadecimal number")
         numbers[name] = number
     rule = Rule(numbers["user"], numbers["resource"], numbers["rights"], numbers["zone"])
-    faults = malformed.faults(rule)
+    faults = acl_validation.faults(rule)
     if faults:
         raise internal(f"Rule {rule} is malformed: {'; '.join(faults)}")
     if call.rules.equal_to(rule):

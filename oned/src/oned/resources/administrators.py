@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from oned.methods.access import needs
-from oned.methods.call import Call
-from oned.methods.failures import internal, unauthorized
-from oned.methods.registry import Registry, integer
+from oned.model.access import rules
+from oned.model.access.acl import ALL, GROUP, INDIVIDUAL, ObjectType, Rule
+from oned.model.access.permissions import Right
+from oned.model.accounts import delegation
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
+from oned.model.calls.access import needs
+from oned.model.calls.call import Call
+from oned.model.calls.failures import internal, unauthorized
+from oned.model.calls.registry import Registry, integer
 from oned.resources import acls
-from oned.state import delegation, rules
-from oned.state.acl import ALL, GROUP, INDIVIDUAL, ObjectType, Rule
-from oned.state.groups import Group
-from oned.state.permissions import Right
-from oned.state.users import User
 
 _RESOURCES = (
     ObjectType.VM

@@ -6,14 +6,14 @@ from importlib import import_module
 from pkgutil import iter_modules
 
 from oned import resources
-from oned.methods.registry import Registry
-from oned.state import objects
-from oned.state.objects import PoolObject
+from oned.model.calls.registry import Registry
+from oned.model.pools import objects
+from oned.model.pools.objects import PoolObject
 
 _MODULES = tuple(
     import_module(f"{resources.__name__}.{found.name}")
     for found in iter_modules(resources.__path__)
-    if found.name != "catalogue" and not found.name.startswith("one")
+    if found.name != "catalogue"
 )
 
 
@@ -25,7 +25,7 @@ MODELS = tuple(sorted(objects.MODELS.values(), key=_order))
 """Every kind of objects that has a table of its own, those of the first level first."""
 
 LATEST = max(model.KIND.level for model in MODELS)
-"""The level of a zone whose servers all run this release: see ``oned.state.levels``."""
+"""The level of a zone whose servers all run this release: see ``oned.model.tables.levels``."""
 
 
 def _is_in(model: type[PoolObject], module: str) -> bool:

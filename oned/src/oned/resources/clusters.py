@@ -6,18 +6,18 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import ClassVar, Self
 
-from oned.methods import verbs
-from oned.methods.access import create, needs
-from oned.methods.call import Call
-from oned.methods.draft import Draft
-from oned.methods.registry import Registry, Where, integer, string
-from oned.methods.resource import Resource, system_stays
-from oned.state import host_settings
-from oned.state.acl import IN_CLUSTERS, ObjectType
-from oned.state.elements import ID, NAME, TEMPLATE, ids
-from oned.state.entry import Statement
-from oned.state.objects import Kind, PoolObject
-from oned.state.permissions import Right
+from oned.model.access.acl import IN_CLUSTERS, ObjectType
+from oned.model.access.permissions import Right
+from oned.model.calls.access import create, needs
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.registry import Registry, Where, integer, string
+from oned.model.common import verbs
+from oned.model.common.resource import Resource, system_stays
+from oned.model.pools.elements import ID, NAME, TEMPLATE, ids
+from oned.model.pools.objects import Kind, PoolObject
+from oned.model.tables.entry import Statement
+from oned.resources import host_settings
 from oned.template import Template
 
 DEFAULT = 0

@@ -6,19 +6,19 @@ from dataclasses import dataclass
 from functools import partial
 from typing import ClassVar
 
-from oned.methods import checks, footprint, lists, ownership, sealing, verbs
-from oned.methods.access import Condition, create, needs
-from oned.methods.call import Call
-from oned.methods.failures import internal
-from oned.methods.given import Given
-from oned.methods.lists import Listing
-from oned.methods.registry import Registry, integer, string, template
-from oned.methods.resource import Resource
-from oned.state import names
-from oned.state.acl import ObjectType
-from oned.state.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
-from oned.state.objects import NO_OID, Kind, PoolObject
-from oned.state.permissions import Right
+from oned.model.access.acl import ObjectType
+from oned.model.access.permissions import Right
+from oned.model.calls.access import Condition, create, needs
+from oned.model.calls.call import Call
+from oned.model.calls.failures import internal
+from oned.model.calls.registry import Registry, integer, string, template
+from oned.model.calls.template_argument import Given
+from oned.model.common import checks, footprint, lists, ownership, sealing, verbs
+from oned.model.common.lists import Listing
+from oned.model.common.resource import Resource
+from oned.model.pools import names
+from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
+from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.template import Template, types
 from oned.template.schema import Repeated, Schema
 

@@ -6,20 +6,21 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from oned.errors import TemplateError
-from oned.methods import quotas, verbs
-from oned.methods.access import create
-from oned.methods.call import Call
-from oned.methods.failures import action
-from oned.methods.given import Given
-from oned.methods.quotas import Limits
-from oned.methods.registry import Registry, integer, string, template
-from oned.methods.resource import Resource, system_stays
+from oned.model.access.permissions import Right
+from oned.model.accounts import preferences, vlans
+from oned.model.accounts import quotas as quota_state
+from oned.model.accounts.groups import Group
+from oned.model.calls.access import create
+from oned.model.calls.call import Call
+from oned.model.calls.failures import action
+from oned.model.calls.registry import Registry, integer, string, template
+from oned.model.calls.template_argument import Given
+from oned.model.common import quotas, verbs
+from oned.model.common.quotas import Limits
+from oned.model.common.resource import Resource, system_stays
+from oned.model.tables import levels, orders
+from oned.model.tables.entry import Statement
 from oned.resources import acls
-from oned.state import levels, orders, preferences, vlans
-from oned.state import quotas as quota_state
-from oned.state.entry import Statement
-from oned.state.groups import Group
-from oned.state.permissions import Right
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from oned.methods import verbs
-from oned.methods.call import Call
-from oned.methods.failures import not_found, wrong_parameter
-from oned.methods.registry import Parameter, Registry, Type, integer, string
-from oned.state import users
-from oned.state.permissions import Right
-from oned.state.users import LoginToken, User
+from oned.model.access.permissions import Right
+from oned.model.accounts import users
+from oned.model.accounts.users import LoginToken, User
+from oned.model.calls.call import Call
+from oned.model.calls.failures import not_found, wrong_parameter
+from oned.model.calls.registry import Parameter, Registry, Type, integer, string
+from oned.model.common import verbs
 
 TIME_MAX = {"ldap": 86400, "saml": 86400}
 """Seconds that a login token may be valid, by driver; others have no bound."""

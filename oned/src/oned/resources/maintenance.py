@@ -7,14 +7,14 @@ while leadership is handed over, so what cannot succeed at once is refused befor
 from __future__ import annotations
 
 from oned.errors import NotLeader
-from oned.methods.call import Call
-from oned.methods.effects import AllowRestart, TransferLeadership
-from oned.methods.failures import action
-from oned.methods.registry import Registry, Where, boolean, integer
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.effects import AllowRestart, TransferLeadership
+from oned.model.calls.failures import action
+from oned.model.calls.registry import Registry, Where, boolean, integer
+from oned.model.tables import levels
+from oned.model.zones import Zone
 from oned.raft.types import Configuration, Follower, Role, ServerId
-from oned.state import levels
-from oned.state.permissions import Right
-from oned.state.zones import Zone
 
 BEST = -1
 """Instead of a server's id: whoever would take over soonest."""

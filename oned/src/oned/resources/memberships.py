@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from oned.methods.access import needs
-from oned.methods.call import Call
-from oned.methods.failures import action, internal, wrong_parameter
-from oned.methods.registry import Registry, integer
+from oned.model.access import rules
+from oned.model.access.callers import ONEADMIN
+from oned.model.access.permissions import Right
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
+from oned.model.calls.access import needs
+from oned.model.calls.call import Call
+from oned.model.calls.failures import action, internal, wrong_parameter
+from oned.model.calls.registry import Registry, integer
+from oned.model.tables.entry import Statement
 from oned.resources import administrators
-from oned.state import rules
-from oned.state.callers import ONEADMIN
-from oned.state.entry import Statement
-from oned.state.groups import Group
-from oned.state.permissions import Right
-from oned.state.users import User
 
 DRIVER_MANAGED = frozenset({"ldap", "saml"})
 """Drivers that say themselves which groups a user is in."""

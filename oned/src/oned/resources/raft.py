@@ -6,14 +6,14 @@ with an error that says this.
 
 from __future__ import annotations
 
-from oned.methods import verbs
-from oned.methods.call import Call
-from oned.methods.failures import action, unauthorized
-from oned.methods.registry import Registry, integer, long, string
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.failures import action, unauthorized
+from oned.model.calls.registry import Registry, integer, long, string
+from oned.model.common import verbs
+from oned.model.pools import xml
+from oned.model.zones import Zone
 from oned.raft.types import RaftStatus, Role
-from oned.state import xml
-from oned.state.permissions import Right
-from oned.state.zones import Zone
 
 _REPLICATION = {
     "replicate": (

@@ -5,14 +5,15 @@ from __future__ import annotations
 import copy
 
 from oned.agent.protocol import Order, Result, Space
-from oned.methods import sealing
-from oned.methods.call import Call
-from oned.methods.draft import Draft
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.common import sealing
+from oned.model.pools import xml
+from oned.model.tables import orders
+from oned.model.tables.orders import OpenOrder
 from oned.resources import datastores, images
 from oned.resources.vms import transitions
 from oned.resources.vms.model import Vm
-from oned.state import orders, xml
-from oned.state.orders import OpenOrder
 from oned.template import Attribute, Template, Vector
 
 _FINISH = {Vm.KIND.root: transitions.finish, images.Image.KIND.root: images.finish}

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from oned.config import driver_defaults
 from oned.constants import OPENNEBULA_VERSION
-from oned.methods.call import Call
-from oned.methods.registry import Registry, Where
-from oned.state.callers import ONEADMIN
+from oned.model.access.callers import ONEADMIN
+from oned.model.calls.call import Call
+from oned.model.calls.registry import Registry, Where
 from oned.template import Vector
 
 _MASKS = dict.fromkeys(("BACKEND", "SERVER", "USER", "PASSWD", "DB_NAME"), "***") | {"PORT": "0"}

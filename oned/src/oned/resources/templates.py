@@ -7,23 +7,23 @@ from dataclasses import dataclass
 from functools import partial
 from typing import ClassVar
 
-from oned.methods import checks, footprint, ownership, sealing, verbs
-from oned.methods.access import create, needs
-from oned.methods.call import Call
-from oned.methods.draft import Draft
-from oned.methods.failures import Code, Failure, action, internal
-from oned.methods.given import Given
-from oned.methods.registry import Parameter, Registry, Type, integer, string, template
-from oned.methods.resource import Resource
+from oned.model.access.acl import ObjectType
+from oned.model.access.permissions import Right
+from oned.model.calls.access import create, needs
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Code, Failure, action, internal
+from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
+from oned.model.calls.template_argument import Given
+from oned.model.common import checks, footprint, ownership, sealing, verbs
+from oned.model.common.resource import Resource
+from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
+from oned.model.pools.objects import NO_OID, Kind, PoolObject
+from oned.model.tables import orders
 from oned.resources import images
 from oned.resources.images import Image
 from oned.resources.vms import allocation, attributes, disks, leniency, spec
 from oned.resources.vms.origin import Origin
-from oned.state import orders
-from oned.state.acl import ObjectType
-from oned.state.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
-from oned.state.objects import NO_OID, Kind, PoolObject
-from oned.state.permissions import Right
 from oned.template import Template, Vector
 
 KIND = Kind(

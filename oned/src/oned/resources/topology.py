@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from oned.methods import verbs
-from oned.methods.access import needs
-from oned.methods.call import Call
-from oned.methods.draft import Draft
-from oned.methods.registry import Registry, integer
+from oned.model.access.permissions import Right
+from oned.model.calls.access import needs
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.registry import Registry, integer
+from oned.model.common import verbs
+from oned.model.tables import orders
+from oned.model.tables.entry import Statement
 from oned.resources import clusters, hosts
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.hosts import Host
 from oned.resources.vms import holdings
 from oned.resources.vms.model import Vm
-from oned.state import orders
-from oned.state.entry import Statement
-from oned.state.permissions import Right
 
 
 def register(registry: Registry) -> None:

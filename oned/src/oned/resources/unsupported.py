@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from oned.methods.registry import Registry
+from oned.model.calls.registry import Registry
 
 RESOURCES = (
     *("backupjob", "hook", "hooklog", "market", "marketapp", "secgroup", "vdc", "vmgroup"),

@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
-from oned.methods import quotas, verbs
-from oned.methods.access import create, needs
-from oned.methods.call import Call
-from oned.methods.failures import action, internal, unauthorized
-from oned.methods.quotas import Limits
-from oned.methods.registry import Parameter, Registry, Type, boolean, integer, string
-from oned.methods.resource import Resource, at_most
-from oned.state import delegation, disclosure, names, preferences
-from oned.state import quotas as quota_state
-from oned.state.callers import ONEADMIN, USERS_GROUP
-from oned.state.entry import Statement
-from oned.state.groups import Group
-from oned.state.permissions import Right
-from oned.state.users import CORE_DRIVER, User, stored_password
+from oned.model.access.callers import ONEADMIN, USERS_GROUP
+from oned.model.access.permissions import Right
+from oned.model.accounts import delegation, disclosure, preferences
+from oned.model.accounts import quotas as quota_state
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import CORE_DRIVER, User, stored_password
+from oned.model.calls.access import create, needs
+from oned.model.calls.call import Call
+from oned.model.calls.failures import action, internal, unauthorized
+from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer, string
+from oned.model.common import quotas, verbs
+from oned.model.common.quotas import Limits
+from oned.model.common.resource import Resource, at_most
+from oned.model.pools import names
+from oned.model.tables.entry import Statement
 from oned.template import Template, types
 
 PASSWORD_CHANGE = frozenset({CORE_DRIVER, "ssh", "ldap", "saml"})

@@ -7,18 +7,19 @@ row and the member set change in one log entry.
 from __future__ import annotations
 
 from oned.errors import TemplateError
-from oned.methods import checks, verbs
-from oned.methods.access import create
-from oned.methods.call import Call
-from oned.methods.effects import SendSnapshot, StepDown
-from oned.methods.failures import Code, Failure, action, internal
-from oned.methods.given import Given
-from oned.methods.registry import Registry, boolean, integer, template
-from oned.methods.resource import Resource, system_stays
+from oned.model import zones
+from oned.model.access.permissions import Right
+from oned.model.calls.access import create
+from oned.model.calls.call import Call
+from oned.model.calls.effects import SendSnapshot, StepDown
+from oned.model.calls.failures import Code, Failure, action, internal
+from oned.model.calls.registry import Registry, boolean, integer, template
+from oned.model.calls.template_argument import Given
+from oned.model.common import checks, verbs
+from oned.model.common.resource import Resource, system_stays
+from oned.model.tables import counters, recognition
+from oned.model.zones import Zone
 from oned.raft.types import Configuration, Role, ServerId
-from oned.state import counters, recognition, zones
-from oned.state.permissions import Right
-from oned.state.zones import Zone
 from oned.template import Template, types
 from oned.template.schema import Schema
 

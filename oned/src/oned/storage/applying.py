@@ -9,9 +9,9 @@ from oned.errors import (
     Nondeterminism,
     Rejected,
 )
+from oned.model.tables.entry import Statement, Value, decode
+from oned.model.tables.row_changes import RowChange, Subject, subject
 from oned.raft.types import Entry, Index
-from oned.state.entry import Statement, Value, decode
-from oned.state.row_changes import RowChange, Subject, subject
 from oned.storage.engine import (
     Connection,
     DriverError,

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple, Self, TypeAlias
 
 import msgspec
 
-from oned.state.entry import Value
+from oned.model.tables.entry import Value
 from oned.storage import levels, tables
 from oned.storage.engine import Connection, DriverError, translated
 from oned.storage.levels import Source

@@ -1,4 +1,4 @@
-"""Which tables belong to a zone's content: those of its level, see ``oned.state.levels``.
+"""Which tables belong to a zone's content: those of its level, see ``oned.model.tables.levels``.
 
 The database has all tables of its release, and what is above the level is empty. Snapshots and
 digests leave that out, so that servers of a former release understand them.
@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import Any, Protocol
 
 from oned.constants import LEVEL
-from oned.state.entry import Value
+from oned.model.tables.entry import Value
 from oned.storage import tables
 
 FIRST = 1

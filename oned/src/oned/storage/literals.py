@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import lru_cache
 
-from oned.state.entry import Value
+from oned.model.tables.entry import Value
 
 
 @lru_cache(maxsize=1024)

@@ -5,7 +5,7 @@ backend: in the SQLite file ``one.db``. The schema in MySQL holds the zone's tab
 after the last call that was answered. Why both:
 
 - A decision reads what it rests on and queues its change without waiting in between
-  (``oned.api.changes``), on the loop that sends heartbeats. No database behind a socket is quick
+  (``oned.transactions``), on the loop that sends heartbeats. No database behind a socket is quick
   enough for that, and none is when it is slow.
 - A log record is durable after one sync of a local file; a transaction of MySQL is one or more
   round trips, and a sync of its own.
@@ -30,9 +30,9 @@ from pathlib import Path
 import structlog
 
 from oned.errors import StorageError
+from oned.model.tables.entry import Row, decode
 from oned.raft.types import Entry, Index, Term
 from oned.sources import SYSTEM, Sources
-from oned.state.entry import Row, decode
 from oned.storage import records, server_state, snapshot, tables
 from oned.storage.engine import Connection
 from oned.storage.levels import Source

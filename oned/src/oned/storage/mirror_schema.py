@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from oned.errors import StorageError
+from oned.model.tables.entry import Row, Statement
 from oned.raft.types import Configuration, Index, Term
-from oned.state.entry import Row, Statement
 from oned.storage.levels import Source
 
 

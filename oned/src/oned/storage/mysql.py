@@ -19,8 +19,8 @@ from pymysql.cursors import SSCursor
 
 from oned.config.settings import DatabaseSettings
 from oned.errors import DatabaseFailed, DatabaseFull, StorageError
+from oned.model.tables.entry import Row, Value
 from oned.raft.types import Index, Term
-from oned.state.entry import Row, Value
 from oned.storage import tables
 from oned.storage.literals import literal, written_out
 from oned.storage.mirror_schema import InUse, Misfit, Replica, Step
@@ -52,8 +52,8 @@ KEEPALIVE = (
 """A machine that is gone is noticed after about ten seconds."""
 
 PACKET_BYTES = 16 << 20
-"""What ``max_allowed_packet`` must allow: the longest change (``oned.api.holds``) has half of it,
-if all of its characters are quotes, or of four bytes."""
+"""What ``max_allowed_packet`` must allow: the longest change (``oned.transactions.holds``) has half
+of it, if all of its characters are quotes, or of four bytes."""
 
 GROUP_CHARACTERS = 1 << 20
 """Statements go together up to this size, so that a transaction is few round trips."""

@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Any
 
 from oned.errors import DatabaseDamaged, DatabaseFailed, StorageError
+from oned.model.tables.entry import Row, Value
 from oned.raft.types import Configuration, Entry, Index, Term
-from oned.state.entry import Row, Value
 from oned.storage import records
 from oned.storage.engine import Connection, DriverError, Engine, translated
 from oned.storage.server_state import ServerState
@@ -48,7 +48,7 @@ class Reading:
         return trouble
 
     def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
-        """See ``oned.state.entry.Reader``: a statement that has not ended sees one state."""
+        """See ``oned.model.tables.entry.Reader``: a statement that has not ended sees one state."""
         engine, spare = self._engine, self._spare
         cursor = None
         try:

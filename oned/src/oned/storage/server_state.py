@@ -48,7 +48,7 @@ class ServerState(NamedTuple):
         initialised: whether the tables hold a zone: after bootstrap or a snapshot.
         base_index: the log begins after this index; ``base_term`` and
             ``base_configuration`` are those in force there.
-        level: of the content (``oned.state.levels``). Its row is there only above the first one: a
+        level: of the content (``oned.model.tables.levels``). Stored only above the first level: a
             former release refuses a field that it does not know, and starts where it lacks nothing.
         writes: how many transactions there were: a copy that has seen fewer is older.
         checksum: over all fields, kept in one row with ``writes``. These three stand last.

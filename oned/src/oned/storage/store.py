@@ -22,10 +22,10 @@ from oned.errors import (
     DatabaseFailed,
     StorageError,
 )
+from oned.model.tables.entry import Change
 from oned.raft.types import Configuration, HardState, Index, ServerId
 from oned.raft.writes import Write
 from oned.sources import SYSTEM, Sources
-from oned.state.entry import Change
 from oned.storage import durability_note, levels, records, server_state, snapshot, tables
 from oned.storage.applying import Applied, apply_entry
 from oned.storage.digests import ReadBack

@@ -12,7 +12,7 @@ import structlog
 from aiohttp import web
 
 from oned.errors import ConfigError
-from oned.listener import Listener
+from oned.net.listener import Listener
 from oned.telemetry.pulse import Pulse
 
 if TYPE_CHECKING:

@@ -26,10 +26,10 @@ _LEVELS = {"error": ("E", 3), "warning": ("W", 4), "info": ("I", 6), "debug": ("
 _MODULES = {
     "raft": "RCM",
     "node": "RCM",
-    "transport": "RCM",
     "storage": "DBM",
     "api": "ReM",
-    "hooks": "HKM",
+    "transactions": "ReM",
+    "failover": "HKM",
 }
 """OpenNebula's names for what our rooms do; ``ONE`` is the daemon itself."""
 

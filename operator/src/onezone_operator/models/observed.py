@@ -74,7 +74,7 @@ class ReportedCertificate:
 
 @dataclass(frozen=True, slots=True)
 class ReportedLevel:
-    """What a server says of the zone's level, see ``oned.state.levels``."""
+    """What a server says of the zone's level, see ``oned.model.tables.levels``."""
 
     zone: int
     known: int

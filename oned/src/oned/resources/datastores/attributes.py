@@ -8,12 +8,12 @@ from ipaddress import ip_network
 
 from oned.config import Config
 from oned.config.kinds import is_host
-from oned.methods import checks
-from oned.methods.failures import internal, later
+from oned.model.access.permissions import MEMBERS_USE
+from oned.model.calls.failures import internal, later
+from oned.model.common import checks
+from oned.model.tables.orders import DUMMY
 from oned.resources.clusters import DEFAULT
 from oned.resources.datastores.model import LIMIT, MOUNTED, NO_DRIVER, Datastore, Type
-from oned.state.orders import DUMMY
-from oned.state.permissions import MEMBERS_USE
 from oned.template import Template, types
 from oned.template.schema import Schema
 

@@ -4,20 +4,20 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from oned.lifecycle.states import State
-from oned.methods import checks, ownership, sealing, verbs
-from oned.methods.call import Call
-from oned.methods.draft import Draft
-from oned.methods.failures import internal
-from oned.methods.given import Given
-from oned.methods.registry import Parameter, Registry, Type, boolean, integer, template
-from oned.methods.resource import Resource, at_most
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import internal
+from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer, template
+from oned.model.calls.template_argument import Given
+from oned.model.common import checks, ownership, sealing, verbs
+from oned.model.common.resource import Resource, at_most
+from oned.model.tables import orders, rows
+from oned.model.vm_states import State
 from oned.resources import clusters
 from oned.resources.datastores import attributes
 from oned.resources.datastores.attributes import MOVED
 from oned.resources.datastores.model import DISABLED, READY, Datastore
-from oned.state import orders, rows
-from oned.state.permissions import Right
 from oned.template import Template
 
 _VM_LIKE = rows.search(

@@ -6,10 +6,8 @@ from dataclasses import dataclass, field
 from enum import IntEnum
 from typing import ClassVar
 
-from oned.resources.clusters import Member
-from oned.state import orders
-from oned.state.acl import ObjectType
-from oned.state.elements import (
+from oned.model.access.acl import ObjectType
+from oned.model.pools.elements import (
     ID,
     NAME,
     OWNER,
@@ -20,7 +18,9 @@ from oned.state.elements import (
     number,
     quoted,
 )
-from oned.state.objects import Kind
+from oned.model.pools.objects import Kind
+from oned.model.tables import orders
+from oned.resources.clusters import Member
 from oned.template import types
 
 READY, DISABLED = 0, 1

@@ -5,13 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 
 from oned.agent.protocol import Measure, Space
-from oned.methods.call import Call
-from oned.methods.draft import Draft
-from oned.methods.failures import action
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action
+from oned.model.tables import rows
+from oned.model.tables.orders import DUMMY, SSH, Target
 from oned.resources.datastores.model import Datastore
 from oned.resources.hosts.model import MONITORED, Host
-from oned.state import rows
-from oned.state.orders import DUMMY, SSH, Target
 from oned.template import types
 
 _HOSTS = rows.loose(Host.KIND.table, "SELECT body FROM host_pool ORDER BY oid")

@@ -5,19 +5,18 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
-from oned.methods import verbs
-from oned.methods.access import create, needs
-from oned.methods.call import Call
-from oned.methods.failures import internal
-from oned.methods.registry import Registry, integer, string
-from oned.methods.resource import Resource
-from oned.resources import clusters
+from oned.model.access.permissions import Right
+from oned.model.calls.access import create, needs
+from oned.model.calls.call import Call
+from oned.model.calls.failures import internal
+from oned.model.calls.registry import Registry, integer, string
+from oned.model.common import verbs
+from oned.model.common.resource import Resource
+from oned.model.tables.entry import Statement
+from oned.resources import clusters, host_settings
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.hosts import reports
 from oned.resources.hosts.model import DISABLED, INIT, MONITORED, OFFLINE, Host
-from oned.state import host_settings
-from oned.state.entry import Statement
-from oned.state.permissions import Right
 from oned.template import Template, types
 
 _STATUS = {1: DISABLED, 2: OFFLINE}

@@ -3,17 +3,26 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import ClassVar
+from typing import ClassVar, NamedTuple
 
-from oned.placement.choice import Capacity
+from oned.model.access.acl import ObjectType
+from oned.model.pools import xml
+from oned.model.pools.elements import (
+    ID,
+    NAME,
+    TEMPLATE,
+    Element,
+    constant,
+    ids,
+    number,
+    quoted,
+    text,
+)
+from oned.model.pools.objects import Kind, PoolObject
+from oned.model.pools.xml import Body
+from oned.model.tables.orders import DUMMY, SSH, Target
 from oned.resources.clusters import Cluster
-from oned.state import xml
-from oned.state.acl import ObjectType
-from oned.state.elements import ID, NAME, TEMPLATE, Element, constant, ids, number, quoted, text
-from oned.state.host_settings import RESERVED
-from oned.state.objects import Kind, PoolObject
-from oned.state.orders import DUMMY, SSH, Target
-from oned.state.xml import Body
+from oned.resources.host_settings import RESERVED
 from oned.template import types
 
 INIT, MONITORED, ERROR, DISABLED, OFFLINE = 0, 2, 3, 4, 8
@@ -39,6 +48,14 @@ def _read_share(body: Body) -> dict[str, int]:
     for inner in body.nested("HOST_SHARE"):
         fields |= inner
     return {name: int(fields.get(name) or 0) for name in _NO_CAPACITY}
+
+
+class Capacity(NamedTuple):
+    """CPU is in hundredths of a core."""
+
+    cpu: int
+    memory_kb: int
+    disk_mb: int
 
 
 @dataclass(slots=True, kw_only=True)

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 
 from oned.agent.protocol import Report
-from oned.methods.call import Call
+from oned.model.calls.call import Call
+from oned.model.pools import xml
 from oned.resources.clusters import Cluster
 from oned.resources.hosts.model import DISABLED, ERROR, MONITORED, OFFLINE, Host
-from oned.state import xml
 
 DISK_CHANGE = 0.05
 """Free space is written to the log when it has changed by this part."""

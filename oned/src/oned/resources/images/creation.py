@@ -7,20 +7,20 @@ from collections.abc import Iterator
 from pathlib import PurePosixPath
 
 from oned.agent.protocol import LOOPBACK, Create, Disk, Import, Location, Origin, Stat
-from oned.methods import checks, sealing, usage, verbs
-from oned.methods.access import create, needs
-from oned.methods.call import Call
-from oned.methods.draft import Draft
-from oned.methods.failures import action, internal, later, unauthorized
+from oned.model.access.permissions import Right
+from oned.model.accounts import preferences
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
+from oned.model.calls.access import create, needs
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action, internal, later, unauthorized
+from oned.model.common import checks, sealing, usage, verbs
 from oned.resources import datastores
 from oned.resources.datastores import Datastore
 from oned.resources.datastores.attributes import ADDRESSES, directories
 from oned.resources.images import attributes, files
 from oned.resources.images.model import RESOURCE, Image, State, Type, check_count, parse_type
-from oned.state import preferences
-from oned.state.groups import Group
-from oned.state.permissions import Right
-from oned.state.users import User
 from oned.template import Template, types
 
 _IN_BODY = ("NAME", "TYPE", "PERSISTENT", "SIZE", "FS", "DRIVER", "PATH", "SOURCE", "FORMAT")

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from oned.agent.protocol import Location
-from oned.methods import checks, references
-from oned.methods.access import needs
-from oned.methods.call import Call
-from oned.methods.draft import Draft
-from oned.methods.failures import internal
+from oned.model.access.permissions import Right
+from oned.model.calls.access import needs
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import internal
+from oned.model.common import checks, references
+from oned.model.pools.objects import PoolObject
 from oned.resources.datastores import Datastore
 from oned.resources.images import attributes
 from oned.resources.images.model import Image, State, Type
-from oned.state.objects import PoolObject
-from oned.state.permissions import Right
 from oned.template import types
 
 _FLAGS = ("PERSISTENT", "SHAREABLE", "CLONING")

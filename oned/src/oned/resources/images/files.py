@@ -5,17 +5,17 @@ from __future__ import annotations
 from pathlib import PurePosixPath
 
 from oned.agent.protocol import Remove, Result, Work
-from oned.methods import usage, verbs
-from oned.methods.call import Call
-from oned.methods.draft import Draft
-from oned.methods.failures import action, internal
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action, internal
+from oned.model.common import usage, verbs
+from oned.model.pools.objects import NO_OID
+from oned.model.tables import orders
+from oned.model.tables.orders import OpenOrder, Target
 from oned.resources import datastores
 from oned.resources.datastores import Datastore
 from oned.resources.images.model import RESOURCE, Image, State
-from oned.state import orders
-from oned.state.objects import NO_OID
-from oned.state.orders import OpenOrder, Target
-from oned.state.permissions import Right
 
 _FORCED = "forced"
 _TIMEOUT_SECONDS = 3600

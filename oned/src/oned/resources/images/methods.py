@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from oned.methods import ownership, verbs
-from oned.methods.call import Call
-from oned.methods.draft import Draft
-from oned.methods.failures import internal
-from oned.methods.given import Given
-from oned.methods.registry import Registry, boolean, integer, string, template
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import internal
+from oned.model.calls.registry import Registry, boolean, integer, string, template
+from oned.model.calls.template_argument import Given
+from oned.model.common import ownership, verbs
+from oned.model.tables.entry import Statement
 from oned.resources import datastores
 from oned.resources.datastores import Datastore
 from oned.resources.images import creation, files
 from oned.resources.images.model import RESOURCE, Image, State, Type, parse_type
-from oned.state.entry import Statement
-from oned.state.permissions import Right
 
 
 def register(registry: Registry) -> None:

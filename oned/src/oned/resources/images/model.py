@@ -8,13 +8,12 @@ from dataclasses import dataclass, field
 from enum import IntEnum
 from typing import ClassVar, TypeVar
 
-from oned.methods.call import Call
-from oned.methods.failures import dated, internal, later
-from oned.methods.resource import Resource, at_most
-from oned.resources.images import attributes, urls
-from oned.state import orders
-from oned.state.acl import ObjectType
-from oned.state.elements import (
+from oned.model.access.acl import ObjectType
+from oned.model.accounts.quotas import Usage
+from oned.model.calls.call import Call
+from oned.model.calls.failures import dated, internal, later
+from oned.model.common.resource import Resource, at_most
+from oned.model.pools.elements import (
     ID,
     LOCK,
     NAME,
@@ -29,8 +28,9 @@ from oned.state.elements import (
     quoted,
     text,
 )
-from oned.state.objects import NO_OID, Kind, PoolObject
-from oned.state.quotas import Usage
+from oned.model.pools.objects import NO_OID, Kind, PoolObject
+from oned.model.tables import orders
+from oned.resources.images import attributes, urls
 from oned.template import Template, types
 
 V = TypeVar("V")

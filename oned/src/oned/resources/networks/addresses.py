@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from hashlib import sha256
 
-from oned.methods import checks, verbs
-from oned.methods.call import Call
-from oned.methods.failures import internal, later
-from oned.methods.given import Given
-from oned.methods.registry import Parameter, Registry, Type, integer, template
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.failures import internal, later
+from oned.model.calls.registry import Parameter, Registry, Type, integer, template
+from oned.model.calls.template_argument import Given
+from oned.model.common import checks, verbs
 from oned.resources.networks import attributes, overlaps, ranges
 from oned.resources.networks.model import SIZE_MAX, Network, check_size
 from oned.resources.networks.ranges import HELD, Lease, Range
-from oned.state.permissions import Right
 from oned.template import Attribute, Template, Vector, types
 from oned.template.schema import Schema
 

@@ -4,20 +4,21 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from oned.methods import access, checks, ownership, sealing, verbs
-from oned.methods.call import Call
-from oned.methods.draft import Draft
-from oned.methods.failures import action, internal
-from oned.methods.given import Given
-from oned.methods.registry import Parameter, Registry, Type, integer, template
-from oned.methods.resource import Resource
+from oned.model.access.acl import ObjectType
+from oned.model.access.permissions import Right
+from oned.model.calls import access
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action, internal
+from oned.model.calls.registry import Parameter, Registry, Type, integer, template
+from oned.model.calls.template_argument import Given
+from oned.model.common import checks, ownership, sealing, verbs
+from oned.model.common.resource import Resource
+from oned.model.pools.objects import MODELS
 from oned.resources import clusters
 from oned.resources.networks import addresses, attributes, overlaps
 from oned.resources.networks.model import Network, check_size
 from oned.resources.networks.ranges import HELD
-from oned.state.acl import ObjectType
-from oned.state.objects import MODELS
-from oned.state.permissions import Right
 from oned.template import Template
 
 _RECOVERIES = ("failure", "success", "delete", "retry")

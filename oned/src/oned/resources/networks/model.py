@@ -6,13 +6,10 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import ClassVar
 
-from oned.methods.failures import internal
-from oned.resources.clusters import Member
-from oned.resources.networks.attributes import LINK, NETWORK_ADDRESS
-from oned.resources.networks.ranges import HELD, Range
-from oned.state import orders, xml
-from oned.state.acl import ObjectType
-from oned.state.elements import (
+from oned.model.access.acl import ObjectType
+from oned.model.calls.failures import internal
+from oned.model.pools import xml
+from oned.model.pools.elements import (
     ID,
     LOCK,
     NAME,
@@ -24,7 +21,11 @@ from oned.state.elements import (
     ids,
     quoted,
 )
-from oned.state.objects import Kind
+from oned.model.pools.objects import Kind
+from oned.model.tables import orders
+from oned.resources.clusters import Member
+from oned.resources.networks.attributes import LINK, NETWORK_ADDRESS
+from oned.resources.networks.ranges import HELD, Range
 
 _READY = "1"
 """The only state: a bridge is created on a host when the first VM needs it there."""

@@ -11,11 +11,12 @@ from collections.abc import Mapping
 from itertools import accumulate
 from operator import attrgetter
 
-from oned.methods.call import Call
-from oned.methods.failures import unauthorized
+from oned.model.calls.call import Call
+from oned.model.calls.failures import unauthorized
+from oned.model.pools import xml
+from oned.model.tables import rows
 from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import Range
-from oned.state import rows, xml
 
 _WITH_TEXT = rows.search(
     Network.KIND.table, "SELECT body FROM network_pool WHERE oid != ? AND instr(body, ?)"

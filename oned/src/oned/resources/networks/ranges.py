@@ -12,8 +12,8 @@ from ipaddress import IPv4Address
 from itertools import chain
 from typing import NamedTuple, Self
 
-from oned.methods.failures import internal
-from oned.state import xml
+from oned.model.calls.failures import internal
+from oned.model.pools import xml
 from oned.template import Vector, types
 from oned.template.xml import element
 

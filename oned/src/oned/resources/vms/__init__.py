@@ -3,14 +3,14 @@
 model        what is stored
 allocation   a new VM; ``spec`` resolves its template into disks, NICs and context
 attributes   the type of each attribute; ``written`` shows values as the client spelt them
-transitions  applies ``oned.lifecycle.table``; ``holdings`` books quotas and capacity with it
+transitions  applies the table in ``lifecycle``; ``holdings`` books quotas and capacity with it
 work         what orders tell hosts; ``domain`` is the XML for libvirt
-scheduling   where a pending VM goes; ``deployment`` puts it there
+scheduler    where a pending VM goes; ``deployment`` puts it there
 monitoring   what the reports of hosts lead to
 actions      the methods that change a VM; ``views`` are those that read
 """
 
-from oned.methods.registry import Registry
+from oned.model.calls.registry import Registry
 from oned.resources.vms import actions, views
 
 

@@ -2,23 +2,23 @@
 
 from __future__ import annotations
 
-from oned.lifecycle.states import State
-from oned.lifecycle.table import Event
-from oned.methods import ownership, sealing, verbs
-from oned.methods.access import needs
-from oned.methods.call import Call
-from oned.methods.draft import Draft
-from oned.methods.failures import action, later
-from oned.methods.given import Given
-from oned.methods.registry import Parameter, Registry, Type, integer, string, template
+from oned.model.access.permissions import Right
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
+from oned.model.calls.access import needs
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action, later
+from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
+from oned.model.calls.template_argument import Given
+from oned.model.common import ownership, sealing, verbs
+from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
 from oned.resources.vms import allocation, deployment, halts, transitions
 from oned.resources.vms.allocation import RESOURCE
+from oned.resources.vms.lifecycle import Event
 from oned.resources.vms.model import Vm
-from oned.state.groups import Group
-from oned.state.permissions import Right
-from oned.state.users import User
 from oned.template import Template
 
 _ACTIONS = (

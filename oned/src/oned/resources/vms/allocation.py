@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-from oned.lifecycle.table import Event
-from oned.methods import checks
-from oned.methods.access import create
-from oned.methods.call import Call
-from oned.methods.draft import Draft
-from oned.methods.failures import internal
-from oned.methods.resource import Resource, at_most
+from oned.model.calls.access import create
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import internal
+from oned.model.common import checks
+from oned.model.common.resource import Resource, at_most
+from oned.model.pools import names
 from oned.resources.images import Image
 from oned.resources.vms import holdings, spec, transitions
+from oned.resources.vms.lifecycle import Event
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
-from oned.state import names
 from oned.template import Template
 
 RESOURCE: Resource[Vm] = Resource(

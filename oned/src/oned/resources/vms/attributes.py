@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from oned.config import restricted
-from oned.methods import checks
-from oned.methods.failures import internal
+from oned.model.calls.failures import internal
+from oned.model.common import checks
 from oned.resources.networks.attributes import LINK
 from oned.resources.vms.model import Vm
 from oned.template import Template

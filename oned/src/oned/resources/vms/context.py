@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from oned.methods import checks
-from oned.methods.draft import Draft
-from oned.methods.failures import Failure
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Failure
+from oned.model.common import checks
 from oned.resources.networks import Network
 from oned.resources.vms import attributes
 from oned.resources.vms.model import Vm

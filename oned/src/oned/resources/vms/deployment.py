@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from oned.lifecycle.table import Event
-from oned.methods.call import Call
-from oned.methods.draft import Draft
-from oned.methods.failures import action, later
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action, later
 from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import OFFLINE, Host
 from oned.resources.vms import holdings, transitions
+from oned.resources.vms.lifecycle import Event
 from oned.resources.vms.model import Record, Vm
 
 

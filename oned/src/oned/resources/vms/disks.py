@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from string import ascii_lowercase
 
-from oned.methods import checks
-from oned.methods.draft import Draft
-from oned.methods.failures import internal
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import internal
+from oned.model.common import checks
 from oned.resources import images
 from oned.resources.images import Image
 from oned.resources.vms import attributes, hardware

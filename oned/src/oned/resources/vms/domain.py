@@ -15,7 +15,7 @@ from lxml import etree
 from lxml.etree import _Element as Node
 
 from oned.agent.protocol import Machine
-from oned.methods.checks import is_yes
+from oned.model.common.checks import is_yes
 from oned.resources.vms import attributes, disks, hardware
 from oned.resources.vms.hardware import section
 from oned.resources.vms.model import Vm

@@ -5,13 +5,13 @@ from __future__ import annotations
 import json
 
 from oned.agent.protocol import HALTED, Report
-from oned.lifecycle.states import State
-from oned.methods.call import Call
-from oned.methods.draft import Draft
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.pools import xml
+from oned.model.vm_states import State
 from oned.resources.hosts.model import Host
 from oned.resources.vms import transitions, work
 from oned.resources.vms.model import Vm
-from oned.state import xml
 
 _SHOWN = "SELECT oid FROM vm_pool WHERE oid IN (SELECT value FROM json_each(?)) AND instr(body, ?)"
 

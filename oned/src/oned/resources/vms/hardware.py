@@ -12,8 +12,8 @@ from hashlib import sha256
 from math import prod
 from uuid import UUID
 
-from oned.methods import checks
-from oned.methods.failures import internal
+from oned.model.calls.failures import internal
+from oned.model.common import checks
 from oned.resources.vms import attributes
 from oned.resources.vms.model import Vm
 from oned.template import Template, Vector

@@ -8,10 +8,9 @@ from contextlib import contextmanager
 from decimal import Decimal
 from math import ceil
 
-from oned.methods.draft import Draft
-from oned.methods.usage import Usage, charge
-from oned.placement.choice import Capacity
-from oned.resources.hosts.model import Host
+from oned.model.calls.draft import Draft
+from oned.model.common.usage import Usage, charge
+from oned.resources.hosts.model import Capacity, Host
 from oned.resources.vms import vnc_ports
 from oned.resources.vms.model import Vm
 

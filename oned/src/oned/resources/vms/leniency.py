@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from oned.methods import checks
-from oned.methods.failures import Code, Failure, internal
+from oned.model.calls.failures import Code, Failure, internal
+from oned.model.common import checks
 from oned.resources.networks.attributes import GUEST
 from oned.resources.vms import attributes, context, disks, hardware
 from oned.template import Attribute, Template, Value, Vector

@@ -5,12 +5,23 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass, field, fields
 from typing import Any, ClassVar
 
-from oned.lifecycle.states import State
-from oned.state import orders, xml
-from oned.state.acl import ObjectType
-from oned.state.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, Element, constant, number, text
-from oned.state.objects import Kind, PoolObject
-from oned.state.xml import Body
+from oned.model.access.acl import ObjectType
+from oned.model.pools import xml
+from oned.model.pools.elements import (
+    ID,
+    LOCK,
+    NAME,
+    OWNER,
+    PERMISSIONS,
+    Element,
+    constant,
+    number,
+    text,
+)
+from oned.model.pools.objects import Kind, PoolObject
+from oned.model.pools.xml import Body
+from oned.model.tables import orders
+from oned.model.vm_states import State
 from oned.template import Template
 
 

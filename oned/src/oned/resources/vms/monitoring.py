@@ -5,14 +5,14 @@ from __future__ import annotations
 import json
 
 from oned.agent.protocol import Report
-from oned.lifecycle.states import State
-from oned.lifecycle.table import Event, differs
-from oned.methods.call import Call
-from oned.methods.draft import Draft
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.tables import orders
+from oned.model.vm_states import State
 from oned.resources.hosts.model import Host
 from oned.resources.vms import transitions, work
+from oned.resources.vms.lifecycle import Event, differs
 from oned.resources.vms.model import Vm
-from oned.state import orders
 
 _STATES = (
     "SELECT oid, state, lcm_state FROM vm_pool INDEXED BY vm_pool_access"

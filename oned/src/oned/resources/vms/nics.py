@@ -4,17 +4,17 @@ from __future__ import annotations
 
 import re
 
-from oned.methods import checks, references
-from oned.methods.access import needs
-from oned.methods.call import Call
-from oned.methods.draft import Draft
-from oned.methods.failures import internal, later
+from oned.model.access.permissions import Right
+from oned.model.calls.access import needs
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import internal, later
+from oned.model.common import checks, references
 from oned.resources.networks import ranges
 from oned.resources.networks.model import Network
 from oned.resources.vms import attributes
 from oned.resources.vms.attributes import OF_HOST
 from oned.resources.vms.model import Vm
-from oned.state.permissions import Right
 from oned.template import Vector
 
 _NAMING = ("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME")

@@ -6,10 +6,10 @@ import re
 from collections.abc import Iterable
 from dataclasses import replace
 
-from oned.methods import sealing
-from oned.methods.call import Call
-from oned.methods.draft import Draft
-from oned.methods.failures import internal
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import internal
+from oned.model.common import sealing
 from oned.resources import images
 from oned.resources.datastores import Datastore
 from oned.resources.vms import (

@@ -5,16 +5,17 @@ from __future__ import annotations
 import re
 
 from oned.agent.protocol import Control, Result, Work
-from oned.lifecycle.states import State
-from oned.lifecycle.table import TRANSITIONS, Action, Event, Transition, event_of, revives
-from oned.methods.call import Call
-from oned.methods.draft import Draft
-from oned.methods.failures import dated
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import dated
+from oned.model.pools import xml
+from oned.model.tables import orders, series
+from oned.model.tables.orders import OpenOrder, Target
+from oned.model.vm_states import State
 from oned.resources.hosts.model import DRIVERS
 from oned.resources.vms import holdings, spec, work
+from oned.resources.vms.lifecycle import TRANSITIONS, Action, Event, Transition, event_of, revives
 from oned.resources.vms.model import Record, Vm
-from oned.state import orders, series, xml
-from oned.state.orders import OpenOrder, Target
 from oned.template import Vector
 
 COPY_SECONDS = 6 * 3600

@@ -12,15 +12,15 @@ from collections.abc import Mapping
 from dataclasses import replace
 from functools import cached_property, partial
 
-from oned.methods import sealing
-from oned.methods.draft import Draft
-from oned.methods.failures import internal, later
+from oned.model.accounts.disclosure import TOKEN_PASSWORD
+from oned.model.accounts.users import User
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import internal, later
+from oned.model.common import sealing
+from oned.model.pools.objects import Kind
 from oned.resources.images import Image
 from oned.resources.networks import Network
 from oned.resources.vms.model import Vm
-from oned.state.disclosure import TOKEN_PASSWORD
-from oned.state.objects import Kind
-from oned.state.users import User
 from oned.template import Template, Value, Vector
 
 COUNT_MAX = 1024

@@ -6,19 +6,21 @@ from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
 
-from oned.lifecycle.states import State
-from oned.methods import access, lists, verbs
-from oned.methods.access import Condition
-from oned.methods.call import Call
-from oned.methods.failures import later, wrong_parameter
-from oned.methods.lists import Listing
-from oned.methods.registry import Parameter, Registry, Type, Where, boolean, integer, string
+from oned.model.access.permissions import Right
+from oned.model.calls import access
+from oned.model.calls.access import Condition
+from oned.model.calls.call import Call
+from oned.model.calls.failures import later, wrong_parameter
+from oned.model.calls.registry import Parameter, Registry, Type, Where, boolean, integer, string
+from oned.model.common import lists, verbs
+from oned.model.common.lists import Listing
+from oned.model.observed import Progress
+from oned.model.pools import xml
+from oned.model.tables import orders, series
+from oned.model.vm_states import State
 from oned.resources.vms import written
 from oned.resources.vms.allocation import RESOURCE
 from oned.resources.vms.model import Vm
-from oned.state import orders, series, xml
-from oned.state.observed import Progress
-from oned.state.permissions import Right
 from oned.template import Attribute, Template, Vector
 from oned.template.xml import element
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from oned.methods.call import Call
-from oned.methods.draft import Draft
-from oned.methods.failures import action
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action
+from oned.model.tables import attributes, rows
 from oned.resources.vms.model import Vm
-from oned.state import attributes, rows
 from oned.template import Vector
 
 _EPHEMERAL_PORTS = 32768

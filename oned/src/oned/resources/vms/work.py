@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from oned.agent.protocol import Boot, Bridge, Disk, Machine, Prepare, Save
-from oned.methods import checks
-from oned.methods.call import Call
+from oned.model.calls.call import Call
+from oned.model.common import checks
 from oned.resources import images
 from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore

@@ -13,7 +13,7 @@ from contextlib import suppress
 from urllib.parse import parse_qsl, urlencode
 
 from oned.errors import TemplateError
-from oned.methods import checks
+from oned.model.common import checks
 from oned.resources.vms import attributes, hardware
 from oned.resources.vms.model import Vm
 from oned.template import Template, Vector

@@ -1,0 +1,123 @@
+"""An import hook that serves former names from a table such as ``oned.aliases``.
+
+A former module name gives the same object as the current one. Nothing is imported until it is used.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from importlib import import_module
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
+from types import CodeType, ModuleType
+
+
+class AliasFinder:
+    """A finder for ``sys.meta_path``.
+
+    Args:
+        aliases: current name by former name, in one of these forms:
+
+            "old.module": "new.module"      a module, or a package with all that is in it
+            "old.package": ""               a package whose modules went to different places
+            "module:old": "other:new"       a name in a module
+            "module:Class.old": "new"       an attribute of a class
+    """
+
+    def __init__(self, aliases: Mapping[str, str]) -> None:
+        self._aliases = aliases
+        self._attributes: dict[str, dict[str, str]] = {}
+        for former, current in aliases.items():
+            owner, _, name = former.rpartition(":" if ":" in former else ".")
+            self._attributes.setdefault(aliases.get(owner) or owner, {})[name] = current or former
+
+    def install(self) -> None:
+        # Ahead of the standard finder, which would load a moved package's modules a second time.
+        sys.meta_path.insert(0, self)
+        for name in self._attributes.keys() & sys.modules.keys():
+            self._add_attributes(sys.modules[name])
+
+    def find_spec(
+        self, name: str, path: Sequence[str] | None, _target: ModuleType | None = None, /
+    ) -> ModuleSpec | None:
+        current = self._current(name)
+        if not current:
+            return ModuleSpec(name, _EmptyLoader(name, "", self._add_attributes), is_package=True)
+        if current != name:
+            return _alias_spec(name, current)
+        if name in self._attributes:
+            spec = PathFinder.find_spec(name, path)
+            if spec and isinstance(spec.loader, SourceFileLoader):
+                spec.loader = _NotifyingLoader(name, spec.loader.path, self._add_attributes)
+                return spec
+        return None
+
+    def _current(self, name: str) -> str:
+        if name in self._aliases:
+            return self._aliases[name]
+        package, _, last = name.rpartition(".")
+        return f"{self._current(package) or package}.{last}" if package else name
+
+    def _add_attributes(self, module: ModuleType) -> None:
+        attributes = self._attributes[module.__name__]
+
+        def look_up(name: str) -> object:
+            if name not in attributes:
+                raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
+            owner, _, attribute = attributes[name].partition(":")
+            found = import_module(owner)
+            return getattr(found, attribute) if attribute else found
+
+        vars(module)["__getattr__"] = look_up
+        for former, current in attributes.items():
+            class_name, _, name = former.rpartition(".")
+            if class_name:
+                setattr(getattr(module, class_name), name, _forward(current))
+
+
+def _forward(name: str) -> property:
+    return property(lambda self: getattr(self, name))
+
+
+def _alias_spec(former: str, current: str) -> ModuleSpec | None:
+    from importlib.util import find_spec  # noqa: PLC0415 (only former names need it)
+
+    spec = find_spec(current)
+    if spec is None or spec.origin is None:
+        return None
+    return ModuleSpec(
+        former,
+        _AliasLoader(current, spec.origin),
+        origin=spec.origin,
+        is_package=spec.submodule_search_locations is not None,
+    )
+
+
+class _AliasLoader(SourceFileLoader):
+    """Puts the current module in the place of the one that is being imported."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        sys.modules[module.__name__] = import_module(self.name)
+
+    def get_code(self, _fullname: str) -> CodeType | None:
+        """Return the current module's code, for ``python -m``."""
+        return super().get_code(self.name)
+
+
+class _NotifyingLoader(SourceFileLoader):
+    """Loads a module as usual, and then passes it to a callback."""
+
+    def __init__(self, name: str, path: str, loaded: Callable[[ModuleType], None]) -> None:
+        super().__init__(name, path)
+        self._loaded = loaded
+
+    def exec_module(self, module: ModuleType) -> None:
+        super().exec_module(module)
+        self._loaded(module)
+
+
+class _EmptyLoader(_NotifyingLoader):
+    """Loads a former package that has no source any more."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        self._loaded(module)

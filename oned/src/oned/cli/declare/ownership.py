@@ -1,0 +1,77 @@
+"""Columns, sections and commands of every resource that has an owner."""
+
+from __future__ import annotations
+
+from oned.cli.declare.parameters import Argument, Choice, Flag, permission_bits
+from oned.cli.declare.program import Column, Command, Section, identity, name
+from oned.cli.declare.values import Value, text, word
+
+USER = Column("USER", "Owner", 8, text("UNAME"), left=True, numeric=text("UID"))
+GROUP = Column("GROUP", "Group", 8, text("GNAME"), left=True, numeric=text("GID"))
+COLUMNS = (identity(), USER, GROUP, name())
+
+FACTS = (
+    ("ID", text("ID")),
+    ("NAME", text("NAME")),
+    ("USER", text("UNAME")),
+    ("GROUP", text("GNAME")),
+)
+LOCK_FACT = (
+    "LOCK",
+    word("LOCK/LOCKED", {"1": "Use", "2": "Manage", "3": "Admin", "4": "All"}, other="None"),
+)
+
+_FILTERS = {"a": -2, "all": -2, "m": -3, "mine": -3, "g": -1, "group": -1, "G": -4}
+POOL_PARAMETERS = (Argument("filterflag", of="user", default=-2, words=_FILTERS), -1, -1)
+"""Whose objects are listed, and the range of ids: all."""
+
+CHGRP = Command(
+    "chgrp",
+    "Change the group of {plural}.",
+    "Group changed",
+    method="chown",
+    parameters=(-1, Argument("groupid", of="group")),
+)
+CHOWN = Command(
+    "chown",
+    "Change the owner of {plural}, and optionally the group.",
+    "Owner/Group changed",
+    parameters=(Argument("userid", of="user"), Argument("groupid", of="group", default=-1)),
+)
+CHMOD = Command(
+    "chmod",
+    "Change the permissions of {plural}.\n\n"
+    "One digit each for owner, group and others: use 4, manage 2, admin 1.",
+    "Permissions changed",
+    parameters=(Argument("octet", convert=permission_bits),),
+)
+COMMANDS = (CHGRP, CHOWN, CHMOD)
+
+_LOCK_LEVELS = (
+    Flag("", "--use", "Block use, manage and admin actions (default)", 1),
+    Flag("", "--manage", "Block manage and admin actions", 2),
+    Flag("", "--admin", "Block admin actions", 3),
+    Flag("", "--all", "Block all actions", 4),
+)
+
+
+def locks(called: str) -> tuple[Command, ...]:
+    """``lock`` and ``unlock``; ``-v`` refers to the object as ``called``."""
+    level = Choice(_LOCK_LEVELS, default=1)
+    return (
+        Command("lock", "Block actions on {plural}.", f"{called} locked", parameters=(level,)),
+        Command("unlock", "Remove the lock from {plural}.", f"{called} unlocked"),
+    )
+
+
+def permissions(width: int = 15) -> Section:
+    """The section with three lines such as ``OWNER : um-``."""
+    facts = tuple((who, _rights(who)) for who in ("OWNER", "GROUP", "OTHER"))
+    return Section("PERMISSIONS", facts, width)
+
+
+def _rights(who: str) -> Value:
+    return lambda found: "".join(
+        right.lower() if found.findtext(f"PERMISSIONS/{who}_{right}") == "1" else "-"
+        for right in "UMA"
+    )

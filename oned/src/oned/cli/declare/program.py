@@ -1,0 +1,236 @@
+"""A program of a resource: what it lists, shows and does."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from enum import Enum
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from oned.cli.declare.parameters import (
+    Argument,
+    Flag,
+    Option,
+    Parameter,
+    Scalar,
+    TemplateFile,
+    Typed,
+)
+from oned.cli.declare.values import Value, size, text
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+
+class Column(NamedTuple):
+    """One column of a table.
+
+    Attributes:
+        name: as written with ``--list``; the header shows as much of it as fits.
+        description: for ``--describe``.
+        size: width in characters.
+        value: the text for one row.
+        left: whether it is aligned to the left.
+        adjusts: whether it becomes wider than ``size`` when its content is.
+        expands: whether it takes what is left of the terminal's width.
+        extra: shown only when it is asked for.
+        numeric: what it shows with ``--numeric``.
+        unitless: what it shows with ``--kilobytes``.
+        alias: another name that options accept.
+        symbolic: it holds symbols such as ``@1`` and no text of users, so CSV leaves it as it is.
+    """
+
+    name: str
+    description: str
+    size: int
+    value: Callable[[Any], str]
+    left: bool = False
+    adjusts: bool = False
+    expands: bool = False
+    extra: bool = False
+    numeric: Value | None = None
+    unitless: Value | None = None
+    alias: str = ""
+    symbolic: bool = False
+
+
+def identity(size: int = 4) -> Column:
+    return Column("ID", "Id", size, text("ID"), adjusts=True)
+
+
+def name(size: int = 15) -> Column:
+    return Column("NAME", "Name", size, text("NAME"), left=True, expands=True)
+
+
+def amount(title: str, description: str, path: str, unit: str) -> Column:
+    """A column for an amount of memory or disk."""
+    return Column(title, description, 7, size(path, unit), unitless=text(path))
+
+
+class Section(NamedTuple):
+    """One part of what ``show`` prints: facts, then a table, then a template.
+
+    Attributes:
+        title: ``{ID}`` in it stands for the text of that element.
+        facts: names and values, one a line; those whose value is None are left out.
+        width: of the facts' names.
+        rows: path of the elements that the table shows, or what finds them.
+        columns: of the table.
+        template: path of the element that is shown as a template.
+        beside: a resource whose list is put into the object, since facts or columns look at it.
+        optional: left out when ``rows`` finds nothing.
+        apart: how many empty lines are before it.
+        each: path of elements; the section is repeated for each, and is about that element.
+        method: full name of a method whose answer the section is about, instead of the object.
+        lists_vms: ``rows`` are ids of VMs, and the table is that of ``onevm list``.
+        keeps_header: that table is printed even without VMs.
+        padding: width of the facts' values. It is OpenNebula's, since scripts compare them.
+        hidden: attributes of the template that only ``--all`` shows.
+        flag: the section is shown only with this option.
+    """
+
+    title: str
+    facts: tuple[tuple[str, Callable[[_Element], str | None]], ...] = ()
+    width: int = 0
+    rows: str | Callable[[_Element], Iterable[_Element]] = ""
+    columns: tuple[Column, ...] = ()
+    template: str = ""
+    beside: str = ""
+    optional: bool = False
+    apart: int = 1
+    each: str = ""
+    method: str = ""
+    lists_vms: bool = False
+    padding: int = 20
+    hidden: tuple[str, ...] = ()
+    flag: Flag | None = None
+    keeps_header: bool = True
+
+
+def id_list(title: str, path: str) -> Section:
+    """A section with one id on each line."""
+    return Section("", rows=path, columns=(Column(title, "", 15, text("."), left=True),))
+
+
+class On(Enum):
+    """What a command is given first."""
+
+    EACH = "a list of objects"
+    ONE = "an object"
+    NEW = "nothing: it makes one, and prints its id"
+
+
+class Command(NamedTuple):
+    """A command that calls a method, once for each object that it is given.
+
+    Attributes:
+        name: of the command.
+        description: for ``--help``; ``{one}`` becomes "a host", and ``{plural}`` "hosts".
+        done: what ``-v`` says of each object.
+        on: what comes first.
+        method: behind ``one.<noun>.``; the command's name unless given.
+        parameters: of the method after the id: typed ones, and constants.
+        prints: the label of the id that the method answers, if it is printed.
+        repeats: it has ``--multiple``.
+        later: options that OpenNebula has here, and this release does not.
+    """
+
+    name: str
+    description: str
+    done: str = ""
+    on: On = On.EACH
+    method: str = ""
+    parameters: tuple[Parameter, ...] = ()
+    prints: str = ""
+    repeats: bool = False
+    later: tuple[str, ...] = ()
+
+
+class Edit(NamedTuple):
+    """A command that gives a method a text: a file, what is piped in, or what the user edits.
+
+    Attributes:
+        name: of the command.
+        description: for ``--help``.
+        shown: paths of the elements whose content the editor begins with.
+        help: comment above them.
+        on: the objects; None when it is about all of them.
+        info: method that has the elements; ``info`` of the resource unless given.
+        method: full name of the method; the command's name behind ``one.<noun>.`` unless given.
+        appends: it has ``--append``, and passes it to the method.
+    """
+
+    name: str
+    description: str
+    shown: tuple[str, ...] = ()
+    help: str = ""
+    on: On | None = On.ONE
+    info: str = ""
+    method: str = ""
+    appends: bool = False
+
+
+CREATE = Command(
+    "create", "Create {one}.", on=On.NEW, method="allocate", parameters=(Argument("name"),)
+)
+DELETE = Command("delete", "Delete {plural}.", "deleted")
+RENAME = Command("rename", "Rename {one}.", "renamed", On.ONE, parameters=(Argument("name"),))
+UPDATE = Edit("update", "Change the template of {one}.", ("TEMPLATE",), appends=True)
+CLUSTER = Option("-c", "--cluster", "id|name", "Its cluster", of="cluster", default=-1)
+ENABLE = Command("enable", "Enable {plural}.", "enabled", parameters=(True,))
+DISABLE = Command("disable", "Disable {plural}.", "disabled", method="enable", parameters=(False,))
+
+
+def create(template: TemplateFile, *parameters: Parameter) -> Command:
+    """``create`` of a resource that is described by a template."""
+    sources = "a file, a pipe or the options" if template.parts else "a file or a pipe"
+    description = f"Create {{one}} from {sources}."
+    return CREATE._replace(description=description, parameters=(template, *parameters))
+
+
+class Program(NamedTuple):
+    """The command line of a resource.
+
+    Attributes:
+        noun: in its name, ``onehost``, and in the methods', ``one.host.info``.
+        plural: in texts.
+        columns: of ``list``.
+        sections: of ``show``, which is missing without.
+        commands: beside these two.
+        own: the id that ``show`` asks for without an argument; None when it needs one.
+        lists: elements of which there may be several, so that ``-j`` has a list in any case:
+            ``SERVER`` or ``GROUPS/ID``.
+        pool: method that lists all.
+        has_top: has ``top``, which lists them again and again.
+        api: the noun in the methods' names, if it differs: ``vn``.
+        root: its XML element, if that is not the noun.
+        pool_parameters: of the method that lists.
+        extended_pool: the method of ``list --extended``.
+        info_parameters: of ``info``, between the id and ``decrypt``.
+        beside: a resource whose list is put into this one's, since columns look at it.
+        device: the vector and the attribute by which VM templates use one; it has ``orphans``.
+        later: commands that OpenNebula has, and this release does not.
+    """
+
+    noun: str
+    plural: str
+    columns: tuple[Column, ...]
+    sections: tuple[Section, ...] = ()
+    commands: tuple[Command | Edit, ...] = ()
+    own: int | None = None
+    lists: tuple[str, ...] = ()
+    pool: str = ""
+    has_top: bool = False
+    api: str = ""
+    root: str = ""
+    pool_parameters: tuple[Typed | Scalar, ...] = ()
+    extended_pool: str = ""
+    info_parameters: tuple[Flag, ...] = ()
+    beside: str = ""
+    device: tuple[str, str] | None = None
+    later: tuple[str, ...] = ()
+
+    def describe(self, description: str) -> str:
+        """A command's description, with this resource's words in it."""
+        article = "an" if self.plural[0] in "aeioAEIO" else "a"
+        one = f"{article} {self.plural.removesuffix('s')}"
+        return description.format(one=one, plural=self.plural)

@@ -1,0 +1,196 @@
+"""What users and groups use and may use: columns, sections and commands."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, TypeAlias
+
+from oned.cli.declare.program import Column, Edit, On, Section
+from oned.cli.declare.values import Value, in_units, text
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+_ONEADMIN = "0"
+_DEFAULT = "-1"
+_UNLIMITED = "-2"
+
+_Show: TypeAlias = Callable[[str], str]
+
+_HELP = """\
+Limits, for example:
+  VM        = [ VMS = 10, MEMORY = 8192, CPU = 4, SYSTEM_DISK_SIZE = 100000 ]
+  VM also has RUNNING_VMS, RUNNING_MEMORY, RUNNING_CPU, PCI_DEV and PCI_NIC
+  DATASTORE = [ ID = 1, IMAGES = 20, SIZE = 100000 ]
+  NETWORK   = [ ID = 0, LEASES = 10 ]
+  IMAGE     = [ ID = 5, RVMS = 2 ]
+Memory and sizes are in MB. -2 is unlimited"""
+_AND_DEFAULT = f"{_HELP}, -1 the default limit. What ends in _USED is not changed."
+
+
+def _whole(amount: str) -> str:
+    return f"{float(amount):.0f}"
+
+
+def _decimal(amount: str) -> str:
+    return f"{float(amount):.1f}"
+
+
+def _hundredths(amount: str) -> str:
+    return f"{float(amount):.2f}"
+
+
+def _megabytes(amount: str) -> str:
+    return in_units(float(amount), "M")
+
+
+def _limit(quota: _Element, name: str) -> str:
+    """The limit that holds: the default one when there is none of its own."""
+    limit = quota.findtext(name) or _DEFAULT
+    if limit != _DEFAULT:
+        return limit
+    defaults = _defaults(quota.getroottree().getroot()).get((str(quota.tag), quota.findtext("ID")))
+    return defaults.findtext(name) or _UNLIMITED if defaults is not None else _UNLIMITED
+
+
+@functools.lru_cache(maxsize=1)
+def _defaults(root: _Element) -> dict[tuple[str, str | None], _Element]:
+    """The default limits in an answer, by kind and id: asked for in each cell of a list."""
+    return {
+        (str(each.tag), each.findtext("ID")): each
+        for defaults in root
+        if str(defaults.tag).startswith("DEFAULT_")
+        for kind in defaults
+        for each in kind
+    }
+
+
+def _used_of(name: str, width: int, show: _Show) -> Value:
+    """``2 /   5``, with ``-`` for no limit."""
+
+    def value(quota: _Element) -> str:
+        limit = _limit(quota, name)
+        used = show(quota.findtext(f"{name}_USED") or "0")
+        return f"{used:>{width}} / {'-' if limit == _UNLIMITED else show(limit):>{width}}"
+
+    return value
+
+
+def _vm_quotas(owner: _Element) -> Iterator[_Element]:
+    """Of a user or group, in a list of them or alone."""
+    quotas = owner.find("VM_QUOTA")
+    if quotas is None:
+        # In a list they follow their owner.
+        beside = owner.getnext()
+        quotas = beside.find("VM_QUOTA") if beside is not None and beside.tag == "QUOTAS" else None
+    if quotas is None:
+        return
+    if not len(quotas) and owner.findtext("ID") != _ONEADMIN:
+        quotas.append(quotas.makeelement("VM"))
+    yield from quotas.iterfind("VM")
+
+
+def _in_list(value: Value) -> Value:
+    """Of the quota that is for all clusters, or else the first."""
+
+    def shown(owner: _Element) -> str:
+        quotas = list(_vm_quotas(owner))
+        for quota in quotas:
+            if not quota.findtext("CLUSTER_IDS"):
+                return value(quota)
+        return value(quotas[0]) if quotas else "-"
+
+    return shown
+
+
+def columns(*, cpu: int) -> tuple[Column, ...]:
+    """Columns of a list; ``cpu`` is the size of one."""
+    return tuple(
+        Column(name, description, size, _in_list(_used_of(tag, width, show)))
+        for name, description, size, tag, width, show in (
+            ("VMS", "Virtual machines, and how many are allowed", 9, "VMS", 3, _whole),
+            ("MEMORY", "Memory, and how much is allowed", 15, "MEMORY", 6, _megabytes),
+            ("CPU", "CPU, and how much is allowed", cpu, "CPU", 3, _decimal),
+            ("PCI", "PCI devices, and how many are allowed", 9, "PCI_DEV", 3, _whole),
+        )
+    )
+
+
+def _columns(*columns: tuple[str, int, str, int, _Show]) -> tuple[Column, ...]:
+    return tuple(
+        Column(name, "", size, _used_of(tag, width, show))
+        for name, size, tag, width, show in columns
+    )
+
+
+_CLUSTERS = Column("CLUSTERS", "", 8, text("CLUSTER_IDS"))
+_ID = Column("ID", "", 12, text("ID"))
+
+SECTIONS = (
+    Section(
+        "VMS USAGE & QUOTAS",
+        rows=_vm_quotas,
+        columns=(
+            _CLUSTERS,
+            *_columns(
+                ("VMS", 9, "VMS", 3, _whole),
+                ("MEMORY", 15, "MEMORY", 6, _megabytes),
+                ("CPU", 15, "CPU", 6, _hundredths),
+                ("PCI DEV", 9, "PCI_DEV", 3, _whole),
+                ("PCI NIC", 9, "PCI_NIC", 3, _whole),
+                ("DISK SIZE", 15, "SYSTEM_DISK_SIZE", 6, _megabytes),
+            ),
+        ),
+    ),
+    Section(
+        "VMS USAGE & QUOTAS - RUNNING",
+        rows=_vm_quotas,
+        columns=(
+            _CLUSTERS,
+            *_columns(
+                ("RUN VMS", 9, "RUNNING_VMS", 3, _whole),
+                ("RUN MEMORY", 15, "RUNNING_MEMORY", 6, _megabytes),
+                ("RUN CPU", 15, "RUNNING_CPU", 6, _hundredths),
+                ("RUN PCI", 12, "RUNNING_PCI_DEV", 3, _whole),
+                ("RUN PCI NIC", 12, "RUNNING_PCI_NIC", 3, _whole),
+            ),
+        ),
+    ),
+    Section(
+        "DATASTORE USAGE & QUOTAS",
+        rows="DATASTORE_QUOTA/DATASTORE",
+        columns=(
+            _ID,
+            *_columns(("IMAGES", 20, "IMAGES", 8, _whole), ("SIZE", 19, "SIZE", 8, _megabytes)),
+        ),
+    ),
+    Section(
+        "NETWORK USAGE & QUOTAS",
+        rows="NETWORK_QUOTA/NETWORK",
+        columns=(_ID, *_columns(("LEASES", 20, "LEASES", 8, _whole))),
+    ),
+    Section(
+        "IMAGE USAGE & QUOTAS",
+        rows="IMAGE_QUOTA/IMAGE",
+        columns=(_ID, *_columns(("RUNNING VMS", 20, "RVMS", 8, _whole))),
+    ),
+)
+
+
+def commands(noun: str) -> tuple[Edit, ...]:
+    """``quota``, ``batchquota`` and ``defaultquota``."""
+    kinds = tuple(f"{kind}_QUOTA" for kind in ("DATASTORE", "VM", "NETWORK", "IMAGE"))
+    return (
+        Edit("quota", "Set limits of {one}.", kinds, _AND_DEFAULT),
+        Edit("batchquota", "Set limits of {plural}.", (), _AND_DEFAULT, On.EACH, method="quota"),
+        Edit(
+            "defaultquota",
+            "Set the limits of all {plural} that have none of their own.",
+            kinds,
+            f"{_HELP}.",
+            None,
+            info=f"one.{noun}quota.info",
+            method=f"one.{noun}quota.update",
+        ),
+    )

@@ -1,0 +1,104 @@
+"""What cells and facts show of a VM's XML."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from oned.cli.declare.values import Value, elapsed, number, size, text, word
+from oned.model.vm_states import ACTIVE, State
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+LAST_RECORD = "HISTORY_RECORDS/HISTORY[last()]"
+
+_STATES = {str(each.value[0]): each.name for each in State} | {str(ACTIVE): "ACTIVE"}
+_LCM_STATES = {str(each.value[1]): each.name for each in State} | {"0": "LCM_INIT"}
+
+STATE = word("STATE", _STATES)
+LCM_STATE = word("LCM_STATE", _LCM_STATES)
+ACTION = word(
+    "ACTION",
+    {
+        "0": "none",
+        "11": "resume",
+        "13": "delete",
+        "14": "delete-recreate",
+        "19": "poweroff",
+        "20": "poweroff-hard",
+        "27": "terminate",
+        "28": "terminate-hard",
+        "42": "recover",
+        "44": "monitor",
+    },
+)
+
+
+def short_state(vm: _Element) -> str:
+    """Four letters, such as ``runn``."""
+    state = LCM_STATE(vm) if STATE(vm) == "ACTIVE" else STATE(vm)
+    if state.endswith("FAILURE"):
+        return "fail"
+    return "poff" if state == "POWEROFF" else state[:4].lower()
+
+
+def host(vm: _Element) -> str | None:
+    """The name of its host, while it has one."""
+    is_placed = STATE(vm) in {"ACTIVE", "SUSPENDED", "POWEROFF"}
+    return vm.findtext(f"{LAST_RECORD}/HOSTNAME") if is_placed else None
+
+
+def cluster_id(vm: _Element) -> str | None:
+    """The cluster of its host."""
+    return vm.findtext(f"{LAST_RECORD}/CID") if host(vm) else None
+
+
+def cluster(vm: _Element) -> str | None:
+    """The name of that cluster, if the user may see it."""
+    return vm.getroottree().findtext(f"CLUSTER_POOL/CLUSTER[ID='{cluster_id(vm)}']/NAME")
+
+
+def metrics(vm: _Element) -> list[_Element]:
+    """The single values of its last monitoring report."""
+    found = vm.iterfind("MONITORING/*")
+    return [each for each in found if each.text and each.tag not in {"ID", "TIMESTAMP"}]
+
+
+def metric(found: _Element) -> str:
+    """One of them."""
+    return size(".")(found) if found.tag == "MEMORY" else found.text or ""
+
+
+def disks(vm: _Element) -> list[_Element]:
+    """Its disks, with the context CD last."""
+    return [*vm.iterfind("TEMPLATE/DISK"), *vm.iterfind("TEMPLATE/CONTEXT[DISK_ID]")]
+
+
+def disk_image(disk: _Element) -> str:
+    """The image of a disk, or what a disk without one is."""
+    if disk.tag == "CONTEXT":
+        return "CONTEXT"
+    if text("TYPE")(disk).lower() == "swap":
+        return size("SIZE", "M")(disk)
+    return (
+        disk.findtext("IMAGE")
+        or f"{text('FORMAT', missing='raw')(disk)} - {size('SIZE', 'M')(disk)}"
+    )
+
+
+def disk_size(disk: _Element) -> str:
+    """``used/size``."""
+    measured = disk.getroottree().find(f"MONITORING/DISK_SIZE[ID='{number(disk, 'DISK_ID')}']/SIZE")
+    total = disk.find("SIZE") if disk.tag == "DISK" else None
+    return "/".join("-" if each is None else size(".", "M")(each) for each in (measured, total))
+
+
+def unless_negative(path: str) -> Value:
+    """An id, where -1 stands for none."""
+    return lambda record: "-" if number(record, path) < 0 else text(path)(record)
+
+
+def prolog_time(record: _Element) -> str:
+    """How long the disks took to prepare: ``0h01m05s``."""
+    minutes, seconds = divmod(elapsed(record, "PSTIME", "PETIME"), 60)
+    return f"{minutes // 60}h{minutes % 60:02}m{seconds:02}s"

@@ -1,0 +1,97 @@
+"""``onecluster``."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from oned.cli.declare.parameters import Argument
+from oned.cli.declare.program import (
+    CREATE,
+    DELETE,
+    RENAME,
+    UPDATE,
+    Column,
+    Command,
+    On,
+    Program,
+    Section,
+    id_list,
+    identity,
+    name,
+)
+from oned.cli.declare.values import count, number, text
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+_MEMBERS = (("HOSTS", "hosts"), ("VNETS", "networks"), ("DATASTORES", "datastores"))
+_CORE, _GIB = 100, 2**20
+
+
+def _sum(show: Callable[[int, int], int], kind: str, unit: int) -> Callable[[_Element], str | None]:
+    """Of all hosts of the cluster, from what they have and what of it is used."""
+
+    def value(cluster: _Element) -> str | None:
+        inside = [
+            host.find("HOST_SHARE")
+            for host in cluster.iterfind("HOST_POOL/HOST")
+            if host.findtext("CLUSTER_ID") == cluster.findtext("ID")
+        ]
+        amounts = [
+            (number(each, f"TOTAL_{kind}") // unit, number(each, f"{kind}_USAGE") // unit)
+            for each in inside
+            if each is not None
+        ]
+        if not amounts:
+            return None
+        return str(show(sum(total for total, _ in amounts), sum(used for _, used in amounts)))
+
+    return value
+
+
+def _membership(verb: str, noun: str, description: str) -> Command:
+    member = Argument(f"{noun}id", of=noun)
+    return Command(f"{verb}{noun}", description, "updated", On.ONE, parameters=(member,))
+
+
+PROGRAM = Program(
+    noun="cluster",
+    plural="clusters",
+    columns=(
+        identity(),
+        name(),
+        *(Column(tag, f"Number of {what}", 10, count(f"{tag}/ID")) for tag, what in _MEMBERS),
+    ),
+    sections=(
+        Section("CLUSTER {ID} INFORMATION", (("ID", text("ID")), ("NAME", text("NAME"))), 18),
+        Section(
+            "CLUSTER RESOURCES",
+            tuple(
+                (f"{word} {what}", _sum(show, kind, unit))
+                for what, kind, unit in (("CPUs", "CPU", _CORE), ("RAM", "MEM", _GIB))
+                for word, show in (
+                    ("TOTAL", lambda total, _: total),
+                    ("OCCUPIED", lambda _, used: used),
+                    ("AVAILABLE", lambda total, used: total - used),
+                )
+            ),
+            beside="host",
+        ),
+        Section("CLUSTER TEMPLATE", template="TEMPLATE"),
+        *(id_list(tag, f"{tag}/ID") for tag, _ in _MEMBERS),
+    ),
+    commands=(
+        CREATE,
+        DELETE,
+        UPDATE,
+        RENAME,
+        _membership("add", "host", "Move a host into a cluster."),
+        _membership("del", "host", "Move a host from a cluster to the default one."),
+        _membership("add", "datastore", "Add a datastore to a cluster."),
+        _membership("del", "datastore", "Remove a datastore from a cluster."),
+        _membership("add", "vnet", "Add a virtual network to a cluster."),
+        _membership("del", "vnet", "Remove a virtual network from a cluster."),
+    ),
+    later=("optimize", "planexecute", "plandelete"),
+)

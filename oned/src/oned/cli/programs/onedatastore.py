@@ -1,0 +1,109 @@
+"""``onedatastore``."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from oned.cli.declare import ownership
+from oned.cli.declare.parameters import TemplateFile
+from oned.cli.declare.program import (
+    CLUSTER,
+    DELETE,
+    DISABLE,
+    ENABLE,
+    RENAME,
+    UPDATE,
+    Column,
+    Program,
+    Section,
+    create,
+    id_list,
+    identity,
+    name,
+)
+from oned.cli.declare.values import Value, count, joined, number, numbered, size, text
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+_TYPE = numbered("TYPE", "IMAGE SYSTEM FILE BACKUP")
+
+
+def _if_shared(value: Value) -> Value:
+    """A system datastore that is not shared has another size on each host."""
+
+    def shown(datastore: _Element) -> str:
+        is_local = (datastore.findtext("TEMPLATE/SHARED") or "").upper() == "NO"
+        return "-" if is_local and _TYPE(datastore) == "SYSTEM" else value(datastore)
+
+    return shown
+
+
+def _capacity(kind: str) -> Value:
+    return _if_shared(size(f"{kind}_MB", "M"))
+
+
+def _available(datastore: _Element) -> str:
+    total = number(datastore, "TOTAL_MB")
+    return f"{number(datastore, 'FREE_MB') / total:.0%}" if total else "-"
+
+
+def _limit(datastore: _Element) -> str:
+    path = "TEMPLATE/LIMIT_MB"
+    return size(path, "M")(datastore) if datastore.findtext(path) else "-"
+
+
+PROGRAM = Program(
+    noun="datastore",
+    plural="datastores",
+    columns=(
+        identity(),
+        ownership.USER._replace(extra=True),
+        ownership.GROUP._replace(extra=True),
+        name(10),
+        Column("SIZE", "Capacity", 6, _capacity("TOTAL"), unitless=_if_shared(text("TOTAL_MB"))),
+        Column("AVAIL", "Free space, in percent", 3, _if_shared(_available), left=True),
+        Column("CLUSTERS", "Its clusters", 8, joined("CLUSTERS/ID", missing="-"), left=True),
+        Column("IMAGES", "Number of images", 6, count("IMAGES/ID")),
+        Column("TYPE", "What it holds", 4, numbered("TYPE", "img sys fil bck"), left=True),
+        Column("DS", "Datastore driver", 7, text("DS_MAD"), left=True),
+        Column("TM", "Transfer driver", 7, text("TM_MAD"), left=True),
+        Column("STAT", "State", 4, numbered("STATE", "on off"), left=True),
+    ),
+    sections=(
+        Section(
+            "DATASTORE {ID} INFORMATION",
+            (
+                *ownership.FACTS,
+                ("CLUSTERS", joined("CLUSTERS/ID", missing="-")),
+                ("TYPE", _TYPE),
+                ("DS_MAD", text("DS_MAD")),
+                ("TM_MAD", text("TM_MAD")),
+                ("BASE PATH", text("BASE_PATH")),
+                ("DISK_TYPE", numbered("DISK_TYPE", "FILE CD_ROM BLOCK RBD")),
+                ("STATE", numbered("STATE", "READY DISABLED")),
+            ),
+            15,
+        ),
+        Section(
+            "DATASTORE CAPACITY",
+            (
+                *((f"{kind}:", _capacity(kind)) for kind in ("TOTAL", "FREE", "USED")),
+                ("LIMIT:", _limit),
+            ),
+            15,
+        ),
+        ownership.permissions(),
+        Section("DATASTORE TEMPLATE", template="TEMPLATE"),
+        id_list("IMAGES", "IMAGES/ID"),
+    ),
+    commands=(
+        create(TemplateFile(), CLUSTER),
+        DELETE,
+        UPDATE,
+        RENAME,
+        ENABLE,
+        DISABLE,
+        *ownership.COMMANDS,
+    ),
+)

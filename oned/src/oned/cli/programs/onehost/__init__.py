@@ -1,0 +1,131 @@
+"""``onehost``; ``create``, ``forceupdate`` and ``sync`` are in ``commands``."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from oned.cli.declare.program import (
+    DELETE,
+    RENAME,
+    UPDATE,
+    Column,
+    Command,
+    Program,
+    Section,
+    identity,
+    name,
+)
+from oned.cli.declare.values import Value, in_units, local_time, number, share, size, text, word
+
+_STATES = (
+    ("INIT", "init"),
+    ("MONITORING_MONITORED", "update"),
+    ("MONITORED", "on"),
+    ("ERROR", "err"),
+    ("DISABLED", "dsbl"),
+    ("MONITORING_ERROR", "retry"),
+    ("MONITORING_INIT", "init"),
+    ("MONITORING_DISABLED", "dsbl"),
+    ("OFFLINE", "off"),
+)
+_LONG = {str(number): state for number, (state, _) in enumerate(_STATES)}
+_SHORT = {str(number): state for number, (_, state) in enumerate(_STATES)}
+
+STATE = word("STATE", _LONG)
+
+_TOTAL_CPU, _TOTAL_MEM = "HOST_SHARE/MAX_CPU", "HOST_SHARE/MAX_MEM"
+_GIVEN_CPU, _GIVEN_MEM = "HOST_SHARE/CPU_USAGE", "HOST_SHARE/MEM_USAGE"
+_USED_CPU, _USED_MEM = "MONITORING/CAPACITY/USED_CPU", "MONITORING/CAPACITY/USED_MEMORY"
+
+
+def _rest(total: str, used: str, show: Callable[[int], str] = str) -> Value:
+    return lambda host: show(number(host, total) - number(host, used))
+
+
+def _amounts(kind: str, used: str, show: Callable[[str], Value]) -> tuple[tuple[str, Value], ...]:
+    return (
+        ("  TOTAL", show(f"HOST_SHARE/TOTAL_{kind}")),
+        ("  TOTAL +/- RESERVED", show(f"HOST_SHARE/MAX_{kind}")),
+        ("  USED (REAL)", show(used)),
+        ("  USED (ALLOCATED)", show(f"HOST_SHARE/{kind}_USAGE")),
+    )
+
+
+def _set_status(command: str, status: int, description: str, done: str) -> Command:
+    return Command(command, description, done, method="status", parameters=(status,))
+
+
+PROGRAM = Program(
+    noun="host",
+    plural="hosts",
+    has_top=True,
+    columns=(
+        identity(),
+        name(),
+        Column("CLUSTER", "Cluster", 10, text("CLUSTER", missing="-"), left=True),
+        Column("TVM", "Running virtual machines", 3, text("HOST_SHARE/RUNNING_VMS")),
+        Column("ALLOCATED_CPU", "CPU given to machines", 18, share(_GIVEN_CPU, _TOTAL_CPU)),
+        Column(
+            "ALLOCATED_MEM",
+            "Memory given to machines",
+            18,
+            share(_GIVEN_MEM, _TOTAL_MEM, in_units),
+            unitless=share(_GIVEN_MEM, _TOTAL_MEM),
+        ),
+        Column("STAT", "State", 4, word("STATE", _SHORT), left=True),
+        *(
+            Column(*column, extra=True)
+            for column in (
+                ("ZVM", "Zombie virtual machines", 3, text("TEMPLATE/TOTAL_ZOMBIES", missing="0")),
+                ("TCPU", "CPU, in hundredths of a core", 4, text(_TOTAL_CPU)),
+                ("FCPU", "CPU that is idle", 4, _rest(_TOTAL_CPU, _USED_CPU)),
+                ("ACPU", "CPU that is not given to machines", 4, _rest(_TOTAL_CPU, _GIVEN_CPU)),
+                ("TMEM", "Memory", 7, size(_TOTAL_MEM)),
+                ("FMEM", "Memory that is free", 7, _rest(_TOTAL_MEM, _USED_MEM, in_units)),
+                (
+                    "AMEM",
+                    "Memory not given to machines",
+                    7,
+                    _rest(_TOTAL_MEM, _GIVEN_MEM, in_units),
+                ),
+                ("REAL_CPU", "CPU in use", 18, share(_USED_CPU, _TOTAL_CPU)),
+                ("REAL_MEM", "Memory in use", 18, share(_USED_MEM, _TOTAL_MEM, in_units)),
+            )
+        ),
+    ),
+    sections=(
+        Section(
+            "HOST {ID} INFORMATION",
+            (
+                ("ID", text("ID")),
+                ("NAME", text("NAME")),
+                ("CLUSTER", text("CLUSTER", missing="-")),
+                ("STATE", STATE),
+                ("IM_MAD", text("IM_MAD")),
+                ("VM_MAD", text("VM_MAD")),
+                ("LAST MONITORING TIME", local_time("MONITORING/TIMESTAMP")),
+            ),
+            22,
+        ),
+        Section("HOST SHARES", (("RUNNING VMS", text("HOST_SHARE/RUNNING_VMS")),), 22),
+        Section("MEMORY", _amounts("MEM", _USED_MEM, size), 22, apart=0),
+        Section("CPU", _amounts("CPU", _USED_CPU, text), 22, apart=0),
+        Section(
+            "LOCAL SYSTEM DATASTORE #{ID} CAPACITY",
+            tuple((f"{kind}:", size(f"{kind}_MB", "M")) for kind in ("TOTAL", "USED", "FREE")),
+            22,
+            each="HOST_SHARE/DATASTORES/DS",
+        ),
+        Section("MONITORING INFORMATION", template="TEMPLATE"),
+        Section("VIRTUAL MACHINES", rows="VMS/ID", lists_vms=True),
+    ),
+    commands=(
+        DELETE,
+        UPDATE,
+        RENAME,
+        _set_status("enable", 0, "Let hosts run virtual machines.", "enabled"),
+        _set_status("disable", 1, "Keep the scheduler from using hosts.", "disabled"),
+        _set_status("offline", 2, "Take hosts out of service.", "offline"),
+    ),
+    later=("flush", "monitoring"),
+)

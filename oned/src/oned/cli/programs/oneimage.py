@@ -1,0 +1,151 @@
+"""``oneimage``."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from oned.cli.declare import ownership
+from oned.cli.declare.parameters import (
+    NAME,
+    Argument,
+    Flag,
+    Given,
+    Option,
+    TemplateFile,
+    attributes,
+    megabytes,
+    template_text,
+)
+from oned.cli.declare.program import (
+    DELETE,
+    DISABLE,
+    ENABLE,
+    RENAME,
+    UPDATE,
+    Column,
+    Command,
+    On,
+    Program,
+    Section,
+    amount,
+    create,
+)
+from oned.cli.declare.values import if_set, local_time, numbered, size, text
+
+_STATE = numbered("STATE", "init rdy used disa lock err clon dele used lock lock")
+_PERSISTENT = numbered("PERSISTENT", "No Yes")
+_DATASTORE = Option("-d", "--datastore", "id|name", "Its datastore", of="datastore", default=None)
+
+
+def _absolute(path: str) -> str:
+    return path if "://" in path else str(Path(path).absolute())
+
+
+_ATTRIBUTES: dict[str, Option | Flag] = {
+    "NAME": NAME,
+    "DESCRIPTION": Option("", "--description", "text", "What it is for"),
+    "TYPE": Option("", "--type", "type", "OS, CDROM or DATABLOCK", convert=str.upper),
+    "PATH": Option("", "--path", "path", "URL, or file on the storage host", convert=_absolute),
+    "SOURCE": Option("", "--source", "source", "A file to use in place, without a copy"),
+    "SIZE": Option("", "--size", "size", "Of an empty image: 512, 2g", convert=megabytes),
+    "FORMAT": Option("", "--format", "format", "raw or qcow2"),
+    "FS": Option("", "--fs", "type", "File system of an empty image"),
+    "PERSISTENT": Flag("", "--persistent", "Keep the changes that a VM makes", "YES"),
+    "DEV_PREFIX": Option("", "--prefix", "prefix", "Bus in the guest: vd, sd or hd"),
+    "TARGET": Option("", "--target", "target", "Device in the guest, such as vdb"),
+    "DISK_TYPE": Option("", "--disk_type", "type", "How it is attached", convert=str.upper),
+}
+
+
+def _compose(given: Given) -> str:
+    options = {attribute: option.name for attribute, option in _ATTRIBUTES.items()}
+    return template_text(*attributes(given, **options).items())
+
+
+PROGRAM = Program(
+    noun="image",
+    plural="images",
+    has_top=True,
+    pool_parameters=ownership.POOL_PARAMETERS,
+    device=("DISK", "IMAGE"),
+    columns=(
+        *ownership.COLUMNS,
+        Column("DATASTORE", "Its datastore", 10, text("DATASTORE"), left=True),
+        amount("SIZE", "Size", "SIZE", "M"),
+        Column("TYPE", "Type", 4, numbered("TYPE", "OS CD DB KL RD CX BK FS"), left=True),
+        Column("PERSISTENT", "Whether changes are kept", 3, _PERSISTENT),
+        Column("STAT", "State", 4, _STATE, left=True),
+        Column("RVMS", "Number of VMs that use it", 4, text("RUNNING_VMS")),
+        Column("REGTIME", "When it was created", 15, local_time("REGTIME"), extra=True),
+        Column("MODTIME", "When it was last changed", 15, local_time("MODTIME"), extra=True),
+    ),
+    sections=(
+        Section(
+            "IMAGE {ID} INFORMATION",
+            (
+                *ownership.FACTS,
+                ownership.LOCK_FACT,
+                ("DATASTORE", text("DATASTORE")),
+                (
+                    "TYPE",
+                    numbered("TYPE", "OS CDROM DATABLOCK KERNEL RAMDISK CONTEXT BACKUP FILESYSTEM"),
+                ),
+                ("REGISTER TIME", local_time("REGTIME")),
+                ("LAST MODIFIED", local_time("MODTIME")),
+                ("PERSISTENT", _PERSISTENT),
+                ("SOURCE", text("SOURCE")),
+                ("PATH", if_set("PATH")),
+                ("FORMAT", if_set("FORMAT")),
+                ("SIZE", size("SIZE", "M")),
+                ("STATE", _STATE),
+                ("RUNNING_VMS", text("RUNNING_VMS")),
+            ),
+            15,
+        ),
+        ownership.permissions(),
+        Section("IMAGE TEMPLATE", template="TEMPLATE"),
+        Section("VIRTUAL MACHINES", rows="VMS/ID", lists_vms=True, keeps_header=False),
+    ),
+    commands=(
+        create(
+            TemplateFile(tuple(_ATTRIBUTES.values()), _compose),
+            _DATASTORE,
+            Flag("", "--no_check_capacity", "Skip the check for free space (administrators)"),
+        ),
+        Command(
+            "clone",
+            "Copy an image.",
+            "cloning",
+            On.ONE,
+            parameters=(Argument("name"), _DATASTORE._replace(default=-1)),
+            prints="ID",
+        ),
+        DELETE._replace(parameters=(Flag("", "--force", "Also while it is being copied"),)),
+        UPDATE,
+        RENAME,
+        ENABLE,
+        DISABLE,
+        Command(
+            "persistent",
+            "Keep the changes that a VM makes to images. One VM can use each at a time.",
+            "made persistent",
+            parameters=(True,),
+        ),
+        Command(
+            "nonpersistent",
+            "Give each VM its own copy of images.",
+            "made non persistent",
+            method="persistent",
+            parameters=(False,),
+        ),
+        Command(
+            "chtype",
+            "Change the type of images: OS, CDROM or DATABLOCK.",
+            "Type changed",
+            parameters=(Argument("type"),),
+        ),
+        *ownership.COMMANDS,
+        *ownership.locks("Image"),
+    ),
+    later=("restore", "snapshot-delete", "snapshot-flatten", "snapshot-revert"),
+)

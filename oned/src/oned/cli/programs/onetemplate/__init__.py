@@ -1,0 +1,61 @@
+"""``onetemplate``; ``instantiate`` is in ``commands``."""
+
+from __future__ import annotations
+
+from oned.cli.declare import ownership, vm_options
+from oned.cli.declare.parameters import Argument, Flag
+from oned.cli.declare.program import (
+    DELETE,
+    RENAME,
+    UPDATE,
+    Column,
+    Command,
+    On,
+    Program,
+    Section,
+    create,
+)
+from oned.cli.declare.values import local_time
+
+_RECURSIVE = Flag("-R", "--recursive", "Do the same to the images of its disks")
+
+PROGRAM = Program(
+    noun="template",
+    plural="VM templates",
+    root="VMTEMPLATE",
+    has_top=True,
+    pool_parameters=ownership.POOL_PARAMETERS,
+    info_parameters=(Flag("", "--extended", "Add what its disks inherit from their images"),),
+    columns=(
+        *ownership.COLUMNS,
+        Column("REGTIME", "When it was created", 15, local_time("REGTIME")),
+    ),
+    sections=(
+        Section(
+            "TEMPLATE {ID} INFORMATION",
+            (*ownership.FACTS, ownership.LOCK_FACT, ("REGISTER TIME", local_time("REGTIME"))),
+            15,
+        ),
+        ownership.permissions(),
+        Section("TEMPLATE CONTENTS", template="TEMPLATE"),
+    ),
+    commands=(
+        create(vm_options.TEMPLATE),
+        Command(
+            "clone",
+            "Copy {one}.",
+            "cloned",
+            On.ONE,
+            parameters=(Argument("name"), _RECURSIVE),
+            prints="ID",
+        ),
+        DELETE._replace(parameters=(_RECURSIVE,)),
+        UPDATE,
+        RENAME,
+        ownership.CHGRP,
+        ownership.CHOWN,
+        ownership.CHMOD._replace(parameters=(*ownership.CHMOD.parameters, _RECURSIVE)),
+        *ownership.locks("Template"),
+    ),
+    lists=("TEMPLATE/DISK", "TEMPLATE/NIC"),
+)

@@ -1,0 +1,97 @@
+"""``onetemplate instantiate``; the rest is declared."""
+
+from __future__ import annotations
+
+import functools
+from typing import TYPE_CHECKING
+
+from oned.cli.command import argument
+from oned.cli.declare import vm_options
+from oned.cli.declare.parameters import Flag, Option, TemplateFile, integer
+from oned.cli.programs.onetemplate import PROGRAM
+from oned.cli.programs.onetemplate.user_inputs import answer
+from oned.cli.terminal import echo
+from oned.cli.toolkit import inputs
+from oned.cli.toolkit.builder import build
+from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.resource import CommandError, Resource
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+    from oned.cli.toolkit.session import Session
+
+_TEMPLATE = Resource("template")
+_INDEX = "%i"
+_ONEADMIN = "0"
+_FIRST = Option("", "--prefix", "n", "First number for %i, such as 007", default=0, convert=integer)
+_OPTIONS = (
+    Option("", "--name", "name", "Name of the VM; %i in it counts the VMs of --multiple"),
+    _FIRST,
+    vm_options.HOLD,
+    Flag("", "--persistent", "Give the VM its own copy of the template and its images"),
+)
+
+onetemplate = build(PROGRAM)
+
+
+@onetemplate.command("instantiate")
+@argument("templateid")
+@inputs.multiple
+@inputs.takes(*_OPTIONS, TemplateFile(vm_options.OPTIONS))
+@connected
+def instantiate(session: Session, templateid: str, multiple: int, typed: inputs.Words) -> None:
+    """Create virtual machines from a template.
+
+    Attributes from a file, a pipe or the options replace those of the template.
+    """
+    name, first, hold, persistent = inputs.values(session, _OPTIONS, typed)
+    if persistent and multiple > 1 and _INDEX not in str(name):
+        if not name:
+            raise CommandError("Several persistent VMs need a --name, such as web-%i.")
+        name = f"{name}-{_INDEX}"
+    oid = session.identify(_TEMPLATE, templateid)
+    extra = _extra_attributes(session, oid, typed)
+    digits = len(typed.get(_FIRST.name, ""))
+    indexes = (str(int(first) + at).zfill(digits) for at in range(multiple))
+
+    def create(template: int) -> None:
+        called = str(name).replace(_INDEX, next(indexes))
+        vm = session.call("one.template.instantiate", template, called, hold, extra, persistent)
+        echo(f"VM ID: {vm}")
+
+    for _ in range(multiple):
+        session.act(_TEMPLATE, oid, "instantiated", create)
+
+
+def _extra_attributes(session: Session, oid: int, typed: inputs.Words) -> str:
+    from oned.template import Template  # noqa: PLC0415 (help needs no XML parser)
+
+    found = session.document("one.template.info", oid)
+
+    def vector(name: str) -> dict[str, str]:
+        return {str(each.tag): each.text or "" for each in found.iterfind(f"TEMPLATE/{name}/*")}
+
+    # A vector is replaced as a whole, so --ssh alone would drop the rest of the context.
+    compose = functools.partial(vm_options.compose, context=vector("CONTEXT"))
+    declared = TemplateFile(vm_options.OPTIONS, compose)
+    extra = Template.parse(inputs.template(session, declared, typed, required=False))
+    open_inputs = {name: each for name, each in vector("USER_INPUTS").items() if name not in extra}
+    privileged = _privileged_attributes(session, found) if open_inputs else set()
+    for name, definition in open_inputs.items():
+        if value := answer(name, definition):
+            if name in privileged:
+                raise CommandError(
+                    f"A user input of this template of {found.findtext('UNAME')} would set {name}"
+                    f" with your rights. If you want that, add: --user-inputs {name}=VALUE"
+                )
+            extra.add(name, value)
+    return extra.to_text()
+
+
+def _privileged_attributes(session: Session, template: _Element) -> set[str]:
+    """Attributes that the template's owner must not set through another user's call."""
+    if _ONEADMIN in {template.findtext("UID"), template.findtext("GID")}:
+        return set()
+    restricted = session.document("one.system.config").iterfind("VM_RESTRICTED_ATTR")
+    return {"AS_UID", "AS_GID", *((each.text or "").upper() for each in restricted)}

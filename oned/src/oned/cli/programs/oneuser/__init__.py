@@ -1,0 +1,123 @@
+"""``oneuser``; what has to do with passwords and tokens is in ``commands``."""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING
+
+from oned.cli.declare import quotas
+from oned.cli.declare.parameters import Argument
+from oned.cli.declare.program import (
+    DELETE,
+    UPDATE,
+    Column,
+    Command,
+    Program,
+    Section,
+    identity,
+    name,
+)
+from oned.cli.declare.values import text, word
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+_NO_EGID = "-1"
+_NEVER = -1
+_GROUP = (Argument("groupid", of="group"),)
+
+
+def _groups(user: _Element) -> str | None:
+    groups = [each.text or "" for each in user.iterfind("GROUPS/ID")]
+    return ",".join(groups) if len(groups) > 1 else None
+
+
+def _group_of(token: _Element) -> tuple[str, str]:
+    """Id of the group that a token is restricted to, and that of its user if it is to none."""
+    user = token.getroottree().getroot()
+    restricted = token.findtext("EGID") or _NO_EGID
+    return ("" if restricted == _NO_EGID else restricted), user.findtext("GID") or ""
+
+
+def _egid(token: _Element) -> str:
+    restricted, own = _group_of(token)
+    return restricted or f"*{own}"
+
+
+def _egroup(token: _Element) -> str:
+    restricted, own = _group_of(token)
+    for group in token.getroottree().getroot().iterfind("GROUP_POOL/GROUP"):
+        if group.findtext("ID") == (restricted or own):
+            return group.findtext("NAME") or "-"
+    return "-"
+
+
+def _expires(token: _Element) -> str:
+    seconds = int(token.findtext("EXPIRATION_TIME") or 0)
+    if seconds == _NEVER:
+        return "forever"
+    if seconds <= time.time():
+        return "expired"
+    return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(seconds))
+
+
+PROGRAM = Program(
+    noun="user",
+    plural="users",
+    columns=(
+        identity(),
+        name(10),
+        Column(
+            "ENABLED",
+            "May log in",
+            4,
+            word("ENABLED", {"1": "yes"}, other="no"),
+            left=True,
+            alias="ENAB",
+        ),
+        Column("GROUP", "Primary group", 8, text("GNAME"), left=True, numeric=text("GID")),
+        Column("AUTH", "Authentication driver", 8, text("AUTH_DRIVER"), left=True),
+        *quotas.columns(cpu=10),
+        Column("PASSWORD", "Hash of the password", 50, text("PASSWORD"), extra=True),
+    ),
+    sections=(
+        Section(
+            "USER {ID} INFORMATION",
+            (
+                ("ID", text("ID")),
+                ("NAME", text("NAME")),
+                ("GROUP", text("GNAME")),
+                ("SECONDARY GROUPS", _groups),
+                ("PASSWORD", text("PASSWORD")),
+                ("AUTH_DRIVER", text("AUTH_DRIVER")),
+                ("ENABLED", word("ENABLED", {"1": "Yes"}, other="No")),
+            ),
+            16,
+        ),
+        Section(
+            "TOKENS",
+            rows="LOGIN_TOKEN",
+            columns=(
+                Column("ID", "", 7, text("TOKEN")),
+                Column("EGID", "", 5, _egid, left=True),
+                Column("EGROUP", "", 10, _egroup, left=True),
+                Column("EXPIRATION", "", 20, _expires, left=True),
+            ),
+            beside="group",
+        ),
+        Section("USER TEMPLATE", template="TEMPLATE"),
+        *quotas.SECTIONS,
+    ),
+    commands=(
+        DELETE,
+        UPDATE,
+        Command("chgrp", "Change the primary group of users.", "Group changed", parameters=_GROUP),
+        Command("addgroup", "Add users to a group.", "group added", parameters=_GROUP),
+        Command("delgroup", "Remove users from a group.", "group deleted", parameters=_GROUP),
+        Command("enable", "Let users in again.", "enabled", parameters=(True,)),
+        Command("disable", "Refuse users.", "disabled", method="enable", parameters=(False,)),
+        *quotas.commands("user"),
+    ),
+    own=-1,
+    lists=("GROUPS/ID", "LOGIN_TOKEN", "QUOTAS"),
+)

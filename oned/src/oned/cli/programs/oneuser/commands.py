@@ -1,0 +1,242 @@
+"""``oneuser``: the commands about passwords; tokens are in ``tokens``, the rest is declared."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+from urllib.parse import quote
+
+import click
+
+from oned import textfiles
+from oned.cli.command import argument
+from oned.cli.declare.parameters import template_text
+from oned.cli.programs.oneuser import PROGRAM, tokens
+from oned.cli.terminal import echo, has_terminal, read_stdin
+from oned.cli.toolkit.builder import build
+from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.resource import GROUP, USER, CommandError
+from oned.cli.toolkit.tables import ListOptions, Table
+
+if TYPE_CHECKING:
+    from oned.cli.toolkit.session import Session
+
+CORE = "core"
+
+oneuser = build(PROGRAM)
+for _command in tokens.COMMANDS:
+    oneuser.add_command(_command)
+
+
+def _password_options(function: Callable[..., Any]) -> Callable[..., Any]:
+    for option in (
+        click.option("--sha256", is_flag=True, help="Hash the password with SHA-256 first"),
+        click.option("--driver", metavar="driver", help="Driver that authenticates this user"),
+        click.option("-r", "--read-file", is_flag=True, help="Read the password from a file"),
+    ):
+        function = option(function)
+    return function
+
+
+@oneuser.command("create")
+@argument("username")
+@argument("password", required=False)
+@_password_options
+@click.option("--group", metavar="id,…", help="Groups, the first of which is the primary one")
+@connected
+def create(
+    session: Session,
+    *,
+    username: str,
+    password: str | None,
+    read_file: bool,
+    driver: str | None,
+    sha256: bool,
+    group: str | None,
+) -> None:
+    """Create a user.
+
+    Without a password it is asked for, or read from a pipe if there is no terminal:
+        oneuser create my_user my_password
+        oneuser create my_user -r /tmp/my_password
+        oneuser create my_user my_password --group users,102
+    """
+    secret = _password(password, read_file=read_file, sha256=sha256)
+    parameters: list[Any] = [username, secret, driver or CORE]
+    if group:
+        parameters.append(session.identify_all(GROUP, group))
+    echo(f"ID: {session.call('one.user.allocate', *parameters)}")
+
+
+@oneuser.command("passwd")
+@argument("userid")
+@argument("password", required=False)
+@_password_options
+@connected
+def passwd(
+    session: Session,
+    *,
+    userid: str,
+    password: str | None,
+    read_file: bool,
+    driver: str | None,
+    sha256: bool,
+) -> None:
+    """Change a user's password; without one it is asked for."""
+    del driver  # taken, as OpenNebula's command does, and of no meaning here
+    number = session.identify(USER, userid)
+    secret = _password(password, read_file=read_file, sha256=sha256)
+    session.act(
+        USER, number, "Password changed", lambda user: session.call("one.user.passwd", user, secret)
+    )
+
+
+@oneuser.command("chauth")
+@argument("userid")
+@argument("auth", required=False)
+@argument("password", required=False)
+@_password_options
+@connected
+def chauth(
+    session: Session,
+    *,
+    userid: str,
+    auth: str | None,
+    password: str | None,
+    read_file: bool,
+    driver: str | None,
+    sha256: bool,
+) -> None:
+    """Change the driver that authenticates a user, and the password if one is given."""
+    name = driver or auth
+    if not name:
+        raise CommandError("An Auth driver should be specified")
+    given = password is not None
+    secret = _password(password, read_file=read_file, sha256=sha256) if given else ""
+    session.act(
+        USER,
+        session.identify(USER, userid),
+        "Auth driver and password changed",
+        lambda user: session.call("one.user.chauth", user, name, secret),
+    )
+
+
+@oneuser.command("umask")
+@argument("identities", metavar="range|userid_list")
+@argument("mask", required=False)
+@connected
+def umask(session: Session, identities: str, mask: str | None) -> None:
+    """Change the rights that new objects of users do not have.
+
+    Three octal digits, for owner, group and others. Without them the default holds again:
+        oneuser umask ann 137
+    """
+
+    def change(user: int) -> None:
+        if mask:
+            session.call("one.user.update", user, template_text(("UMASK", mask)), 1)
+            return
+        # Imported late: as in ``programs``.
+        from oned.cli.toolkit.documents import shown_as_template  # noqa: PLC0415
+
+        found = session.document("one.user.info", user)
+        session.call("one.user.update", user, shown_as_template(found, "TEMPLATE", ["UMASK"]), 0)
+
+    session.act(USER, session.identify_all(USER, identities), "umask changed", change)
+
+
+@oneuser.command("encode")
+@argument("username")
+@argument("password", required=False)
+@connected
+def encode(_session: Session, username: str, password: str | None) -> None:
+    """Print name and password as they stand in one_auth with special characters."""
+    echo(":".join(_escape([username, *([password] if password else [])])))
+
+
+def _escape(words: Iterable[str]) -> list[str]:
+    return [quote(word, safe="-_.!~*'();/?:@&=+$,[]") for word in words]
+
+
+@oneuser.command("key")
+@click.option("-k", "--key", metavar="file", help="Private key; ~/.ssh/id_rsa unless given")
+@connected
+def key(_session: Session, key: str | None) -> None:
+    """Print the public key of a private SSH key: the password of users with the driver ssh."""
+    # Imported late: nothing else here needs it.
+    import base64  # noqa: PLC0415
+
+    from cryptography.exceptions import UnsupportedAlgorithm  # noqa: PLC0415
+    from cryptography.hazmat.primitives import serialization  # noqa: PLC0415
+
+    path = Path(key) if key else Path("~/.ssh/id_rsa").expanduser()
+    try:
+        content = textfiles.read_text(path).encode()
+    except OSError as error:
+        raise CommandError(f"Cannot read {path}: {error.strerror}") from None
+    is_openssh = b"BEGIN OPENSSH" in content
+    load = serialization.load_ssh_private_key if is_openssh else serialization.load_pem_private_key
+    try:
+        public = load(content, None).public_key()
+    except (ValueError, TypeError, UnsupportedAlgorithm) as error:
+        raise CommandError(f"{path} is no private key that can be used: {error}") from None
+    der = public.public_bytes(
+        serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
+    )
+    echo(base64.b64encode(der).decode())
+
+
+@oneuser.command("passwdsearch")
+@argument("driver")
+@argument("password")
+@click.option("--csv", "as_csv", is_flag=True, help="Write the table in CSV format")
+@click.option("-x", "--xml", "as_xml", is_flag=True, help="Show the users in XML format")
+@connected
+def passwdsearch(
+    session: Session, *, driver: str, password: str, as_csv: bool, as_xml: bool
+) -> None:
+    """List the users of a driver who have this password, as it is stored."""
+    pool = session.pool(USER)
+    for user in pool.findall("USER"):
+        if (user.findtext("AUTH_DRIVER"), user.findtext("PASSWORD")) != (driver, password):
+            pool.remove(user)
+    if as_xml:
+        from oned.cli.toolkit.documents import print_document  # noqa: PLC0415 (as in ``programs``)
+
+        print_document(pool, "xml")
+        return
+    options = ListOptions(columns=("ID", "NAME", "AUTH", "PASSWORD"), csv=as_csv)
+    echo(Table(PROGRAM.columns).render(pool.findall("USER"), options))
+
+
+def _password(given: str | None, *, read_file: bool, sha256: bool) -> str:
+    """The password from the argument, from the file that it names, or from the user."""
+    if given is None and not has_terminal() and (piped := _lines(read_stdin())):
+        # Scripts that answer the prompt send the password twice.
+        if len(set(piped)) > 1:
+            raise CommandError("Standard input has different lines; expected one password.")
+        secret = piped[0]
+    elif given is None:
+        secret = click.prompt("Password", hide_input=True, confirmation_prompt=True, err=True)
+    elif read_file:
+        try:
+            lines = _lines(textfiles.read_text(Path(given)))
+        except FileNotFoundError:
+            raise CommandError(f"Cannot read file: {given}") from None
+        except OSError as error:
+            raise CommandError(f"Cannot read file: {given}: {error.strerror}") from None
+        if not lines:
+            raise CommandError(f"Cannot read file: {given} is empty")
+        secret = lines[0]
+    else:
+        secret = given
+    if sha256:
+        import hashlib  # noqa: PLC0415 (loads OpenSSL)
+
+        return hashlib.sha256(secret.encode()).hexdigest()
+    return str(secret)
+
+
+def _lines(text: str) -> list[str]:
+    return [line for line in text.split("\n") if line.strip()]

@@ -1,0 +1,237 @@
+"""Login tokens of ``oneuser``: they stand for a password, and commands read them from files."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import sys
+import time
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from oned.cli.command import ResourceCommand, argument
+from oned.cli.terminal import ask_password, echo, read_stdin
+from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.resource import GROUP, USER, CommandError
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+    from oned.cli.toolkit.session import Session
+
+SELF = -1
+NO_EGID = -1
+NEVER = -1
+TOKEN_SECONDS = 36_000
+
+
+def _as(session: Session, username: str | None, *, from_pipe: bool) -> Session:
+    """The session of the user whose tokens are meant: the caller's without a name.
+
+    Raises:
+        CommandError: an id stands for the name.
+    """
+    if username is None:
+        return session
+    if username.isdecimal():
+        raise CommandError("The argument should be the username, not the ID.")
+    return session.of(username, read_stdin().strip() if from_pipe else ask_password())
+
+
+def _own(session: Session) -> _Element:
+    return session.document("one.user.info", SELF)
+
+
+_stdin_password = click.option(
+    "--stdin_password", "from_pipe", is_flag=True, help="Read the user's password from a pipe"
+)
+
+
+def _create(
+    session: Session,
+    username: str | None,
+    *,
+    seconds: int,
+    group: str | None,
+    force: bool,
+    from_pipe: bool,
+) -> None:
+    caller = _as(session, username, from_pipe=from_pipe)
+    name = username or _own(caller).findtext("NAME") or ""
+    egid = caller.identify(GROUP, group) if group else NO_EGID
+    token = caller.call("one.user.login", name, "", seconds, egid)
+    if seconds == 0:
+        echo("Tokens deleted.")
+        return
+    path = Path(os.environ.get("ONE_AUTH") or Path("~/.one/one_auth").expanduser())
+    if force or not path.exists() or _may_overwrite(path):
+        _write(path, f"{name}:{token}")
+    else:
+        echo(f"File {path} exists, use --force to overwrite.")
+    echo(f"Authentication Token is:\n{name}:{token}")
+
+
+def _may_overwrite(path: Path) -> bool:
+    return sys.stdin.isatty() and click.confirm(f"Do you want to overwrite the file {path}?")
+
+
+def _creating(name: str) -> ResourceCommand:
+    """``token-create``, and ``login``, its other name."""
+    function: Any = _create
+    decorators: tuple[Any, ...] = (
+        connected,
+        _stdin_password,
+        click.option("--force", is_flag=True, help="Overwrite one_auth without a question"),
+        click.option("--group", metavar="id|name", help="Group that the token is restricted to"),
+        click.option(
+            "--time",
+            "seconds",
+            type=click.IntRange(min=-1),
+            default=TOKEN_SECONDS,
+            metavar="x",
+            help="Seconds for which the token is good (36000); -1 for ever, 0 deletes all tokens",
+        ),
+        argument("username", required=False),
+        click.command(
+            name,
+            cls=ResourceCommand,
+            help="""Make a login token, and keep it in one_auth for the commands.
+
+            It is a password: mind who sees it. With a name, that user's password is asked for:
+                oneuser token-create --time 3600
+                oneuser token-create ann --group web
+            """,
+        ),
+    )
+    for decorate in decorators:
+        function = decorate(function)
+    command: ResourceCommand = function
+    return command
+
+
+@click.command("token-set", cls=ResourceCommand)
+@argument("username", required=False)
+@click.option("--token", metavar="token", help="How the token begins")
+@click.option("--group", metavar="id|name", help="Of this group, the one that is good for longest")
+@click.option("--global", "is_global", is_flag=True, help="The same of those for all groups")
+@_stdin_password
+@connected
+def token_set(
+    session: Session,
+    username: str | None,
+    *,
+    token: str | None,
+    group: str | None,
+    is_global: bool,
+    from_pipe: bool,
+) -> None:
+    """Write a token into a file, and print the line that makes a shell's commands use it.
+
+    For example:
+        eval "$(oneuser token-set --token 1d47)"
+    """
+    if not (token or group or is_global):
+        raise CommandError("Which token? --token TOKEN, --group GROUP or --global")
+    caller = _as(session, username, from_pipe=from_pipe)
+    user = _own(caller)
+    egid = None if token else NO_EGID if is_global else caller.identify(GROUP, group or "")
+    found = [
+        each
+        for each in _tokens(user, token or "")
+        if not _has_expired(each) and egid in {None, int(each.findtext("EGID") or NO_EGID)}
+    ]
+    if not found:
+        raise CommandError("No valid tokens found.")
+    if token and len(found) > 1:
+        raise CommandError(f"More than one token starting with '{token}' found.")
+    chosen = max(found, key=_expiration)
+    path, content = _file_of(user, chosen)
+    _write(path, content)
+    echo(f"export ONE_AUTH={shlex.quote(str(path))}; export ONE_EGID={chosen.findtext('EGID')}")
+
+
+@click.command("token-delete", cls=ResourceCommand)
+@argument("username_or_token", metavar="username|token")
+@argument("token", required=False)
+@_stdin_password
+@connected
+def token_delete(
+    session: Session, username_or_token: str, token: str | None, *, from_pipe: bool
+) -> None:
+    """Delete a token, which is named by how it begins, and its file."""
+    username, hint = (username_or_token, token) if token else (None, username_or_token)
+    caller = _as(session, username, from_pipe=from_pipe)
+    user = _own(caller)
+    found = _tokens(user, hint)
+    if not found:
+        raise CommandError("No tokens found.")
+    if len(found) > 1:
+        raise CommandError(f"More than one token starting with '{hint}' found.")
+    caller.call("one.user.login", user.findtext("NAME") or "", found[0].findtext("TOKEN") or "", 0)
+    echo("Token removed.")
+    path, _ = _file_of(user, found[0])
+    if path.exists():
+        path.unlink()
+        echo(f"Removing {path}")
+
+
+@click.command("token-delete-all", cls=ResourceCommand)
+@argument("username")
+@connected
+def token_delete_all(session: Session, username: str) -> None:
+    """Delete all tokens of a user: for who may manage that user."""
+    if username.isdecimal():
+        raise CommandError("The argument should be the username, not the ID.")
+    session.act(
+        USER,
+        session.identify(USER, username),
+        "Tokens expired",
+        lambda _user: session.call("one.user.login", username, "", 0),
+    )
+
+
+def _tokens(user: _Element, hint: str) -> list[_Element]:
+    return [
+        each
+        for each in user.iterfind("LOGIN_TOKEN")
+        if (each.findtext("TOKEN") or "").startswith(hint)
+    ]
+
+
+def _expiration(token: _Element) -> float:
+    seconds = int(token.findtext("EXPIRATION_TIME") or 0)
+    return float("inf") if seconds == NEVER else seconds
+
+
+def _has_expired(token: _Element) -> bool:
+    return _expiration(token) <= time.time()
+
+
+def _file_of(user: _Element, token: _Element) -> tuple[Path, str]:
+    """Where a token is kept, with the name that OpenNebula's commands give it; and the content."""
+    import hashlib  # noqa: PLC0415 (a command starts for each call: what few need is loaded late)
+
+    content = f"{user.findtext('NAME')}:{token.findtext('TOKEN')}"
+    name = hashlib.md5(content.encode(), usedforsecurity=False).hexdigest()
+    return Path(f"~/.one/{name}.token").expanduser(), content
+
+
+def _write(path: Path, content: str) -> None:
+    try:
+        path.parent.mkdir(mode=0o700, exist_ok=True)
+        path.touch(mode=0o600)
+        path.chmod(0o600)
+        path.write_text(f"{content}\n", encoding="utf-8")
+    except OSError as error:
+        raise CommandError(f"{path} cannot be written: {error.strerror}") from None
+
+
+COMMANDS = (
+    _creating("login"),
+    _creating("token-create"),
+    token_set,
+    token_delete,
+    token_delete_all,
+)

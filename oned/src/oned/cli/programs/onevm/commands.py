@@ -1,0 +1,40 @@
+"""``onevm log``; the rest is declared."""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING
+
+from oned.cli.command import argument
+from oned.cli.declare.values import number
+from oned.cli.programs.onevm import PROGRAM
+from oned.cli.terminal import echo
+from oned.cli.toolkit.builder import build
+from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.resource import Resource, document_options
+
+if TYPE_CHECKING:
+    from oned.cli.toolkit.session import Session
+
+onevm = build(PROGRAM)
+
+
+@onevm.command("log")
+@argument("vmid")
+@document_options
+@connected
+def log(session: Session, vmid: str, form: str | None) -> None:
+    """Show what happened to a virtual machine, oldest first.
+
+    The log is replicated, so it is the same after a failover.
+    """
+    # Imported late: help needs no XML parser.
+    from oned.cli.toolkit.documents import print_document  # noqa: PLC0415
+
+    entries = session.document("one.vm.log", session.identify(Resource("vm"), vmid))
+    if form:
+        print_document(entries, form, lists=["ENTRY"])
+        return
+    for entry in entries:
+        message = (entry.findtext("MESSAGE") or "").rstrip().replace("\n", "\n    ")
+        echo(f"{time.ctime(number(entry, 'TIME'))} [{entry.findtext('SEVERITY')}]: {message}")

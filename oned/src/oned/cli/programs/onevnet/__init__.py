@@ -1,0 +1,216 @@
+"""``onevnet``; ``updatear`` is in ``commands``."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING
+
+from oned.cli.declare import ownership
+from oned.cli.declare.parameters import (
+    Argument,
+    Choice,
+    Composed,
+    Flag,
+    Given,
+    Option,
+    TemplateFile,
+    attributes,
+    integer,
+    template_text,
+)
+from oned.cli.declare.program import (
+    CLUSTER,
+    DELETE,
+    RENAME,
+    UPDATE,
+    Column,
+    Command,
+    On,
+    Program,
+    Section,
+    create,
+    id_list,
+)
+from oned.cli.declare.values import count, if_set, joined, numbered, text
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+_ADDRESSES = ("MAC", "IP", "IP6_GLOBAL", "IP6_ULA", "IP6")
+COMPUTED_IN_RANGE = ("LEASES", "USED_LEASES", *(f"{kind}_END" for kind in _ADDRESSES))
+RANGE_ID = Argument("ar_id", convert=integer)
+
+_RECOVERIES = (
+    Flag("", "--failure", "Treat the open operation as failed", 0),
+    Flag("", "--success", "Treat the open operation as done", 1),
+    Flag("", "--delete", "Delete the network", 2),
+    Flag("", "--retry", "Repeat the operation that failed", 3),
+)
+_RANGE = {
+    "SIZE": Option("-s", "--size", "size", "Number of addresses", convert=integer),
+    "IP": Option("-i", "--ip", "ip", "First IPv4 address"),
+    "MAC": Option("-m", "--mac", "mac", "First MAC address"),
+    "GATEWAY": Option("", "--gateway", "ip", "Gateway of the guests"),
+    "NETWORK_MASK": Option("", "--netmask", "mask", "Network mask of the guests"),
+    "VN_MAD": Option("", "--vn_mad", "driver", "Network driver of this range"),
+    "VLAN_ID": Option("", "--vlanid", "id", "VLAN of this range"),
+}
+
+
+def _range(given: Given) -> str:
+    found = attributes(given, **{attribute: option.name for attribute, option in _RANGE.items()})
+    if "SIZE" not in found:
+        raise ValueError("An address range needs a --size.")
+    return template_text(("AR", {"TYPE": "IP4" if "IP" in found else "ETHER", **found}))
+
+
+def _lease(given: Given) -> str:
+    address = given["ip"]
+    is_mac = re.fullmatch(r"(\w\w:){5}\w\w", address)
+    kind = "MAC" if is_mac else "IP6" if ":" in address else "IP"
+    return template_text(("LEASES", {kind: address, **attributes(given, AR_ID="--address_range")}))
+
+
+_LEASE = Composed(
+    (Argument("ip"), Option("-a", "--address_range", "ar_id", "Its range", convert=integer)), _lease
+)
+
+
+def _first_addresses(found: _Element) -> list[_Element]:
+    return [first for kind in _ADDRESSES for first in found.iterfind(kind)]
+
+
+def _last_address(first: _Element) -> str:
+    return str(first.xpath(f"string(../{first.tag!s}_END)"))
+
+
+def _owner(lease: _Element) -> str:
+    kinds = {"VM": "V", "VNET": "N", "VROUTER": "R"}
+    return "".join(f"{kinds[str(each.tag)]}:{each.text}" for each in lease if each.tag in kinds)
+
+
+PROGRAM = Program(
+    noun="vnet",
+    plural="virtual networks",
+    api="vn",
+    has_top=True,
+    pool_parameters=ownership.POOL_PARAMETERS,
+    device=("NIC", "NETWORK"),
+    columns=(
+        *ownership.COLUMNS,
+        Column("CLUSTERS", "Its clusters", 10, joined("CLUSTERS/ID", missing="-"), left=True),
+        Column("BRIDGE", "Bridge on the hosts", 8, text("BRIDGE"), left=True, expands=True),
+        Column(
+            "STATE",
+            "State",
+            6,
+            numbered("STATE", "init rdy lock lock done err fail"),
+            left=True,
+            expands=True,
+        ),
+        Column("LEASES", "Addresses in use", 6, text("USED_LEASES")),
+        Column("UPDATED", "VMs with its current settings", 4, count("UPDATED_VMS/ID"), extra=True),
+        Column("OUTDATED", "VMs with older settings", 4, count("OUTDATED_VMS/ID")),
+        Column("ERROR", "VMs that could not be updated", 4, count("ERROR_VMS/ID")),
+    ),
+    sections=(
+        Section(
+            "VIRTUAL NETWORK {ID} INFORMATION",
+            (
+                *ownership.FACTS,
+                ownership.LOCK_FACT,
+                ("CLUSTERS", joined("CLUSTERS/ID", missing="-")),
+                ("BRIDGE", text("BRIDGE")),
+                (
+                    "STATE",
+                    numbered(
+                        "STATE", "INIT READY LOCK_CREATE LOCK_DELETE DONE ERROR UPDATE_FAILURE"
+                    ),
+                ),
+                ("VN_MAD", if_set("VN_MAD")),
+                ("PHYSICAL DEVICE", if_set("PHYDEV")),
+                ("VLAN ID", if_set("VLAN_ID")),
+                ("AUTOMATIC VLAN ID", numbered("VLAN_ID_AUTOMATIC", "NO YES")),
+                ("OUTER VLAN ID", if_set("OUTER_VLAN_ID")),
+                ("AUTOMATIC OUTER VLAN ID", numbered("OUTER_VLAN_ID_AUTOMATIC", "NO YES")),
+                ("USED LEASES", text("USED_LEASES")),
+            ),
+            25,
+        ),
+        ownership.permissions(25),
+        Section("VIRTUAL NETWORK TEMPLATE", template="TEMPLATE"),
+        Section("ADDRESS RANGE POOL"),
+        Section(
+            "AR {AR_ID}",
+            (("SIZE", text("SIZE")), ("LEASES", text("USED_LEASES")), ("VN_MAD", if_set("VN_MAD"))),
+            15,
+            each="AR_POOL/AR",
+            rows=_first_addresses,
+            columns=(
+                Column("RANGE", "", 10, lambda first: str(first.tag), left=True),
+                Column("FIRST", "", 34, text(".")),
+                Column("LAST", "", 34, _last_address),
+            ),
+        ),
+        Section(
+            "AR {AR_ID} TEMPLATE",
+            each="AR_POOL/AR",
+            template=".",
+            hidden=COMPUTED_IN_RANGE,
+            flag=Flag("", "--show-ar", "Show all attributes of the address ranges"),
+        ),
+        Section(
+            "LEASES",
+            rows="AR_POOL/AR/LEASES/LEASE",
+            columns=(
+                Column("AR", "", 3, lambda lease: lease.xpath("string(../../AR_ID)"), left=True),
+                Column("OWNER", "", 10, _owner, left=True),
+                *(
+                    Column(tag, "", len(tag), text(tag, missing="-"), adjusts=True)
+                    for tag in ("MAC", "IP", "PORT_FORWARD", "IP6")
+                ),
+            ),
+        ),
+        id_list("VIRTUAL ROUTERS", "VROUTERS/ID"),
+        Section(
+            "VIRTUAL MACHINES",
+            tuple((kind, joined(f"{kind}_VMS/ID")) for kind in ("UPDATED", "OUTDATED", "ERROR")),
+            15,
+        ),
+    ),
+    commands=(
+        create(TemplateFile(), CLUSTER),
+        DELETE,
+        UPDATE,
+        RENAME,
+        Command(
+            "addar",
+            "Add an address range, from a file, a pipe or the options.",
+            "address range added",
+            On.ONE,
+            "add_ar",
+            (TemplateFile(tuple(_RANGE.values()), _range),),
+            later=("-6", "--ip6", "-g", "--ip6_global", "-u", "--ip6_ula"),
+        ),
+        Command(
+            "rmar",
+            "Remove an address range.",
+            "address range removed",
+            On.ONE,
+            "rm_ar",
+            (RANGE_ID, Flag("", "--force", "Also if it has leases")),
+        ),
+        Command("hold", "Keep an address from VMs.", "lease on hold", On.ONE, parameters=(_LEASE,)),
+        Command("release", "Free a held address.", "lease released", On.ONE, parameters=(_LEASE,)),
+        Command(
+            "recover",
+            "Resolve an operation that failed or cannot finish.",
+            "recovering",
+            parameters=(Choice(_RECOVERIES),),
+        ),
+        *ownership.COMMANDS,
+        *ownership.locks("VN"),
+    ),
+    lists=("AR_POOL/AR", "LEASES/LEASE"),
+    later=("free", "reserve"),
+)

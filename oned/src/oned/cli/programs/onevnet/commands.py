@@ -1,0 +1,50 @@
+"""``onevnet updatear``; the rest is declared."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import click
+
+from oned.cli.command import argument
+from oned.cli.declare.parameters import template_text
+from oned.cli.programs.onevnet import COMPUTED_IN_RANGE, PROGRAM, RANGE_ID
+from oned.cli.toolkit import inputs
+from oned.cli.toolkit.builder import build
+from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.resource import CommandError, Resource, edited
+
+if TYPE_CHECKING:
+    from oned.cli.toolkit.session import Session
+
+_VNET = Resource("vnet")
+
+onevnet = build(PROGRAM)
+
+
+@onevnet.command("updatear")
+@argument("vnetid")
+@inputs.takes(RANGE_ID)
+@argument("file", required=False)
+@click.option("-a", "--append", is_flag=True, help="Add to what is there instead of replacing it")
+@connected
+def updatear(
+    session: Session, vnetid: str, typed: inputs.Words, file: str | None, *, append: bool
+) -> None:
+    """Change the attributes of an address range: AR = [ ... ].
+
+    Without a file it is read from a pipe, or $EDITOR is opened.
+    """
+    from oned.template import Template  # noqa: PLC0415 (help needs no XML parser)
+
+    oid = session.identify(_VNET, vnetid)
+    [range_id] = map(str, inputs.values(session, [RANGE_ID], typed))
+    found = session.document("one.vn.info", oid).find(f"AR_POOL/AR[AR_ID='{range_id}']")
+    if found is None:
+        raise CommandError(f"There is no address range {range_id}. See: onevnet show {oid}")
+    old = {str(each.tag): each.text or "" for each in found if each.tag not in COMPUTED_IN_RANGE}
+    new = Template.parse(edited(file, lambda: template_text(("AR", old)))).vectors("AR")
+    if len(new) != 1 or new[0].get("AR_ID", range_id) != range_id:
+        raise CommandError(f"Expected one AR = [ AR_ID = {range_id}, ... ].")
+    text = template_text(("AR", {**(old if append else {}), **new[0], "AR_ID": range_id}))
+    session.act(_VNET, oid, "AR updated", lambda each: session.call("one.vn.update_ar", each, text))

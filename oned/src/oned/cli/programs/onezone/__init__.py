@@ -1,0 +1,108 @@
+"""``onezone``; what has to do with the zone's servers is in ``commands``."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from oned.cli.declare.parameters import TemplateFile
+from oned.cli.declare.program import (
+    DELETE,
+    RENAME,
+    UPDATE,
+    Column,
+    Command,
+    Program,
+    Section,
+    create,
+    identity,
+    name,
+)
+from oned.cli.declare.values import text, word
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+_ROLES = {"0": "solo", "1": "candidate", "2": "follower", "3": "leader"}
+_SERVERS = "SERVER_POOL/SERVER"
+
+
+def _troubled(zone: _Element) -> list[_Element]:
+    return [server for server in zone.iterfind(_SERVERS) if server.findtext("TROUBLE")]
+
+
+def _trouble(server: _Element) -> str:
+    return f"{server.findtext('NAME')} {server.findtext('TROUBLE')}"
+
+
+PROGRAM = Program(
+    noun="zone",
+    plural="zones",
+    columns=(
+        # CURRENT and FEDLOG_INDEX are put into the zones by the command line.
+        Column("CURRENT", "The zone that commands go to", 1, text("CURRENT")),
+        identity(),
+        name(),
+        Column("ENDPOINT", "Endpoint", 45, text("TEMPLATE/ENDPOINT"), left=True),
+        Column("FED_INDEX", "Federation log index", 10, text("FEDLOG_INDEX"), left=True),
+        Column("STAT", "State", 4, word("STATE", {"0": "on", "1": "off"}), left=True),
+    ),
+    sections=(
+        Section(
+            "ZONE {ID} INFORMATION",
+            (
+                ("ID", text("ID")),
+                ("NAME", text("NAME")),
+                ("STATE", word("STATE", {"0": "ENABLED", "1": "DISABLED"})),
+            ),
+            18,
+        ),
+        Section(
+            "ZONE SERVERS",
+            rows=_SERVERS,
+            columns=(
+                Column("ID", "", 2, text("ID")),
+                Column("NAME", "", 15, text("NAME"), left=True),
+                Column("ENDPOINT", "", 63, text("ENDPOINT"), left=True),
+            ),
+            optional=True,
+            apart=2,
+        ),
+        Section(
+            "HA & FEDERATION SYNC STATUS",
+            rows=_SERVERS,
+            columns=(
+                Column("ID", "", 2, text("ID")),
+                Column("NAME", "", 15, text("NAME"), left=True),
+                Column("STATE", "", 10, word("STATE", _ROLES, other="error"), left=True),
+                Column("TERM", "", 10, text("TERM"), left=True),
+                Column("INDEX", "", 10, text("LOG_INDEX"), left=True),
+                Column("COMMIT", "", 10, text("COMMIT"), left=True),
+                Column("VOTE", "", 5, text("VOTEDFOR"), left=True),
+                Column("FED_INDEX", "", 10, text("FEDLOG_INDEX"), left=True),
+            ),
+            optional=True,
+        ),
+        Section(
+            "",
+            rows=_troubled,
+            columns=(Column("TROUBLE", "", 10, _trouble, left=True, adjusts=True),),
+            optional=True,
+        ),
+        Section("ZONE TEMPLATE", template="TEMPLATE"),
+    ),
+    commands=(
+        create(TemplateFile()),
+        DELETE,
+        UPDATE,
+        RENAME,
+        Command("enable", "Let zones be changed again.", "enable zone", parameters=(True,)),
+        Command(
+            "disable",
+            "Let zones only be read.",
+            "disable zone",
+            method="enable",
+            parameters=(False,),
+        ),
+    ),
+    lists=("SERVER",),
+)

@@ -1,0 +1,299 @@
+"""``onezone``: the commands about a zone's servers; the rest is declared."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from oned.cli.client import Client, ClientError
+from oned.cli.command import argument
+from oned.cli.programs.onezone import PROGRAM, zone_advice
+from oned.cli.programs.onezone.serversync import serversync
+from oned.cli.terminal import echo
+from oned.cli.toolkit.builder import build
+from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.resource import ZONE, CommandError
+from oned.cli.toolkit.session import Session
+from oned.template import Template, Vector
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+    from oned.config import kinds
+
+STATUS_TIMEOUT_SECONDS = 5.0
+STATUS_CALLS_AT_ONCE = 16
+UNKNOWN = "-"
+
+BEST_SERVER = -1
+"""In ``one.zone.transferleader``: whoever would take over soonest."""
+
+_SECRETS = """\
+Server {server} is no longer a member: the others refuse its certificate. Its disk still holds
+secrets. Erase it, or change them on the servers that stay (docs/how-to/replace-a-server.md):
+  keys of the servers, and of the CA if it was there
+      oned pki rotate, three times
+  key of the API's port
+      oned pki api --host HOST --out DIRECTORY
+  oneadmin's password
+      oneuser passwd oneadmin PASSWORD, then .one/one_auth on every server
+  serveradmin's password
+      oneuser passwd serveradmin --sha256 PASSWORD, then .one/*_auth on every server
+  one_key, with which attributes are encrypted
+      a new one on every server, then set these attributes again
+  the SSH key, with which servers log in to hosts
+      a new .ssh/id_ed25519 on every server, and in place of the old one in hosts' authorized_keys
+  users' password hashes and login tokens
+      oneuser passwd USER PASSWORD\
+"""
+
+_STATUS_FIELDS = ("STATE", "TERM", "VOTEDFOR", "COMMIT", "LOG_INDEX", "FEDLOG_INDEX")
+
+
+def _say_of_zones(session: Session, zones: Sequence[_Element]) -> None:
+    """Put into zones the federation index that their endpoint reports, and which one is used."""
+    endpoints = [zone.findtext("TEMPLATE/ENDPOINT") or "" for zone in zones]
+    statuses = _statuses(session.client, endpoints)
+    for zone, endpoint, status in zip(zones, endpoints, statuses, strict=True):
+        _add(zone, "FEDLOG_INDEX", status.get("FEDLOG_INDEX", UNKNOWN))
+        _add(zone, "CURRENT", "*" if endpoint == session.client.endpoint else "")
+
+
+def _say_of_servers(session: Session, zones: Sequence[_Element]) -> None:
+    """Put into a zone what each of its servers says of itself."""
+    for zone in zones:
+        add_status(session.client, zone.findall("SERVER_POOL/SERVER"))
+
+
+def _add(element: _Element, name: str, text: str) -> None:
+    child = element.makeelement(name)
+    child.text = text
+    element.append(child)
+
+
+onezone = build(PROGRAM, in_list=_say_of_zones, in_show=_say_of_servers)
+
+
+@onezone.command("server-add")
+@argument("zoneid")
+@click.option("-n", "--name", metavar="server_name", help="Zone server name")
+@click.option("-r", "--rpc", metavar="endpoint", help="Zone server RPC endpoint (a URL)")
+@click.option("-g", "--grpc-endpoint", metavar="host:port", help="Zone server gRPC endpoint")
+@click.option(
+    "--peer",
+    metavar="host:port",
+    help="Where the other servers reach it (default: host of the RPC endpoint, port 2635)",
+)
+@connected
+def server_add(
+    session: Session,
+    *,
+    zoneid: str,
+    name: str | None,
+    rpc: str | None,
+    grpc_endpoint: str | None,
+    peer: str | None,
+) -> None:
+    """Add an OpenNebula server to this zone.
+
+    It copies the leader's data first, and votes automatically once it has caught up.
+    valid options: name, rpc, grpc-endpoint, peer
+    """
+    if not name or not (rpc or grpc_endpoint):
+        raise CommandError(
+            "To add a server give its name and an endpoint:\n"
+            "\t-n, --name: Zone server name\n"
+            "\t-r, --rpc: Zone server RPC endpoint\n"
+            "\t-g, --grpc-endpoint: Zone server gRPC endpoint"
+        )
+    from oned.config import kinds  # noqa: PLC0415 (slow to load, and of use here alone)
+
+    server = {"NAME": name, "ENDPOINT": rpc or ""}
+    if rpc:
+        _check("--rpc", rpc, kinds.Endpoint())
+    if grpc_endpoint:
+        server["ENDPOINT_GRPC"] = grpc_endpoint
+    if peer:
+        _check("--peer", peer, kinds.HostPort())
+        server["ENDPOINT_PEER"] = peer
+    template = Template()
+    template.set("SERVER", Vector(server))
+    zone = session.identify(ZONE, zoneid)
+    session.act(
+        ZONE,
+        zone,
+        "server added",
+        lambda number: session.call("one.zone.addserver", number, template.to_text()),
+    )
+    servers = session.document("one.zone.info", zone).findall("SERVER_POOL/SERVER")
+    add_status(session.client, servers)
+    for warning in zone_advice.after_adding(servers, name):
+        echo(warning, err=True)
+    from oned.cli.programs.onezone import invitations  # noqa: PLC0415
+
+    invitations.offer(lambda: session.document("one.zone.info", zone), name)
+
+
+@onezone.command("server-invite")
+@argument("zoneid")
+@argument("serverid")
+@connected
+def server_invite(session: Session, zoneid: str, serverid: str) -> None:
+    """Print the command that makes a machine a server of this zone.
+
+    As root on the server that has the zone's CA. The server has to be added before. The command
+    works once, within an hour.
+    """
+    # Imported late: it loads the database's package, which no other command here needs.
+    from oned.cli.programs.onezone import invitations  # noqa: PLC0415
+
+    zone = session.document("one.zone.info", session.identify(ZONE, zoneid))
+    echo(invitations.invite(zone, serverid))
+
+
+@onezone.command("server-del")
+@argument("zoneid")
+@argument("serverid")
+@connected
+def server_del(session: Session, zoneid: str, serverid: str) -> None:
+    """Delete an OpenNebula server from this zone.
+
+    Prints the secrets that it still knows to standard error.
+    """
+    zone = session.identify(ZONE, zoneid)
+    server = _server_id(session, zone, serverid)
+    session.act(
+        ZONE,
+        zone,
+        "server deleted",
+        lambda number: session.call("one.zone.delserver", number, server),
+    )
+    echo(_SECRETS.format(server=serverid), err=True)
+
+
+@onezone.command("server-reset")
+@argument("zoneid")
+@argument("serverid")
+@connected
+def server_reset(session: Session, zoneid: str, serverid: str) -> None:
+    """Reset a follower: the leader sends it a fresh snapshot of the database."""
+    zone = session.identify(ZONE, zoneid)
+    server = _server_id(session, zone, serverid)
+    session.act(
+        ZONE,
+        zone,
+        "server reset",
+        lambda number: session.call("one.zone.resetserver", number, server),
+    )
+
+
+@onezone.command("server-promote")
+@argument("zoneid")
+@argument("serverid", required=False)
+@connected
+def server_promote(session: Session, zoneid: str, serverid: str | None) -> None:
+    """Transfer leadership to a server, or to the best one if none is named (switchover).
+
+    Changes that arrive meanwhile wait for the new leader; none is lost.
+    """
+    zone = session.identify(ZONE, zoneid)
+    server = BEST_SERVER if serverid is None else _server_id(session, zone, serverid)
+
+    leader = session.call("one.zone.transferleader", zone, server)
+    echo(f"Server {leader} leads zone {zone}.")
+
+
+@onezone.command("level")
+@argument("zoneid")
+@click.option("--hold/--release", "held", default=None, help="Keep the level, or no longer")
+@connected
+def level(session: Session, zoneid: str, held: bool | None) -> None:
+    """Show the level of this zone, or keep it while its servers are upgraded.
+
+    The level rises automatically when the last server runs a new release: then there is what that
+    release brought, and no way back to the former one. To be able to go back, hold it before.
+    """
+    zone = session.identify(ZONE, zoneid)
+    if held is None:
+        echo(session.call("one.zone.level"))
+    else:
+        echo(session.call("one.zone.holdlevel", zone, held))
+
+
+onezone.add_command(serversync)
+
+
+@onezone.command("set")
+@argument("zoneid")
+@click.option("-k", "--keep", is_flag=True, help="Print a line for the shell, write no file")
+@connected
+def set_endpoint(session: Session, zoneid: str, keep: bool) -> None:
+    """Make a zone the target of the commands: write ~/.one/one_endpoint."""
+    zone = session.document("one.zone.info", session.identify(ZONE, zoneid))
+    endpoint = zone.findtext("TEMPLATE/ENDPOINT")
+    if not endpoint:
+        raise CommandError(f"Zone {zone.findtext('NAME')} has no ENDPOINT.")
+    if keep:
+        escaped = re.sub(r'["$`\\]', r"\\\g<0>", endpoint)
+        echo(f'export ONE_XMLRPC="{escaped}"')
+        return
+    path = Path(os.environ.get("HOME", "/")) / ".one" / "one_endpoint"
+    try:
+        path.parent.mkdir(mode=0o700, exist_ok=True)
+        path.write_text(f"{endpoint}\n", encoding="utf-8")
+    except OSError as error:
+        raise CommandError(f"{path} cannot be written: {error.strerror}") from None
+    echo(f'Endpoint changed to "{endpoint}" in {path}')
+
+
+def _check(option: str, text: str, kind: kinds.Kind) -> None:
+    try:
+        kind.parse(text)
+    except ValueError as error:
+        raise CommandError(f'{option} "{text}": must be {error}') from None
+
+
+def _server_id(session: Session, zone: int, text: str) -> int:
+    """Id of a server, given as id or by its name in the zone."""
+    if re.fullmatch(r"[0-9]{1,9}", text):
+        return int(text)
+    document = session.document("one.zone.info", zone)
+    for server in document.iterfind("SERVER_POOL/SERVER"):
+        if server.findtext("NAME") == text:
+            return int(server.findtext("ID") or -1)
+    raise CommandError(f"Server {text} not found in zone {zone}.")
+
+
+def raft_status(client: Client, endpoint: str) -> dict[str, str]:
+    """Elements of ``one.zone.raftstatus`` at one server; empty when it does not answer."""
+    try:
+        caller = client.at(endpoint, timeout_seconds=STATUS_TIMEOUT_SECONDS)
+        answer = Session(lambda: caller).document("one.zone.raftstatus")
+    except ClientError:
+        return {}
+    return {str(item.tag): item.text or "" for item in answer}
+
+
+def _statuses(client: Client, endpoints: Sequence[str]) -> list[dict[str, str]]:
+    """Raft status of several servers, asked at the same time."""
+    if not endpoints:
+        return []
+    with ThreadPoolExecutor(min(len(endpoints), STATUS_CALLS_AT_ONCE)) as pool:
+        return list(pool.map(lambda endpoint: raft_status(client, endpoint), endpoints))
+
+
+def add_status(client: Client, servers: Sequence[_Element]) -> None:
+    """Put what each server says of itself into its SERVER element."""
+    statuses = _statuses(client, [server.findtext("ENDPOINT") or "" for server in servers])
+    for server, status in zip(servers, statuses, strict=True):
+        for name in _STATUS_FIELDS:
+            missing = "error" if name == "STATE" else UNKNOWN
+            _add(server, name, status.get(name, missing))
+        if "TROUBLE" in status:
+            _add(server, "TROUBLE", status["TROUBLE"])

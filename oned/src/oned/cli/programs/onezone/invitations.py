@@ -1,0 +1,100 @@
+"""What ``onezone server-add`` and ``server-invite`` print for the new server's machine."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Callable
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from lxml import etree
+
+from oned.cli.terminal import echo
+from oned.cli.toolkit.resource import CommandError
+from oned.config import DEFAULT_PATH, load_config, load_environment
+from oned.errors import OnedError
+from oned.net import pki
+from oned.server import identity
+from oned.server.enrolment.invitations import VALID_SECONDS, Invitation, Invitations
+from oned.server.enrolment.tokens import Token
+
+_ELSEWHERE = """\
+To print the command that joins its machine, as root on the server that has {key}:
+  onezone server-invite {zone} {server}"""
+
+_ALONE = """\
+This server is alone so far. To make it {server} of the zone, set SERVER_ID = {number} in {path},
+and restart it."""
+
+_INVITATION = """\
+On the machine of {server}, as root, within an hour:
+  echo {token} | oned join {host}"""
+
+
+def offer(read_zone: Callable[[], etree._Element], server: str) -> None:
+    """After a server was added: say how its machine joins, if this is a machine of the zone."""
+    path = _config_path()
+    if not path.exists():
+        return
+    zone = read_zone()
+    if load_config(path, os.environ).federation.solo:
+        number = _servers(zone)[server].findtext("ID")
+        echo(_ALONE.format(server=server, number=number, path=path))
+        return
+    try:
+        text = invite(zone, server)
+    except OnedError:
+        key = path.with_name("ca") / pki.AUTHORITY_KEY
+        text = _ELSEWHERE.format(key=key, zone=zone.findtext("ID"), server=server)
+    echo(text)
+
+
+def invite(zone: etree._Element, server: str) -> str:
+    """Let the machine of a server join once, within an hour; what to type there.
+
+    Raises:
+        OnedError: this machine has no CA of that zone, or the server is no member.
+    """
+    path = _config_path()
+    key = path.with_name("ca") / pki.AUTHORITY_KEY
+    if not os.access(key, os.R_OK):
+        raise CommandError(f"{key} cannot be read: run this as root on the server that has it")
+    config = load_config(path, os.environ)
+    environment = identity.named(config, load_environment(config))
+    authority = pki.load_authority(key.parent)
+    if config.federation.solo:
+        raise CommandError(
+            f"This server is alone (SERVER_ID = -1 in {path}): set SERVER_ID to its own id in"
+            " 'onezone show 0' and restart it first"
+        )
+    servers = _servers(zone)
+    server = next((name for name, it in servers.items() if it.findtext("ID") == server), server)
+    if server not in servers or environment.server_name not in servers:
+        missing = server if server not in servers else environment.server_name
+        raise CommandError(f"Server {missing} not found in zone {zone.findtext('ID')}.")
+    token = Token.create(pki.fingerprint(authority.certificate))
+    Invitations(key.parent).add(
+        Invitation(
+            server=pki.server_name(server),
+            hosts=(_host(servers[server]),),
+            secret=token.digest,
+            expires=int(time.time()) + VALID_SECONDS,
+        )
+    )
+    own = _host(servers[environment.server_name])
+    return _INVITATION.format(server=server, token=token, host=own)
+
+
+def _servers(zone: etree._Element) -> dict[str, etree._Element]:
+    """The zone's servers by name."""
+    return {each.findtext("NAME") or "": each for each in zone.iterfind("SERVER_POOL/SERVER")}
+
+
+def _config_path() -> Path:
+    location = os.environ.get("ONE_LOCATION")
+    return Path(location) / "etc" / "oned.conf" if location else DEFAULT_PATH
+
+
+def _host(server: etree._Element) -> str:
+    return urlsplit(server.findtext("ENDPOINT") or "").hostname or ""

@@ -1,0 +1,290 @@
+"""``onezone serversync``: this front-end gets the configuration of another one, over ssh."""
+
+from __future__ import annotations
+
+import io
+import os
+import shlex
+import shutil
+import subprocess
+import tarfile
+import tempfile
+import time
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from pathlib import Path, PurePosixPath
+
+import click
+
+from oned.cli.client import ApiError, ClientError
+from oned.cli.command import ResourceCommand, argument
+from oned.cli.programs.onezone.shared_files import (
+    FILES,
+    FOLDERS,
+    ONED_CONF,
+    OWN,
+    OWN_HA,
+    Change,
+    File,
+    changes,
+    configuration,
+    services,
+)
+from oned.cli.terminal import echo
+from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.resource import CommandError
+from oned.cli.toolkit.session import Session
+from oned.errors import OnedError
+
+USERS = ("root", "oneadmin")
+"""Who may read the other server's files, in the order in which they are tried."""
+
+KEYS = Path("/var/lib/one/.ssh")
+"""Of oneadmin, whom OpenNebula's front-ends let in without a password."""
+
+SSH = (
+    *("ssh", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10"),
+    *("-o", "ServerAliveInterval=5", "-o", "ServerAliveCountMax=3"),
+)
+SSH_FAILED = 255
+
+FETCH = (
+    f"cd /etc/one && tar --dereference -cf - -- $(ls -d {' '.join([*FILES, *FOLDERS])} 2>/dev/null)"
+)
+
+FETCH_SSH = (
+    "cd {directory} 2>/dev/null || exit 0; ls -d {names} 2>/dev/null | tar --dereference -cf - -T -"
+)
+
+FETCHED_BYTES = 64 * 2**20
+RESTART_SECONDS = 300
+REACH_SECONDS = 60
+
+
+@click.command(cls=ResourceCommand, name="serversync")
+@argument("server")
+@click.option("--db", is_flag=True, help="Have the leader send this server its database, too")
+@click.option("--keep-ha", is_flag=True, help="Keep the local RAFT settings and hooks")
+@click.option("--dry-run", is_flag=True, help="Only show what differs")
+@connected
+def serversync(session: Session, server: str, *, db: bool, keep_ha: bool, dry_run: bool) -> None:
+    """Give this server the configuration of another front-end of its zone.
+
+    SERVER is a host that root reaches by ssh without a password, as root or as oneadmin. Files of
+    /etc/one that differ are replaced, and kept in /etc/one/backup-TIME; FEDERATION in oned.conf
+    stays. Services whose files changed are restarted. Never use it between zones of a federation.
+
+    The SSH key for hosts, known_hosts and config in /var/lib/one/.ssh are replaced too, and kept
+    there as NAME.backup-TIME.
+    """
+    from oned.cli.settings import default_path  # noqa: PLC0415 (loads what no other command needs)
+    from oned.config import parse_config  # noqa: PLC0415
+
+    directory = default_path().parent
+    if not os.access(directory, os.W_OK):
+        raise CommandError(f"{directory} cannot be written: run this as root")
+    if not (directory / ONED_CONF).exists():
+        raise CommandError(
+            f"there is no {directory / ONED_CONF} with this server's SERVER_ID: make one with"
+            f" 'oned config > {directory / ONED_CONF}'"
+        )
+    remote = fetch(server)
+    found = changes(read(directory, remote), remote, keep=(*OWN, *OWN_HA) if keep_ha else OWN)
+    for change in found:
+        if change.path == ONED_CONF:
+            parse_config(configuration(change.new), path=Path(f"{server}:/etc/one", ONED_CONF))
+    differing = len(found) + _sync_ssh_files(server, dry_run=dry_run)
+    if dry_run:
+        for change in found:
+            echo("\n".join(change.difference()))
+        echo(f"Files that differ: {differing}. Nothing was changed." if differing else _SAME)
+        return
+    if found:
+        kept = write(directory, found)
+        echo("\n".join(f"{change.path} replaced" for change in found))
+        echo(f"The files that were there are in {kept}.")
+        restart(services(found))
+    elif not differing:
+        echo(_SAME)
+    if db:
+        _renew_database(session)
+
+
+_SAME = "The configuration is the same on both servers."
+
+
+def _sync_ssh_files(server: str, *, dry_run: bool) -> int:
+    """Take over what the other server logs in to hosts with; the number of files that differ."""
+    from oned.config import Config, load_environment  # noqa: PLC0415 (as above)
+    from oned.net.pki import ssh  # noqa: PLC0415
+
+    directory = load_environment(Config()).ssh_directory
+    command = FETCH_SSH.format(directory=shlex.quote(str(directory)), names=" ".join(ssh.FILES))
+    files = {name: file.content for name, file in _fetch(server, str(directory), command).items()}
+    names = ssh.differing(directory, files)
+    if not dry_run:
+        ssh.install(directory, files, backup_suffix=f".{_backup_name()}")
+    for name in names:
+        echo(f"{directory / name} {'differs' if dry_run else 'replaced'}")
+    return len(names)
+
+
+def _backup_name() -> str:
+    return f"backup-{time.strftime('%Y%m%d-%H%M%S')}"
+
+
+def fetch(server: str) -> dict[str, File]:
+    """The shared files of another front-end.
+
+    Raises:
+        CommandError: it cannot be reached, or has none.
+    """
+    files = _fetch(server, "/etc/one", FETCH)
+    if ONED_CONF not in files:
+        raise CommandError(f"{server} has no /etc/one/{ONED_CONF}: is it a front-end?")
+    return files
+
+
+def _fetch(server: str, directory: str, command: str) -> dict[str, File]:
+    """The files of the archive that ``command`` writes on another front-end."""
+    users = [""] if "@" in server else [f"{user}@" for user in USERS]
+    logins = [["--", f"{user}{server}"] for user in users]
+    # In a login of their own: with -i, ssh no longer offers the keys of whoever runs it.
+    if keys := [f"-i{key}" for key in sorted(KEYS.glob("id_*")) if ".pub" not in key.suffixes]:
+        logins.append([*keys, *logins[-1]])
+    said = ""
+    for login in logins:
+        code, content, said = _run([*SSH, *login, command])
+        if code == SSH_FAILED:
+            continue
+        if code:
+            raise CommandError(f"{server} does not give its files in {directory}: {said}")
+        return _unpack(server, content) if content else {}
+    raise CommandError(
+        f"{server} cannot be reached by ssh without a password ({said}). See what it says to: ssh"
+        f" {users[-1]}{server}"
+    )
+
+
+def _run(command: Sequence[str]) -> tuple[int, bytes, str]:
+    """Exit code, output and last line of standard error of a program."""
+    with tempfile.TemporaryFile() as errors:
+        with subprocess.Popen(  # noqa: S603 (a fixed command; the host stands behind --)
+            command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=errors
+        ) as process:
+            assert process.stdout is not None
+            content = process.stdout.read(FETCHED_BYTES + 1)
+            if len(content) > FETCHED_BYTES:
+                process.kill()
+                raise CommandError(f"the files to synchronize have more than {FETCHED_BYTES} bytes")
+        errors.seek(0)
+        lines = errors.read(FETCHED_BYTES).decode(errors="replace").strip().splitlines()
+    return process.returncode, content, lines[-1] if lines else "no reason given"
+
+
+def _unpack(server: str, content: bytes) -> dict[str, File]:
+    files = {}
+    try:
+        with tarfile.open(fileobj=io.BytesIO(content)) as archive:
+            for entry in archive:
+                path = PurePosixPath(entry.name)
+                if entry.isreg() and not path.is_absolute() and ".." not in path.parts:
+                    file = archive.extractfile(entry)
+                    assert file is not None
+                    files[str(path)] = File(file.read(), entry.mode & 0o777)
+    except tarfile.TarError as error:
+        raise CommandError(f"{server} sent no archive: {error}") from None
+    return files
+
+
+def read(directory: Path, paths: Iterable[str]) -> dict[str, File]:
+    """Those of the files that are here."""
+    found = {}
+    for path in paths:
+        with suppress(FileNotFoundError):
+            file = directory / path
+            found[path] = File(file.read_bytes(), file.stat().st_mode & 0o777)
+    return found
+
+
+def write(directory: Path, found: Iterable[Change]) -> Path:
+    """Put the files in place, one by one, each whole; where those are that were there.
+
+    Raises:
+        CommandError: one cannot be written; those before it are.
+    """
+    kept = directory / _backup_name()
+    kept.mkdir(mode=0o700, exist_ok=True)
+    for change in found:
+        path, temporary = directory / change.path, directory / f"{change.path}.new"
+        try:
+            owner = (path if change.old else directory).stat()
+            if change.old:
+                (kept / change.path).parent.mkdir(parents=True, exist_ok=True)
+                shutil.copy2(path, kept / change.path)
+            path.parent.mkdir(parents=True, exist_ok=True)
+            temporary.touch(mode=0o600)
+            temporary.write_bytes(change.new.content)
+            os.chown(temporary, owner.st_uid, owner.st_gid)
+            temporary.chmod((change.old or change.new).mode)
+            temporary.replace(path)
+        except OSError as error:
+            temporary.unlink(missing_ok=True)
+            raise CommandError(
+                f"{path} cannot be replaced: {error.strerror}. What was replaced is in {kept}"
+            ) from None
+    return kept
+
+
+def restart(names: Iterable[str]) -> None:
+    """Restart those services that run, and say what is left to the user."""
+    for name in names:
+        command = ["systemctl", "try-restart", f"{name}.service"]
+        try:
+            done = subprocess.run(  # noqa: S603 (names from a table)
+                command, capture_output=True, text=True, timeout=RESTART_SECONDS, check=False
+            )
+            said = done.stderr.strip() if done.returncode else ""
+        except (OSError, subprocess.TimeoutExpired) as error:
+            said = str(error)
+        if said:
+            echo(f"Restart {name} yourself: {said}", err=True)
+        else:
+            echo(f"{name} restarted, if it was running")
+
+
+def _renew_database(session: Session) -> None:
+    """Have the leader send its database to this server.
+
+    Raises:
+        CommandError: this server is not one that gets it.
+    """
+    from oned.cli.settings import default_path, settings  # noqa: PLC0415 (as above)
+
+    config, environment = settings(default_path())
+    if config.federation.solo:
+        raise CommandError(
+            "The database stays: SERVER_ID is -1, and the leader sends it to members of its zone"
+            " only. See 'onezone server-add --help'"
+        )
+    with suppress(OnedError):  # told by the call
+        session.client.wait_until_reachable(REACH_SECONDS)
+    zone = config.federation.zone_id
+    try:
+        document = session.document("one.zone.info", zone)
+        for server in document.iterfind("SERVER_POOL/SERVER"):
+            if server.findtext("NAME") == environment.server_name:
+                session.call("one.zone.resetserver", zone, int(server.findtext("ID") or -1))
+                break
+        else:
+            raise CommandError(
+                f"The zone has no server {environment.server_name}: add it on the leader with"
+                " 'onezone server-add'"
+            )
+    except ApiError as error:
+        raise CommandError(f"The database stays: {error}") from None
+    except ClientError as error:
+        raise CommandError(
+            f"The database was not copied: {error}. The leader sends what is missing once oned runs"
+        ) from None
+    echo("The leader sends this server its database; until it has arrived the old one stays.")

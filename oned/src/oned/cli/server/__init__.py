@@ -1,0 +1,1 @@
+"""Server administration: ``oned`` (in ``main``), ``onedb``, and local zones."""

@@ -1,0 +1,79 @@
+"""``oned drain``: a server waits until its zone can do without it, and gives leadership away."""
+
+from __future__ import annotations
+
+import json
+import ssl
+import time
+import urllib.request
+from contextlib import suppress
+from typing import Any
+
+from oned.cli.client import Client, ClientError
+from oned.cli.terminal import echo
+from oned.config import AdminSettings, Config, Environment
+from oned.model.zones import LOCAL_ZONE
+from oned.server.forced_bootstrap import read_credentials
+
+BEST_SERVER = -1
+ASK_SECONDS = 1.0
+
+
+def drain(config: Config, environment: Environment, seconds: float) -> bool:
+    """Wait for this server's turn to stop; False when it did not come in time.
+
+    A server that does not run, or is alone, need not wait.
+    """
+    deadline = time.monotonic() + seconds
+    reason = ""
+    while True:
+        status = local_status(config.admin)
+        if status.get("state") not in ("leader", "follower", "candidate"):
+            return True
+        if not any(
+            member["voter"] and member["id"] != status["server_id"] for member in status["members"]
+        ):
+            return True
+        client = _client(config, environment)
+        try:
+            client.call("one.zone.restartserver", LOCAL_ZONE, status["server_id"])
+        except ClientError as error:
+            if str(error) != reason:
+                reason = str(error)
+                echo(reason)
+        else:
+            if status["state"] == "leader":
+                with suppress(ClientError):  # it also transfers leadership when it stops
+                    client.call("one.zone.transferleader", LOCAL_ZONE, BEST_SERVER)
+            return True
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(ASK_SECONDS)
+
+
+def _host(address: str) -> str:
+    """Where this machine reaches a port of its own that listens at ``address``."""
+    host = "localhost" if address in ("0.0.0.0", "::") else address  # noqa: S104
+    return f"[{host}]" if ":" in host else host
+
+
+def local_status(admin: AdminSettings) -> dict[str, Any]:
+    """What the server on this machine says of itself; empty when it does not run."""
+    try:
+        url = f"http://{_host(admin.listen_address)}:{admin.port}/status"
+        with urllib.request.urlopen(url, timeout=5) as answer:
+            status: dict[str, Any] = json.load(answer)
+    except (OSError, ValueError):
+        return {}
+    return status
+
+
+def _client(config: Config, environment: Environment) -> Client:
+    context = None
+    if config.api_tls is not None:
+        authority = config.api_tls.authority
+        context = ssl.create_default_context(cafile=str(authority) if authority else None)
+        context.check_hostname = False  # this machine has a name that no certificate needs to have
+    session = ":".join(read_credentials(environment.auth_file))
+    place = f"{_host(config.listen_address)}:{config.port}"
+    return Client(f"{config.api_scheme}://{place}/RPC2", session, context=context)

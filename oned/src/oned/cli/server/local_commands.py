@@ -1,0 +1,217 @@
+"""``oned zone up``, ``down`` and ``status``: a whole zone of real servers on this machine."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import shlex
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from pathlib import Path
+
+from oned.cli.declare.program import Column
+from oned.cli.server.local_server import stop
+from oned.cli.server.local_zone import (
+    GRACE_SECONDS,
+    ZONE_ID,
+    Entry,
+    LocalZone,
+    Status,
+    leads,
+    members,
+)
+from oned.cli.terminal import echo
+from oned.cli.toolkit.resource import CommandError
+from oned.cli.toolkit.tables import Table
+
+DEFAULT_SERVERS = 3
+
+
+def up(
+    directory: Path,
+    *,
+    servers: int | None,
+    base_port: int | None,
+    election_timeout_ms: int | None,
+    tls: bool = False,
+) -> None:
+    """Make or complete a local zone, and start what is down.
+
+    Raises:
+        CommandError: what is asked for cannot be done.
+        ServerFailed: a server did not come up.
+    """
+    with opened(directory) as zone:
+        count = servers or len(zone.servers) or DEFAULT_SERVERS
+        if count < len(zone.servers):
+            raise CommandError(
+                f"The zone in {directory} has {len(zone.servers)} servers; remove one "
+                "with onezone server-del"
+            )
+        zone.prepare(count, base_port=base_port, election_timeout_ms=election_timeout_ms, tls=tls)
+        start_all(zone)
+        _report(zone)
+
+
+@contextlib.contextmanager
+def opened(directory: Path) -> Iterator[LocalZone]:
+    """Lock and load the zone in a directory, which is created if it is missing."""
+    directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+    with _locked(directory):
+        zone = LocalZone(directory)
+        zone.load()
+        yield zone
+
+
+def start_all(zone: LocalZone) -> None:
+    """Start the servers of a prepared zone, and wait until all of them vote; raises as ``up``."""
+    _check_ports(zone)
+    try:
+        if zone.founded:
+            for name in list(zone.entries):
+                zone.start(name)
+        else:
+            _found(zone)
+        _join_all(zone)
+    finally:
+        if zone.founded:
+            zone.save()
+
+
+def _check_ports(zone: LocalZone) -> None:
+    """Start nothing if a port was taken meanwhile: the zone knows its servers by their ports."""
+    for name, server in zone.servers.items():
+        entry = zone.entries.get(name)
+        if not (entry and server.is_running(entry.pid)) and (port := server.busy_port()):
+            raise CommandError(
+                f"{name} cannot start: another program uses its port {port}. Stop that program"
+                f" (see: ss -ltnp sport = :{port}), or start a new zone on free ports: give"
+                f" another --dir, or stop this zone and remove {zone.directory}"
+            )
+
+
+def _found(zone: LocalZone) -> None:
+    """Let the first server make the zone's database. Never twice: that would be another zone."""
+    seed = next(iter(zone.servers))
+    zone.start(seed, bootstrap=True)
+    try:
+        status = zone.wait(seed, "serving as leader", leads)
+    except BaseException:
+        # zone.json is written once the zone is there, so that nobody would find the process.
+        stop([(zone.servers[seed], zone.entries[seed].pid)], grace_seconds=GRACE_SECONDS)
+        raise
+    zone.founded = True
+    zone.save()
+    echo(f"{seed}: leads the zone in term {status['term']}")
+
+
+def _join_all(zone: LocalZone) -> None:
+    """Make every server a voter, one after the other."""
+    for name in zone.servers:
+        zone.register(name)
+        zone.start(name)
+        zone.wait_until_voter(name)
+        zone.save()
+        echo(f"{name}: voter, server id {zone.entries[name].id}")
+
+
+def export_line(zone: LocalZone) -> str:
+    """The shell command that points OpenNebula's clients at a running zone."""
+    endpoint = zone.servers[zone.wait_for_leader()[0]].shared_endpoint
+    line = f"export ONE_XMLRPC={endpoint} ONE_AUTH={shlex.quote(str(zone.auth_file))}"
+    if endpoint.startswith("https:"):
+        line += f" ONE_CERT_DIR={shlex.quote(str(zone.trusted))}"
+    return line
+
+
+def _report(zone: LocalZone) -> None:
+    leader, status = zone.wait_for_leader()
+    echo(
+        f"The zone has {len(members(status))} servers; {leader} leads in term {status['term']}. "
+        "To use it:\n"
+        f"    {export_line(zone)}\n"
+        f"    onezone show {ZONE_ID}"
+    )
+
+
+def down(directory: Path) -> None:
+    """Stop every server of a local zone; its data stays.
+
+    Raises:
+        CommandError: there is no zone.
+    """
+    with _locked(directory):
+        zone = _existing(directory)
+        running = [
+            (zone.servers[name], entry.pid)
+            for name, entry in zone.entries.items()
+            if zone.servers[name].is_running(entry.pid)
+        ]
+        killed = stop(running, grace_seconds=GRACE_SECONDS)
+        for server, _ in running:
+            echo(f"{server.name}: {'killed' if server.name in killed else 'stopped'}")
+        zone.entries = {name: replace(entry, pid=-1) for name, entry in zone.entries.items()}
+        zone.save()
+
+
+def show(directory: Path) -> bool:
+    """Print what each server says of itself; False when no leader serves or one is down.
+
+    Raises:
+        CommandError: there is no zone.
+    """
+    zone = _existing(directory)
+    rows = []
+    for name, entry in zone.entries.items():
+        running = zone.servers[name].is_running(entry.pid)
+        status = (zone.servers[name].status() if running else None) or {}
+        state = status.get("state", "starting" if running else "down")
+        rows.append((entry, state, status))
+    echo(_TABLE.render(rows))
+    states = [state for _, state, _ in rows]
+    return "leader" in states and not {"down", "starting"} & set(states)
+
+
+_Row = tuple[Entry, str, Status]
+
+
+def _said(name: str) -> Callable[[_Row], str]:
+    return lambda row: str(row[2].get(name, "-"))
+
+
+_TABLE = Table(
+    [
+        Column("ID", "Server id", 3, lambda row: str(row[0].id)),
+        Column("NAME", "Server name", 12, lambda row: row[0].name, left=True),
+        Column("STATE", "Raft state", 10, lambda row: row[1], left=True),
+        Column("TERM", "Raft term", 8, _said("term"), left=True),
+        Column("COMMIT", "Commit index", 10, _said("commit"), left=True),
+        Column("APPLIED", "Applied index", 10, _said("applied"), left=True),
+        Column("PID", "Process", 8, lambda row: str(row[0].pid), left=True),
+        Column("ENDPOINT", "XML-RPC", 30, lambda row: row[0].endpoint, left=True, adjusts=True),
+    ]
+)
+
+
+def _existing(directory: Path) -> LocalZone:
+    zone = LocalZone(directory)
+    if not zone.load():
+        raise CommandError(f"There is no zone in {directory}; make one with: oned zone up")
+    return zone
+
+
+@contextlib.contextmanager
+def _locked(directory: Path) -> Iterator[None]:
+    """Let one command at a time change a zone's directory."""
+    try:
+        file = (directory / ".lock").open("w")
+    except FileNotFoundError:
+        raise CommandError(f"There is no zone in {directory}: no such directory") from None
+    except OSError as error:
+        raise CommandError(f"{directory}: {error.strerror}") from None
+    with file:
+        try:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise CommandError(f"Another oned zone command is at work in {directory}") from None
+        yield

@@ -1,0 +1,115 @@
+"""``oned demo``: starts a local zone with a simulated cloud, and says what to try next."""
+
+from __future__ import annotations
+
+import shlex
+import shutil
+import sys
+import sysconfig
+import time
+from pathlib import Path
+
+from oned.cli.client import ClientError
+from oned.cli.server import local_commands
+from oned.cli.server.local_cloud import HOSTS, NAME, DemoCloud
+from oned.cli.server.local_zone import POLL_SECONDS, WAIT_SECONDS, LocalZone
+from oned.cli.terminal import echo
+from oned.cli.toolkit.resource import CommandError
+
+
+def run(directory: Path) -> None:
+    """Start the servers that are down, and create what is missing of the cloud.
+
+    Raises:
+        OnedError: a server or a VM did not start.
+    """
+    with local_commands.opened(directory) as zone:
+        count = max(len(zone.servers), local_commands.DEFAULT_SERVERS)
+        zone.prepare(count, base_port=None, election_timeout_ms=None)
+        local_commands.start_all(zone)
+        echo("Setting up simulated hosts, a network, an image, a template and VMs")
+        running = _populate(zone)
+        echo(
+            f"\nThe cloud is up. Servers: {count}, simulated hosts: {len(HOSTS)},"
+            f" running VMs: {running}.\n"
+        )
+        for purpose, *commands in _next_steps(zone):
+            echo("\n    ".join([f"{purpose}:", *commands]))
+
+
+def _populate(zone: LocalZone) -> int:
+    """Complete the cloud, also across a failover. Returns the number of running VMs."""
+    deadline = time.monotonic() + WAIT_SECONDS
+    while True:
+        leader, status = zone.wait_for_leader()
+        cloud = DemoCloud(zone.client(zone.servers[leader].endpoint))
+        try:
+            if (awaited := cloud.advance()) is None:
+                return cloud.count_running_vms()
+        except ClientError as error:
+            if zone.wait_for_leader()[1]["term"] == status["term"]:
+                raise _incomplete(zone, str(error)) from error
+            awaited = str(error)
+        if time.monotonic() > deadline:
+            raise _incomplete(zone, f"after {WAIT_SECONDS:g} seconds, {awaited}")
+        time.sleep(POLL_SECONDS)
+
+
+def _incomplete(zone: LocalZone, reason: str) -> CommandError:
+    return CommandError(
+        f"The demo is incomplete: {reason}\nIts servers are running. To use or to stop them:\n"
+        f"    {local_commands.export_line(zone)}\n    {_oned('zone down', zone)}"
+    )
+
+
+def _next_steps(zone: LocalZone) -> list[tuple[str, ...]]:
+    """What to try: each purpose, followed by commands that can be pasted as they are."""
+    leader, _ = zone.wait_for_leader()
+    list_vms = f"{_program('onevm')} list"
+    has_make = _is_of_checkout(zone)
+    where = "" if has_make else ", from a checkout of OneZone"
+    return [
+        ("Connect this shell", local_commands.export_line(zone)),
+        (
+            "List the VMs, and start another",
+            list_vms,
+            f"{_program('onetemplate')} instantiate {NAME}",
+        ),
+        (
+            f"Kill the leader ({leader}); the VMs are still there",
+            f"kill -9 {zone.entries[leader].pid}",
+            list_vms,
+        ),
+        ("Restart the killed server", "make run" if has_make else _oned("demo", zone)),
+        (
+            f"Add real hypervisors and boot a guest{where} (needs root)",
+            "make cloud" if has_make else f"make cloud ZONE={shlex.quote(str(zone.directory))}",
+        ),
+        (f"Run a zone on Kubernetes{where} (needs Docker or a cluster)", "make up"),
+        (
+            f"Stop the servers; the data stays in {zone.directory}",
+            "make stop" if has_make else _oned("zone down", zone),
+        ),
+    ]
+
+
+def _is_of_checkout(zone: LocalZone) -> bool:
+    """Whether this is the zone that ``make run`` starts in the current directory."""
+    here = Path.cwd()
+    return zone.directory == here / "zone" and Path(__file__).is_relative_to(here / "oned" / "src")
+
+
+def _oned(command: str, zone: LocalZone) -> str:
+    return f"{_program('oned')} {command} --dir {shlex.quote(str(zone.directory))}"
+
+
+def _program(name: str) -> str:
+    """The shortest way to type a program of this installation, which may not be on PATH."""
+    folders = (Path(sys.argv[0]).resolve().parent, Path(sysconfig.get_path("scripts")))
+    path = next((folder / name for folder in folders if (folder / name).is_file()), None)
+    on_path = shutil.which(name)
+    if path is None or (on_path and path.samefile(on_path)):
+        return name
+    if Path.cwd() in path.parent.parents:
+        path = path.relative_to(Path.cwd())
+    return shlex.quote(str(path))

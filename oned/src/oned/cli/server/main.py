@@ -1,0 +1,433 @@
+"""``oned``: run a server, prepare one, or have a whole zone on this machine."""
+
+from __future__ import annotations
+
+import os
+import sys
+from pathlib import Path
+
+import click
+
+from oned.cli.command import exit_code, run, version_text
+from oned.cli.settings import default_path, settings
+from oned.cli.terminal import echo
+from oned.config import (
+    default_text,
+    load_config,
+    load_environment,
+)
+from oned.constants import CA_PORT
+from oned.errors import ConfigError
+from oned.net import pki
+
+EXIT_FAILURE = 1
+
+_HELP = {"help_option_names": ["-h", "--help"]}
+
+
+def _default_ca() -> Path:
+    return default_path().with_name("ca")
+
+
+config_option = click.option(
+    "-c",
+    "--config",
+    "config_path",
+    type=click.Path(path_type=Path, dir_okay=False),
+    default=default_path,
+    show_default="/etc/one/oned.conf",
+    help="The server's oned.conf",
+)
+
+
+@click.group(context_settings=_HELP)
+@click.version_option(None, "-V", "--version", message=version_text("oned"), package_name="oned")
+def oned() -> None:
+    """OpenNebula front-end daemon, kept available by Raft."""
+
+
+@oned.command()
+@config_option
+def serve(config_path: Path) -> int:
+    """Run a server until SIGTERM or SIGINT."""
+    config, environment = settings(config_path)
+    # structlog loads rich where it is installed, for tracebacks that we never print: 5 MB.
+    sys.modules.setdefault("rich", None)  # type: ignore[arg-type]
+    # Imported late: the other commands need no server, and a wrong file is told at once.
+    from oned.server import daemon  # noqa: PLC0415
+
+    return daemon.run(config, environment)
+
+
+@oned.command()
+@config_option
+def init(config_path: Path) -> None:
+    """Create the database of a new zone, and exit.
+
+    "serve" does this automatically, on a server alone or on the one named by ONED_BOOTSTRAP.
+    """
+    config, environment = settings(config_path)
+    from oned.server import daemon  # noqa: PLC0415
+
+    daemon.init(config, environment)
+    echo(f"Database created: {environment.var / 'one.db'}")
+
+
+@oned.command()
+@config_option
+@click.option("--config-only", is_flag=True, help="Check only oned.conf, as on another machine")
+def check(config_path: Path, *, config_only: bool) -> None:
+    """Check oned.conf, credentials, certificates and database, as 'serve' does when it starts.
+
+    Also fails on slips in oned.conf that 'serve' only logs, such as misspelt names and wrong
+    quotes. Warns of settings that have no effect.
+    """
+    config = load_config(config_path.absolute(), os.environ)
+    for warning in config.warnings[len(config.slips) :]:
+        echo(warning, err=True)
+    if config.slips:
+        raise ConfigError("\n".join(config.slips))
+    if config_only:
+        echo(f"{config.path}: valid")
+        return
+    # Imported late: it loads the database's package, which no other command here needs.
+    from oned.server import identity  # noqa: PLC0415
+
+    environment = identity.named(config, load_environment(config))
+    identity.check(config, environment)
+    echo(f"{config.path}: valid (server name: {environment.server_name})")
+
+
+@oned.command("config")
+def print_config() -> None:
+    """Print an oned.conf with the defaults, each explained."""
+    echo(default_text(), nl=False)
+
+
+@oned.command()
+@config_option
+@click.option(
+    "--timeout",
+    "seconds",
+    default=600.0,
+    show_default=True,
+    type=click.FloatRange(0),
+    help="Seconds to wait; then it fails",
+)
+def drain(config_path: Path, seconds: float) -> int:
+    """Wait until this server can stop without harm to its zone, and transfer leadership.
+
+    One server at a time may stop, once all other voters are healthy. Stop or restart it at once:
+    "oned drain && systemctl restart opennebula". The Debian package does so when it is upgraded.
+    """
+    from oned.cli.server import draining  # noqa: PLC0415
+
+    if draining.drain(*settings(config_path), seconds):
+        echo("This server can stop now")
+        return 0
+    echo("This server cannot stop without harm to its zone: see 'onezone show 0'", err=True)
+    return EXIT_FAILURE
+
+
+@oned.command()
+@config_option
+def release(config_path: Path) -> None:
+    """Remove the floating IP from this machine.
+
+    A server that stops does so itself. The unit opennebula runs this after one that did not.
+    """
+    from oned.server import daemon  # noqa: PLC0415
+
+    daemon.release(load_config(config_path.absolute(), os.environ))
+
+
+@oned.command()
+@config_option
+def setup(config_path: Path) -> None:
+    """Make this machine the first server of a new zone, unless it has one or has joined one.
+
+    Credentials, the zone's CA, a certificate and the database are made where they are missing.
+    The unit opennebula runs this before each start.
+    """
+    from oned.cli.server import servers  # noqa: PLC0415
+
+    servers.setup(*settings(config_path), _default_ca())
+
+
+@oned.command()
+@click.argument("address")
+@config_option
+@click.option("--force", is_flag=True, help="Give up a zone that this machine has; it is kept")
+@click.option("--no-start", is_flag=True, help="Do not start the server")
+def join(address: str, config_path: Path, *, force: bool, no_start: bool) -> None:
+    """Make this machine a server of a zone.
+
+    "onezone server-add" prints the whole command: ADDRESS is the server that has the zone's CA, and
+    a token is read from standard input. The machine gets a certificate, credentials and oned.conf
+    from there, and its data from the leader.
+    """
+    from oned.cli.server import servers  # noqa: PLC0415
+
+    servers.join(address, config_path, force=force, start=not no_start)
+
+
+@oned.group("pki")
+def certificates() -> None:
+    """Manage the CA and the certificates of a zone."""
+
+
+@certificates.command("ca")
+@click.option(
+    "--dir",
+    "directory",
+    type=click.Path(path_type=Path, file_okay=False),
+    default=_default_ca,
+    show_default="/etc/one/ca",
+    help="Directory for ca.crt and ca.key. Keep it on one machine, if possible not a server",
+)
+@click.option("--zone-uuid", metavar="UUID", help="The zone's uuid; a new one unless given")
+def create_authority(directory: Path, zone_uuid: str | None) -> None:
+    """Create the CA of a new zone."""
+    authority = pki.create_authority(directory, zone_uuid)
+    echo(f"CA of zone {authority.zone_uuid} in {directory}")
+
+
+@certificates.command("server")
+@click.argument("name")
+@click.option(
+    "--ca",
+    "ca_directory",
+    type=click.Path(path_type=Path, file_okay=False),
+    default=_default_ca,
+    show_default="/etc/one/ca",
+    help="Directory of the CA",
+)
+@click.option(
+    "--host",
+    "hosts",
+    multiple=True,
+    metavar="HOST",
+    help="A DNS name or address of the server; may be repeated",
+)
+@click.option(
+    "--out",
+    "directory",
+    type=click.Path(path_type=Path, file_okay=False),
+    required=True,
+    help="Directory for NAME.crt, NAME.key and ca.crt: the server's PEER/DIRECTORY",
+)
+def issue_server(name: str, ca_directory: Path, hosts: tuple[str, ...], directory: Path) -> None:
+    """Issue or renew the certificate of server NAME."""
+    authority = pki.load_authority(ca_directory)
+    path = pki.issue_server(authority, name, hosts=hosts or (name,), directory=directory)
+    echo(f"Certificate of {name} in zone {authority.zone_uuid}: {path}")
+
+
+@certificates.command("serve")
+@config_option
+@click.option(
+    "--port",
+    default=CA_PORT,
+    show_default=True,
+    type=click.IntRange(1, 65535),
+    help="Port to listen at",
+)
+def serve_ca(config_path: Path, port: int) -> None:
+    """Let machines join the zone, and servers renew their certificates.
+
+    For the server that has the CA's key, beside "oned serve".
+    """
+    from oned.cli.server import servers  # noqa: PLC0415
+
+    servers.serve_ca(*settings(config_path), _default_ca(), port)
+
+
+@certificates.command("renew")
+@config_option
+@click.option(
+    "--from",
+    "address",
+    metavar="ADDRESS",
+    help="The server that has the zone's CA (default: this one, or the one that answers for it)",
+)
+def renew(config_path: Path, address: str | None) -> None:
+    """Renew this server's certificates if they are due. To be run once a day.
+
+    They are due in the last third of their life, and after each stage of "rotate". A running server
+    takes the new ones without a restart.
+    """
+    from oned.cli.server import servers  # noqa: PLC0415
+
+    servers.renew(*settings(config_path), _default_ca(), address)
+
+
+@certificates.command("api")
+@click.option(
+    "--ca",
+    "ca_directory",
+    type=click.Path(path_type=Path, file_okay=False),
+    default=_default_ca,
+    show_default="/etc/one/ca",
+    help="Directory of the CA",
+)
+@click.option(
+    "--host",
+    "hosts",
+    multiple=True,
+    required=True,
+    metavar="HOST",
+    help="A DNS name or address in the URLs that clients use; may be repeated",
+)
+@click.option(
+    "--out",
+    "directory",
+    type=click.Path(path_type=Path, file_okay=False),
+    required=True,
+    help="Directory for tls.crt, tls.key and ca.crt, for API_TLS in oned.conf",
+)
+def issue_api(ca_directory: Path, hosts: tuple[str, ...], directory: Path) -> None:
+    """Issue or renew a certificate for the API port.
+
+    A running server loads the new one automatically.
+    """
+    authority = pki.load_authority(ca_directory)
+    path = pki.issue_api(authority, hosts=hosts, directory=directory)
+    echo(f"Certificate for {', '.join(hosts)}: {path}")
+
+
+_STAGES = {
+    pki.Stage.TRUSTED: "Stage 1 of 3: a new CA is trusted beside the old one.",
+    pki.Stage.ISSUING: "Stage 2 of 3: the new CA issues; the old one's key is gone.",
+    pki.Stage.ALONE: "Stage 3 of 3: the new CA alone is trusted.",
+}
+
+
+@certificates.command("rotate")
+@click.option(
+    "--ca",
+    "ca_directory",
+    type=click.Path(path_type=Path, file_okay=False),
+    default=_default_ca,
+    show_default="/etc/one/ca",
+    help="Directory of the CA",
+)
+def rotate_authority(ca_directory: Path) -> None:
+    """Replace the zone's CA in three stages, without downtime.
+
+    Run it three times. After each stage issue all certificates again and copy them, with ca.crt, to
+    every server. A running server takes them within two seconds. After the third stage no
+    certificate of the old CA is accepted: neither a removed server's, nor one that somebody made
+    with a stolen ca.key.
+    """
+    stage = pki.rotate(ca_directory)
+    echo(f"{_STAGES[stage]} Now, for every server of the zone:")
+    echo(f"  oned pki server NAME --ca {ca_directory} --out DIRECTORY")
+    echo("and copy the files to its PEER/DIRECTORY. The same with 'oned pki api', if used,")
+    echo("and ca.crt for its clients. Where 'oned pki serve' runs, 'oned pki renew' on each")
+    echo("server does all of this.")
+    if stage is not pki.Stage.ALONE:
+        echo(
+            "Once /status of every server shows the new files under 'certificates', run this"
+            " command again."
+        )
+
+
+@oned.command()
+@click.option(
+    "--dir",
+    "directory",
+    type=click.Path(path_type=Path, file_okay=False),
+    default="zone",
+    show_default=True,
+    help="Directory of the zone",
+)
+def demo(directory: Path) -> None:
+    """Start a cloud on this machine: three servers, simulated hosts and running VMs.
+
+    It needs no root, and listens on free loopback ports. Run it again to restart stopped servers;
+    "oned zone down" stops them.
+    """
+    from oned.cli.server import local_demo  # noqa: PLC0415
+
+    local_demo.run(directory)
+
+
+@oned.group("zone")
+def zone() -> None:
+    """Run a whole zone on this machine, for trials and tests."""
+
+
+_directory_option = click.option(
+    "--dir",
+    "directory",
+    type=click.Path(path_type=Path, file_okay=False),
+    required=True,
+    help="Directory of the zone",
+)
+
+
+@zone.command("up")
+@_directory_option
+@click.option(
+    "--servers",
+    type=click.IntRange(1, 9),
+    metavar="N",
+    help="How many servers (3 in a new zone)",
+)
+@click.option(
+    "--base-port",
+    type=click.IntRange(1024, 65000),
+    metavar="PORT",
+    help="Server i listens at PORT+10i (XML-RPC), +2 (peers), +3 (admin), and all at PORT+4;"
+    " free ports unless given",
+)
+@click.option(
+    "--election-timeout-ms",
+    type=click.IntRange(10, 60000),
+    metavar="MS",
+    help="Raft timer of new servers, instead of the default",
+)
+@click.option("--tls", is_flag=True, help="Serve the API over HTTPS on new servers")
+def zone_up(
+    *,
+    directory: Path,
+    servers: int | None,
+    base_port: int | None,
+    election_timeout_ms: int | None,
+    tls: bool,
+) -> None:
+    """Create a zone, or start its stopped servers."""
+    from oned.cli.server import local_commands  # noqa: PLC0415
+
+    local_commands.up(
+        directory,
+        servers=servers,
+        base_port=base_port,
+        election_timeout_ms=election_timeout_ms,
+        tls=tls,
+    )
+
+
+@zone.command("down")
+@_directory_option
+def zone_down(directory: Path) -> None:
+    """Stop the servers of a zone; "up" starts them again."""
+    from oned.cli.server import local_commands  # noqa: PLC0415
+
+    local_commands.down(directory)
+
+
+@zone.command("status")
+@_directory_option
+def zone_status(directory: Path) -> int:
+    """Show the servers of a zone; fails unless all run and one leads."""
+    from oned.cli.server import local_commands  # noqa: PLC0415
+
+    return 0 if local_commands.show(directory) else EXIT_FAILURE
+
+
+def main() -> None:
+    """Run ``oned``."""
+    if sys.argv[1:2] == ["serve"]:  # A server's log needs the traceback of a bug.
+        sys.exit(exit_code(oned, "oned", failure=EXIT_FAILURE))
+    run(oned, "oned", failure=EXIT_FAILURE)

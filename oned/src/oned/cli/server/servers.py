@@ -1,0 +1,143 @@
+"""``oned join``, ``setup``, ``pki serve`` and ``pki renew``: a machine becomes a server."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+import shutil
+import subprocess
+import sys
+import time
+from dataclasses import replace
+from pathlib import Path
+
+import click
+
+from oned.cli.server.draining import local_status
+from oned.cli.terminal import echo, read_stdin_line
+from oned.config import Config, Environment
+from oned.constants import CA_PORT
+from oned.errors import JoinError
+from oned.net.endpoint import located
+from oned.server.enrolment import first, issuer, joining, renewal
+from oned.server.enrolment.calls import Address
+from oned.server.enrolment.tokens import Token
+from oned.server.enrolment.zone import Zone
+from oned.telemetry import logs
+
+UNIT = "opennebula.service"
+CAUGHT_UP_SECONDS = 120.0
+"""How long to watch a new server catch up: a large database takes longer, and goes on."""
+
+_POLL_SECONDS = 0.5
+_PORT_MAX = 65535
+
+
+def address(text: str) -> Address:
+    """HOST, HOST:PORT or [HOST]:PORT.
+
+    Raises:
+        JoinError: it is none of these.
+    """
+    host, colon, port = text.rpartition(":")
+    if not colon or (":" in host and not host.endswith("]")):
+        host, port = text, str(CA_PORT)
+    if not host or not re.fullmatch(r"[0-9]{1,5}", port) or int(port) > _PORT_MAX:
+        raise JoinError(f'"{text}": must be the address of the server with the CA')
+    return Address(host.strip("[]"), int(port))
+
+
+def join(place: str, config_path: Path, *, force: bool, start: bool) -> None:
+    """Read the token from standard input, join, and start the server where systemd has its unit."""
+    where = address(place)
+    is_typed = sys.stdin.isatty()
+    text = click.prompt("Token", hide_input=True) if is_typed else read_stdin_line()
+    token = Token.parse(text)
+    if force and start:
+        _systemctl("stop", UNIT)
+    server = joining.join(where, token, config_path, os.environ, force=force)
+    for path in server.kept:
+        echo(f"Kept: {path}")
+    if server.config.api_tls is not None:
+        renewal.renew(
+            server.config,
+            server.environment,
+            renewal.There(where, server.config.peer.directory, server.name),
+        )
+    echo(f"This machine is {server.name}. Its settings: {server.config.path}")
+    if not (start and _systemctl("enable", UNIT) and _systemctl("restart", UNIT)):
+        echo("Start it with: oned serve")
+        return
+    if _votes(server.config, server.name):
+        echo("It has copied the database, and votes. See: onezone show 0")
+    else:
+        echo(
+            "It is running, and has not caught up with the leader yet. Watch it with"
+            " 'onezone show 0', and see its log if it stays behind"
+        )
+
+
+def setup(config: Config, environment: Environment, authority: Path) -> None:
+    """Make what the first server of a zone lacks; nothing on any other machine."""
+    if not environment.is_located:
+        environment = located(environment, config)
+        if "ONED_ZONE_ENDPOINT" not in os.environ:
+            environment = replace(environment, zone_endpoint=environment.server_endpoint)
+    steps = first.decide(first.look(config, environment, authority, os.environ))
+    first.make(steps, config, environment, authority, os.environ)
+    made = {
+        first.Step.CREDENTIALS: f"oneadmin's credentials: {environment.auth_file}",
+        first.Step.CERTIFICATE: f"certificate, issued by the CA in {authority}",
+        first.Step.DATABASE: f"database of a new zone, with this server: {environment.server_name}",
+    }
+    for step in steps:
+        echo(f"Created {made[step]}")
+
+
+def serve_ca(config: Config, environment: Environment, authority: Path, port: int) -> None:
+    """Run the port of the CA."""
+    logs.setup(config.log.debug_level)
+    zone = Zone(config, environment, authority)
+    asyncio.run(issuer.serve(zone, config.peer.listen_address, port))
+
+
+def renew(config: Config, environment: Environment, authority: Path, place: str | None) -> None:
+    """Renew the certificates that are due."""
+    if config.federation.solo:
+        echo("This server is in no zone (SERVER_ID = -1): it has no certificates to renew")
+        return
+    where = address(place) if place else None
+    source = renewal.find_source(config, environment, authority, where)
+    renewed = renewal.renew(config, environment, source)
+    for path in renewed:
+        echo(f"Renewed: {path}")
+    if not renewed:
+        echo("No certificate is due")
+
+
+def _systemctl(verb: str, unit: str) -> bool:
+    """Whether systemd runs this machine, has the unit, and did it."""
+    program = shutil.which("systemctl")
+    if program is None or not Path("/run/systemd/system").exists():
+        return False
+    known = subprocess.run([program, "cat", unit], capture_output=True, check=False)  # noqa: S603
+    if known.returncode:
+        return False
+    done = subprocess.run(  # noqa: S603
+        [program, verb, unit], capture_output=True, text=True, check=False
+    )
+    if done.returncode:
+        raise JoinError(f"systemctl {verb} {unit}: {done.stderr.strip()}")
+    return True
+
+
+def _votes(config: Config, name: str) -> bool:
+    """Wait until this server votes in its zone."""
+    deadline = time.monotonic() + CAUGHT_UP_SECONDS
+    while time.monotonic() < deadline:
+        members = local_status(config.admin).get("members", [])
+        if any(member["name"] == name and member["voter"] for member in members):
+            return True
+        time.sleep(_POLL_SECONDS)
+    return False

@@ -1,0 +1,26 @@
+"""Finds and loads the settings of the server on this machine."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from oned.config import DEFAULT_PATH, Config, Environment, load_config, load_environment
+
+
+def default_path() -> Path:
+    """Where oned.conf is unless something else is said."""
+    location = os.environ.get("ONE_LOCATION")
+    return Path(location) / "etc" / "oned.conf" if location else DEFAULT_PATH
+
+
+def settings(path: Path) -> tuple[Config, Environment]:
+    """oned.conf and the environment."""
+    config = load_config(path.absolute(), os.environ)
+    environment = load_environment(config)
+    if config.federation.solo:
+        return config, environment
+    # Imported late: it loads the database's package.
+    from oned.server import identity  # noqa: PLC0415
+
+    return config, identity.named(config, environment)

@@ -1,0 +1,1 @@
+"""Builds and runs the API clients: options, sessions, tables and other output."""

@@ -1,0 +1,264 @@
+"""Builds a program's click commands from its declaration."""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Callable
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+import click
+
+from oned.cli.command import ResourceCommand, ResourceGroup, argument
+from oned.cli.declare.parameters import Flag, Placeholder, TemplateFile
+from oned.cli.declare.program import Command, Edit, On, Program
+from oned.cli.terminal import echo
+from oned.cli.toolkit import inputs, layouts
+from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.resource import Resource, document_options, edited
+from oned.cli.toolkit.tables import ListOptions, Table, list_options
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+    from oned.cli.toolkit.session import Session
+
+PREFIX = "one"
+TOP_SECONDS = 1.0
+
+_ALL = Flag("", "--all", "Show the whole template")
+_DECRYPT = Flag("", "--decrypt", "Show encrypted attributes in clear")
+_EXTENDED = Flag("-e", "--extended", "Ask for the whole objects, for -x, -j and -y")
+_DRY = Flag("", "--dry", "Print the template and change nothing")
+_FILTER_HELP = "Filter: a (all), m (mine), g (my groups), G (my primary group), or a user"
+
+Prepare: TypeAlias = "Callable[[Session, list[_Element]], None]"
+"""Puts into objects what their columns and sections show, and the API does not answer."""
+
+
+def _nothing(_session: Session, _objects: list[_Element]) -> None:
+    return None
+
+
+def build(
+    program: Program, *, in_list: Prepare = _nothing, in_show: Prepare = _nothing
+) -> ResourceGroup:
+    """The program with ``list``, ``show`` and the commands that it declares."""
+    group = ResourceGroup(
+        name=f"{PREFIX}{program.noun}", help=f"Manage OpenNebula {program.plural}."
+    )
+    group.later = program.later
+    _add_list(group, program, in_list)
+    if program.device:
+        _add_orphans(group, program, *program.device)
+    if program.sections:
+        _add_show(group, program, in_show)
+    for command in program.commands:
+        if isinstance(command, Command):
+            _add_command(group, program, command)
+        else:
+            _add_edit(group, program, command)
+    return group
+
+
+def _add_list(group: click.Group, program: Program, prepare: Prepare) -> None:
+    resource = Resource(program.noun)
+    table = Table(program.columns)
+
+    takes = inputs.takes(*program.pool_parameters, *[_EXTENDED] * bool(program.extended_pool))
+
+    def command(
+        session: Session, options: ListOptions, form: str | None, typed: inputs.Words
+    ) -> None:
+        method = program.extended_pool if _EXTENDED.name in typed else resource.pool
+        parameters = inputs.values(session, program.pool_parameters, typed)
+
+        def rows(pool: _Element) -> list[_Element]:
+            if program.beside:
+                pool.insert(0, session.pool(Resource(program.beside)))
+            found = pool.findall(resource.word)
+            prepare(session, found)
+            return found
+
+        if form is None:
+            wanted = layouts.read(str(group.name), options.layout, program.columns)
+            wanted.show(lambda: rows(session.document(method, *parameters)), options)
+            return
+        # Loaded late, as all that knows XML: a help text needs none of it.
+        from oned.cli.toolkit.documents import print_document  # noqa: PLC0415
+
+        options.refuse_for_documents()
+        pool = session.document(method, *parameters)
+        if options.filters:
+            kept = table.filtered(rows(copy.deepcopy(pool)), options)
+            _keep_only(pool, resource.word, {each.findtext("ID") for each in kept})
+        print_document(pool, form, lists=(resource.word, *program.lists))
+
+    function = takes(list_options(program.columns)(document_options(command)))
+    shown = " ".join(table.default)
+    rest = " ".join(column.name for column in program.columns if column.extra)
+    about = f"List the {program.plural}.\n\nColumns: {shown}" + (
+        f"\nWith --list: {rest}" if rest else ""
+    )
+    if program.pool_parameters:
+        about += f"\n{_FILTER_HELP}"
+    _register(group, "list", about, function)
+    if program.has_top:
+
+        def top(session: Session, options: ListOptions, typed: inputs.Words) -> None:
+            delay = options.delay_seconds or TOP_SECONDS
+            command(session, replace(options, delay_seconds=delay), None, typed)
+
+        about = f"List the {program.plural} every second, or after --delay seconds."
+        _register(group, "top", about, takes(list_options(program.columns)(top)))
+
+
+def _keep_only(pool: _Element, word: str, ids: set[str | None]) -> None:
+    """Drop the other objects, and the quotas that stand beside them."""
+    for each in list(pool):
+        if each.tag in {word, "QUOTAS"} and each.findtext("ID") not in ids:
+            pool.remove(each)
+
+
+def _add_orphans(group: click.Group, program: Program, vector: str, attribute: str) -> None:
+    def command(session: Session) -> None:
+        devices = session.pool(Resource("template")).findall(f"*/TEMPLATE/{vector}")
+        ids = {each.findtext(f"{attribute}_ID") for each in devices}
+        # Whose object a name means depends on who instantiates, so it counts for all owners.
+        used = {each.findtext(attribute) for each in devices}
+        for each in session.pool(Resource(program.noun)):
+            if each.findtext("ID") not in ids and each.findtext("NAME") not in used:
+                echo(each.findtext("ID") or "")
+
+    about = f"Print the ids of {program.plural} that no VM template refers to."
+    _register(group, "orphans", about, command)
+
+
+def _add_show(group: click.Group, program: Program, prepare: Prepare) -> None:
+    resource = Resource(program.noun)
+
+    def command(
+        session: Session, identity: str | None, form: str | None, typed: inputs.Words
+    ) -> None:
+        number = program.own if identity is None else session.identify(resource, identity)
+        parameters = inputs.values(session, program.info_parameters, typed)
+        parameters += [True] * (_DECRYPT.name in typed)
+        found = session.document(f"{resource.prefix}.info", int(number or 0), *parameters)
+        prepare(session, [found])
+        from oned.cli.toolkit.documents import print_document  # noqa: PLC0415 (as above)
+        from oned.cli.toolkit.sections import print_sections  # noqa: PLC0415
+
+        if form:
+            print_document(found, form, lists=program.lists)
+            return
+        sections = [each for each in program.sections if not each.flag or each.flag.name in typed]
+        if _ALL.name in typed:
+            sections = [each._replace(hidden=()) for each in sections]
+        print_sections(session, found, sections)
+
+    is_needed = program.own is None
+    takes = argument("identity", metavar=f"{program.noun}id", required=is_needed)
+    also = "" if is_needed else ", or your own"
+    flags = [_DECRYPT, *program.info_parameters]
+    flags += [each.flag for each in program.sections if each.flag]
+    flags += [_ALL] * any(each.hidden for each in program.sections)
+    function = takes(inputs.takes(*flags)(document_options(command)))
+    _register(group, "show", program.describe(f"Show {{one}}{also}."), function)
+
+
+def _add_command(group: click.Group, program: Program, declared: Command) -> None:
+    resource = Resource(program.noun)
+    method = f"{resource.prefix}.{declared.method or declared.name}"
+    parameters = declared.parameters
+    id_at = parameters.index(Placeholder.ID) if Placeholder.ID in parameters else 0
+    templates = [each for each in parameters if isinstance(each, TemplateFile) and each.parts]
+
+    def command(
+        session: Session, typed: inputs.Words, identity: str | None = None, multiple: int = 1
+    ) -> None:
+        if _DRY.name in typed:
+            echo(inputs.template(session, templates[0], typed))
+            return
+        values = inputs.values(session, parameters, typed)
+        if identity is None:
+            for _ in range(multiple):
+                echo(f"ID: {session.call(method, *values)}")
+            return
+
+        def call(number: int) -> None:
+            answer = session.call(method, *values[:id_at], number, *values[id_at:])
+            if declared.prints:
+                echo(f"{declared.prints}: {answer}")
+
+        ids = session.identify_all(resource, identity, many=declared.on is On.EACH)
+        session.act(resource, ids, declared.done, call)
+
+    function = inputs.takes(*parameters, *[_DRY] * len(templates))(command)
+    if declared.repeats:
+        function = inputs.multiple(function)
+    function = _takes(declared.on, program)(function)
+    about = program.describe(declared.description)
+    _register(group, declared.name, about, function).later = declared.later
+
+
+def _add_edit(group: click.Group, program: Program, declared: Edit) -> None:
+    resource = Resource(program.noun)
+    method = declared.method if "." in declared.method else ""
+    method = method or f"{resource.prefix}.{declared.method or declared.name}"
+
+    def command(
+        session: Session, file: str | None, identity: str | None = None, *, append: bool = False
+    ) -> None:
+        ids = []
+        if identity is not None:
+            ids = session.identify_all(resource, identity, many=declared.on is On.EACH)
+
+        def current() -> str:
+            from oned.cli.toolkit.documents import shown_as_template  # noqa: PLC0415 (as above)
+
+            if append or not declared.shown:
+                return ""
+            found = session.document(declared.info or f"{resource.prefix}.info", *ids)
+            return "\n".join(
+                filter(None, (shown_as_template(found, path) for path in declared.shown))
+            )
+
+        text = edited(file, current, comment=declared.help)
+        flags = (int(append),) if declared.appends else ()
+        if declared.on is None:
+            session.call(method, text)
+            return
+        session.act(
+            resource, ids, "modified", lambda each: session.call(method, each, text, *flags)
+        )
+
+    function: Callable[..., Any] = argument("file", required=False)(command)
+    if declared.appends:
+        function = click.option(
+            "-a", "--append", is_flag=True, help="Add to what is there instead of replacing it"
+        )(function)
+    if declared.on is not None:
+        function = _takes(declared.on, program)(function)
+    about = (
+        f"{declared.description}\n\nWithout a file it is read from a pipe, or $EDITOR is opened."
+    )
+    _register(group, declared.name, program.describe(about), function)
+
+
+def _takes(on: On, program: Program) -> Callable[..., Any]:
+    """The argument that names the objects."""
+    if on is On.NEW:
+        return lambda function: function
+    listed = f"range|{program.noun}id_list" if on is On.EACH else f"{program.noun}id"
+    return argument("identity", metavar=listed)
+
+
+def _register(
+    group: click.Group, name: str, about: str, function: Callable[..., Any]
+) -> ResourceCommand:
+    own = list(getattr(function, "__click_params__", ()))
+    command: ResourceCommand = click.command(name, ResourceCommand, help=about)(connected(function))
+    group.add_command(command)
+    # What all commands have stands behind a command's own.
+    command.params.sort(key=lambda each: each not in own)
+    return command

@@ -1,0 +1,56 @@
+"""The options that say which front-end a command calls, and as which user."""
+
+from __future__ import annotations
+
+import functools
+import os
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from oned.cli.credentials import find_endpoint, find_session
+from oned.cli.terminal import ask_password
+
+if TYPE_CHECKING:
+    from oned.cli.client import Client
+
+
+def connected(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Give a command the connection options, and a ``Session`` as its first argument."""
+    # ``onehost create -v`` names a driver.
+    short = all("-v" not in each.opts for each in getattr(function, "__click_params__", ()))
+
+    @click.option(*(["-v"] if short else []), "--verbose", is_flag=True, help="Verbose mode")
+    @click.option(
+        "--user", "caller", metavar="name", help="User name used to connect to OpenNebula"
+    )
+    @click.option(
+        "--password", "secret", metavar="password", help="Password to authenticate with OpenNebula"
+    )
+    @click.option("--endpoint", metavar="endpoint", help="URL of the OpenNebula XML-RPC front-end")
+    @functools.wraps(function)
+    def wrapper(
+        *args: Any,
+        verbose: bool,
+        caller: str | None,
+        secret: str | None,
+        endpoint: str | None,
+        **kwargs: Any,
+    ) -> Any:
+        # Loaded late: it takes longer than to print a help text.
+        from oned.cli.client import client_from_environment  # noqa: PLC0415
+        from oned.cli.toolkit.session import Session  # noqa: PLC0415
+
+        def connect(name: str | None = caller, password: str | None = secret) -> Client:
+            if name is not None and password is None:
+                password = ask_password()
+            return client_from_environment(
+                os.environ,
+                find_endpoint(os.environ, endpoint=endpoint),
+                find_session(os.environ, user=name, password=password),
+            )
+
+        return function(Session(connect, verbose=verbose), *args, **kwargs)
+
+    return wrapper

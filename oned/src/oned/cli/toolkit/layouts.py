@@ -1,0 +1,119 @@
+"""How a user wants tables laid out: OpenNebula's files for its command lines.
+
+``~/.one/cli/onehost.yaml``, else ``/etc/one/cli/onehost.yaml``, change columns, and name those that
+are shown. Names are Ruby's symbols: ``:NAME:``. The first colon and the case do not matter.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Any
+
+from oned import textfiles
+from oned.cli.declare.program import Column
+from oned.cli.terminal import echo
+from oned.cli.toolkit.resource import CommandError
+from oned.cli.toolkit.tables import Table
+
+SYSTEM_DIRECTORY = Path("/etc/one/cli")
+
+_FILE_BYTES = 2**18
+_WIDTH_MAX = 9999
+_SWITCHES = {"left": "left", "adjust": "adjusts", "donottruncate": "adjusts", "expand": "expands"}
+_NOT_ABOUT_TABLES = ("default_actions", "charters")
+
+
+def read(program: str, name: str | None, columns: Iterable[Column]) -> Table:
+    """A program's table as the user wants it; ``name`` selects a list of columns in the file.
+
+    Entries that have no effect are reported on standard error.
+
+    Raises:
+        CommandError: the file is malformed, or has no such list.
+    """
+    # Unlike pathlib, os.path tolerates a home directory that is unknown or cannot be entered.
+    places = (Path(os.path.expanduser("~/.one/cli")), SYSTEM_DIRECTORY)  # noqa: PTH111
+    paths = [place / f"{program}.yaml" for place in places]
+    path = next(filter(os.path.isfile, paths), None)
+    if path is None:
+        if name:
+            raise CommandError(f"There is no list {name}: it would be in {paths[0]}.")
+        return Table(columns)
+    ignored: list[str] = []
+    try:
+        table = _table(_load(textfiles.read_text(path, _FILE_BYTES)), name, columns, ignored)
+    except (OSError, ValueError) as error:
+        raise CommandError(f"{path}: {error}") from None
+    if ignored:
+        echo(f"{path}: unknown and ignored: {', '.join(dict.fromkeys(ignored))}", err=True)
+    return table
+
+
+def _load(text: str) -> dict[str, object]:
+    import yaml  # noqa: PLC0415 (few have such a file)
+
+    try:
+        return _mapping(yaml.safe_load(text.replace("\u00a0", " ").expandtabs()), "the file")
+    except (yaml.YAMLError, RecursionError) as error:
+        raise ValueError(f"not valid YAML: {error}") from None
+
+
+def _table(
+    content: dict[str, object], name: str | None, columns: Iterable[Column], ignored: list[str]
+) -> Table:
+    known = {column.name.lower(): column for column in columns}
+    aliases = {column.alias.lower(): key for key, column in known.items() if column.alias}
+    shown = [aliases.get(key, key) for key in _shown(content, name)]
+    ignored += [key.upper() for key in shown if key not in known]
+    for given, settings in content.items():
+        key = aliases.get(given, given)
+        # OpenNebula's own files describe columns that this release lacks.
+        is_stock = isinstance(settings, dict) and ":desc" in settings
+        if key in known:
+            known[key] = _changed(known[key], _mapping(settings, key.upper()), ignored)
+        elif key not in {"default", "default_conf", *_NOT_ABOUT_TABLES} and not is_stock:
+            ignored.append(key.upper())
+    return Table(known.values(), [known[key].name for key in shown if key in known])
+
+
+def _shown(content: dict[str, object], name: str | None) -> list[str]:
+    lists = _mapping(content.get("default_conf"), ":default_conf")
+    if name and _word(name) not in lists:
+        raise ValueError(f"there is no list {name} in :default_conf")
+    # A shell's usual list: not every program needs to have it.
+    wanted = _word(name or os.environ.get("ONE_LISTCONF", ""))
+    shown = lists.get(wanted, content.get("default")) or []
+    if not isinstance(shown, list):
+        raise ValueError('a list of columns has one on each line, such as "- :NAME"')  # noqa: TRY004
+    return [_word(each) for each in shown]
+
+
+def _changed(column: Column, settings: dict[str, object], ignored: list[str]) -> Column:
+    from oned.template.types import BOOLEAN, BadValue, Integer  # noqa: PLC0415 (as above)
+
+    changes: dict[str, Any] = {}
+    for key, value in settings.items():
+        try:
+            if key == "size":
+                changes[key] = Integer(0, _WIDTH_MAX).parse(_word(value))
+            elif key in _SWITCHES:
+                changes[_SWITCHES[key]] = BOOLEAN.parse(_word(value or False))
+            elif key != "desc":
+                ignored.append(f":{key} of {column.name}")
+        except BadValue as error:
+            raise ValueError(f":{key} of {column.name} must be {error}") from None
+    return column._replace(**changes)
+
+
+def _mapping(value: object, what: str) -> dict[str, object]:
+    if not isinstance(value, dict | None):
+        raise ValueError(f'{what} must hold lines such as ":key: value"')  # noqa: TRY004
+    return {_word(key): each for key, each in (value or {}).items()}
+
+
+def _word(value: object) -> str:
+    if isinstance(value, dict | list):
+        raise ValueError("a list or mapping stands where one word is expected")  # noqa: TRY004
+    return str(value).strip().removeprefix(":").lower()

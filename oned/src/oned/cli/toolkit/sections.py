@@ -1,0 +1,87 @@
+"""Prints what ``show`` shows: the sections that a resource declares."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
+
+import click
+
+from oned.cli.client import ClientError
+from oned.cli.declare.program import Section
+from oned.cli.declare.values import number
+from oned.cli.terminal import echo
+from oned.cli.toolkit.documents import shown_as_template
+from oned.cli.toolkit.resource import Resource
+from oned.cli.toolkit.tables import Table
+from oned.printable import one_line
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+    from oned.cli.toolkit.session import Session
+
+_TITLE_WIDTH = 80
+_METHOD_SECONDS = 3.0
+"""A section's own method may need a leader. ``show`` must stay useful when there is none."""
+
+
+def print_sections(session: Session, found: _Element, sections: Iterable[Section]) -> None:
+    """Print each section of an object; the title of the first one is underlined on a terminal."""
+    is_first = True
+    for section in sections:
+        for subject in _subjects(session, found, section):
+            find = section.rows
+            rows = list(find(subject) if callable(find) else subject.iterfind(find or "_"))
+            if section.optional and not rows:
+                continue
+            if section.beside and (rows or section.facts):
+                found.append(session.pool(Resource(section.beside)))
+            if not is_first:
+                echo("\n" * section.apart, nl=False)
+            if section.title:
+                click.secho(_title(section, subject), bold=True, underline=is_first)
+            is_first = False
+            _print_content(section, subject, rows)
+            if section.lists_vms and (rows or section.keeps_header):
+                _print_vms(session, rows)
+
+
+def _subjects(session: Session, found: _Element, section: Section) -> list[_Element]:
+    """The elements that the section is about: usually the object itself."""
+    if section.method:
+        try:
+            found = session.within(_METHOD_SECONDS).document(section.method, number(found, "ID"))
+        except ClientError as error:
+            echo(
+                f"\nLeft out the answer of {section.method}: {error}\n"
+                "Check that the zone has a leader: onezone show 0",
+                err=True,
+            )
+            return []
+    return found.findall(section.each or ".")
+
+
+def _title(section: Section, subject: _Element) -> str:
+    title = re.sub(r"\{(\w+)\}", lambda tag: subject.findtext(tag[1]) or "", section.title)
+    return one_line(title).ljust(_TITLE_WIDTH)
+
+
+def _print_content(section: Section, subject: _Element, rows: list[_Element]) -> None:
+    for name, value in section.facts:
+        shown = value(subject)
+        if shown is not None:
+            indented = shown.rstrip("\n").replace("\n", "\n  " + " " * section.width)
+            echo(f"{name:<{section.width}}: {indented.ljust(section.padding)}")
+    # A table without a title is one of those whose header is the title.
+    if section.columns and (rows or not section.title):
+        echo("\n" * bool(section.facts) + Table(section.columns).render(rows))
+    if section.template:
+        echo(shown_as_template(subject, section.template, section.hidden))
+
+
+def _print_vms(session: Session, rows: list[_Element]) -> None:
+    ids = ",".join(row.text or "" for row in rows)
+    vms = list(session.document("one.vmpool.infoset", ids, False)) if ids else []
+    echo(f"\n{Table(Resource('vm').program.columns).render(vms)}")

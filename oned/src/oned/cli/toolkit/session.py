@@ -1,0 +1,148 @@
+"""One command's connection to the front-end. Loaded when a command runs, not for its help."""
+
+from __future__ import annotations
+
+import functools
+import re
+from collections.abc import Callable, Iterable
+from typing import Any
+
+import click
+from lxml import etree
+
+from oned.cli.client import ApiError, Client, ClientError, NoAnswerError, UnreachableError
+from oned.cli.command import EXIT_ERROR
+from oned.cli.terminal import echo
+from oned.cli.toolkit.resource import CommandError, Resource
+
+RANGE = re.compile(r"(\d{1,18})\.\.(\d{1,18})")
+
+MAXIMUM_IDS = 100_000
+"""Ids in one list: a mistyped range must not run for hours."""
+
+
+class Session:
+    """One command's connection to the front-end.
+
+    Credentials are looked up at the first call, so that usage errors are reported first.
+    """
+
+    def __init__(self, connect: Callable[..., Client], *, verbose: bool = False) -> None:
+        self._connect = connect
+        self.verbose = verbose
+
+    @functools.cached_property
+    def client(self) -> Client:
+        """The client, made when it is first asked for."""
+        return self._connect()
+
+    def of(self, name: str, password: str) -> Session:
+        """The same front-end as another user; the caller need not have credentials."""
+        connect = functools.partial(self._connect, name, password)
+        return Session(connect, verbose=self.verbose)
+
+    def within(self, seconds: float) -> Session:
+        """The same connection with a shorter timeout."""
+        client = self.client.at(self.client.endpoint, timeout_seconds=seconds)
+        return Session(lambda: client, verbose=self.verbose)
+
+    def call(self, method: str, *parameters: str | int | bool) -> Any:
+        """Call the API as this user; errors carry the front-end's text."""
+        try:
+            return self.client.call(method, *parameters)
+        except UnreachableError as error:
+            raise UnreachableError(
+                f"{error}. Start oned there, or name another server with --endpoint or ONE_XMLRPC"
+            ) from None
+        except NoAnswerError as error:
+            raise NoAnswerError(
+                f"{error}. Outcome unknown: check whether a change took effect before you retry"
+            ) from None
+
+    def document(self, method: str, *parameters: str | int | bool) -> etree._Element:
+        """Call a method that answers with XML."""
+        answer = self.call(method, *parameters)
+        parser = etree.XMLParser(
+            resolve_entities=False, no_network=True, strip_cdata=False, huge_tree=True
+        )
+        try:
+            return etree.fromstring(str(answer).encode(), parser)
+        except etree.XMLSyntaxError:
+            raise ClientError(f"{method} did not answer with XML") from None
+
+    def pool(self, resource: Resource) -> etree._Element:
+        """All objects of a kind that this user may see."""
+        defaults: list[Any] = [
+            getattr(each, "default", each) for each in resource.program.pool_parameters
+        ]
+        return self.document(resource.pool, *defaults)
+
+    def identify(self, resource: Resource, text: str) -> int:
+        """Id of the object that ``text`` means: its id or its name.
+
+        Raises:
+            CommandError: no object, or more than one, has that name.
+        """
+        if re.fullmatch(r"\d{1,9}", text):
+            return int(text)
+        found = [item for item in self.pool(resource) if item.findtext("NAME") == text]
+        found = [item for item in found if item.tag == resource.word]
+        if not found:
+            raise CommandError(f"{resource.word} named {text} not found.")
+        if len(found) > 1:
+            raise CommandError(f"There are multiple {resource.word}s with name {text}.")
+        return int(found[0].findtext("ID") or -1)
+
+    def identify_all(self, resource: Resource, text: str, *, many: bool = True) -> list[int]:
+        """Ids that a list means: ids, ranges and names, separated by commas.
+
+        Raises:
+            CommandError: an object has no such name: then nothing is done to the others either.
+        """
+        if not many:
+            return [self.identify(resource, text)]
+        ids: list[int] = []
+        for item in filter(None, (part.strip() for part in text.split(","))):
+            span = RANGE.fullmatch(item)
+            if span:
+                first, last = int(span[1]), int(span[2])
+                if last < first:
+                    raise CommandError(
+                        f"The range {item} names no {resource.word}: it is reversed."
+                    )
+                if last - first >= MAXIMUM_IDS:
+                    raise CommandError(f"The range {item} has more than {MAXIMUM_IDS} ids.")
+                ids.extend(range(first, last + 1))
+            else:
+                ids.append(self.identify(resource, item))
+        if not ids:
+            raise CommandError(f'"{text}" names no {resource.word}.')
+        return list(dict.fromkeys(ids))
+
+    def act(
+        self,
+        resource: Resource,
+        ids: int | Iterable[int],
+        message: str,
+        action: Callable[[int], object],
+    ) -> None:
+        """Do ``action`` to each object; ``-v`` reports each.
+
+        If one of several objects is refused, its error is printed and the others are still
+        processed; the exit code reports the failure.
+        """
+        numbers = [ids] if isinstance(ids, int) else list(ids)
+        refused = False
+        for number in numbers:
+            try:
+                action(number)
+            except ApiError as error:
+                if len(numbers) == 1:
+                    raise
+                echo(str(error), err=True)
+                refused = True
+                continue
+            if self.verbose:
+                echo(f"{resource.word} {number}: {message}")
+        if refused:
+            raise click.exceptions.Exit(EXIT_ERROR)

@@ -1,0 +1,368 @@
+"""Tables of objects, as OpenNebula's ``list`` commands print them.
+
+Columns have a fixed size, are joined by one blank and cut to their size; on a terminal some share
+what is left of its width. A user's file may lay them out otherwise, see ``layouts``.
+"""
+
+from __future__ import annotations
+
+import functools
+import operator
+import re
+import shutil
+import sys
+import time
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, fields
+from typing import Any
+
+import click
+
+from oned.cli.declare.program import Column
+from oned.cli.toolkit.resource import CommandError, program_from
+from oned.printable import one_line
+
+_FILTER = re.compile(r"([A-Za-z0-9_]+)\s*(!=|<=|>=|=|<|>|~)\s*(.*)")
+_COMPARISONS: Mapping[str, Callable[[Any, Any], bool]] = {
+    "=": operator.eq,
+    "!=": operator.ne,
+    "<": operator.lt,
+    "<=": operator.le,
+    ">": operator.gt,
+    ">=": operator.ge,
+}
+_STATES = "STAT"
+"""The column whose words are coloured."""
+_COLOURS = {
+    **dict.fromkeys(("on", "rdy", "runn"), "green"),
+    **dict.fromkeys(("err", "error", "fail"), "red"),
+}
+
+_FORMULA = re.compile(r"\s*[=+@\uff1d\uff0b\uff20\uff0d-]")
+_AMOUNT = re.compile(r"\s*(?:-|[+-][0-9]+(?:\.[0-9]+)?[KMGT%]?)")
+_DELAY_SECONDS_MAX = 86_400
+
+_FOR_TABLES = {"columns": "--list", "layout": "--listconf", "csv": "--csv"}
+
+
+@dataclass(frozen=True)
+class ListOptions:
+    """What the options of a ``list`` command ask for; see ``list_options``."""
+
+    columns: Sequence[str] = ()
+    layout: str | None = None
+    filters: Sequence[str] = ()
+    any_filter: bool = False
+    csv: bool = False
+    csv_delimiter: str = ","
+    header: bool = True
+    pager: bool = True
+    adjust: Sequence[str] = ()
+    sizes: Sequence[str] = ()
+    expand: Sequence[str] = ()
+    no_expand: bool = False
+    numeric: bool = False
+    kilobytes: bool = False
+    describe: bool = False
+    delay_seconds: float | None = None
+
+    def refuse_for_documents(self) -> None:
+        """Say so when XML, JSON or YAML is asked for, and something that only tables have."""
+        for name, option in _FOR_TABLES.items():
+            if getattr(self, name):
+                raise CommandError(f"{option} is about tables: leave it out with -x, -j and -y.")
+
+
+class Table:
+    """A table of a program or of a section.
+
+    Attributes:
+        columns: by name.
+        default: names of those that are shown unless others are asked for.
+    """
+
+    def __init__(self, columns: Iterable[Column], default: Iterable[str] = ()) -> None:
+        self.columns = {column.name: column for column in columns}
+        shown = [column.name for column in self.columns.values() if not column.extra]
+        self.default = [name for name in default if name in self.columns] or shown
+
+    def chosen(self, names: Iterable[str]) -> list[Column]:
+        """Columns by name, in that order."""
+        return [self._named(name) for name in names]
+
+    def _named(self, name: str) -> Column:
+        for known, column in self.columns.items():
+            if name and name.upper() in {known.upper(), column.alias}:
+                return column
+        raise CommandError(f"Column {name} is not one of {', '.join(self.columns)}.")
+
+    def show(self, rows: Callable[[], Iterable[Any]], options: ListOptions) -> None:
+        """Print the rows, again and again when a delay is asked for (until interrupted)."""
+        if options.describe:
+            for column in self.columns.values():
+                click.echo(f"{column.name:<20}: {column.description}")
+            return
+        while True:
+            text = self.render(list(rows()), options, width=_terminal_width())
+            if options.delay_seconds is None:
+                _page(text, options)
+                return
+            click.clear()
+            click.echo(text)
+            time.sleep(options.delay_seconds)
+
+    def render(
+        self, rows: Sequence[Any], options: ListOptions = ListOptions(), *, width: int = 0
+    ) -> str:
+        """The table as text, without a newline at its end.
+
+        Args:
+            rows: objects that the columns' ``value`` understand.
+            options: columns, filters and form.
+            width: columns of the terminal; 0 when it is none.
+        """
+        columns = self.chosen(options.columns or self.default)
+        if options.numeric:
+            columns = [each._replace(value=each.numeric or each.value) for each in columns]
+        if options.kilobytes:
+            columns = [each._replace(value=each.unitless or each.value) for each in columns]
+        cells = [
+            [one_line(column.value(row)) for column in columns]
+            for row in self.filtered(rows, options)
+        ]
+        titles = [column.name for column in columns]
+        if options.csv:
+            cells = [list(map(_without_formula, columns, row)) for row in cells]
+            return _csv([titles, *cells] if options.header else cells, options.csv_delimiter)
+        sizes = self._sizes(columns, cells, options, width)
+        lines = []
+        if options.header:
+            header = " ".join(map(_cell, columns, titles, sizes))
+            lines.append(click.style(header, bold=True, underline=True) if width else header)
+        for row in cells:
+            parts = map(_cell, columns, row, sizes)
+            if width:
+                parts = map(_coloured, columns, parts)
+            lines.append(" ".join(parts).rstrip())
+        return "\n".join(lines)
+
+    def filtered(self, rows: Sequence[Any], options: ListOptions) -> Sequence[Any]:
+        """The rows for which the conditions on columns hold."""
+        conditions = []
+        for text in options.filters:
+            match = _FILTER.fullmatch(text)
+            if not match:
+                raise CommandError(
+                    f'The filter "{text}" is not COLUMN followed by one of = != < <= > >= ~ and a'
+                    " value."
+                )
+            conditions.append((self._named(match[1]), match[2], match[3]))
+        if not conditions:
+            return rows
+        combine = any if options.any_filter else all
+        return [
+            row
+            for row in rows
+            if combine(_holds(column.value(row), sign, text) for column, sign, text in conditions)
+        ]
+
+    def _sizes(
+        self,
+        columns: Sequence[Column],
+        cells: Sequence[Sequence[str]],
+        options: ListOptions,
+        width: int,
+    ) -> list[int]:
+        """Sizes of the columns: as wide as the content where it must be, then what is left."""
+        adjusted = {column.name for column in self.chosen(options.adjust)}
+        given = {}
+        for word in options.sizes:
+            name, _, text = word.partition("=")
+            if not re.fullmatch(r"[1-9]\d{0,3}", text):
+                raise CommandError(f'The size of {name} is a number, not "{text}".')
+            given[self._named(name).name] = int(text)
+        sizes = []
+        for at, column in enumerate(columns):
+            size = column.size
+            if column.adjusts or column.name in adjusted:
+                size = max([size, *(len(row[at]) for row in cells)])
+            sizes.append(given.get(column.name, size))
+        left = width - sum(sizes) - len(sizes) + 1
+        if left > 0 and not options.no_expand:
+            shares = self._shares(columns, options)
+            for at, share in enumerate(shares):
+                if share:
+                    # What was rounded away is the last one's, whose share is all that is left.
+                    part = round(left * share / sum(shares[at:]))
+                    sizes[at], left = sizes[at] + part, left - part
+        return sizes
+
+    def _shares(self, columns: Sequence[Column], options: ListOptions) -> list[float]:
+        """In which proportion columns get the width that is left."""
+        if options.expand == ["*"]:
+            return [column.size for column in columns]
+        asked = {}
+        for word in options.expand:
+            name, _, share = word.partition("=")
+            column = self._named(name)
+            if not re.fullmatch(r"[0-9]{0,6}(?:\.[0-9]+)?", share):
+                raise CommandError(f'The share of {name} is a number, not "{share}".')
+            asked[column.name] = float(share or column.size)
+        return [
+            asked.get(column.name, 0.0) if asked else column.size * column.expands
+            for column in columns
+        ]
+
+
+def list_options(columns: Iterable[Column]) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
+    """The options of a ``list`` command: it gets them as ``options``, a ``ListOptions``."""
+    names = [column.name for column in columns]
+
+    def complete(_context: object, _option: object, typed: str) -> list[str]:
+        before, comma, word = typed.rpartition(",")
+        return [f"{before}{comma}{name}" for name in names if name.startswith(word.upper())]
+
+    def decorate(function: Callable[..., Any]) -> Callable[..., Any]:
+        @functools.wraps(function)
+        def wrapper(*args: Any, operator: str, csv_delimiter: str, **given: Any) -> Any:
+            if len(csv_delimiter) != 1:
+                raise CommandError("The delimiter of CSV is one character.")
+            if csv_delimiter in '"\r\n':
+                raise CommandError("The delimiter of CSV cannot be a quote or a line break.")
+            if not (given["delay_seconds"] or 0) <= _DELAY_SECONDS_MAX:
+                raise CommandError(f"The delay is at most {_DELAY_SECONDS_MAX} seconds.")
+            for name in ("columns", "filters", "adjust", "sizes", "expand"):
+                given[name] = _words(given[name])
+            known = [each.name for each in fields(ListOptions) if each.name in given]
+            taken = {name: given.pop(name) for name in known}
+            any_filter = operator.upper() == "OR"
+            options = ListOptions(**taken, any_filter=any_filter, csv_delimiter=csv_delimiter)
+            return function(*args, options=options, **given)
+
+        for option in reversed(_OPTIONS):
+            option(wrapper)
+        return click.option(
+            "-l",
+            "--list",
+            "columns",
+            metavar="x,y,z",
+            help="Columns to display",
+            shell_complete=complete,
+        )(wrapper)
+
+    return decorate
+
+
+_OPTIONS = (
+    click.option(
+        "-c",
+        "--listconf",
+        "layout",
+        metavar="conf",
+        help="A list of columns from your file ~/.one/cli/<command>.yaml",
+    ),
+    click.option(
+        "-f",
+        "--filter",
+        "filters",
+        metavar="x,y,z",
+        help="Conditions on columns, for example NAME~one,STAT=on (=, !=, <, <=, >, >=, ~)",
+    ),
+    click.option(
+        "--operator",
+        type=click.Choice(["AND", "OR"], case_sensitive=False),
+        default="AND",
+        help="How conditions are combined",
+    ),
+    click.option("--csv", is_flag=True, help="Write the table in CSV format"),
+    click.option("--csv-del", "csv_delimiter", metavar="del", default=",", help="Delimiter of CSV"),
+    click.option("--no-pager", "pager", flag_value=False, default=True, help="Disable pagination"),
+    click.option(
+        "--no-header", "header", flag_value=False, default=True, help="Hide the header of the table"
+    ),
+    click.option(
+        "--adjust", metavar="x,y,z", help="Columns that are as wide as their content, if need be"
+    ),
+    click.option("-s", "--size", "sizes", metavar="x=size,y=size", help="Sizes of columns"),
+    click.option(
+        "--expand",
+        metavar="[x=part,y=part]",
+        is_flag=False,
+        flag_value="*",
+        help="Columns that take the rest of the terminal's width; all of them unless named",
+    ),
+    click.option("--no-expand", is_flag=True, help="Keep the columns' sizes"),
+    click.option("-n", "--numeric", is_flag=True, help="Show ids of users and groups, not names"),
+    click.option("-k", "--kilobytes", is_flag=True, help="Show sizes as the API has them"),
+    click.option("--describe", is_flag=True, help="Describe the columns"),
+    click.option(
+        "-d",
+        "--delay",
+        "delay_seconds",
+        type=click.FloatRange(min=0.1),
+        metavar="seconds",
+        help="List again after so many seconds, until interrupted",
+    ),
+)
+
+
+def _words(text: str | None) -> list[str]:
+    return [word.strip() for word in (text or "").split(",") if word.strip()]
+
+
+def _holds(value: str, sign: str, wanted: str) -> bool:
+    """Numbers are compared as numbers, everything else as text; ``~`` is "contains"."""
+    if sign == "~":
+        return wanted in value
+    compare = _COMPARISONS[sign]
+    try:
+        return compare(float(value), float(wanted))
+    except ValueError:
+        return compare(value.strip(), wanted)
+
+
+def _cell(column: Column, text: str, size: int) -> str:
+    """``text`` in a column."""
+    return text[:size].ljust(size) if column.left else text[:size].rjust(size)
+
+
+def _without_formula(column: Column, text: str) -> str:
+    """Put an apostrophe before text that a spreadsheet would evaluate."""
+    is_formula = _FORMULA.match(text) and not _AMOUNT.fullmatch(text) and not column.symbolic
+    return f"'{text}" if is_formula else text
+
+
+def _csv(rows: Sequence[Sequence[str]], delimiter: str) -> str:
+    import csv  # noqa: PLC0415 (a command starts for each call: what few need is loaded late)
+    import io  # noqa: PLC0415
+
+    output = io.StringIO()
+    csv.writer(output, delimiter=delimiter, lineterminator="\n").writerows(rows)
+    return output.getvalue().rstrip("\n")
+
+
+def _coloured(column: Column, text: str) -> str:
+    colour = _COLOURS.get(text.strip()) if column.name == _STATES else None
+    return click.style(text, fg=colour) if colour else text
+
+
+def _terminal_width() -> int:
+    return shutil.get_terminal_size().columns if sys.stdout.isatty() else 0
+
+
+def _page(text: str, options: ListOptions) -> None:
+    """Print, through $ONE_PAGER when it does not fit on the terminal."""
+    if not text:
+        return
+    lines = text.count("\n") + 1
+    fits = not sys.stdout.isatty() or lines < shutil.get_terminal_size().lines
+    if fits or not options.pager or options.csv:
+        click.echo(text)
+        return
+    import subprocess  # noqa: PLC0415 (as above)
+
+    pager = program_from("ONE_PAGER", "more")
+    try:
+        subprocess.run(pager, input=f"{text}\n", errors="backslashreplace", check=False)  # noqa: S603
+    except OSError:
+        click.echo(text)

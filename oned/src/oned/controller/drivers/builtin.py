@@ -1,0 +1,20 @@
+"""The drivers that come with the server."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+
+from oned.controller.drivers.dummy import DummyDriver
+from oned.controller.drivers.interface import Driver
+from oned.controller.drivers.ssh.driver import SshDriver
+
+
+def drivers(ssh_directory: Path, private: Sequence[Path] = ()) -> dict[str, Driver]:
+    """Drivers by the name that an order's target has.
+
+    Args:
+        ssh_directory: has the key and the known hosts.
+        private: the server's other files and directories, which no user may import as an image.
+    """
+    return {"dummy": DummyDriver(), "ssh": SshDriver(ssh_directory, private)}

@@ -1,0 +1,69 @@
+"""Why a host cannot be reached, each time with the command that fixes it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+
+from oned.net.pki.ssh import KEY, KNOWN_HOSTS, PUBLIC_KEY
+
+DEFAULT_PORT = 22
+DEFAULT_USER = "oneadmin"
+
+
+@dataclass(frozen=True, slots=True)
+class Advice:
+    """Messages about one host; ``host``, ``port`` and ``user`` are what ``config`` makes of it."""
+
+    directory: Path
+    host: str
+    port: int = DEFAULT_PORT
+    user: str = DEFAULT_USER
+
+    def no_key(self, reason: str) -> str:
+        return (
+            f"Cannot use the SSH key {self.directory / KEY}: {reason}. Copy it from another "
+            f"server with `onezone serversync SERVER`, or create the zone's first one with "
+            f"`ssh-keygen -t ed25519 -N '' -f {self.directory / KEY}`."
+        )
+
+    def not_resolved(self) -> str:
+        return (
+            f"Cannot resolve the name {self.host}. Add it to DNS or /etc/hosts until "
+            f"`getent hosts {self.host}` works on every server, or register the host by its IP."
+        )
+
+    def no_answer(self, reason: str) -> str:
+        return (
+            f"Cannot connect to {self.host} at port {self.port}: {reason}. Check that the host is "
+            f"up and no firewall blocks the port, and run `systemctl start sshd` there."
+        )
+
+    def unknown_host_key(self) -> str:
+        return f"The host key of {self.host} is not known. {self._trust('')}"
+
+    def changed_host_key(self) -> str:
+        entry = self.host if self.port == DEFAULT_PORT else f"'[{self.host}]:{self.port}'"
+        remove = f"ssh-keygen -R {entry} -f {self.directory / KNOWN_HOSTS}; "
+        return (
+            f"The host key of {self.host} has changed or is revoked. Another machine may be posing "
+            f"as the host: go on only if you know why it changed. {self._trust(remove)}"
+        )
+
+    def login_refused(self) -> str:
+        return (
+            f"{self.host} refuses the login of {self.user}. Run `ssh-copy-id {self._port}-i "
+            f"{self.directory / PUBLIC_KEY} {self.user}@{self.host}`. On Kubernetes, add the "
+            f"output of `kubectl onezone ssh-key ZONE` to ~{self.user}/.ssh/authorized_keys there."
+        )
+
+    def _trust(self, before: str) -> str:
+        scan = f"ssh-keyscan {self._port}{self.host}"
+        return (
+            f"Run `{before}{scan} >> {self.directory / KNOWN_HOSTS}` on every server; "
+            f"on Kubernetes, `{scan} | kubectl onezone known-hosts ZONE --add -`."
+        )
+
+    @property
+    def _port(self) -> str:
+        return "" if self.port == DEFAULT_PORT else f"-p {self.port} "

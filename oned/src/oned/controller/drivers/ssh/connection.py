@@ -1,0 +1,213 @@
+"""The leader's end of ``oned.agent.wire``."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
+
+import asyncssh
+
+from oned.agent import wire
+from oned.agent.protocol import Order, Query, Report, Result, Token
+from oned.controller.drivers.interface import Fenced, NoAnswer, Unreachable
+from oned.controller.drivers.ssh import replies
+from oned.controller.drivers.ssh.uploads import Uploads
+
+PING_SECONDS = 3.0
+UNANSWERED_MAX = 2
+"""Pings are counted, not seconds: a leader that was paused itself does not blame its hosts."""
+UNSENT_BYTES_MAX = 2 * wire.REQUEST_BYTES_MAX
+_READ_BYTES_PER_SECOND = 2 * wire.REPLY_BYTES_MAX
+_READ_PAUSE_SECONDS = 0.001
+
+
+class AgentEnded(Unreachable):
+    """The agent's process has ended with ``status``."""
+
+    def __init__(self, text: str, status: int) -> None:
+        super().__init__(text)
+        self.status = status
+
+
+@dataclass(slots=True)
+class _Call:
+    """An open call. It keeps only the latest reply, so reports cannot pile up."""
+
+    progress: Callable[[str], None] | None
+    reply: wire.Reply | None = None
+    changed: asyncio.Event = field(default_factory=asyncio.Event)
+
+
+class AgentConnection:
+    """See ``oned.controller.drivers.interface.Connection``."""
+
+    def __init__(
+        self, host: str, process: asyncssh.SSHClientProcess[bytes], uploads: Uploads
+    ) -> None:
+        self._host = host
+        self._process = process
+        self._uploads = uploads
+        self._ids = itertools.count(1)
+        self._calls: dict[int, _Call] = {}
+        self._unanswered = 0
+        self._failure: Callable[[], Unreachable] | None = None
+        self._stderr = asyncio.create_task(last_line(process.stderr))
+        self._reader = asyncio.create_task(self._read())
+        self._pinger = asyncio.create_task(self._ping())
+
+    async def accept(self, token: Token) -> None:
+        """Have the host store the token; the connection is closed if it does not."""
+        try:
+            await self._result("accept", token=token)
+        except BaseException:
+            self.close()
+            raise
+
+    async def run(self, order: Order, progress: Callable[[str], None]) -> Result:
+        work = order["work"]
+        if work["action"] != "import":
+            return await self._result("run", progress, order=order)
+        async with self._uploads.offer(work["origin"]) as origin:
+            offered = {**order, "work": {**work, "origin": origin}}
+            return await self._result("run", progress, order=offered)
+
+    async def ask(self, query: Query) -> Result:
+        if query["query"] != "stat":
+            return await self._result("ask", query=query)
+        async with self._uploads.offer(query["origin"]) as origin:
+            return await self._result("ask", query={**query, "origin": origin})
+
+    async def reports(
+        self, *, hypervisor: str, datastores: str, interval_seconds: float
+    ) -> AsyncIterator[Report]:
+        with self._call(
+            "reports",
+            hypervisor=hypervisor,
+            datastores=datastores,
+            interval_seconds=interval_seconds,
+        ) as call:
+            while True:
+                if report := (await self._next(call)).get("report"):
+                    yield report
+
+    def close(self) -> None:
+        self._lose("it was closed")
+
+    def on_close(self, callback: Callable[[], None]) -> None:
+        """Call back once the connection is closed or lost."""
+        self._reader.add_done_callback(lambda _: callback())
+
+    async def _result(
+        self, name: str, progress: Callable[[str], None] | None = None, /, **arguments: object
+    ) -> Result:
+        with self._call(name, progress, **arguments) as call:
+            while True:
+                if result := (await self._next(call)).get("result"):
+                    return result
+
+    @contextmanager
+    def _call(
+        self, name: str, progress: Callable[[str], None] | None = None, /, **arguments: object
+    ) -> Iterator[_Call]:
+        number = next(self._ids)
+        self._calls[number] = _Call(progress)
+        try:
+            self._send(id=number, call=name, **arguments)
+            yield self._calls[number]
+        except BaseException:
+            self._send(id=number, call="cancel")
+            raise
+        finally:
+            del self._calls[number]
+
+    async def _next(self, call: _Call) -> wire.Reply:
+        while call.reply is None:
+            if self._failure:
+                raise self._failure()
+            call.changed.clear()
+            await call.changed.wait()
+        reply, call.reply = call.reply, None
+        if "error" in reply:
+            raise NoAnswer(f"The agent on {self._host} has no answer: {reply['error']}")
+        return reply
+
+    def _send(self, **request: object) -> None:
+        if self._process.channel.get_write_buffer_size() > UNSENT_BYTES_MAX:
+            self._lose("the agent does not read its requests")
+        # When the channel is closed, the reader finds out why.
+        with suppress(OSError, asyncssh.Error):
+            self._process.stdin.write(wire.encode(request))
+
+    async def _ping(self) -> None:
+        """Ping the agent, not sshd, which also answers while the agent hangs."""
+        await asyncio.sleep(PING_SECONDS)
+        while self._unanswered < UNANSWERED_MAX:
+            self._unanswered += 1
+            self._send(id=0, call="ping")
+            await asyncio.sleep(PING_SECONDS)
+        self._lose("no answer")
+
+    async def _read(self) -> None:
+        is_greeted = False
+        try:
+            while line := await self._process.stdout.readline():
+                if is_greeted:
+                    self._receive(replies.parse(line))
+                else:
+                    is_greeted = line.endswith(wire.GREETING)
+                # A host that never stops talking gets only a share of the event loop.
+                await asyncio.sleep(_READ_PAUSE_SECONDS + len(line) / _READ_BYTES_PER_SECOND)
+            await self._process.wait_closed()
+            if (status := self._process.returncode) is not None:
+                text = self._lost(f"the agent ended with status {status} ({await self._stderr})")
+                self._fail(lambda: AgentEnded(text, status))
+        except ValueError as error:
+            self._lose(f"invalid reply: {error}")
+        except (OSError, asyncssh.Error) as error:
+            self._lose(replies.one_line(str(error)))
+        finally:
+            self.close()
+
+    def _receive(self, reply: wire.Reply) -> None:
+        self._unanswered = 0
+        if "fenced" in reply:
+            self._fail(lambda: Fenced(f"{self._host}: {reply['fenced']}"))
+        elif call := self._calls.get(reply.get("id", 0)):
+            if "progress" not in reply:
+                call.reply = reply
+                call.changed.set()
+            elif call.progress:
+                call.progress(reply["progress"])
+
+    def _lost(self, reason: str) -> str:
+        return (
+            f"Lost the connection to {self._host}: {reason}. "
+            f"Check the host with `ssh oneadmin@{self._host} uptime`."
+        )
+
+    def _lose(self, reason: str) -> None:
+        self._fail(lambda: Unreachable(self._lost(reason)))
+
+    def _fail(self, failure: Callable[[], Unreachable]) -> None:
+        """End all calls, each with an exception of its own; the first reason stays."""
+        if self._failure:
+            return
+        self._failure = failure
+        for task in (self._stderr, self._reader, self._pinger):
+            task.cancel()
+        for call in self._calls.values():
+            call.changed.set()
+        self._process.channel.abort()
+
+
+async def last_line(output: asyncssh.SSHReader[bytes]) -> str:
+    """Read a program's output to its end; the last line usually says why it failed."""
+    tail = b""
+    with suppress(OSError, asyncssh.Error):
+        while block := await output.read(wire.TEXT_MAX):
+            tail = (tail + block)[-wire.TEXT_MAX :]
+            await asyncio.sleep(_READ_PAUSE_SECONDS)
+    return replies.one_line(tail.strip().rpartition(b"\n")[2].decode(errors="replace"))

@@ -1,0 +1,37 @@
+"""The SSH driver. Its library is large, so a server loads it only when the zone has hosts."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from oned.agent.protocol import Token
+from oned.controller.drivers.interface import Connection
+
+if TYPE_CHECKING:
+    from oned.controller.drivers.ssh.launch import Launcher
+
+
+class SshDriver:
+    def __init__(self, directory: Path, private: Sequence[Path] = ()) -> None:
+        self._directory = directory
+        self._private = private
+        self._loading = asyncio.Lock()
+        self._launcher: Launcher | None = None
+
+    async def prepare(self) -> None:
+        async with self._loading:
+            if self._launcher is None:
+                self._launcher = await asyncio.to_thread(self._load)
+
+    async def connect(self, host: str, token: Token) -> Connection:
+        await self.prepare()
+        assert self._launcher is not None
+        return await self._launcher.connect(host, token)
+
+    def _load(self) -> Launcher:
+        from oned.controller.drivers.ssh import launch  # noqa: PLC0415 (see the module's docstring)
+
+        return launch.Launcher(self._directory, launch.agent_sources(), self._private)

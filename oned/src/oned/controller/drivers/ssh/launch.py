@@ -1,0 +1,113 @@
+"""Starts the agent on a host, and installs it first if the host lacks this version.
+
+A version's directory is named by the hash of its sources. So each server talks to its own version
+during an upgrade, and a new leader needs one command to start it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import json
+import shlex
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+import asyncssh
+
+import oned.agent
+from oned.agent.protocol import Token
+from oned.agent.wire import REPLY_BYTES_MAX
+from oned.controller.drivers.interface import Unreachable
+from oned.controller.drivers.ssh.connection import AgentConnection, AgentEnded, last_line
+from oned.controller.drivers.ssh.login import Login
+from oned.controller.drivers.ssh.replies import one_line
+from oned.controller.drivers.ssh.uploads import Uploads
+
+VERSIONS = ".oned/agents"
+"""In the home directory on a host."""
+START_SECONDS = 9.0
+_NOT_INSTALLED = 99
+_COMMAND_NOT_FOUND = 127
+
+
+def agent_sources() -> dict[str, str]:
+    """The text of the agent's files by path."""
+    package = Path(oned.agent.__file__).parent
+    return {"oned/__init__.py": ""} | {
+        f"oned/agent/{path.relative_to(package)}": path.read_text("utf-8")
+        for path in package.rglob("*.py")
+    }
+
+
+class Launcher:
+    def __init__(
+        self, directory: Path, sources: Mapping[str, str], private: Sequence[Path] = ()
+    ) -> None:
+        self._login = Login(directory)
+        self._private = (directory, *private)
+        self._bundle = json.dumps(sources, sort_keys=True).encode()
+        version = f"~/{VERSIONS}/{hashlib.sha256(self._bundle).hexdigest()[:16]}"
+        installer = shlex.quote(sources["oned/agent/install.py"])
+        self._install_command = f"exec python3 -IS -c {installer} {version}"
+        self._start_command = (
+            f"cd {version} || exit {_NOT_INSTALLED}; exec python3 -ES -m oned.agent.serve"
+        )
+
+    async def connect(self, host: str, token: Token) -> AgentConnection:
+        ssh = await self._login.connect(host)
+        try:
+            connection = await self._launch(ssh, host, token)
+        except BaseException:
+            ssh.abort()
+            raise
+        connection.on_close(ssh.abort)
+        return connection
+
+    async def _launch(
+        self, ssh: asyncssh.SSHClientConnection, host: str, token: Token
+    ) -> AgentConnection:
+        try:
+            try:
+                return await self._start(ssh, host, token)
+            except AgentEnded as error:
+                _check_python(host, error.status)
+                if error.status != _NOT_INSTALLED:
+                    raise
+            await self._install(ssh, host)
+            return await self._start(ssh, host, token)
+        except (asyncssh.Error, OSError) as error:
+            raise Unreachable(
+                f"Cannot start the agent on {host}: {one_line(str(error)) or 'no answer'}. "
+                f"Check that `ssh oneadmin@{host} python3 -V` works."
+            ) from None
+
+    async def _start(
+        self, ssh: asyncssh.SSHClientConnection, host: str, token: Token
+    ) -> AgentConnection:
+        async with asyncio.timeout(START_SECONDS):
+            # The window limits what the library buffers, and with that the length of a line.
+            process = await ssh.create_process(
+                self._start_command, encoding=None, window=REPLY_BYTES_MAX
+            )
+            connection = AgentConnection(host, process, Uploads(ssh, self._private))
+            await connection.accept(token)
+            return connection
+
+    async def _install(self, ssh: asyncssh.SSHClientConnection, host: str) -> None:
+        async with asyncio.timeout(START_SECONDS):
+            process = await ssh.create_process(
+                self._install_command, encoding=None, input=self._bundle, stderr=asyncssh.STDOUT
+            )
+            output = await last_line(process.stdout)
+            await process.wait_closed()
+        _check_python(host, process.returncode)
+        if process.returncode != 0:
+            raise Unreachable(f"Cannot install the agent on {host}: {output or 'connection lost'}")
+
+
+def _check_python(host: str, status: int | None) -> None:
+    if status == _COMMAND_NOT_FOUND:
+        raise Unreachable(
+            f"{host} has no python3. Run `apt install python3` or `dnf install python3` there."
+        )

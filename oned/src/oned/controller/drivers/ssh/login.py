@@ -1,0 +1,175 @@
+"""Logs in to hosts. Key, known hosts and ``config`` are read again for each login."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+import socket
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, suppress
+from functools import lru_cache, partial
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import asyncssh
+
+from oned import textfiles
+from oned.controller.drivers.interface import LoginRefused, Unreachable
+from oned.controller.drivers.ssh.advice import DEFAULT_PORT, DEFAULT_USER, Advice
+from oned.controller.drivers.ssh.replies import one_line
+from oned.net.pki.ssh import CONFIG, KEY, KNOWN_HOSTS
+
+LOGIN_SECONDS = 9.0
+SPACING_SECONDS = 0.005
+"""Between the starts of two handshakes: the event loop is free for other work in between."""
+_RESOLVERS = 8
+_HOST = re.compile(r"[A-Za-z0-9_:][A-Za-z0-9._:-]{0,252}")
+# Diffie-Hellman in large groups would block the event loop for longer than a heartbeat.
+_KEY_EXCHANGES = "mlkem*,curve25519-*,ecdh-sha2-nistp*"
+# AES-GCM is one call of OpenSSL for a packet, and much the cheapest.
+_CIPHERS = "aes*-gcm@openssh.com,chacha20-poly1305@openssh.com,aes*-ctr"
+
+
+class _Settings(NamedTuple):
+    options: asyncssh.SSHClientConnectionOptions
+    advice: Advice
+    is_known: bool
+
+
+class _Dialer:
+    """Opens TCP connections for the library, in the role of its tunnel.
+
+    It resolves names in threads of its own: slow DNS for hosts must not delay the lookup of a peer.
+    """
+
+    def __init__(self) -> None:
+        self._resolvers = ThreadPoolExecutor(_RESOLVERS, "resolve-host")
+
+    async def create_connection(self, factory: Any, host: str, port: int) -> Any:
+        loop = asyncio.get_running_loop()
+        resolve = partial(socket.getaddrinfo, host, port, type=socket.SOCK_STREAM)
+        try:
+            found = resolve(flags=socket.AI_NUMERICHOST)
+        except socket.gaierror:
+            found = await loop.run_in_executor(self._resolvers, resolve)
+        *others, last = (str(address[0]) for *_, address in found)
+        for address in others:
+            with suppress(OSError):
+                async with asyncio.timeout(LOGIN_SECONDS / len(found)):
+                    return await loop.create_connection(factory, address, port)
+        return await loop.create_connection(factory, last, port)
+
+
+class Login:
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
+        self._turn = asyncio.Lock()
+        self._dialer = _Dialer()
+
+    async def connect(self, host: str) -> asyncssh.SSHClientConnection:
+        """An authenticated connection to a host whose key is known; else ``Unreachable``."""
+        if not _HOST.fullmatch(host):
+            raise Unreachable(f"{host!r} is neither a host name nor an IP address.")
+        # A new leader connects to all hosts at once. Spacing the handshakes leaves time for
+        # heartbeats, and unlike a pool of slots it gives a dead host nothing to hold on to.
+        async with self._turn:
+            options, advice, is_known = await asyncio.to_thread(self._read_settings, host)
+            await asyncio.sleep(SPACING_SECONDS)
+        try:
+            async with asyncio.timeout(LOGIN_SECONDS):
+                is_direct = not (options.tunnel or options.proxy_command)
+                tunnel: Any = self._dialer if is_direct else ()
+                return await asyncssh.connect(host, tunnel=tunnel, config=None, options=options)
+        except (socket.gaierror, UnicodeError):
+            problem = advice.not_resolved()
+        except asyncssh.HostKeyNotVerifiable:
+            problem = advice.changed_host_key() if is_known else advice.unknown_host_key()
+        except asyncssh.PermissionDenied:
+            raise LoginRefused(advice.login_refused()) from None
+        except OSError as error:
+            problem = advice.no_answer(os.strerror(error.errno) if error.errno else "no answer")
+        except (asyncssh.Error, ValueError) as error:
+            problem = advice.no_answer(one_line(str(error)))
+        raise Unreachable(problem)
+
+    def _read_settings(self, host: str) -> _Settings:
+        with ExitStack() as stack:
+            try:
+                config = _plain_config(self._directory / CONFIG, stack)
+            except OSError as error:
+                raise Unreachable(
+                    f"Cannot use {self._directory / CONFIG}: {error.strerror}"
+                ) from None
+            return self._settings(host, config)
+
+    def _settings(self, host: str, config: Path) -> _Settings:
+        directory = self._directory
+        try:
+            key = _read_key(directory / KEY)
+        except (OSError, ValueError) as error:
+            reason = getattr(error, "strerror", "it is damaged or has a passphrase")
+            raise Unreachable(Advice(directory, host).no_key(reason)) from None
+        try:
+            options = _options(host, key, config)
+            known_hosts = b""
+            with suppress(FileNotFoundError):
+                known_hosts = (directory / KNOWN_HOSTS).read_bytes()
+        except (OSError, ValueError) as error:
+            raise Unreachable(f"Cannot use the SSH settings in {directory}: {error}") from None
+        port = None if options.port == DEFAULT_PORT else options.port
+        trusted = _parse(known_hosts).match(options.host_key_alias or options.host, "", port)
+        user = str(options.config.get("User", DEFAULT_USER))
+        options.update(known_hosts=trusted, username=user)
+        return _Settings(options, Advice(directory, options.host, options.port, user), any(trusted))
+
+
+def _read_key(path: Path) -> asyncssh.SSHKey:
+    try:
+        return asyncssh.read_private_key(path)
+    except ValueError:
+        return asyncssh.import_private_key(textfiles.read_text(path))
+
+
+def _plain_config(path: Path, stack: ExitStack) -> Path:
+    """The file, or a temporary copy in plain UTF-8: the library reads only paths."""
+    if not path.exists():
+        return path
+    plain = textfiles.read_text(path).encode()
+    if plain.splitlines() == path.read_bytes().splitlines():
+        return path
+    copy = Path(stack.enter_context(tempfile.TemporaryDirectory()), path.name)
+    copy.write_bytes(plain)
+    return copy
+
+
+def _options(host: str, key: asyncssh.SSHKey, config: Path) -> asyncssh.SSHClientConnectionOptions:
+    """What is set here wins over ``config``, and keeps the library out of the home directory."""
+    return asyncssh.SSHClientConnectionOptions(
+        host=host,
+        config=[config] if config.exists() else None,
+        client_keys=[key],
+        preferred_auth="publickey",
+        agent_path=None,
+        agent_forwarding=False,
+        gss_host=None,
+        x509_trusted_certs=None,
+        x509_trusted_cert_paths=[],
+        kex_algs=_KEY_EXCHANGES,
+        encryption_algs=_CIPHERS,
+        compression_algs=None,
+        request_pty=False,
+    )
+
+
+@lru_cache(maxsize=1)
+def _parse(known_hosts: bytes) -> asyncssh.SSHKnownHosts:
+    parsed = asyncssh.SSHKnownHosts()
+    # Entries are ASCII. Dropping all else also reads a UTF-16 file to which `ssh-keyscan >>` has
+    # appended, and comments in any encoding.
+    for line in known_hosts.replace(b"\0", b"").decode("ascii", errors="ignore").splitlines():
+        # As in OpenSSH, one bad line does not lock the zone out of all its hosts.
+        with suppress(ValueError):
+            parsed.load(line)
+    return parsed

@@ -1,0 +1,263 @@
+"""Floating addresses that a machine loses unless its server leads.
+
+A leader that was killed, stopped or cut off removes nothing. So the kernel does: the address has a
+lifetime, which is renewed only while a majority confirms the leader. Two machines have the address
+for as long as the lifetime at most, and the new leader announces it until that is over.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from enum import StrEnum
+from typing import TYPE_CHECKING
+
+import structlog
+
+from oned.errors import HookError
+from oned.failover.addresses import plan_puts, plan_removals
+from oned.failover.interfaces import Cards
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Sequence
+
+    from oned.failover.addresses import Floating
+
+__all__ = ["FloatingAddresses"]
+
+ANNOUNCE_SECONDS = 5.0
+"""Longer than any machine keeps an address that is not renewed."""
+
+ANNOUNCE_PAUSE_SECONDS = 0.1
+"""Between answers to the question who else has an address, and the next announcement."""
+
+SOONER_SECONDS = 0.05
+"""Between attempts while this server leads, and does not have the address."""
+
+CONFIRMED_SECONDS = 0.25
+"""A confirmation is that old at most when the kernel gets a renewal: the process may be stopped, or
+the thread may wait for a core, in between."""
+
+PROBES = 3
+"""A solo server asks so often who has its address."""
+
+ASK_SECONDS = 2.0
+"""Between questions, once the old leader's machine must have lost the address."""
+
+REPEAT_SECONDS = 60.0
+"""The same trouble is logged again after this time only."""
+
+_TAKEN = (
+    "{} is in use by {}: a server with SERVER_ID = -1 does not take an address that another"
+    " machine has"
+)
+_log = structlog.get_logger()
+
+
+class Doubt(StrEnum):
+    """Why more machines than one may have an address, or none."""
+
+    ELSEWHERE = "elsewhere"
+    """Another machine answers for it, too."""
+    NOT_RENEWED = "not_renewed"
+    """This server leads, and cannot give itself the address."""
+    PERMANENT = "permanent"
+    """It has no lifetime: the subnet's other addresses would go with it."""
+    NOT_REMOVED = "not_removed"
+    """This server does not lead, and cannot remove the address."""
+
+
+_TROUBLES = {
+    Doubt.ELSEWHERE: "another machine has the floating IP, too:",
+    Doubt.NOT_RENEWED: "cannot add the floating IP",
+    Doubt.PERMANENT: "would keep the floating IP after a crash:",
+    Doubt.NOT_REMOVED: "does not lead, and cannot remove the floating IP",
+}
+
+
+class FloatingAddresses:
+    """Gives addresses to this machine, renews, announces and removes them.
+
+    Args:
+        leads: whether a majority has just confirmed that this server leads, or it is solo.
+        solo: no zone decides whose the addresses are, so none is taken that another machine has.
+
+    Attributes:
+        known: the addresses that this server has, or should have, or not; and what is wrong.
+    """
+
+    def __init__(self, leads: Callable[[], bool] = lambda: True, *, solo: bool = False) -> None:
+        self._leads = leads
+        self._solo = solo
+        self._cards = Cards()
+        self._announce_until: dict[Floating, float] = {}
+        self._logged: dict[tuple[Floating, str], float] = {}
+        self.known: dict[Floating, Doubt | None] = {}
+
+    async def expire(self, addresses: Sequence[Floating]) -> None:
+        """Give those a lifetime that have none: left by a former release, or by ``vip.sh``."""
+        for floating in addresses:
+            try:
+                await self._put(floating, wanted=False)
+            except HookError as error:
+                self._warn(floating, "left by another", str(error))
+            self.known.pop(floating, None)
+
+    async def check_unused(self, addresses: Sequence[Floating]) -> None:
+        """On a solo server, refuse addresses that another machine answers for.
+
+        A new leader does not ask: the machine of the old one may have the address for as long as
+        its lifetime, and clients wait.
+
+        Raises:
+            HookError: with the Ethernet address of that machine.
+        """
+        for floating in addresses if self._solo else ():
+            for _ in range(PROBES):
+                others = await self._cards.others(floating, sudo=True)
+                if others:
+                    raise HookError(_TAKEN.format(floating.address.ip, ", ".join(others)))
+
+    async def hold(self, addresses: Sequence[Floating], *, added: bool = True) -> None:
+        """Add, renew and announce addresses until cancelled.
+
+        With ``added=False`` another program adds them, and until then they are waited for.
+
+        Raises:
+            HookError: an interface does not exist, or may not be changed; this server is solo, and
+                another machine has taken an address.
+        """
+        tasks = []
+        for floating in addresses:
+            held = asyncio.Event()
+            tasks.append(asyncio.create_task(self._renew(floating, held, wanted=added)))
+            tasks.append(asyncio.create_task(self._tell(floating, held)))
+        try:
+            await (asyncio.gather(*tasks) if tasks else asyncio.Event().wait())
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+            for floating in addresses:
+                self.known.pop(floating, None)
+
+    async def release(self, addresses: Sequence[Floating]) -> None:
+        """Remove addresses.
+
+        Raises:
+            HookError: one is still there.
+        """
+        failures = []
+        for floating in addresses:
+            try:
+                await self._remove(floating)
+            except HookError as error:
+                self._doubt(floating, Doubt.NOT_REMOVED, str(error))
+                failures.append(str(error))
+        if failures:
+            raise HookError("; ".join(failures))
+
+    def report(self) -> dict[str, str | None]:
+        """For ``/status``: the addresses, and what is wrong with each."""
+        return {str(each.address): doubt and doubt.value for each, doubt in self.known.items()}
+
+    def troubles(self) -> Iterator[str]:
+        """For ``onezone show``: what is wrong, as sentences about this server."""
+        for floating, doubt in self.known.items():
+            if doubt is not None:
+                yield f"{_TROUBLES[doubt]} {floating.address.ip}"
+
+    # --- while leading ----------------------------------------------------------------
+
+    async def _renew(self, floating: Floating, held: asyncio.Event, *, wanted: bool) -> None:
+        while True:
+            pace = self._cards.pace
+            try:
+                had, has = await self._put(floating, wanted=wanted)
+            except HookError as error:
+                if wanted and not held.is_set():
+                    raise
+                self._doubt(floating, Doubt.NOT_RENEWED, str(error))
+                await asyncio.sleep(pace.renewal)
+                continue
+            self._settle(floating, Doubt.NOT_RENEWED)
+            if has and not (had and held.is_set()):
+                held.set()
+                self.known.setdefault(floating, None)
+                self._announce_until[floating] = time.monotonic() + ANNOUNCE_SECONDS
+                _log.info("floating address held", address=str(floating.address))
+            wanted = wanted or has
+            await asyncio.sleep(pace.renewal if has or not wanted else SOONER_SECONDS)
+
+    async def _tell(self, floating: Floating, held: asyncio.Event) -> None:
+        """Announce an address while another machine may have it, and ask whether one has."""
+        await held.wait()
+        while True:
+            if not self._leads():
+                await asyncio.sleep(SOONER_SECONDS)
+                continue
+            if time.monotonic() < self._announce_until[floating]:
+                try:
+                    await self._cards.announce(floating)
+                except HookError as error:
+                    self._warn(floating, "not announced", str(error))
+            others = await self._cards.others(floating)
+            if not others:
+                self._settle(floating, Doubt.ELSEWHERE)
+            elif self._leads():
+                self._announce_until[floating] = time.monotonic() + ANNOUNCE_SECONDS
+                self._doubt(floating, Doubt.ELSEWHERE, f"{', '.join(others)} has it, too")
+                if self._solo:
+                    await self._remove(floating)
+                    raise HookError(_TAKEN.format(floating.address.ip, ", ".join(others)))
+            announces = time.monotonic() < self._announce_until[floating]
+            await asyncio.sleep(ANNOUNCE_PAUSE_SECONDS if announces else ASK_SECONDS)
+
+    def _doubt(self, floating: Floating, doubt: Doubt, error: str) -> None:
+        self.known[floating] = doubt
+        self._warn(floating, doubt, error)
+
+    def _settle(self, floating: Floating, doubt: Doubt) -> None:
+        if self.known.get(floating) is doubt:
+            self.known[floating] = None
+
+    def _warn(self, floating: Floating, trouble: str, error: str) -> None:
+        now = time.monotonic()
+        if now > self._logged.get((floating, trouble), 0.0):
+            self._logged[floating, trouble] = now + REPEAT_SECONDS
+            address = str(floating.address)
+            _log.warning("floating address", address=address, trouble=trouble, error=error)
+
+    # --- this machine -----------------------------------------------------------------
+
+    async def _put(self, floating: Floating, *, wanted: bool) -> tuple[bool, bool]:
+        """Give a lifetime to what needs one; whether the address was and is on this machine."""
+        until = time.monotonic() + CONFIRMED_SECONDS
+        leads = wanted and self._leads()
+        interface = floating.interface
+        present = await self._cards.addresses(interface)
+        if present is None:
+            if wanted:
+                raise HookError(f"interface {interface} does not exist")
+            return False, False
+        had = has = any(each.address == floating.address for each in present)
+        for put in plan_puts(floating, present, leads=leads):
+            permanent = False
+            try:
+                await self._cards.spare(interface, put.address, present)
+            except HookError as error:
+                permanent = True
+                self._doubt(floating, Doubt.PERMANENT, str(error))
+            else:
+                self._settle(floating, Doubt.PERMANENT)
+            if await self._cards.put(interface, put, permanent=permanent, until=until):
+                has = has or put.address == floating.address
+        return had, has
+
+    async def _remove(self, floating: Floating) -> None:
+        present = await self._cards.addresses(floating.interface) or []
+        for address in plan_removals(floating, present):
+            await self._cards.spare(floating.interface, address, present)
+            await self._cards.remove(floating.interface, address)
+            _log.info("floating address removed", address=str(address))
+        self.known.pop(floating, None)

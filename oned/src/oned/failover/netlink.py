@@ -1,0 +1,169 @@
+"""IP addresses of this machine, read and changed by rtnetlink messages.
+
+An address with a lifetime is renewed twice a second. That takes 0.2 ms here and 3 ms of a core with
+``ip``; ``pyroute2`` would cost 16 MB and most of a second at start, for three messages.
+
+The calls wait for the kernel's lock of all network settings, which others may hold for a while:
+run them in a thread.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import fcntl
+import os
+import socket
+import struct
+from collections.abc import Iterator
+from ipaddress import ip_interface
+
+from oned.failover.addresses import Interface, Present
+
+__all__ = ["hardware_address", "list_addresses", "put", "remove"]
+
+_HEADER = struct.Struct("=IHHII")  # nlmsghdr: length, type, flags, sequence, port
+_ADDRESS = struct.Struct("=BBBBI")  # ifaddrmsg: family, prefix length, flags, scope, interface
+_ATTRIBUTE = struct.Struct("=HH")
+_CACHE_INFO = struct.Struct("=IIII")  # preferred and valid seconds, created, updated
+_FLAGS = struct.Struct("=I")
+
+_ERROR, _DONE = 2, 3
+_NEW_ADDRESS, _DELETE_ADDRESS, _GET_ADDRESS = 20, 21, 22
+_REQUEST, _ACKNOWLEDGE, _REPLACE, _DUMP, _CREATE = 0x1, 0x4, 0x100, 0x300, 0x400
+_IFA_ADDRESS, _IFA_LOCAL, _IFA_CACHEINFO, _IFA_FLAGS = 1, 2, 6, 8
+_SECONDARY, _NO_DAD, _PERMANENT, _NO_PREFIX_ROUTE = 0x1, 0x2, 0x80, 0x200
+_SOL_NETLINK, _STRICT_CHECK = 270, 12
+_SIOCGIFHWADDR = 0x8927
+_ETHERNET = 1
+_INFINITY = 0xFFFFFFFF
+_RECEIVE_BYTES = 64 * 1024
+_ANSWER_SECONDS = 5.0
+
+
+def list_addresses(interface: str) -> list[Present] | None:
+    """The addresses of an interface; None if it does not exist."""
+    try:
+        index = socket.if_nametoindex(interface)
+    except OSError:
+        return None
+    request = _ADDRESS.pack(socket.AF_UNSPEC, 0, 0, 0, index)
+    found = []
+    for payload in _ask(_GET_ADDRESS, _DUMP, request):
+        family, prefix, flags, _, where = _ADDRESS.unpack_from(payload)
+        if where != index or family not in (socket.AF_INET, socket.AF_INET6):
+            continue
+        attributes = dict(_attributes(payload[_ADDRESS.size :]))
+        packed = attributes.get(_IFA_LOCAL) or attributes[_IFA_ADDRESS]
+        if _IFA_FLAGS in attributes:
+            (flags,) = _FLAGS.unpack(attributes[_IFA_FLAGS])
+        found.append(
+            Present(
+                ip_interface((packed, prefix)),
+                permanent=bool(flags & _PERMANENT),
+                secondary=family == socket.AF_INET and bool(flags & _SECONDARY),
+            )
+        )
+    return found
+
+
+def put(interface: str, address: Interface, seconds: int | None, *, route: bool = True) -> None:
+    """Add an address, or renew it; with None as ``seconds`` it is permanent.
+
+    The kernel removes it that much later, or up to half a second more. ``route`` is whether it
+    brings the route to its subnet. When that comes with an IPv6 address that expires, the subnet's
+    other addresses lose it, too.
+
+    Raises:
+        PermissionError: it needs CAP_NET_ADMIN.
+        OSError: the kernel refuses.
+    """
+    lifetime = _INFINITY if seconds is None else seconds
+    flags = 0 if route else _NO_PREFIX_ROUTE
+    if address.version == 6:  # noqa: PLR2004
+        flags |= _NO_DAD  # duplicate address detection would keep it unusable for a second
+    attributes = _attribute(_IFA_CACHEINFO, _CACHE_INFO.pack(lifetime, lifetime, 0, 0))
+    attributes += _attribute(_IFA_FLAGS, _FLAGS.pack(flags))
+    _change(_NEW_ADDRESS, _CREATE | _REPLACE, interface, address, attributes)
+
+
+def remove(interface: str, address: Interface) -> None:
+    """Remove an address; nothing is wrong if it has just expired.
+
+    Raises:
+        PermissionError: it needs CAP_NET_ADMIN.
+        OSError: the kernel refuses.
+    """
+    try:
+        _change(_DELETE_ADDRESS, 0, interface, address)
+    except OSError as error:
+        if error.errno != errno.EADDRNOTAVAIL:
+            raise
+
+
+def hardware_address(interface: str) -> bytes | None:
+    """The Ethernet address of an interface; None if it has none, or does not exist."""
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
+        try:
+            answer = fcntl.ioctl(any_socket, _SIOCGIFHWADDR, struct.pack("40s", interface.encode()))
+        except OSError:
+            return None
+    kind, hardware = struct.unpack_from("=H6s", answer, 16)
+    return hardware if kind == _ETHERNET else None
+
+
+def _change(
+    kind: int,
+    flags: int,
+    interface: str,
+    address: Interface,
+    attributes: bytes = b"",
+) -> None:
+    family = socket.AF_INET if address.version == 4 else socket.AF_INET6  # noqa: PLR2004
+    prefix = address.network.prefixlen
+    body = _ADDRESS.pack(family, prefix, 0, 0, socket.if_nametoindex(interface))
+    body += _attribute(_IFA_LOCAL, address.packed) + _attribute(_IFA_ADDRESS, address.packed)
+    for _ in _ask(kind, flags | _ACKNOWLEDGE, body + attributes):
+        pass
+
+
+def _ask(kind: int, flags: int, body: bytes) -> Iterator[bytes]:
+    """Send a request; yield what the answer holds.
+
+    Raises:
+        OSError: the kernel refuses, or does not answer.
+    """
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as kernel:
+        kernel.settimeout(_ANSWER_SECONDS)
+        with contextlib.suppress(OSError):  # before Linux 4.20 it sends those of all interfaces
+            kernel.setsockopt(_SOL_NETLINK, _STRICT_CHECK, 1)
+        kernel.send(_HEADER.pack(_HEADER.size + len(body), kind, flags | _REQUEST, 1, 0) + body)
+        while True:
+            answer = kernel.recv(_RECEIVE_BYTES)
+            while answer:
+                length, answered, _, _, _ = _HEADER.unpack_from(answer)
+                payload, answer = answer[_HEADER.size : length], answer[_aligned(length) :]
+                if answered == _ERROR:
+                    number = -struct.unpack_from("=i", payload)[0]
+                    if number:
+                        raise OSError(number, os.strerror(number))
+                    return
+                if answered == _DONE:
+                    return
+                yield payload
+
+
+def _attribute(kind: int, value: bytes) -> bytes:
+    length = _ATTRIBUTE.size + len(value)
+    return _ATTRIBUTE.pack(length, kind) + value.ljust(_aligned(len(value)), b"\0")
+
+
+def _attributes(data: bytes) -> Iterator[tuple[int, bytes]]:
+    while len(data) >= _ATTRIBUTE.size:
+        length, kind = _ATTRIBUTE.unpack_from(data)
+        yield kind, data[_ATTRIBUTE.size : length]
+        data = data[_aligned(length) :]
+
+
+def _aligned(length: int) -> int:
+    return (length + 3) & ~3

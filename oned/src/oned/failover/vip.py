@@ -1,0 +1,99 @@
+"""The resident ``vip`` hook: a floating address on bare metal, what OpenNebula's ``vip.sh`` does.
+
+    RAFT_LEADER_HOOK   = [ COMMAND = "vip", ARGUMENTS = "leader eth0 10.3.3.2/24" ]
+    RAFT_FOLLOWER_HOOK = [ COMMAND = "vip", ARGUMENTS = "follower eth0 10.3.3.2/24" ]
+
+The leader adds the address at once and keeps it, see ``floating``; the follower removes it. Then
+OpenNebula's services that run beside the leader are started or stopped. Where the daemon is not
+root it uses ``sudo -n``, as the script does.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import shutil
+from typing import TYPE_CHECKING, Any
+
+import structlog
+
+from oned.errors import HookError
+from oned.failover import addresses
+from oned.failover.process import execute
+from oned.failover.resident import Side
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from oned.failover.floating import FloatingAddresses
+    from oned.failover.resident import Occasion
+
+__all__ = ["Vip"]
+
+COMMAND_SECONDS = 5.0
+"""For one look at the services."""
+
+SERVICE_SECONDS = 60.0
+"""For one ``systemctl start`` or ``stop``."""
+
+_log = structlog.get_logger()
+
+
+class Vip:
+    """Moves floating addresses, and what runs beside them."""
+
+    def __init__(self, floating: FloatingAddresses) -> None:
+        self._floating = floating
+        privileged = os.geteuid() == 0 or shutil.which("sudo") is None
+        self._sudo = () if privileged else ("sudo", "-n")
+
+    def check(self, arguments: Sequence[str]) -> None:
+        """Refuse arguments that name no side or no address; see ``Resident``."""
+        addresses.parse_arguments(arguments)
+
+    async def run(self, arguments: Sequence[str], occasion: Occasion) -> None:
+        """Hold the addresses until cancelled, or give them up; see ``Resident``."""
+        request = addresses.parse_arguments(arguments)
+        log = _log.bind(hook="vip", role=request.side.value, term=occasion.term)
+        if request.side is Side.FOLLOWER:
+            await self._floating.release(request.addresses)
+            await self._switch_services(request.side, log)
+            return
+        await self._floating.check_unused(request.addresses)
+        # Beside holding the address: a service may take its time to start.
+        services = asyncio.create_task(self._switch_services(request.side, log))
+        try:
+            await self._floating.hold(request.addresses)
+        finally:
+            services.cancel()
+            await asyncio.wait({services})
+
+    async def close(self) -> None:
+        """Nothing is kept between runs."""
+
+    async def _switch_services(self, side: Side, log: Any) -> None:
+        """Start or stop the services beside the leader; their failure is theirs alone."""
+        if shutil.which("systemctl") is None:
+            return
+        try:
+            shown = await execute(
+                *("systemctl", "show", "--no-pager", "-p", "Id,UnitFileState,ActiveState"),
+                *addresses.SERVICES,
+                seconds=COMMAND_SECONDS,
+            )
+            if shown.code:  # no systemd runs here: a container
+                log.debug("services left alone", output=shown.output)
+                return
+            for verb, unit in addresses.plan_services(side, addresses.parse_units(shown.output)):
+                await self._switch_service(verb, unit, log)
+        except HookError as error:
+            log.warning("services not switched", error=str(error))
+
+    async def _switch_service(self, verb: str, unit: str, log: Any) -> None:
+        # The rules for sudo that OpenNebula ships name services without their suffix.
+        name = unit.removesuffix(".service")
+        result = await execute(*self._sudo, "systemctl", verb, name, seconds=SERVICE_SECONDS)
+        if result.code:
+            log.warning("service not switched", verb=verb, unit=name, output=result.output)
+        else:
+            log.info("service switched", verb=verb, unit=name)

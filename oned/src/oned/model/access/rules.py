@@ -1,0 +1,129 @@
+"""The access rules of a zone, ready to be asked; as ``AclManager::authorize`` does."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from functools import cached_property
+
+from oned.model.access.acl import ALL, CLUSTER, GROUP, ID, INDIVIDUAL, KINDS, ObjectType, Rule
+from oned.model.access.callers import Caller
+from oned.model.access.permissions import Right
+from oned.model.tables import rows
+from oned.model.tables.entry import Reader, Statement
+
+TABLE = "acl"
+
+
+@dataclass(frozen=True, slots=True)
+class Visible:
+    """What rules let a caller use of one type, beside what permissions do."""
+
+    everything: bool
+    oids: frozenset[int] = frozenset()
+    gids: frozenset[int] = frozenset()
+    clusters: frozenset[int] = frozenset()
+
+
+class Rules:
+    """All rules of this zone at one version of the table, ready to be asked."""
+
+    def __init__(self, rules: Iterable[Rule], *, zone_id: int) -> None:
+        self.rules = tuple(rules)
+        self._by_user: dict[int, list[Rule]] = {}
+        for rule in self.rules:
+            if rule.zone in (ALL, INDIVIDUAL | zone_id):
+                self._by_user.setdefault(rule.user, []).append(rule)
+
+    @classmethod
+    def read(cls, reader: Reader, *, zone_id: int) -> Rules:
+        found = reader.rows("SELECT userset, resource, rights, zone, oid FROM acl ORDER BY oid")
+        return cls((Rule(*map(int, row)) for row in found), zone_id=zone_id)  # type: ignore[arg-type]
+
+    def _of(self, caller: Caller) -> Iterable[Rule]:
+        for user in (ALL, *(GROUP | gid for gid in caller.groups)):
+            yield from self._by_user.get(user, ())
+        for rule in self._by_user.get(INDIVIDUAL | caller.uid, ()):
+            if not caller.restricted or rule.is_within(caller.groups):
+                yield rule
+
+    def naming_user(self, uid: int) -> list[Rule]:
+        """The rules that give rights to this user alone, in whatever zone."""
+        return [rule for rule in self.rules if rule.names_user(uid)]
+
+    def include(self, caller: Caller, given: Rule) -> bool:
+        """Whether the caller has every right that ``given`` gives, by one rule or by several."""
+        wider = [rule for rule in self._of(caller) if rule.reaches(given)]
+        return all(
+            any(rule.resource & kind and rule.rights & right for rule in wider)
+            for kind in ObjectType
+            if given.resource & kind
+            for right in Right
+            if given.rights & right
+        )
+
+    def allow(
+        self,
+        caller: Caller,
+        right: Right,
+        kind: ObjectType,
+        oid: int = -1,
+        gid: int = -1,
+        *,
+        clusters: Iterable[int] = (),
+    ) -> bool:
+        """Whether a rule gives ``right``; without an id, on the whole type."""
+        targets = {ALL, *(CLUSTER | cluster for cluster in clusters)}
+        if oid >= 0:
+            targets.add(INDIVIDUAL | oid)
+        if gid >= 0:
+            targets.add(GROUP | gid)
+        return any(
+            rule.rights & right == right
+            and rule.resource & kind
+            and rule.resource & (KINDS | ID) in targets
+            for rule in self._of(caller)
+        )
+
+    def visible(self, caller: Caller, kind: ObjectType) -> Visible:
+        """What of ``kind`` rules let the caller use."""
+        ids: dict[int, set[int]] = {INDIVIDUAL: set(), GROUP: set(), CLUSTER: set()}
+        for rule in self._of(caller):
+            if not (rule.rights & Right.USE and rule.resource & kind):
+                continue
+            if rule.resource & ALL:
+                return Visible(everything=True)
+            ids[rule.resource & KINDS].add(rule.resource & ID)
+        return Visible(
+            everything=False,
+            oids=frozenset(ids[INDIVIDUAL]),
+            gids=frozenset(ids[GROUP]),
+            clusters=frozenset(ids[CLUSTER]),
+        )
+
+    def equal_to(self, rule: Rule) -> Rule | None:
+        """The stored rule that says the same."""
+        return self._by_meaning.get(rule.with_id(-1))
+
+    @cached_property
+    def _by_meaning(self) -> dict[Rule, Rule]:
+        return {rule.with_id(-1): rule for rule in self.rules}
+
+    def numbered(self, oid: int) -> Rule | None:
+        return next((rule for rule in self.rules if rule.oid == oid), None)
+
+    def to_xml(self) -> str:
+        """All rules: those of users, of groups, then of everybody."""
+        ordered = sorted(self.rules, key=lambda rule: (rule.user, rule.oid))
+        return f"<ACL_POOL>{''.join([rule.to_xml() for rule in ordered])}</ACL_POOL>"
+
+
+def insert(rule: Rule) -> Statement:
+    return rows.insert(TABLE, "oid", "userset", "resource", "rights", "zone")(
+        rule.oid, int(rule.user), int(rule.resource), int(rule.rights), int(rule.zone)
+    )
+
+
+def delete(rules: Iterable[Rule]) -> tuple[Statement, ...]:
+    """Remove rules by id."""
+    return tuple(rows.delete(TABLE, by="oid")(rule.oid) for rule in rules)

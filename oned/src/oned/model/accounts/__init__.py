@@ -1,0 +1,1 @@
+"""Users, groups and their quotas as they are stored. Their methods are in ``oned.resources``."""

@@ -1,0 +1,80 @@
+"""How far delegated administration reaches: nobody gets a right by it that they do not have.
+
+Whoever may change a user can log in as that user: with a new password, a login token or another
+driver. A right on a user therefore counts only on users who may do no more than the caller. Rules
+and permissions are asked first, in ``oned.methods``; what is here restricts them further, for
+every method that changes a user or a group. Group oneadmin is not restricted.
+"""
+
+from __future__ import annotations
+
+from oned.model.access.acl import ObjectType, Rule
+from oned.model.access.callers import ONEADMIN, Caller
+from oned.model.access.permissions import Right
+from oned.model.access.rules import Rules
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
+
+SERVICE_DRIVERS = "server"
+"""How the drivers begin whose users act for others (``server_cipher``, ``server_x509``)."""
+
+_CHANGES = Right.MANAGE | Right.ADMIN
+
+
+def refusal(caller: Caller, right: Right, kind: ObjectType, target: object, rules: Rules) -> str:
+    """Why ``caller``, who has ``right`` on a user or a group, may not use it; empty if it may.
+
+    Args:
+        caller: not in group oneadmin.
+        right: what rules or permissions give.
+        kind: of the object.
+        target: the object as a model; None when the right is on the whole type.
+        rules: all of the zone.
+    """
+    if not right & _CHANGES or target is None:
+        return ""
+    if kind is ObjectType.GROUP:
+        assert isinstance(target, Group)
+        return "" if target.oid != ONEADMIN else "group oneadmin is changed by its members only"
+    if kind is not ObjectType.USER:
+        return ""
+    assert isinstance(target, User), "a change of a user is decided from all of it"
+    if caller.restricted:
+        return "this session is restricted to one group"
+    if target.oid == caller.uid:
+        return ""
+    if ONEADMIN in (target.oid, *target.groups):
+        return "users of group oneadmin are changed by that group only"
+    if not all(_reaches(caller, gid, rules) for gid in target.groups):
+        return "this user is in a group that you are not in"
+    if not all(rules.include(caller, rule) for rule in rules.naming_user(target.oid)):
+        return "this user has rights that you do not have"
+    return ""
+
+
+def may_appoint(caller: Caller, given: tuple[Rule, ...], rules: Rules) -> bool:
+    """Whether ``caller`` may give somebody the rights in ``given``: only what it has itself."""
+    return caller.is_admin or all(rules.include(caller, rule) for rule in given)
+
+
+def may_set_driver(caller: Caller, driver: str) -> bool:
+    """Whether ``caller`` may give a user this driver."""
+    return caller.is_admin or not driver.startswith(SERVICE_DRIVERS)
+
+
+def may_limit(caller: Caller, uid: int, rules: Rules) -> bool:
+    """Whether ``caller`` may set a user's quotas.
+
+    Not its own, nor those of others who set quotas: two of them could lift each other's.
+    """
+    if caller.is_admin:
+        return True
+    return uid != caller.uid and not any(
+        rule.resource & ObjectType.USER and rule.rights & Right.ADMIN
+        for rule in rules.naming_user(uid)
+    )
+
+
+def _reaches(caller: Caller, gid: int, rules: Rules) -> bool:
+    """Whether the caller is in the group, or may join it when it likes."""
+    return gid in caller.groups or rules.allow(caller, Right.MANAGE, ObjectType.GROUP, gid, gid)

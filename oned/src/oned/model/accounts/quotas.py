@@ -1,0 +1,296 @@
+"""Quotas: limits and usage of users and groups, and the default limits of a zone."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
+from decimal import Decimal
+from typing import Self, TypeAlias
+
+from oned.model.pools import xml
+from oned.model.tables import attributes
+from oned.model.tables.attached import Attached
+from oned.model.tables.entry import Reader, Statement
+from oned.template import Template, Vector, types
+from oned.template.schema import InvalidAttribute, Repeated, Schema
+
+USE_DEFAULT = "-1"
+UNLIMITED = "-2"
+
+_CLUSTERS = "CLUSTER_IDS"
+_USAGE = "USAGE"
+
+_MOST = 2**63
+_ID = types.Integer()
+_IDS = types.ListOf(_ID)
+
+
+@dataclass(frozen=True)
+class _Limit(types.Type[Decimal | int]):
+    """An amount, -1 for the default limit, or -2 for none."""
+
+    amount: types.Type[int] | types.Type[Decimal]
+    meaning: str
+
+    def parse(self, text: str) -> Decimal | int:
+        limit = types.Integer(-2, -1).read(text, None) or self.amount.read(text, None)
+        if limit is None:
+            raise types.BadValue(f"{self.meaning}, -1 (default) or -2 (unlimited)")
+        return limit
+
+    def format(self, value: Decimal | int) -> str:
+        return _shown(value)
+
+
+_COUNT = _Limit(types.Integer(0, _MOST), "a whole number")
+_CPU = _Limit(types.Number(0, _MOST), "a number such as 2 or 0.5")
+_SIZE = _Limit(types.Size(0, _MOST), "a whole number of MB, a size such as 2G")
+
+Usage: TypeAlias = dict[tuple[str, str, str], Decimal | int]
+"""Amounts by item, key and metric, such as ``{("NETWORK", "3", "LEASES"): 1}``.
+
+The key of ``VM`` is empty for the whole zone, or the id of one cluster.
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class Section:
+    """One of the four kinds of quota: its elements, and the limits in one of them.
+
+    Attributes:
+        key: what tells the items of a section apart. A VM quota without it is for all clusters.
+    """
+
+    element: str
+    item: str
+    limits: Mapping[str, _Limit]
+    key: str = "ID"
+
+    def key_of(self, vector: Vector) -> str:
+        """What an item is for; an ``InvalidAttribute`` says that it is for nothing."""
+        key = vector.get(self.key, "")
+        try:
+            ids = _IDS.parse(key) if self.key == _CLUSTERS else [_ID.parse(key)]
+        except types.BadValue as error:
+            raise InvalidAttribute(f"{self.key} must be {error}") from None
+        return ",".join(map(str, sorted(set(ids))))
+
+    def limits_of(self, vector: Vector, stored: Mapping[str, str]) -> dict[str, str]:
+        """Read the limits that an item names; raises ``InvalidAttribute``."""
+        # Clients send the usage back, and other releases' limits with a value that limits nothing.
+        harmless = {
+            name: text
+            for name, text in vector.items()
+            if name.endswith("_USED") or types.bare(text) == USE_DEFAULT
+        }
+        schema = Schema({**self.limits, self.key: types.TEXT}, closed=True)
+        schema.check(vector, stored, harmless)
+        limits = schema.canonical(vector)
+        return {name: limits[name] for name in self.limits if limits.get(name)}
+
+
+_OF_VMS = {"CPU": _CPU, "MEMORY": _SIZE, "PCI_DEV": _COUNT, "PCI_NIC": _COUNT, "VMS": _COUNT}
+_OF_RUNNING_VMS = {f"RUNNING_{name}": limit for name, limit in _OF_VMS.items()}
+
+SECTIONS = (
+    Section("DATASTORE_QUOTA", "DATASTORE", {"IMAGES": _COUNT, "SIZE": _SIZE}),
+    Section("NETWORK_QUOTA", "NETWORK", {"LEASES": _COUNT}),
+    Section(
+        "VM_QUOTA", "VM", {**_OF_VMS, **_OF_RUNNING_VMS, "SYSTEM_DISK_SIZE": _SIZE}, key=_CLUSTERS
+    ),
+    Section("IMAGE_QUOTA", "IMAGE", {"RVMS": _COUNT}),
+)
+_TEMPLATE = Schema({section.item: Repeated(Schema({})) for section in SECTIONS}, closed=True)
+
+
+class QuotaError(ValueError):
+    """A quota template says something that is no limit; the text is OpenNebula's."""
+
+
+@dataclass(slots=True)
+class Quotas:
+    """The quotas of a user or a group.
+
+    Attributes:
+        limits: by item and key, in the order in which they were set.
+        used: exact, and for each cluster, so that a new cluster quota counts the VMs that exist.
+            It is stored in an element of its own; clients see it summed and rounded in ``*_USED``.
+    """
+
+    limits: dict[str, dict[str, dict[str, str]]] = field(default_factory=dict)
+    used: Usage = field(default_factory=dict)
+
+    @classmethod
+    def parse(cls, text: str) -> Self:
+        """Read the stored body; its root's name does not matter."""
+        body = xml.Body(text)
+        quotas = cls()
+        for section in SECTIONS:
+            for item in body.nested(section.element):
+                limits = {name: item[name] for name in section.limits if name in item}
+                if set(limits.values()) != {USE_DEFAULT}:
+                    quotas.limits.setdefault(section.item, {})[item.get(section.key, "")] = limits
+        for used in body.nested(_USAGE):
+            quotas.used[used["ITEM"], used["KEY"], used["METRIC"]] = Decimal(used["AMOUNT"])
+        return quotas
+
+    def set(self, template: Template, *, default: bool, is_cluster: Callable[[int], bool]) -> None:
+        """Put each item of ``template`` in the place of the one before.
+
+        A limit that it does not name is the default's, or none where there is no default: for the
+        defaults themselves, and in clusters. An item that limits nothing goes.
+
+        Raises:
+            QuotaError: a limit is no number, too low, or has no place here.
+        """
+        try:
+            _TEMPLATE.check(template)
+        except InvalidAttribute as error:
+            raise QuotaError(
+                f"Bad format in quota template, which has vectors such as VM = [ VMS = 5 ]: {error}"
+            ) from None
+        for section in SECTIONS:
+            for key, named in self._read(section, template).items():
+                has_default = not default and not (section.key == _CLUSTERS and key)
+                unset = USE_DEFAULT if has_default else UNLIMITED
+                new = dict.fromkeys(section.limits, unset)
+                new |= {name: limit for name, limit in named.items() if limit != USE_DEFAULT}
+                items = self.limits.setdefault(section.item, {})
+                if section.key == _CLUSTERS and key not in items:
+                    _check_clusters(key, items, is_cluster)
+                if set(new.values()) == {unset}:
+                    items.pop(key, None)
+                else:
+                    items[key] = new
+
+    def _read(self, section: Section, template: Template) -> dict[str, dict[str, str]]:
+        """The limits that a template names, by key. Several vectors of one key are combined."""
+        found: dict[str, dict[str, str]] = {}
+        for vector in template.vectors(section.item):
+            try:
+                key = section.key_of(vector)
+                limits = section.limits_of(vector, self.limits.get(section.item, {}).get(key, {}))
+            except InvalidAttribute as error:
+                given = ",".join(f"{name}={vector[name]}" for name in sorted(vector))[:512]
+                raise QuotaError(
+                    f"Negative limits or bad format in quota {section.item} = [ {given} ]: {error}"
+                ) from None
+            combined = found.setdefault(key, {})
+            for name, limit in limits.items():
+                if combined.setdefault(name, limit) != limit:
+                    raise QuotaError(f"Quota {section.item} has two different limits for {name}")
+        return found
+
+    def add(self, usage: Usage) -> None:
+        """Count ``usage``, whatever the limits are."""
+        for metric, amount in usage.items():
+            total = self.used.pop(metric, 0) + amount
+            if total > 0:
+                self.used[metric] = total
+
+    def refusal(self, usage: Usage, defaults: Quotas) -> str:
+        """Which limit ``usage`` would exceed, in OpenNebula's words; empty if none."""
+        for item, single, metric in usage:
+            keys = self.limits.get(item, ())
+            key = next((each for each in keys if single in each.split(",")), single)
+            limit = self._limit(item, key, metric)
+            if limit == USE_DEFAULT:
+                limit = defaults._limit(item, key, metric)
+            more = _total(usage, item, key, metric)
+            if more > 0 and 0 <= Decimal(limit) < _total(self.used, item, key, metric) + more:
+                where = "" if item == "VM" else f" with ID: {key}"
+                return f"limit of {limit} reached for {metric} quota in {item}{where}"
+        return ""
+
+    def _limit(self, item: str, key: str, metric: str) -> str:
+        return self.limits.get(item, {}).get(key, {}).get(metric, USE_DEFAULT)
+
+    def to_xml(self) -> str:
+        """The four sections."""
+        return "".join([self._section_xml(section) for section in SECTIONS])
+
+    def usage_xml(self) -> str:
+        """What is stored after the sections."""
+        used = [
+            xml.record("USED", {"item": item, "key": key, "metric": metric, "amount": amount})
+            for (item, key, metric), amount in sorted(self.used.items())
+        ]
+        return f"<{_USAGE}>{''.join(used)}</{_USAGE}>" if used else ""
+
+    def _section_xml(self, section: Section) -> str:
+        limited = self.limits.get(section.item, {})
+        used = {key for item, key, _ in self.used if item == section.item and key not in limited}
+        if section.key == _CLUSTERS:
+            keys = [*(used & {""}), *limited]
+        else:
+            keys = [*limited, *sorted(used, key=int)]
+        inner = "".join([self._item_xml(section, key) for key in keys])
+        return f"<{section.element}>{inner}</{section.element}>"
+
+    def _item_xml(self, section: Section, key: str) -> str:
+        parts = {section.key: key} if key else {}
+        for name in section.limits:
+            parts[name] = self._limit(section.item, key, name)
+            used = Decimal(_total(self.used, section.item, key, name))
+            parts[f"{name}_USED"] = _shown(round(used, 2))
+        inner = "".join([f"<{name}>{xml.cdata(parts[name])}</{name}>" for name in sorted(parts)])
+        return f"<{section.item}>{inner}</{section.item}>"
+
+
+def _total(usage: Usage, item: str, key: str, metric: str) -> Decimal | int:
+    """The amount for a quota's key, which may list several clusters."""
+    return sum(usage.get((item, single, metric), 0) for single in key.split(","))
+
+
+def _shown(number: Decimal | int) -> str:
+    """Write a fraction with two decimals, as OpenNebula does, or with more if it has them."""
+    if number == int(number):
+        return str(int(number))
+    whole, _, fraction = types.Number().format(Decimal(number)).partition(".")
+    return f"{whole}.{fraction:0<2}"
+
+
+def _check_clusters(key: str, known: Iterable[str], is_cluster: Callable[[int], bool]) -> None:
+    """Refuse a quota for clusters that do not exist, or have one."""
+    taken = {each for clusters in known for each in clusters.split(",") if each}
+    for cluster in key.split(",") if key else ():
+        if not is_cluster(int(cluster)):
+            raise QuotaError(f"Cluster {cluster} does not exist")
+        if cluster in taken:
+            raise QuotaError(f"Quota for cluster id {cluster} already exists")
+
+
+@dataclass(frozen=True, slots=True)
+class Holder:
+    """Whose quotas: the users' or the groups' table, and the element of their defaults."""
+
+    table: Attached
+    defaults: str
+
+    def load(self, reader: Reader, oid: int) -> Quotas | None:
+        """The object's own quotas, None while none were ever set."""
+        body = self.table.read(reader, oid)
+        return None if body is None else Quotas.parse(body)
+
+    def save(self, oid: int, quotas: Quotas, *, exists: bool) -> Statement:
+        return self.table.write(oid, body(oid, quotas, quotas.usage_xml()), exists=exists)
+
+    def load_defaults(self, reader: Reader) -> Quotas | None:
+        """The zone's defaults, None while none were ever set."""
+        stored = attributes.read(reader, self.defaults)
+        return None if stored is None else Quotas.parse(stored)
+
+    def defaults_xml(self, quotas: Quotas | None) -> str:
+        return f"<{self.defaults}>{(quotas or Quotas()).to_xml()}</{self.defaults}>"
+
+    def save_defaults(self, quotas: Quotas, *, exists: bool) -> Statement:
+        return attributes.write(self.defaults, self.defaults_xml(quotas), exists=exists)
+
+
+def body(oid: int, quotas: Quotas, ending: str = "") -> str:
+    """The quotas of one object, as they are stored and stand in lists."""
+    return f"<QUOTAS><ID>{oid}</ID>{quotas.to_xml()}{ending}</QUOTAS>"
+
+
+USERS = Holder(Attached("user_quotas", "user_oid"), "DEFAULT_USER_QUOTAS")
+GROUPS = Holder(Attached("group_quotas", "group_oid"), "DEFAULT_GROUP_QUOTAS")

@@ -1,0 +1,139 @@
+"""Users: credentials, groups, login tokens."""
+
+from __future__ import annotations
+
+import hashlib
+from dataclasses import dataclass, field
+from typing import ClassVar
+
+from oned.model.access.acl import ObjectType
+from oned.model.pools import xml
+from oned.model.pools.elements import ID, NAME, TEMPLATE, Element, flag, ids, number, quoted, text
+from oned.model.pools.objects import Kind, PoolObject
+from oned.model.tables import rows
+from oned.model.tables.entry import Reader
+
+CORE_DRIVER = "core"
+TOKENS_MAX = 10
+"""Login tokens a user may have at a time."""
+
+NO_EGID = -1
+"""EGID of a token that stands for all groups of its user."""
+
+NEVER = -1
+"""Expiration of a token that does not expire."""
+
+
+@dataclass(frozen=True, slots=True)
+class LoginToken:
+    """A token that logs its user in like the password does.
+
+    Attributes:
+        expires: seconds since the epoch, or ``NEVER``.
+        egid: the one group the session is limited to, or ``NO_EGID``.
+    """
+
+    token: str
+    expires: int
+    egid: int
+
+    def is_valid(self, now: float) -> bool:
+        return self.expires == NEVER or now < self.expires
+
+    def to_xml(self) -> str:
+        return (
+            f"<LOGIN_TOKEN><TOKEN>{xml.escape(self.token)}</TOKEN>"
+            f"<EXPIRATION_TIME>{self.expires}</EXPIRATION_TIME><EGID>{self.egid}</EGID>"
+            "</LOGIN_TOKEN>"
+        )
+
+
+def _read_tokens(body: xml.Body) -> list[LoginToken]:
+    return [
+        LoginToken(item["TOKEN"], int(item["EXPIRATION_TIME"]), int(item.get("EGID") or NO_EGID))
+        for item in body.repeated("LOGIN_TOKEN")
+    ]
+
+
+KIND = Kind(
+    type=ObjectType.USER,
+    root="USER",
+    elements=(
+        ID,
+        number("gid"),
+        ids("groups"),
+        text("gname"),
+        NAME,
+        quoted("password"),
+        quoted("driver", "AUTH_DRIVER", default=CORE_DRIVER),
+        flag("enabled"),
+        Element(
+            "tokens",
+            "LOGIN_TOKEN",
+            lambda tokens: "".join([token.to_xml() for token in tokens]),
+            _read_tokens,
+        ),
+        TEMPLATE,
+    ),
+    same=(("uid", "oid"), ("uname", "name")),
+    taken_by="USER",
+    last_id=1,
+    last_counts=True,
+)
+
+
+@dataclass(slots=True, kw_only=True)
+class User(PoolObject):
+    """A user; its own owner. ``gid`` is the primary group and one of ``groups``."""
+
+    KIND: ClassVar[Kind] = KIND
+
+    groups: set[int] = field(default_factory=set)
+    password: str
+    driver: str = CORE_DRIVER
+    enabled: bool = True
+    tokens: list[LoginToken] = field(default_factory=list)
+
+    def set_password(self, password: str) -> None:
+        """Store ``password`` as the driver wants it; tokens issued before are gone."""
+        self.password = stored_password(self.driver, password)
+        self.tokens = []
+
+    def add_group(self, gid: int) -> bool:
+        """Make the user a member; False when it is one."""
+        if gid in self.groups:
+            return False
+        self.groups.add(gid)
+        return True
+
+    def add_token(self, token: LoginToken, now: float) -> bool:
+        """Keep ``token``, dropping expired ones; False when there are too many."""
+        kept = [t for t in self.tokens if t.is_valid(now) and t.token != token.token]
+        if len(kept) >= TOKENS_MAX:
+            return False
+        self.tokens = sorted([*kept, token], key=lambda each: each.token)
+        return True
+
+    def remove_token(self, token: str) -> bool:
+        kept = [t for t in self.tokens if t.token != token]
+        found = len(kept) != len(self.tokens)
+        self.tokens = kept
+        return found
+
+
+def stored_password(driver: str, password: str) -> str:
+    """What PASSWORD holds: a SHA-256 for ``core``, the given text for all other drivers."""
+    if driver == CORE_DRIVER:
+        return hashlib.sha256(password.encode()).hexdigest()
+    return password
+
+
+def body_of(reader: Reader, name: str) -> str | None:
+    """Body of the user called ``name``."""
+    found = reader.rows(*rows.select(KIND.table, "body", "oid", by="name")(name))
+    return str(found[0][0]) if found else None
+
+
+def by_name(reader: Reader, name: str) -> User | None:
+    body = body_of(reader, name)
+    return User.parse(body) if body else None

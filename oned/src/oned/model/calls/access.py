@@ -1,0 +1,130 @@
+"""Who may do what: on one object, on a whole type, and in lists.
+
+Permissions and access rules give rights; ``oned.model.accounts.delegation`` limits what they give on users
+and groups. Group oneadmin has all of them, and is stopped by locks alone.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from msgspec import Struct
+
+from oned.model.access.acl import IN_CLUSTERS, ObjectType
+from oned.model.access.callers import Caller
+from oned.model.access.permissions import Permissions, Right
+from oned.model.access.rules import Rules
+from oned.model.accounts import delegation
+from oned.model.pools.objects import MODELS, Header, Kind, PoolObject
+from oned.model.tables.entry import Reader, Value
+
+_IDS_IN_STATEMENT_MAX = 20_000
+
+
+class AccessCheck(Struct, frozen=True):
+    """A right that a call needs, on an object or (``oid`` -1) on a type.
+
+    Attributes:
+        target: the object, or no more than its header where that is enough to decide.
+    """
+
+    right: Right
+    type: ObjectType
+    oid: int = -1
+    uid: int = -1
+    gid: int = -1
+    permissions: Permissions = Permissions(0)
+    blocked: bool = False
+    target: PoolObject | Header | None = None
+
+    def __str__(self) -> str:
+        where = f" [{self.oid}]" if self.oid >= 0 else ""
+        return f"{self.right.name} {self.type.name}{where}"
+
+
+def needs(
+    right: Right, target: PoolObject | Header, kind: Kind, *, lock: bool = True
+) -> AccessCheck:
+    """The right on one object; ``lock`` is False where a lock does not hinder."""
+    return AccessCheck(
+        right,
+        kind.type,
+        target.oid,
+        target.uid,
+        target.gid,
+        target.permissions,
+        blocked=lock and target.lock is not None and target.lock.blocks(right),
+        target=target,
+    )
+
+
+def create(kind: Kind) -> AccessCheck:
+    return AccessCheck(Right.CREATE, kind.type)
+
+
+def refusal(caller: Caller, check: AccessCheck, rules: Rules) -> str:
+    """Why ``caller`` does not have a right; empty when it does."""
+    if check.blocked:
+        if caller.is_admin:
+            return f"{check.type.name} is locked. [{check.oid}]"
+    elif caller.is_admin:
+        return ""
+    elif _permitted(caller, check, rules):
+        reason = delegation.refusal(caller, check.right, check.type, check.target, rules)
+        return f"Not authorized to perform {check}: {reason}" if reason else ""
+    return f"Not authorized to perform {check}"
+
+
+def _permitted(caller: Caller, check: AccessCheck, rules: Rules) -> bool:
+    permissions = check.permissions
+    if check.oid >= 0:
+        # A session for one group has no part in what its user owns in others.
+        is_user = check.type is ObjectType.USER
+        is_open = not caller.restricted or check.gid in caller.groups or is_user
+        if check.uid == caller.uid and is_open and permissions.owner(check.right):
+            return True
+        if check.gid in caller.groups and permissions.group(check.right):
+            return True
+        if permissions.other(check.right):
+            return True
+    clusters = check.target.cluster_ids if check.target else ()
+    return rules.allow(caller, check.right, check.type, check.oid, check.gid, clusters=clusters)
+
+
+class Condition(NamedTuple):
+    """A condition on the rows of a table, without WHERE, and its parameters; empty for all rows."""
+
+    sql: str = ""
+    parameters: tuple[Value, ...] = ()
+
+
+def visible(
+    caller: Caller, kind: Kind, rules: Rules, reader: Reader, *, only_own: bool = False
+) -> Condition:
+    """Which objects of a kind a caller may use: the same rights as for a single one, as SQL."""
+    if caller.is_admin:
+        return Condition()
+    # A session for one group has no part in what its user owns in others.
+    is_limited = caller.restricted and kind.type is not ObjectType.USER
+    mine = f"uid = ? AND gid IN ({numbers(caller.groups)})" if is_limited else "uid = ?"
+    if only_own:
+        return Condition(mine, (caller.uid,))
+    ruled = rules.visible(caller, kind.type)
+    if ruled.everything:
+        return Condition()
+    texts = [mine, "other_u = 1", f"group_u = 1 AND gid IN ({numbers(caller.groups)})"]
+    if oids := ruled.oids.union(*(_members(reader, kind, oid) for oid in ruled.clusters)):
+        texts.append(f"oid IN ({numbers(oids)})")
+    if ruled.gids:
+        texts.append(f"gid IN ({numbers(ruled.gids)})")
+    return Condition(" OR ".join(texts), (caller.uid,))
+
+
+def _members(reader: Reader, kind: Kind, cluster_id: int) -> set[int]:
+    cluster = MODELS[ObjectType.CLUSTER].load(reader, cluster_id)
+    return getattr(cluster, IN_CLUSTERS[kind.type]) if cluster else set()
+
+
+def numbers(ids: frozenset[int]) -> str:
+    """Ids as a list in a statement: they are integers, and too many for parameters."""
+    return ", ".join([str(int(number)) for number in sorted(ids)[:_IDS_IN_STATEMENT_MAX]])

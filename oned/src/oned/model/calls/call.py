@@ -1,0 +1,216 @@
+"""One call while it is decided: who asks, what is known, and what is to change.
+
+Nothing here waits, opens a file or looks at a clock: equal facts give equal decisions. So a call
+can be decided again when what it read has changed, and a rule can be tested without a server.
+"""
+
+from __future__ import annotations
+
+from typing import Protocol, TypeVar
+
+from oned.agent.protocol import Query, Result
+from oned.config import Config
+from oned.model.access.callers import ONEADMIN, Caller
+from oned.model.access.permissions import Permissions, Right
+from oned.model.access.rules import Rules
+from oned.model.calls import access
+from oned.model.calls.access import AccessCheck, needs
+from oned.model.calls.effects import Effect
+from oned.model.calls.failures import internal, not_found, unauthorized
+from oned.model.observed import Observed
+from oned.model.pools.encryption import AttributeCipher
+from oned.model.pools.objects import PoolObject
+from oned.model.tables import counters
+from oned.model.tables.entry import Reader, Statement
+from oned.model.tables.orders import Target
+from oned.raft.types import Configuration, Follower, RaftStatus, ServerId
+
+T = TypeVar("T", bound=PoolObject)
+
+
+class Servers(Protocol):
+    """What this server knows of its zone's servers."""
+
+    def status(self) -> RaftStatus: ...
+
+    def configuration(self) -> Configuration:
+        """The latest configuration in the log, committed or not."""
+        ...
+
+    def successor(self) -> ServerId | None:
+        """Who would take over soonest; None when nobody can, or this server does not lead."""
+        ...
+
+    def follower(self, server_id: ServerId) -> Follower | None:
+        """What this leader knows of another server; None when it does not lead, or know it."""
+        ...
+
+    def lagging(self, level: int) -> tuple[str, ...]:
+        """The servers, by name, whose release does not know a level of the zone."""
+        ...
+
+    def troubles(self) -> list[str]:
+        """What keeps this server or a member out of the zone; each goes on from a server's name."""
+        ...
+
+
+class Facts(Reader, Protocol):
+    """What a call may know. For one that writes, no row in it has a pending change."""
+
+    @property
+    def rules(self) -> Rules:
+        """The access rules."""
+        ...
+
+    @property
+    def cipher(self) -> AttributeCipher | None:
+        """Of encrypted attributes; None while this server has no key."""
+        ...
+
+    @property
+    def observed(self) -> Observed:
+        """What this server sees of hosts while it leads; to show, not to decide by."""
+        ...
+
+    def ask(self, target: Target, query: Query) -> Result:
+        """A host's answer, for a call that writes; ``failed`` when it cannot be reached."""
+        ...
+
+    def last_id(self, table: str) -> int | None:
+        """The last id that this leader gave for a table; None when it has given none yet."""
+        ...
+
+
+class Call:
+    """An authenticated call.
+
+    Args:
+        method: its name.
+        caller: who asks.
+        facts: the zone's tables and keys.
+        servers: its servers.
+        config: oned.conf.
+        now: seconds since the epoch.
+        fresh: 64 random hexadecimal digits, for one secret.
+
+    Attributes:
+        changes: the statements of its change.
+        configuration: the member set after it, if it changes.
+        ids: those that it gives to new objects, the last one by table.
+        effect: what is to be done beside the tables.
+    """
+
+    __slots__ = (
+        *("caller", "changes", "config", "configuration", "fresh", "ids", "method", "now"),
+        *("effect", "reader", "servers"),
+    )
+
+    def __init__(
+        self,
+        *,
+        method: str,
+        caller: Caller,
+        facts: Facts,
+        servers: Servers,
+        config: Config,
+        now: int,
+        fresh: str = "",
+    ) -> None:
+        self.method = method
+        self.caller = caller
+        self.reader = facts
+        self.servers = servers
+        self.config = config
+        self.now = now
+        self.fresh = fresh
+        self.changes: tuple[Statement, ...] = ()
+        self.configuration: Configuration | None = None
+        self.ids: dict[str, int] = {}
+        self.effect: Effect | None = None
+
+    def again(self) -> Call:
+        """The same call, before anything was decided."""
+        return Call(
+            method=self.method,
+            caller=self.caller,
+            facts=self.reader,
+            servers=self.servers,
+            config=self.config,
+            now=self.now,
+            fresh=self.fresh,
+        )
+
+    @property
+    def rules(self) -> Rules:
+        """The access rules."""
+        return self.reader.rules
+
+    @property
+    def zone_id(self) -> int:
+        return self.config.federation.zone_id
+
+    def load(self, model: type[T], oid: int) -> T:
+        """The object with this id.
+
+        Raises:
+            Failure: NO_EXISTS.
+        """
+        found = model.load(self.reader, oid) if oid >= 0 else None
+        if found is None:
+            raise not_found(model.KIND.word, oid)
+        return found
+
+    def load_authorized(self, model: type[T], oid: int, right: Right, *, lock: bool = True) -> T:
+        """The object with this id, for a caller with ``right`` on it.
+
+        Raises:
+            Failure: NO_EXISTS or AUTHORIZATION. A negative id stands for the whole type: only
+                who has the right on all of it learns that there is no such object.
+        """
+        if oid < 0:
+            self.authorize(AccessCheck(right, model.KIND.type))
+        found = self.load(model, oid)
+        self.authorize(needs(right, found, model.KIND, lock=lock))
+        return found
+
+    def authorize(self, *wanted: AccessCheck) -> None:
+        """Let the call go on only with all rights in ``wanted``.
+
+        Raises:
+            Failure: AUTHORIZATION, naming each right that is missing.
+        """
+        rules = self.rules
+        missing = [text for check in wanted if (text := access.refusal(self.caller, check, rules))]
+        if missing:
+            raise unauthorized(self.caller.uid, "; ".join(missing))
+
+    def new_id(self, table: str) -> tuple[int, Statement]:
+        """A new id, and the statement that must be part of the change which uses it.
+
+        Raises:
+            Failure: there is none left.
+        """
+        last = self.ids.get(table, self.reader.last_id(table))
+        if last is None:
+            last = counters.last_oid(self.reader, table)
+        if last >= counters.OID_MAX:
+            raise internal("No id is left for a new object")
+        self.ids[table] = oid = last + 1
+        return oid, counters.raise_to(table, oid)
+
+    def own(self, new: T) -> T:
+        """Make a new object the caller's, with the permissions of its umask."""
+        caller = self.caller
+        new.uid, new.gid, new.uname, new.gname = caller.uid, caller.gid, caller.uname, caller.gname
+        new.permissions = Permissions.from_umask(
+            caller.umask,
+            privileged=ONEADMIN in (caller.uid, caller.gid),
+            other_enabled=self.config.enable_other_permissions,
+        )
+        return new
+
+    def change(self, *statements: Statement, configuration: Configuration | None = None) -> None:
+        """Say what the call changes, once: all of it happens, or nothing."""
+        assert not self.changes, f"{self.method} makes a second change"
+        self.changes = statements
+        self.configuration = configuration

@@ -1,0 +1,44 @@
+"""A template in a call, which is read once, however often the call is decided."""
+
+from __future__ import annotations
+
+from oned.errors import TemplateError
+from oned.model.calls.failures import internal
+from oned.template import Template
+
+
+class Given:
+    """What was found in a parameter: a template, or what is wrong with it.
+
+    The error is reported only when the template is needed: first comes whether the object exists,
+    and who may change it.
+    """
+
+    __slots__ = ("_found",)
+
+    def __init__(self, found: Template | TemplateError) -> None:
+        self._found = found
+
+    @classmethod
+    def parse(cls, text: str) -> Given:
+        try:
+            return cls(Template.parse(text))
+        except TemplateError as error:
+            return cls(error)
+
+    def read(self) -> Template:
+        """The template, which the caller may change.
+
+        Raises:
+            TemplateError: with the parser's text.
+        """
+        if isinstance(self._found, TemplateError):
+            raise self._found
+        return Template.stored(self._found)
+
+    def accept(self, *, prefix: str = "") -> Template:
+        """See ``read``; a bad template is an INTERNAL failure."""
+        try:
+            return self.read()
+        except TemplateError as error:
+            raise internal(f"{prefix}{error}") from None

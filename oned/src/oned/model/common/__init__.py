@@ -1,0 +1,1 @@
+"""The methods and checks that resources share, configured by a ``Resource``."""

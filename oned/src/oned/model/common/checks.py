@@ -1,0 +1,69 @@
+"""Checks of the values in a user's template. An empty value counts as not given."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from typing import TypeVar
+
+from oned.model.calls.failures import Code, Failure, action, internal
+from oned.template import Template, types
+from oned.template.schema import InvalidAttribute, Schema, UnsupportedAttribute, refusal
+
+T = TypeVar("T")
+D = TypeVar("D")
+
+Values = Mapping[str, str] | Template
+
+
+def validate(schema: Schema, values: Values, *stored: Values) -> None:
+    """Fail the call if the schema refuses a value that is not in ``stored`` already."""
+    try:
+        schema.check(values, *stored)
+    except InvalidAttribute as error:
+        raise _failure(error) from None
+
+
+def accept(schema: Schema, template: Template) -> None:
+    """Tidy and validate the template of a new object."""
+    schema.tidy(template)
+    validate(schema, template)
+
+
+def required(values: Values, key: str, kind: types.Type[T]) -> T:
+    """Read a mandatory value, or fail the call."""
+    try:
+        return kind.parse(values.get(key, ""))
+    except types.BadValue as error:
+        raise _failure(refusal(key, error)) from None
+
+
+def optional(values: Values, key: str, kind: types.Type[T], default: D) -> T | D:
+    """Read a value that may be missing or empty; a bad one fails the call."""
+    return default if kind.is_empty(values.get(key, "")) else required(values, key, kind)
+
+
+def _failure(error: InvalidAttribute) -> Failure:
+    return action(str(error)) if isinstance(error, UnsupportedAttribute) else internal(str(error))
+
+
+def given(vector: Mapping[str, str] | None, *, without: Iterable[str] = ()) -> dict[str, str]:
+    """The items that have a value: forms send empty ones for fields that nobody filled in."""
+    dropped = frozenset(without)
+    return {key: value for key, value in (vector or {}).items() if value and key not in dropped}
+
+
+def is_yes(values: Values, key: str, *, default: bool = False) -> bool:
+    """Read a boolean that is stored, or was validated."""
+    return types.BOOLEAN.read(values.get(key, ""), default)
+
+
+@contextmanager
+def within(place: str) -> Iterator[None]:
+    """Say where in the template a failure is: ``DISK 1: …``."""
+    try:
+        yield
+    except Failure as failure:
+        if failure.code is Code.AUTHORIZATION:
+            raise
+        raise Failure(failure.code, f"{place}: {failure.text}", failure.object_id) from None

@@ -1,0 +1,135 @@
+"""Lists of objects: filters, ranges, pages, and what a caller may see."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from oned.model.calls import access
+from oned.model.calls.access import Condition
+from oned.model.calls.call import Call
+from oned.model.calls.failures import wrong_parameter
+from oned.model.pools.objects import Kind
+from oned.model.tables.entry import Row, Statement, Value
+
+GROUP, MINE, ALL, MINE_AND_GROUP = -4, -3, -2, -1
+"""Values of a pool's filter; a number from 0 is a user's id."""
+
+FROM_START = TO_END = -1
+
+
+class Chosen(NamedTuple):
+    """Which objects of a table a list has: a subquery on the index, and its parameters."""
+
+    kind: Kind
+    condition: str
+    page: str
+    order: str
+    parameters: tuple[Value, ...]
+
+    def objects(self) -> Statement:
+        """Reads ids and bodies, one after the other: nothing is sorted or gathered first."""
+        table = self.kind.table
+        order = "" if self.page else f" ORDER BY id {self.order}"
+        return Statement(
+            f"SELECT each.oid, each.body FROM (SELECT oid AS id FROM {table} "  # noqa: S608
+            f"INDEXED BY {table}_access{self.condition} ORDER BY oid {self.order}{self.page}) "
+            f"CROSS JOIN {table} AS each ON each.oid = id{order}",
+            self.parameters,
+        )
+
+    def size(self) -> Statement:
+        """Reads how many bytes that are."""
+        table = self.kind.table
+        return Statement(
+            f"SELECT sum(size) FROM (SELECT length(CAST(body AS BLOB)) AS size FROM {table} "  # noqa: S608
+            f"INDEXED BY {table}_access{self.condition} ORDER BY oid {self.order}{self.page})",
+            self.parameters,
+        )
+
+
+def _as_stored(found: list[Row]) -> str:
+    return "".join([str(row[1]) for row in found])
+
+
+@dataclass(frozen=True, slots=True)
+class Listing:
+    """A list as a method answers it; ``oned.api.listings`` reads it while it is sent.
+
+    Attributes:
+        chosen: what it has.
+        show: objects, by id and stored body, as they stand in the list.
+        ending: what follows the last object.
+        has_parts: its caller can ask for a range or a page of it instead.
+    """
+
+    chosen: Chosen
+    show: Callable[[list[Row]], str] = _as_stored
+    ending: str = ""
+    has_parts: bool = False
+
+
+def choose(
+    call: Call,
+    kind: Kind,
+    *,
+    filter_flag: int = ALL,
+    start: int = FROM_START,
+    end: int = TO_END,
+    where: Condition = Condition(),  # noqa: B008  # immutable
+) -> Chosen:
+    """What of a table the caller may see and wants, in the order that it wants.
+
+    Args:
+        call: who asks.
+        kind: of which table.
+        filter_flag: whose objects.
+        start: lowest id, or the offset of a page.
+        end: highest id; below -1 it is the length of a page, negated.
+        where: a further condition.
+
+    Raises:
+        Failure: the filter is none.
+    """
+    conditions, parameters = [], list[Value]()
+    may_see = access.visible(
+        call.caller, kind, call.rules, call.reader, only_own=filter_flag == MINE
+    )
+    for text, values in (_chosen(call, filter_flag), may_see, where):
+        if text:
+            conditions.append(f"({text})")
+            parameters.extend(values)
+    page = ""
+    if end >= TO_END:
+        if start > FROM_START:
+            conditions.append("oid >= ?")
+            parameters.append(start)
+        if end > TO_END:
+            conditions.append("oid <= ?")
+            parameters.append(end)
+    else:
+        page = " LIMIT ? OFFSET ?"
+        parameters += [-end, max(start, 0)]
+    condition = f" WHERE {' AND '.join(conditions)}" if conditions else ""
+    return Chosen(kind, condition, page, _order(call), tuple(parameters))
+
+
+def _order(call: Call) -> str:
+    order = call.caller.list_order or call.config.api_list_order
+    return "ASC" if order == "ASC" else "DESC"
+
+
+def _chosen(call: Call, filter_flag: int) -> Condition:
+    caller = call.caller
+    if filter_flag == ALL:
+        return Condition()
+    if filter_flag == MINE:
+        return Condition("uid = ?", (caller.uid,))
+    if filter_flag == GROUP:
+        return Condition("gid = ?", (caller.gid,))
+    if filter_flag == MINE_AND_GROUP:
+        return Condition(f"uid = ? OR gid IN ({access.numbers(caller.groups)})", (caller.uid,))
+    if filter_flag >= 0:
+        return Condition("uid = ?", (filter_flag,))
+    raise wrong_parameter("Incorrect filter_flag")

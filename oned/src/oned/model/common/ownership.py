@@ -1,0 +1,157 @@
+"""The verbs of resources that belong to somebody: permissions, owner, locks."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TypeVar
+
+from oned.model.access.permissions import KEEP, LOCK_LEVELS, Lock, Right
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
+from oned.model.calls.access import needs
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Code, Failure, action, internal
+from oned.model.calls.registry import Parameter, Registry, Type, integer
+from oned.model.common import usage
+from oned.model.common.resource import Resource
+from oned.model.common.verbs import needed
+from oned.model.pools import objects
+from oned.model.pools.elements import LOCK
+from oned.model.pools.objects import PoolObject
+
+T = TypeVar("T", bound=PoolObject)
+
+BITS = tuple(
+    integer(f"{who}_{right}") for who in ("owner", "group", "other") for right in ("u", "m", "a")
+)
+_OTHER_BITS = slice(6, 9)
+_ADMIN_BITS = (2, 5, 8)
+
+
+def set_permissions(call: Call, found: PoolObject, given: Sequence[int]) -> None:
+    """Change the nine bits; it takes ADMIN for the admin bits, MANAGE for all others."""
+    old = found.permissions
+    bits = [
+        KEEP if bit == (old.mode >> (8 - position) & 1) else bit
+        for position, bit in enumerate(given)
+    ]
+    disabled = not (call.config.enable_other_permissions or call.caller.is_admin)
+    if disabled and any(bit != KEEP for bit in bits[_OTHER_BITS]):
+        raise Failure(
+            Code.AUTHORIZATION,
+            f"User [{call.caller.uid}] : 'other' permissions is disabled in oned.conf.",
+        )
+    needs_admin = any(bits[position] != KEEP for position in _ADMIN_BITS)
+    right = Right.ADMIN if needs_admin else Right.MANAGE
+    call.authorize(needs(right, found, found.KIND))
+    try:
+        found.permissions = old.changed(bits)
+    except ValueError as error:
+        raise internal(str(error)) from None
+
+
+def register_chmod(registry: Registry, resource: Resource[T]) -> None:
+    """``chmod(id, nine bits)``."""
+
+    def chmod(call: Call, oid: int, *given: int) -> int:
+        found = call.load(resource.model, oid)
+        set_permissions(call, found, given)
+        call.change(found.update())
+        return oid
+
+    registry.write(
+        f"one.{resource.noun}.chmod",
+        chmod,
+        integer("id"),
+        *BITS,
+        rights=needed(Right.MANAGE, resource.kind),
+        summary=f"Change the permissions of a {resource.kind.word}",
+    )
+
+
+def register_chown(registry: Registry, resource: Resource[T]) -> None:
+    """``chown(id, uid, gid)``, -1 keeps; quota usage moves with the object."""
+
+    def chown(call: Call, oid: int, uid: int, gid: int) -> int:
+        user = call.load(User, uid) if uid >= 0 else None
+        group = call.load(Group, gid) if gid >= 0 else None
+        found = call.load(resource.model, oid)
+        wanted = [needs(Right.MANAGE, found, resource.kind)]
+        if user and uid != found.uid:
+            wanted.append(needs(Right.MANAGE, user, User.KIND))
+        if group and gid != found.gid:
+            wanted.append(needs(Right.USE, group, Group.KIND))
+        call.authorize(*wanted)
+        kind, old = resource.kind, (found.uid, found.gid)
+        if user:
+            taken = objects.named(call.reader, kind, found.name, uid) if kind.per_owner else None
+            if taken not in (None, oid):
+                raise internal(
+                    f"USER [{uid}] already owns {kind.type.name} [{taken}] with NAME {found.name}"
+                )
+            if uid != found.uid:
+                resource.handed_over(found)
+            found.uid, found.uname = uid, user.name
+            resource.quota(call, uid, oid)(found)
+        if group:
+            found.gid, found.gname = gid, group.name
+        with Draft(call) as draft:
+            usage.move(draft, resource.usage(found), old=old, new=(found.uid, found.gid))
+            draft.add(found.update())
+        return oid
+
+    registry.write(
+        f"one.{resource.noun}.chown",
+        chown,
+        integer("id"),
+        integer("user_id"),
+        integer("group_id"),
+        rights=needed(Right.MANAGE, resource.kind),
+        summary=f"Give a {resource.kind.word} to another user or group",
+    )
+
+
+def register_lock(registry: Registry, resource: Resource[T]) -> None:
+    """``lock(id, level, test=false)`` and ``unlock(id)``."""
+
+    def lock(call: Call, oid: int, level: int, test: bool) -> int:
+        found = call.load_authorized(resource.model, oid, Right.MANAGE, lock=False)
+        stored = LOCK_LEVELS.get(level)
+        if stored is None:
+            raise action("Wrong lock level specified")
+        if found.lock and test:
+            raise action("The resource is already locked")
+        if found.lock and found.lock.owner != call.caller.uid and not call.caller.is_admin:
+            raise action("Error trying to lock the resource.")
+        found.lock = Lock(stored, call.caller.uid, call.now)
+        call.change(found.update())
+        return oid
+
+    def unlock(call: Call, oid: int) -> int:
+        found = call.load_authorized(resource.model, oid, Right.MANAGE, lock=False)
+        if found.lock is None:
+            return oid
+        if found.lock.owner != call.caller.uid and not call.caller.is_admin:
+            raise action("Cannot unlock: Lock is owned by another user")
+        found.lock = None
+        call.change(found.update())
+        return oid
+
+    assert LOCK in resource.kind.elements
+    registry.write(
+        f"one.{resource.noun}.lock",
+        lock,
+        integer("id"),
+        integer("level"),
+        Parameter("test", Type.BOOLEAN, default=False),
+        rights=needed(Right.MANAGE, resource.kind),
+        summary=f"Lock a {resource.kind.word}: use (1), management (2) or administration (3)",
+    )
+    registry.write(
+        f"one.{resource.noun}.unlock",
+        unlock,
+        integer("id"),
+        rights=needed(Right.MANAGE, resource.kind),
+        summary=f"Unlock a {resource.kind.word}",
+    )

@@ -1,0 +1,128 @@
+"""Quotas of users and groups: setting and showing them; ``usage`` enforces them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import TypeVar
+
+from oned.errors import TemplateError
+from oned.model.access.acl import ObjectType
+from oned.model.access.callers import ONEADMIN
+from oned.model.access.permissions import Right
+from oned.model.accounts import delegation, quotas
+from oned.model.accounts.quotas import Holder, QuotaError, Quotas
+from oned.model.accounts.users import User
+from oned.model.calls.call import Call
+from oned.model.calls.failures import Code, Failure, action, unauthorized
+from oned.model.calls.registry import Registry, Where, integer, template
+from oned.model.calls.template_argument import Given
+from oned.model.common.resource import Resource
+from oned.model.pools import objects
+from oned.model.pools.objects import MODELS, PoolObject
+from oned.model.tables.entry import Statement
+
+T = TypeVar("T", bound=PoolObject)
+
+
+@dataclass(frozen=True, slots=True)
+class Limits:
+    """The quotas that are shown with users or groups, and the defaults."""
+
+    holder: Holder
+
+    def in_info(self, call: Call, oid: int) -> str:
+        return self.own(call, oid) + self.at_end(call)
+
+    def own(self, call: Call, oid: int) -> str:
+        return (self.holder.load(call.reader, oid) or Quotas()).to_xml()
+
+    def in_list(self, call: Call, oids: Sequence[int]) -> list[str]:
+        stored = self.holder.table.read_all(call.reader, oids)
+        none = Quotas()
+        return [
+            quotas.body(oid, Quotas.parse(stored[oid]) if oid in stored else none) for oid in oids
+        ]
+
+    def at_end(self, call: Call) -> str:
+        return self.holder.defaults_xml(self.holder.load_defaults(call.reader))
+
+    def cascade(self, _call: Call, oid: int) -> tuple[Statement, ...]:
+        return (self.holder.table.remove(oid),)
+
+
+def register(registry: Registry, resource: Resource[T], holder: Holder) -> None:
+    """Declare ``quota`` and the two methods of the defaults."""
+    noun = resource.noun
+
+    def set_quota(call: Call, oid: int, given: Given) -> int:
+        call.load_authorized(resource.model, oid, Right.ADMIN)
+        if oid == ONEADMIN:
+            raise action(f"Cannot set quotas for oneadmin {noun}")
+        if resource.kind is User.KIND and not delegation.may_limit(call.caller, oid, call.rules):
+            raise unauthorized(
+                call.caller.uid,
+                "Quotas of users who set quotas are a matter of group oneadmin",
+            )
+        stored = holder.load(call.reader, oid)
+        limits = stored or Quotas()
+        _take_over(call, limits, given, default=False)
+        call.change(holder.save(oid, limits, exists=stored is not None))
+        return oid
+
+    def defaults_info(call: Call) -> str:
+        return holder.defaults_xml(holder.load_defaults(call.reader))
+
+    def update_defaults(call: Call, given: Given) -> str:
+        if call.caller.gid != ONEADMIN:
+            raise Failure(
+                Code.AUTHORIZATION,
+                f"User [{call.caller.uid}] : The default quotas can only be updated by users in"
+                " the oneadmin group.",
+            )
+        stored = holder.load_defaults(call.reader)
+        limits = stored or Quotas()
+        _take_over(call, limits, given, default=True)
+        call.change(holder.save_defaults(limits, exists=stored is not None))
+        return holder.defaults_xml(limits)
+
+    registry.write(
+        f"one.{noun}.quota",
+        set_quota,
+        integer("id"),
+        template("quota_template"),
+        rights=(f"ADMIN {resource.kind.type.name}",),
+        summary=f"Set limits of a {noun}; those that are not named are the default's again",
+    )
+    registry.read(
+        f"one.{noun}quota.info",
+        defaults_info,
+        where=Where.LEADER,
+        summary=f"Limits of every {noun} that has none of its own, as XML",
+    )
+    registry.write(
+        f"one.{noun}quota.update",
+        update_defaults,
+        template("quota_template"),
+        rights=("the oneadmin group",),
+        summary=f"Set limits of every {noun} that has none of its own",
+    )
+
+
+def _take_over(call: Call, limits: Quotas, given: Given, *, default: bool) -> None:
+    """Put the limits of a quota template into ``limits``, or fail with OpenNebula's text."""
+
+    def is_cluster(oid: int) -> bool:
+        return objects.exists(call.reader, MODELS[ObjectType.CLUSTER].KIND, oid)
+
+    try:
+        template = given.read()
+        if default:
+            vectors = template.vectors("VM")
+            if len(vectors) > 1:
+                raise action("Only one default VM quota can be defined")
+            if vectors and vectors[0].get("CLUSTER_IDS"):
+                raise action("CLUSTER_IDS attribute is not allowed for default VM quota")
+        limits.set(template, default=default, is_cluster=is_cluster)
+    except (TemplateError, QuotaError) as error:
+        raise action(str(error)) from None

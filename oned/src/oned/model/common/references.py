@@ -1,0 +1,43 @@
+"""How a DISK names its image and a NIC its network: by id, or by name and owner."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from oned.model.accounts.users import User
+from oned.model.calls.call import Call
+from oned.model.calls.failures import internal
+from oned.model.pools import objects
+from oned.model.pools.names import NAME_LENGTH_MAX
+from oned.model.pools.objects import Kind
+
+_ID_DIGITS_MAX = 10
+_NAMING = {"IMAGE": ("IMAGE", "an image", "DISK"), "VNET": ("NETWORK", "a network", "NIC")}
+
+
+def find_id(call: Call, kind: Kind, device: Mapping[str, str], uid: int) -> int:
+    """The id that a device means; a name is by default one of user ``uid``. No right is checked."""
+    key, called, vector = _NAMING[kind.root]
+    if device.get(f"{key}_ID"):
+        return _id(device, f"{key}_ID")
+    if device.get(f"{key}_UID"):
+        uid = _id(device, f"{key}_UID")
+    elif device.get(f"{key}_UNAME"):
+        owner = objects.named(call.reader, User.KIND, device[f"{key}_UNAME"])
+        if owner is None:
+            raise internal(f"User set in {key}_UNAME does not exist")
+        uid = owner
+    name = device.get(key, "")
+    oid = objects.named(call.reader, kind, name, uid)
+    if oid is None:
+        raise internal(
+            f"User {uid} does not own {called} with name: {name[:NAME_LENGTH_MAX]} ."
+            f" Set {key}_UNAME or {key}_UID of owner in {vector}."
+        )
+    return oid
+
+
+def _id(device: Mapping[str, str], key: str) -> int:
+    if not device[key].isdecimal() or len(device[key]) > _ID_DIGITS_MAX:
+        raise internal(f"Wrong ID set in {key}")
+    return int(device[key])

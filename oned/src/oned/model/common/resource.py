@@ -1,0 +1,152 @@
+"""What a resource says about itself, so that the common verbs can be made from it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import Generic, Protocol, TypeVar
+
+from oned.model.access.permissions import Right
+from oned.model.accounts.quotas import Usage
+from oned.model.calls.call import Call
+from oned.model.calls.failures import internal
+from oned.model.pools import names
+from oned.model.pools.objects import Kind, PoolObject
+from oned.model.tables import levels
+from oned.model.tables.entry import Statement
+from oned.template import Template
+from oned.template.headroom import ceiling
+from oned.template.schema import Schema
+
+T = TypeVar("T", bound=PoolObject)
+
+
+def _no_delete_blocker(_call: Call, _found: PoolObject) -> str | None:
+    return None
+
+
+def _nothing_else(_call: Call, _found: PoolObject) -> tuple[Statement, ...]:
+    return ()
+
+
+def _no_action(_call: Call, _found: PoolObject, _template: Template) -> None:
+    return None
+
+
+def _no_quota(_call: Call, _uid: int, _oid: int) -> Callable[[PoolObject], None]:
+    return lambda _found: None
+
+
+def _no_usage(_found: PoolObject) -> Usage:
+    return {}
+
+
+def _unchanged(_found: PoolObject) -> None:
+    return None
+
+
+def _as_stored(_call: Call, _oid: int, body: str) -> str:
+    return body
+
+
+_FREE_FORM = Schema({})
+
+SYSTEM_IDS = 100
+"""Groups, zones and clusters with a lower id are OpenNebula's own and stay."""
+
+
+def system_stays(_call: Call, found: PoolObject) -> str | None:
+    """What blocks deleting what is OpenNebula's own."""
+    if found.oid >= SYSTEM_IDS:
+        return None
+    return f"System {found.KIND.word.title()}s (ID < {SYSTEM_IDS}) cannot be deleted."
+
+
+class Beside(Protocol):
+    """What is kept of objects beside their rows, and shown with them."""
+
+    def in_info(self, call: Call, oid: int) -> str:
+        """Elements at the end of one object."""
+        ...
+
+    def in_list(self, call: Call, oids: Sequence[int]) -> list[str]:
+        """Elements behind each object of a list."""
+        ...
+
+    def at_end(self, call: Call) -> str:
+        """Elements behind the last one."""
+        ...
+
+    def cascade(self, call: Call, oid: int) -> tuple[Statement, ...]:
+        """What goes when an object is deleted."""
+        ...
+
+
+def at_most(most: int) -> Callable[[Call, int, int], Callable[[PoolObject], None]]:
+    """The quota of a resource whose objects have ``most`` characters at most."""
+
+    def check(call: Call, oid: int, found: PoolObject) -> None:
+        if (size := len(found.body())) <= most:
+            return
+        if stored := found.load(call.reader, oid):
+            before = len(stored.template.to_xml())
+            # Release 0.1, whose kinds are those of the first level, had no such limit.
+            has_room = found.KIND.level == levels.FIRST and size <= ceiling(before, most)
+            if has_room or len(found.template.to_xml()) <= before:
+                return
+        raise internal(f"A {found.KIND.word} has {most >> 10} KiB at most: shorten its template")
+
+    return lambda call, _uid, oid: partial(check, call, oid)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Resource(Generic[T]):
+    """One resource of the API.
+
+    Attributes:
+        noun: in the methods' names: ``one.<noun>.info`` and ``one.<noun>pool.info``.
+        model: its objects.
+        schema: the attributes that ``update`` checks, if it adds or changes them.
+        name_fault: why ``rename`` refuses a name; None when it does not.
+        handed_over: removes the former owner's secrets when ``chown`` changes the owner.
+        update_right: needed for ``update``.
+        rename_right: needed for ``rename``.
+        delete_right: needed for ``delete``.
+        self_id: of the caller's own object, that the id -1 means; None where it means nothing.
+        delete_blocker: why an object cannot be deleted now; None when it can.
+        cascade: what else changes when an object is deleted. What names it goes in any case.
+        changed: what else changes with an object's name or template.
+        keep: puts into a new template what the caller does not see of the old one.
+        normalize: puts a model in order after its template was changed.
+        updated: the same where that depends on the call or on the former template; it may refuse.
+        quota: from owner and id, what refuses an object that its owner has no room for, as it is
+            to be written. It reads first, and looks at the object later.
+        usage: what an object counts for in the quotas of its user and group; chown moves it.
+        show: what the caller may read of an object, from id and stored body.
+        beside: what is shown with it.
+    """
+
+    noun: str
+    model: type[T]
+    schema: Schema = _FREE_FORM
+    name_fault: Callable[[str], str | None] = names.check_name
+    handed_over: Callable[[T], None] = _unchanged
+    update_right: Right = Right.MANAGE
+    rename_right: Right = Right.MANAGE
+    delete_right: Right = Right.MANAGE
+    self_id: Callable[[Call], int] | None = None
+    delete_blocker: Callable[[Call, T], str | None] = _no_delete_blocker
+    cascade: Callable[[Call, T], tuple[Statement, ...]] = _nothing_else
+    changed: Callable[[Call, T], tuple[Statement, ...]] = _nothing_else
+    keep: Callable[[Call, T, Template], None] = _no_action
+    normalize: Callable[[T], None] = _unchanged
+    updated: Callable[[Call, T, Template], None] = _no_action
+    quota: Callable[[Call, int, int], Callable[[T], None]] = _no_quota
+    usage: Callable[[T], Usage] = _no_usage
+    show: Callable[[Call, int, str], str] = _as_stored
+    beside: Beside | None = None
+
+    @property
+    def kind(self) -> Kind:
+        return self.model.KIND

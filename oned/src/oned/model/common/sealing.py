@@ -1,0 +1,134 @@
+"""Attributes that are stored encrypted, with a key that every server of a zone has a copy of.
+
+The key is never in the database. What is there is a constant that was encrypted with it, so that a
+server with another key changes nothing instead of writing what no other can read.
+"""
+
+from __future__ import annotations
+
+from typing import TypeVar
+
+from oned.model.calls.call import Call
+from oned.model.calls.failures import internal
+from oned.model.pools import encryption
+from oned.model.pools.encryption import AttributeCipher
+from oned.model.pools.objects import MODELS, Kind, PoolObject
+from oned.model.tables import attributes, rows
+from oned.model.tables.entry import Statement
+from oned.template import Attribute, Template, Vector
+
+T = TypeVar("T", bound=PoolObject)
+
+_MARK = "ONE_KEY_MARK"
+_MARKED = "one_key"
+
+
+def encrypted_paths(call: Call, kind: Kind) -> tuple[str, ...]:
+    """The attributes of a resource that are stored encrypted: ``NAME`` or ``VECTOR/ITEM``."""
+    return call.config.encrypted_attributes.get(kind.setting_prefix, ())
+
+
+def check_own(call: Call, kind: Kind, new: Template, *, old: Template) -> None:
+    """Refuse an ordinary user's encrypted values, unless ``old`` has them at the same path.
+
+    A guest gets its context in clear text: it would decrypt any secret that its owner can see.
+    """
+    if call.caller.is_admin:
+        return
+    for path in encrypted_paths(call, kind):
+        added = set(encryption.values(new, [path])) - set(encryption.values(old, [path]))
+        cipher = call.reader.cipher if added else None
+        if cipher and any(cipher.open(value) is not None for value in added):
+            raise internal(f"Give {path} in clear text, not encrypted")
+
+
+def redacted(call: Call, kind: Kind, template: Template) -> Template:
+    """A copy of the template without the attributes and items that are stored encrypted."""
+    paths, kept = encrypted_paths(call, kind), []
+    for name, value, _ in template:
+        if isinstance(value, Vector):
+            items = {key: item for key, item in value.items() if f"{name}/{key}" not in paths}
+            kept.append(Attribute(name, Vector.stored(items)))
+        elif name not in paths:
+            kept.append(Attribute(name, value))
+    return Template.stored(kept)
+
+
+def seal(call: Call, kind: Kind, new: Template, *, old: Template) -> tuple[Statement, ...]:
+    """Encrypt attributes of a new template; what the change must contain beside it.
+
+    Raises:
+        Failure: there is something new to encrypt, and this server cannot do it.
+    """
+    paths = encrypted_paths(call, kind)
+    given = encryption.values(new, paths)
+    if not given:
+        return ()
+    cipher, mark = call.reader.cipher, attributes.read(call.reader, _MARK)
+    is_right = cipher is not None and _fits(cipher, mark)
+    if not is_right and given == encryption.values(old, paths):
+        return ()
+    if cipher is None:
+        raise internal(
+            f"Cannot encrypt {', '.join(paths)}: the file one_key is missing on this server"
+        )
+    if not is_right and not (call.caller.is_admin and _is_unused(call)):
+        raise internal(
+            f"Cannot encrypt {', '.join(paths)}: the file one_key of this server is not the one"
+            " that this zone's attributes were encrypted with"
+        )
+    encryption.seal(new, paths, cipher)
+    if mark is not None and is_right:
+        return ()
+    return attributes.put(_MARK, cipher.seal(_MARKED))
+
+
+def shown(call: Call, model: type[T], body: str, *, clear: bool = False) -> str:
+    """The body of an object with its attributes encrypted; oneadmin's group may ask for clear text.
+
+    What was stored before there was a key is encrypted on the way out.
+    """
+    paths = encrypted_paths(call, model.KIND)
+    if not any(f"<{path.rpartition('/')[2]}>" in body for path in paths):
+        return body
+    cipher = call.reader.cipher
+    if cipher is None or not _fits(cipher, attributes.read(call.reader, _MARK)):
+        return body
+    found = model.parse(body)
+    change = encryption.unseal if clear and call.caller.is_admin else encryption.seal
+    values = [getattr(found, each.name, None) for each in model.KIND.elements]
+    changed = [change(value, paths, cipher) for value in values if isinstance(value, Template)]
+    return found.body() if any(changed) else body
+
+
+def unseal(call: Call, kind: Kind, template: Template) -> None:
+    """Decrypt attributes for their use.
+
+    Raises:
+        Failure: there are some, and this server does not have their key.
+    """
+    paths = encrypted_paths(call, kind)
+    if encryption.values(template, paths):
+        cipher = call.reader.cipher
+        if cipher is None or not _fits(cipher, attributes.read(call.reader, _MARK)):
+            raise internal(
+                "The leader lacks the zone's file one_key: run 'onezone serversync' there"
+            )
+        encryption.unseal(template, paths, cipher)
+
+
+def _fits(cipher: AttributeCipher, mark: str | None) -> bool:
+    """Whether a key is the one that the zone's attributes were encrypted with, if any were."""
+    return mark is None or cipher.open(mark) == _MARKED
+
+
+def _is_unused(call: Call) -> bool:
+    """Whether no object has an encrypted attribute: then another key takes nothing away."""
+    for model in MODELS.values():
+        kind = model.KIND
+        for path in encrypted_paths(call, kind):
+            sql = f"SELECT oid FROM {kind.table} WHERE body LIKE ? LIMIT 1"  # noqa: S608
+            name = path.rpartition("/")[2]
+            if call.reader.rows(*rows.search(kind.table, sql)(f"%<{name}>%")):
+                return False
+    return True

@@ -1,0 +1,65 @@
+"""Counts what users and groups use, and enforces their quotas."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from oned.model.access.callers import ONEADMIN
+from oned.model.accounts.groups import Group
+from oned.model.accounts.quotas import GROUPS, USERS, Holder, Quotas, Usage
+from oned.model.accounts.users import User
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import unauthorized
+from oned.model.pools import objects
+from oned.model.pools.objects import NO_OID
+
+__all__ = ["Usage", "charge", "move", "refund"]
+
+
+def charge(draft: Draft, uid: int, gid: int, usage: Usage, *, check: bool = True) -> None:
+    """Add to what a user and a group use; negative amounts give back, and are never refused.
+
+    Nothing is counted for oneadmin, its group, or an owner who was deleted.
+
+    Raises:
+        Failure: AUTHORIZATION, if ``check`` is set and a limit is exceeded. Nothing is added then.
+    """
+    if not any(usage.values()):
+        return
+    call, accounts = draft.call, list(_accounts(draft, uid, gid))
+    if check and max(usage.values()) > 0:
+        for owner, holder, quotas in accounts:
+            if reason := quotas.refusal(usage, holder.load_defaults(call.reader) or Quotas()):
+                raise unauthorized(call.caller.uid, f"{owner} {reason}")
+    for _, _, quotas in accounts:
+        quotas.add(usage)
+
+
+def refund(draft: Draft, uid: int, gid: int, usage: Usage) -> None:
+    """Give back what was charged."""
+    charge(draft, uid, gid, {metric: -amount for metric, amount in usage.items()}, check=False)
+
+
+def move(draft: Draft, usage: Usage, *, old: tuple[int, int], new: tuple[int, int]) -> None:
+    """Charge another user or group instead; the one that stays may be over its limit."""
+    (old_uid, new_uid), (old_gid, new_gid) = (
+        (NO_OID, NO_OID) if before == after else (before, after)
+        for before, after in zip(old, new, strict=True)
+    )
+    charge(draft, new_uid, new_gid, usage)
+    refund(draft, old_uid, old_gid, usage)
+
+
+def _accounts(draft: Draft, uid: int, gid: int) -> Iterator[tuple[str, Holder, Quotas]]:
+    for kind, holder, oid in ((User.KIND, USERS, uid), (Group.KIND, GROUPS, gid)):
+        if oid not in (NO_OID, ONEADMIN) and objects.exists(draft.call.reader, kind, oid):
+            yield f"{kind.word} [{oid}]", holder, _edit(draft, holder, oid)
+
+
+def _edit(draft: Draft, holder: Holder, oid: int) -> Quotas:
+    stored = holder.table.read(draft.call.reader, oid)
+    return draft.row(
+        (holder, oid),
+        lambda: Quotas.parse(stored) if stored else Quotas(),
+        lambda quotas: [holder.save(oid, quotas, exists=stored is not None)],
+    )

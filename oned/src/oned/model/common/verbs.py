@@ -1,0 +1,312 @@
+"""The verbs that resources have in common, made from a resource's description.
+
+Each ``register_…`` declares one method. A resource takes the verbs that it has; what only it has
+is in its own module. Parameter order, codes and texts are OpenNebula's (``SharedAPI.cc``).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial
+from typing import TypeVar
+
+from oned.model.access import rules as access_rules
+from oned.model.access.acl import IN_CLUSTERS
+from oned.model.access.permissions import Right
+from oned.model.calls.access import AccessCheck, needs
+from oned.model.calls.call import Call
+from oned.model.calls.failures import (
+    Code,
+    Failure,
+    action,
+    internal,
+    not_found,
+    unauthorized,
+    wrong_parameter,
+)
+from oned.model.calls.registry import Parameter, Registry, Type, Where, integer, string, template
+from oned.model.calls.template_argument import Given
+from oned.model.common import checks, lists, sealing
+from oned.model.common.lists import Listing
+from oned.model.common.resource import Resource
+from oned.model.pools import names, objects
+from oned.model.pools.objects import NO_OID, Kind, PoolObject
+from oned.model.tables.entry import Row, Statement
+from oned.template import Template
+
+T = TypeVar("T", bound=PoolObject)
+
+REPLACE, APPEND = 0, 1
+DECRYPT = Parameter("decrypt", Type.BOOLEAN, default=False)
+
+
+def needed(right: Right, kind: Kind) -> tuple[str]:
+    """A right as it is declared."""
+    return (f"{right.name} {kind.type.name}",)
+
+
+def check_free_name(
+    call: Call, resource: Resource[T], name: str, *, also_forbidden: str = ""
+) -> None:
+    """Let a creation go on only with a proper name that nothing else has."""
+    fault = names.check_name(name, also_forbidden=also_forbidden)
+    if fault:
+        raise internal(fault)
+    if resource.kind.taken_by:
+        taken = objects.named(call.reader, resource.kind, name, call.caller.uid)
+        if taken is not None:
+            raise internal(f"NAME is already taken by {resource.kind.taken_by} {taken}.")
+
+
+@contextmanager
+def creating(kind: Kind) -> Iterator[None]:
+    """For the kinds whose failed creation is an ALLOCATE failure, with a text before its reason."""
+    try:
+        yield
+    except Failure as failure:
+        text = f"Error allocating a new {kind.word}. {failure.text}"
+        raise Failure(Code.ALLOCATE, text) from None
+
+
+def register_info(
+    registry: Registry, resource: Resource[T], *, where: Where = Where.ANYWHERE
+) -> None:
+    """``info(id, decrypt=false)``."""
+
+    def info(call: Call, oid: int, decrypt: bool) -> str:
+        if oid == NO_OID and resource.self_id:
+            oid = resource.self_id(call)
+        found = objects.read_body(call.reader, resource.kind, oid) if oid >= 0 else None
+        if found is None:
+            if oid < 0:
+                call.authorize(AccessCheck(Right.USE, resource.kind.type))
+            raise not_found(resource.kind.word, oid)
+        header, body = found
+        if resource.kind.type in IN_CLUSTERS and not call.caller.is_admin:
+            header.cluster_ids = resource.model.parse(body).cluster_ids
+        call.authorize(needs(Right.USE, header, resource.kind, lock=False))
+        body = resource.show(call, oid, sealing.shown(call, resource.model, body, clear=decrypt))
+        if resource.beside is None:
+            return body
+        end = body.rindex("</")
+        return "".join((body[:end], resource.beside.in_info(call, oid), body[end:]))
+
+    registry.read(
+        f"one.{resource.noun}.info",
+        info,
+        integer("id"),
+        DECRYPT,
+        where=where,
+        rights=needed(Right.USE, resource.kind),
+        summary=f"One {resource.kind.word} as XML",
+    )
+
+
+def show_pool(call: Call, resource: Resource[T], found: list[Row]) -> str:
+    """Objects as they stand in a list."""
+    oids = [int(oid or 0) for oid, _ in found]
+    shown = [
+        resource.show(call, oid, sealing.shown(call, resource.model, str(row[1])))
+        for oid, row in zip(oids, found, strict=True)
+    ]
+    if resource.beside is not None:
+        behind = resource.beside.in_list(call, oids)
+        shown = [part for pair in zip(shown, behind, strict=True) for part in pair]
+    return "".join(shown)
+
+
+def register_pool_info(registry: Registry, resource: Resource[T]) -> None:
+    """``pool.info()``: all that the caller may see."""
+
+    def pool_info(call: Call) -> Listing:
+        show = partial(show_pool, call, resource)
+        ending = resource.beside.at_end(call) if resource.beside else ""
+        return Listing(lists.choose(call, resource.kind), show, ending)
+
+    registry.read(
+        f"one.{resource.noun}pool.info",
+        pool_info,
+        summary=f"Every {resource.kind.word} that the caller may see, as XML",
+    )
+
+
+def register_filtered_pool_info(registry: Registry, resource: Resource[T]) -> None:
+    """``pool.info(filter, start, end)``: see ``lists.choose``."""
+
+    def pool_info(call: Call, flag: int, start: int, end: int) -> Listing:
+        chosen = lists.choose(call, resource.kind, filter_flag=flag, start=start, end=end)
+        return Listing(chosen, partial(show_pool, call, resource), has_parts=True)
+
+    registry.read(
+        f"one.{resource.noun}pool.info",
+        pool_info,
+        *(integer("filter"), integer("start"), integer("end")),
+        summary=f"Every {resource.kind.word} in a range that the caller may see, as XML",
+    )
+
+
+def register_update(
+    registry: Registry, resource: Resource[T], *, right: Callable[[Call, str], Right] | None = None
+) -> None:
+    """``update(id, template, append=0)``; ``right`` overrides the right that it needs."""
+
+    def update(call: Call, oid: int, given: Given, how: int) -> int:
+        required = right(call, "update") if right else resource.update_right
+        found = call.load_authorized(resource.model, oid, required)
+        check_quota = resource.quota(call, found.uid, oid)
+        if how not in (REPLACE, APPEND):
+            raise wrong_parameter("Wrong update type")
+        new = given.accept(prefix="Cannot update template. ")
+        if resource.kind.last_counts:
+            new = _last_ones(new)
+        if how == APPEND:
+            added, new = new, Template.stored(found.template)
+            new.merge(added)
+        resource.schema.tidy(new, found.template)
+        resource.keep(call, found, new)
+        path = _changed_restricted(call, resource, found.template, new)
+        if path:
+            wrong = "User Template includes a" if how == APPEND else "Tried to change"
+            colon = "" if how == APPEND else ":"
+            raise internal(f"Cannot update template. {wrong} restricted attribute{colon} {path}")
+        checks.validate(resource.schema, new, found.template)
+        old, found.template = found.template, new
+        resource.normalize(found)
+        resource.updated(call, found, old)
+        sealed = sealing.seal(call, resource.kind, new, old=old)
+        check_quota(found)
+        call.change(*sealed, *resource.changed(call, found), found.update())
+        return oid
+
+    registry.write(
+        f"one.{resource.noun}.update",
+        update,
+        integer("id"),
+        template("template", secret=True),  # or it would be in the log in clear text
+        Parameter("append", Type.INT, default=REPLACE),
+        rights=needed(resource.update_right, resource.kind),
+        summary=f"Replace (0) or extend (1) the template of a {resource.kind.word}",
+    )
+
+
+def _last_ones(template: Template) -> Template:
+    """The last attribute of each name."""
+    return Template.stored(template.attributes(name)[-1] for name in template.names())
+
+
+def check_restricted(
+    call: Call, resource: Resource[T], new: Template, *, called: str = "Template"
+) -> None:
+    """Refuse a new object with attributes that only oneadmin's group may set."""
+    path = _changed_restricted(call, resource, Template(), new)
+    if path:
+        raise unauthorized(call.caller.uid, f"{called} includes a restricted attribute {path}")
+
+
+def _changed_restricted(
+    call: Call, resource: Resource[T], old: Template, new: Template
+) -> str | None:
+    """What differs between two templates that the caller may not change; None if nothing does."""
+    for path in restricted(call, resource.kind):
+        name, _, item = path.partition("/")
+        if _part(new, name, item) != _part(old, name, item):
+            return path
+    return None
+
+
+def restricted(call: Call, kind: Kind) -> tuple[str, ...]:
+    """The attributes that the caller may not set."""
+    if call.caller.is_admin:
+        return ()
+    names = call.config.restricted_attributes.get(kind.setting_prefix, ())
+    # The list in an oned.conf of 0.2 cannot name SAFE_ADDRESSES, which must not be left open.
+    return (*names, "SAFE_ADDRESSES") if "SAFE_DIRS" in names else names
+
+
+def check_restricted_over(call: Call, kind: Kind, extra: Template, base: Template) -> None:
+    """Refuse restricted attributes in ``extra``, unless ``base`` has the same values."""
+    for path in restricted(call, kind):
+        name, _, item = path.partition("/")
+        if _part(extra, name, item) not in ([], _part(base, name, item)):
+            raise unauthorized(
+                call.caller.uid, f"User Template includes a restricted attribute {path}"
+            )
+
+
+def keep_restricted(call: Call, kind: Kind, new: Template, old: Template) -> None:
+    """Put back the restricted attributes that an update leaves out, except for items of vectors."""
+    for name in restricted(call, kind):
+        if name not in new:
+            for value in old.values(name):
+                new.add(name, value)
+
+
+def _part(template: Template, name: str, item: str) -> list[object]:
+    """The values that a restricted path names: an attribute, or items of its vectors."""
+    if not item:
+        return list(template.values(name))
+    if item == "*":
+        return list(template.vectors(name))
+    return [vector[item] for vector in template.vectors(name) if item in vector]
+
+
+def register_rename(
+    registry: Registry, resource: Resource[T], *, right: Callable[[Call, str], Right] | None = None
+) -> None:
+    """``rename(id, name)``; the same name is accepted without any right."""
+
+    def rename(call: Call, oid: int, name: str) -> int:
+        found = call.load(resource.model, oid)
+        if found.name == name:
+            return oid
+        required = right(call, "rename") if right else resource.rename_right
+        call.authorize(needs(required, found, resource.kind))
+        kind, word = resource.kind, resource.kind.word
+        taken = objects.named(call.reader, kind, name, found.uid) if kind.taken_by else None
+        if taken is not None:
+            raise action(
+                f"{word} cannot be renamed to {name} because it collides with {word} {taken}"
+            )
+        fault = resource.name_fault(name)
+        if fault:
+            raise action(fault)
+        found.name = name
+        call.change(*resource.changed(call, found), found.update())
+        return oid
+
+    registry.write(
+        f"one.{resource.noun}.rename",
+        rename,
+        integer("id"),
+        string("name"),
+        rights=needed(resource.rename_right, resource.kind),
+        summary=f"Rename a {resource.kind.word}",
+    )
+
+
+def register_delete(registry: Registry, resource: Resource[T]) -> None:
+    """``delete(id)``, with the rules that name the object."""
+
+    def delete(call: Call, oid: int) -> int:
+        found = call.load_authorized(resource.model, oid, resource.delete_right)
+        reason = resource.delete_blocker(call, found)
+        if reason:
+            raise action(f"Cannot delete {resource.kind.word}. {reason}")
+        call.change(*removal(call, resource, found))
+        return oid
+
+    registry.write(
+        f"one.{resource.noun}.delete",
+        delete,
+        integer("id"),
+        rights=needed(resource.delete_right, resource.kind),
+        summary=f"Delete a {resource.kind.word}",
+    )
+
+
+def removal(call: Call, resource: Resource[T], found: T) -> tuple[Statement, ...]:
+    """The statements that remove an object and everything that names it."""
+    rules = [rule for rule in call.rules.rules if rule.names(resource.kind.type, found.oid)]
+    beside = resource.beside.cascade(call, found.oid) if resource.beside else ()
+    return (found.delete(), *access_rules.delete(rules), *resource.cascade(call, found), *beside)

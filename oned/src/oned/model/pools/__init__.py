@@ -1,0 +1,1 @@
+"""The base class of stored objects, with their names and XML bodies."""

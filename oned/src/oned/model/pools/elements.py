@@ -1,0 +1,94 @@
+"""How attributes of an object stand in its body: said once, to write and to read them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+from oned.model.access.permissions import Lock, Permissions
+from oned.model.pools import xml
+from oned.model.pools.xml import Body
+
+
+class Element(NamedTuple):
+    """One attribute of a model.
+
+    Attributes:
+        name: of the attribute; empty for a constant.
+        tag: of its XML element.
+        write: the whole element for a value.
+        read: the value in a body.
+        is_column: it also has a column of its own, which lists are chosen by. A number.
+    """
+
+    name: str
+    tag: str
+    write: Callable[[Any], str]
+    read: Callable[[Body], Any]
+    is_column: bool = False
+
+
+def number(name: str, tag: str = "", *, column: bool = False) -> Element:
+    tag = tag or name.upper()
+    return Element(
+        name, tag, lambda value: f"<{tag}>{value}</{tag}>", lambda body: body.integer(tag), column
+    )
+
+
+def flag(name: str, tag: str = "") -> Element:
+    """True as 1, false as 0."""
+    tag = tag or name.upper()
+    return Element(
+        name,
+        tag,
+        lambda value: f"<{tag}>{int(value)}</{tag}>",
+        lambda body: body.integer(tag) == 1,
+    )
+
+
+def text(name: str, tag: str = "") -> Element:
+    """With entities: of names, which OpenNebula writes so."""
+    tag = tag or name.upper()
+    return Element(
+        name, tag, lambda value: f"<{tag}>{xml.escape(value)}</{tag}>", lambda body: body.text(tag)
+    )
+
+
+def quoted(name: str, tag: str = "", *, default: str = "") -> Element:
+    """In CDATA."""
+    tag = tag or name.upper()
+    return Element(
+        name,
+        tag,
+        lambda value: f"<{tag}>{xml.cdata(value)}</{tag}>",
+        lambda body: body.text(tag, default),
+    )
+
+
+def ids(name: str, tag: str = "") -> Element:
+    """A set of ids of other objects."""
+    tag = tag or name.upper()
+    return Element(name, tag, lambda value: xml.ids(tag, value), lambda body: body.integers(tag))
+
+
+def constant(tag: str, content: str = "") -> Element:
+    """One that clients expect, and that is the same in all objects."""
+    written = f"<{tag}>{content}</{tag}>" if content else f"<{tag}/>"
+    return Element("", tag, lambda _: written, lambda _: None)
+
+
+def _read_permissions(body: Body) -> Permissions:
+    return Permissions.from_fields(body.fields("PERMISSIONS") or {})
+
+
+def _read_lock(body: Body) -> Lock | None:
+    fields = body.fields("LOCK")
+    return Lock.from_fields(fields) if fields else None
+
+
+ID = number("oid", "ID")
+NAME = text("name")
+OWNER = (number("uid"), number("gid"), text("uname"), text("gname"))
+PERMISSIONS = Element("permissions", "PERMISSIONS", Permissions.to_xml, _read_permissions)
+LOCK = Element("lock", "LOCK", lambda lock: lock.to_xml() if lock else "", _read_lock)
+TEMPLATE = Element("template", "TEMPLATE", lambda value: value.to_xml(), Body.template)

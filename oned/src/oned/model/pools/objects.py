@@ -1,0 +1,213 @@
+"""What all objects have in common: a row with id, name, XML body, owner and permissions.
+
+A resource is a subclass of ``PoolObject`` with its own attributes, and a ``Kind`` that says how
+they are stored. Bodies, tables, counters and the statements of a change are made from these.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import ClassVar, Self
+
+from oned.model.access.acl import ObjectType
+from oned.model.access.permissions import OWNER_MANAGES, Lock, Permissions
+from oned.model.pools.elements import Element
+from oned.model.pools.xml import Body
+from oned.model.tables import rows
+from oned.model.tables.entry import Reader, Row, Statement, Value
+from oned.template import Template
+
+NO_OID = -1
+"""Of an object that has not been inserted yet."""
+
+MODELS: dict[ObjectType, type[PoolObject]] = {}
+"""Every model that was imported; ``oned.resources.catalogue`` imports all."""
+
+_COLUMNS = ("name", "body", "uid", "gid", "owner_u", "group_u", "other_u")
+_HEADER = ("oid", "uid", "gid", "owner_u", "group_u", "other_u")
+
+
+@dataclass(frozen=True)
+class Kind:
+    """What is fixed about a resource.
+
+    Attributes:
+        type: how rules name it.
+        root: element of one object, and with ``_POOL`` of a list.
+        elements: an object's body, in OpenNebula's order.
+        same: attributes that have no element, and those that they are equal to.
+        taken_by: how ``NAME is already taken by …`` names it; empty when names need not differ.
+        per_owner: names differ only among the objects of one user.
+        last_id: what counts as given when there is a zone: OpenNebula's own objects are below 100.
+        last_counts: of a name that an update gives several times, the last attribute counts, and
+            the others go. Elsewhere all are kept.
+        level: from which level on a zone has it: one more than the last release had, see
+            ``oned.model.tables.levels``.
+        has_sizes: what an owner's objects hold can be summed up without reading them.
+        called: how messages name it, unless that is its root.
+        stored_in: its table, unless that is named after its root.
+        configured_as: what its settings in oned.conf begin with, unless that is its root.
+    """
+
+    type: ObjectType
+    root: str
+    elements: tuple[Element, ...]
+    same: tuple[tuple[str, str], ...] = ()
+    taken_by: str = ""
+    per_owner: bool = False
+    last_id: int = -1
+    last_counts: bool = False
+    level: int = 1
+    has_sizes: bool = False
+    called: str = ""
+    stored_in: str = ""
+    configured_as: str = ""
+
+    @property
+    def word(self) -> str:
+        """How messages name it (``objname``)."""
+        return self.called or self.root.lower()
+
+    @cached_property
+    def table(self) -> str:
+        return self.stored_in or f"{self.root.lower()}_pool"
+
+    @property
+    def setting_prefix(self) -> str:
+        return self.configured_as or self.root
+
+    @property
+    def pool_root(self) -> str:
+        return f"{self.root}_POOL"
+
+    @cached_property
+    def columns(self) -> tuple[str, ...]:
+        """Those beside the columns that every table has."""
+        return tuple(element.name for element in self.elements if element.is_column)
+
+
+@dataclass(slots=True)
+class Header:
+    """The columns of a row: enough to decide whether a caller may use the object."""
+
+    oid: int
+    uid: int
+    gid: int
+    permissions: Permissions
+    lock: Lock | None = None
+    cluster_ids: frozenset[int] = frozenset()
+
+
+@dataclass(slots=True, kw_only=True)
+class PoolObject:
+    """One object of a pool. Changes are made on the model and written with a statement.
+
+    Attributes:
+        oid: id, ``NO_OID`` until it is given one.
+        uid: owner.
+        gid: group.
+        lock: None when it is not locked.
+        template: user attributes.
+    """
+
+    KIND: ClassVar[Kind]
+
+    oid: int = NO_OID
+    name: str
+    uid: int = 0
+    gid: int = 0
+    uname: str = ""
+    gname: str = ""
+    permissions: Permissions = OWNER_MANAGES
+    lock: Lock | None = None
+    template: Template = field(default_factory=Template)
+
+    def __init_subclass__(cls) -> None:
+        if hasattr(cls, "KIND"):
+            MODELS[cls.KIND.type] = cls
+
+    @property
+    def cluster_ids(self) -> frozenset[int]:
+        """The clusters that it is in, for access rules."""
+        return frozenset()
+
+    @classmethod
+    def first(cls) -> tuple[Self, ...]:
+        """The objects that a zone begins with, or gets with the level of their kind."""
+        return ()
+
+    def body(self) -> str:
+        """The object as XML, as it stands in the table."""
+        kind = self.KIND
+        inner = "".join([each.write(getattr(self, each.name, None)) for each in kind.elements])
+        return f"<{kind.root}>{inner}</{kind.root}>"
+
+    @classmethod
+    def parse(cls, text: str) -> Self:
+        """The object in a body; a ``ValueError`` or ``KeyError`` when it is none."""
+        body, kind = Body(text), cls.KIND
+        values = {each.name: each.read(body) for each in kind.elements if each.name}
+        for name, other in kind.same:
+            values[name] = values[other]
+        return cls(**values)
+
+    def _columns(self) -> tuple[Value, ...]:
+        mode = self.permissions.mode
+        return (
+            self.name,
+            self.body(),
+            self.uid,
+            self.gid,
+            mode >> 8 & 1,
+            mode >> 5 & 1,
+            mode >> 2 & 1,
+            *[int(getattr(self, name)) for name in self.KIND.columns],
+        )
+
+    def insert(self) -> Statement:
+        form = rows.insert(self.KIND.table, "oid", *_COLUMNS, *self.KIND.columns)
+        return form(self.oid, *self._columns())
+
+    def update(self) -> Statement:
+        form = rows.update(self.KIND.table, *_COLUMNS, *self.KIND.columns, by="oid")
+        return form(*self._columns(), self.oid)
+
+    def delete(self) -> Statement:
+        return rows.delete(self.KIND.table, by="oid")(self.oid)
+
+    @classmethod
+    def load(cls, reader: Reader, oid: int) -> Self | None:
+        found = reader.rows(*rows.select(cls.KIND.table, "body", by="oid")(oid))
+        return cls.parse(str(found[0][0])) if found else None
+
+    @classmethod
+    def load_all(cls, reader: Reader, oids: Collection[int]) -> list[Self]:
+        """With one read, in the order of their ids."""
+        found = reader.rows(*rows.select_all(cls.KIND.table)(str(sorted(oids)))) if oids else []
+        return [cls.parse(str(body)) for _, body in found]
+
+
+def exists(reader: Reader, kind: Kind, oid: int) -> bool:
+    return bool(reader.rows(*rows.select(kind.table, "oid", by="oid")(oid)))
+
+
+def read_body(reader: Reader, kind: Kind, oid: int) -> tuple[Header, str] | None:
+    """Columns and body of one object, without parsing it: what an ``info`` needs."""
+    found = reader.rows(*rows.select(kind.table, *_HEADER, "body", by="oid")(oid))
+    return (_header(found[0]), str(found[0][6])) if found else None
+
+
+def _header(row: Row) -> Header:
+    oid, uid, gid, owner_u, group_u, other_u = (int(column or 0) for column in row[:6])
+    return Header(oid, uid, gid, Permissions(owner_u << 8 | group_u << 5 | other_u << 2))
+
+
+def named(reader: Reader, kind: Kind, name: str, uid: int = NO_OID) -> int | None:
+    """Id of the object called ``name``; of user ``uid``, where names are unique per owner."""
+    if kind.per_owner:
+        found = reader.rows(*rows.select_owned(kind.table)(name, uid))
+    else:
+        found = reader.rows(*rows.select(kind.table, "oid", by="name")(name))
+    return int(found[0][0] or 0) if found else None

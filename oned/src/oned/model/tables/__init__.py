@@ -1,0 +1,1 @@
+"""Log entries, SQL statements, and the tables that hold no objects."""

@@ -1,0 +1,30 @@
+"""Rows of ``system_attributes``: what a zone remembers under a name."""
+
+from __future__ import annotations
+
+from oned.model.tables import rows
+from oned.model.tables.entry import Reader, Statement
+
+TABLE = "system_attributes"
+
+
+def read(reader: Reader, name: str) -> str | None:
+    """What stands under ``name``, None when nothing does."""
+    found = reader.rows(*rows.select(TABLE, "body", by="name")(name))
+    return str(found[0][0]) if found else None
+
+
+def write(name: str, body: str, *, exists: bool) -> Statement:
+    """Change what stands under ``name``, or add it."""
+    if exists:
+        return rows.update(TABLE, "body", by="name")(body, name)
+    return rows.insert(TABLE, "name", "body")(name, body)
+
+
+def put(name: str, body: str) -> tuple[Statement, ...]:
+    """Let ``body`` stand under ``name``, whatever stood there."""
+    return delete(name), write(name, body, exists=False)
+
+
+def delete(name: str) -> Statement:
+    return rows.delete(TABLE, by="name")(name)

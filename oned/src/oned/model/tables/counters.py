@@ -1,0 +1,31 @@
+"""Ids that are never reused: the last one given for each table, in ``pool_control``."""
+
+from __future__ import annotations
+
+from oned.model.tables import rows
+from oned.model.tables.entry import Reader, Statement
+
+ZONE_SERVER = "zone_server"
+"""Counter of the server ids of this zone; it has no table of its own."""
+
+OID_MAX = 0x7FFF_FFFF
+
+_RAISE = rows.loose(
+    "pool_control", "UPDATE pool_control SET last_oid = ? WHERE tablename = ? AND last_oid < ?"
+)
+
+
+def last_oid(reader: Reader, table: str) -> int:
+    """The last id given, -1 when there was none yet."""
+    found = reader.rows(*rows.select("pool_control", "last_oid", by="tablename")(table))
+    return int(found[0][0] or 0) if found else -1
+
+
+def raise_to(table: str, oid: int) -> Statement:
+    """Record that ``oid`` was given. Changes may be applied out of the order of their ids."""
+    return _RAISE(oid, table, oid)
+
+
+def start(table: str, oid: int) -> Statement:
+    """The counter's row, made once at bootstrap."""
+    return rows.insert("pool_control", "tablename", "last_oid")(table, oid)

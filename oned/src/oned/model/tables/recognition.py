@@ -1,0 +1,66 @@
+"""How a server recognises a member that it has never heard of.
+
+A server that was away is called by members that joined meanwhile, and may need one of them to catch
+up. Its own copy of the member set does not name them, and a certificate proves no membership: a
+removed server keeps its own, and one may be issued to a server that is never added.
+
+What sets members apart is the zone's data. So the tables hold a random key, and each removal of a
+server adds a new one. In its greeting a server proves which keys it knows. A stranger counts as a
+member if it knows the newest key that the *receiver* has:
+
+- who never held the zone's data knows none;
+- who was removed knows no key of its removal or later ones, hence is refused by every server that
+  has applied the removal;
+- who joined has a copy of all tables, hence also the keys of receivers that are behind.
+
+A proof is bound to the names in the certificates of both ends, so that it is of no use to others.
+What remains: a receiver that has not heard of a removal yet still takes the removed server for a
+member, as it must. Nothing but a new CA tells the two apart.
+"""
+
+from __future__ import annotations
+
+import hmac
+
+from oned.model.tables import attributes
+from oned.model.tables.entry import Reader, Statement
+
+ATTRIBUTE = "ONED_MEMBER_KEYS"
+"""Row of ``system_attributes``: the keys in hexadecimal, the newest first."""
+
+KEPT = 16
+"""A server that was away for more removals than these recognises only members that it knows."""
+
+KEY_BYTES = 32
+PROOF_BYTES = 16
+
+
+def read(reader: Reader) -> tuple[bytes, ...]:
+    """The zone's keys, the newest first; none in a database of a former release."""
+    stored = attributes.read(reader, ATTRIBUTE)
+    return tuple(map(bytes.fromhex, (stored or "").split()))
+
+
+def renewed(known: tuple[bytes, ...], key: str) -> tuple[Statement, ...]:
+    """Add ``key`` (hexadecimal), which nobody knows who was removed before."""
+    keys = (key, *(each.hex() for each in known[: KEPT - 1]))
+    return attributes.put(ATTRIBUTE, " ".join(keys))
+
+
+def prove(keys: tuple[bytes, ...], *, sender: str, receiver: str) -> tuple[bytes, ...]:
+    """What shows ``receiver`` that ``sender`` knows these keys."""
+    names = f"{sender}/{receiver}".encode()
+    return tuple(hmac.digest(key, names, "sha256")[:PROOF_BYTES] for key in keys)
+
+
+def is_member(
+    keys: tuple[bytes, ...], proofs: tuple[bytes, ...], *, sender: str, receiver: str
+) -> bool:
+    """Whether ``sender`` has shown that it knows the newest key of ``receiver``.
+
+    Without a key there is nothing to know: the zone was last led by a former release.
+    """
+    if not keys:
+        return True
+    (expected,) = prove(keys[:1], sender=sender, receiver=receiver)
+    return any(hmac.compare_digest(expected, proof) for proof in proofs)

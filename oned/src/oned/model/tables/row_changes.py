@@ -1,0 +1,56 @@
+"""What an entry of the log does to each row, as values.
+
+The log holds SQL, which people read and any database runs. Code that follows the zone's
+content (accounting, hooks, caches, drivers) gets these values instead, and parses no SQL.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import lru_cache
+from typing import NamedTuple, TypeAlias
+
+from oned.model.tables.entry import Value
+
+Columns: TypeAlias = Mapping[str, Value]
+
+
+class RowChange(NamedTuple):
+    """One row of a table that somebody follows.
+
+    Attributes:
+        key: what the statement found the row by: its id, mostly.
+        before: its columns; None when there was no such row.
+        after: the same; None when there is none any more.
+    """
+
+    table: str
+    key: Value
+    before: Columns | None
+    after: Columns | None
+
+
+class Subject(NamedTuple):
+    """The row that a statement is about: its ``column`` equals one of the parameters."""
+
+    table: str
+    column: str
+    parameter: int
+
+
+@lru_cache(1024)
+def subject(sql: str) -> Subject | None:
+    """Which row a statement writes; None when no release of ours has written it.
+
+    All of them are made by ``oned.model.tables.rows``, and name the row in the same places.
+    """
+    match sql.split():
+        case ["INSERT", "INTO", table, first, *_]:
+            return Subject(table, first.strip("(,)"), 0)
+        case ["UPDATE", table, "SET", *rest] if "WHERE" in rest[:-1]:
+            at = rest.index("WHERE")
+            return Subject(table, rest[at + 1], " ".join(rest[:at]).count("?"))
+        case ["DELETE", "FROM", table, "WHERE", column, *_]:
+            return Subject(table, column, 0)
+        case _:
+            return None

@@ -1,0 +1,57 @@
+"""The history of a zone's content: how it began, and each time that it was founded anew.
+
+Two databases with equal histories are copies of one zone at different moments. It stands in
+``db_versioning``, which is replicated: so every member, snapshot and backup has it, those of
+releases that do not know it among them.
+"""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Callable
+
+from oned.constants import OPENNEBULA_VERSION
+from oned.model.tables.entry import Reader, Statement
+
+_REBUILT = "Founded anew by oned"
+_INSERT = "INSERT INTO db_versioning (oid, version, timestamp, comment) VALUES (?, ?, ?, ?)"
+_BEGINNINGS = (
+    f"SELECT timestamp, comment FROM db_versioning WHERE oid=0 OR comment LIKE '{_REBUILT}%'"  # noqa: S608
+    " ORDER BY oid"
+)
+
+
+def read(reader: Reader) -> str:
+    """The history of the content: a name for each beginning, joined by dots; empty without any."""
+    return ".".join(
+        f"{zlib.crc32(f'{timestamp} {comment}'.encode()):08x}"
+        for timestamp, comment in reader.rows(_BEGINNINGS)
+    )
+
+
+def begun(now: int, token: Callable[[int], str]) -> Statement:
+    """A new zone begins."""
+    return Statement(
+        _INSERT, (0, OPENNEBULA_VERSION, now, _unique("Database created by oned", token))
+    )
+
+
+def rebuilt(reader: Reader, now: int, token: Callable[[int], str]) -> Statement:
+    """One server goes on with the content that is here, and without the other servers."""
+    ((last,),) = reader.rows("SELECT MAX(oid) FROM db_versioning")
+    oid = int(last or 0) + 1
+    return Statement(_INSERT, (oid, OPENNEBULA_VERSION, now, _unique(_REBUILT, token)))
+
+
+def _unique(comment: str, token: Callable[[int], str]) -> str:
+    return f"{comment}, history {token(4)}"
+
+
+def was_rebuilt(history: str) -> bool:
+    """Whether there may be servers with an older history of the same zone."""
+    return "." in history
+
+
+def is_older(history: str, than: str) -> bool:
+    """Whether the zone was founded anew from ``history``, and is of the history ``than`` now."""
+    return than.startswith(f"{history}.")

@@ -1,0 +1,114 @@
+"""Zones and the servers registered in them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import ClassVar
+from urllib.parse import urlsplit
+
+from oned.config.kinds import Endpoint, HostPort
+from oned.constants import PEER_PORT
+from oned.model.access.acl import ObjectType
+from oned.model.pools import xml
+from oned.model.pools.elements import ID, NAME, TEMPLATE, Element, number
+from oned.model.pools.objects import Kind, PoolObject
+from oned.model.tables.entry import Reader
+from oned.raft.types import Member, ServerId
+
+LOCAL_ZONE = 0
+
+ENABLED, DISABLED = 0, 1
+NO_ENDPOINT = "-"
+"""Stored when an update leaves a zone without ENDPOINT."""
+
+
+def _write_servers(servers: Mapping[int, Mapping[str, str]]) -> str:
+    vectors = [
+        "".join([f"<{name}>{xml.cdata(server[name])}</{name}>" for name in sorted(server)])
+        for _, server in sorted(servers.items())
+    ]
+    inner = "".join([f"<SERVER>{vector}</SERVER>" for vector in vectors])
+    return f"<SERVER_POOL>{inner}</SERVER_POOL>"
+
+
+def _read_servers(body: xml.Body) -> dict[int, dict[str, str]]:
+    return {int(server["ID"]): server for server in body.nested("SERVER_POOL")}
+
+
+KIND = Kind(
+    type=ObjectType.ZONE,
+    root="ZONE",
+    elements=(
+        *(ID, NAME, number("state"), TEMPLATE),
+        Element("servers", "SERVER_POOL", _write_servers, _read_servers),
+    ),
+    taken_by="Zone",
+    last_id=99,
+)
+
+
+@dataclass(slots=True, kw_only=True)
+class Zone(PoolObject):
+    """A zone. ``servers`` maps server ids to the attributes given, ID among them."""
+
+    KIND: ClassVar[Kind] = KIND
+
+    state: int = ENABLED
+    servers: dict[int, dict[str, str]] = field(default_factory=dict)
+
+    def add_server(self, server_id: int, attributes: Mapping[str, str]) -> None:
+        """Register a server; clients look for both endpoints, and nothing here speaks gRPC."""
+        self.servers[server_id] = {"ENDPOINT_GRPC": "", **attributes, "ID": str(server_id)}
+
+    def normalize_template(self) -> None:
+        """After an update: servers have their own place, and ENDPOINT is never empty."""
+        self.template.remove("SERVER")
+        if not self.template.get("ENDPOINT"):
+            self.template.set("ENDPOINT", NO_ENDPOINT)
+
+
+def server_fault(attributes: Mapping[str, str], zone: Zone) -> str | None:
+    """Why a server cannot be registered, None when it can."""
+    for name in ("NAME", "ENDPOINT"):
+        if not attributes.get(name):
+            return f"Missing {name} in SERVER"
+    for name, value, kind in (
+        ("ENDPOINT", attributes["ENDPOINT"], Endpoint()),
+        ("ENDPOINT_PEER", attributes.get("ENDPOINT_PEER"), HostPort()),
+    ):
+        try:
+            if value:
+                kind.parse(value)
+        except ValueError as error:
+            return f"{name} {value} must be {error}"
+    for server in zone.servers.values():
+        for name in ("NAME", "ENDPOINT"):
+            if server.get(name) == attributes[name]:
+                return f"{name} {attributes[name]} is already taken by server {server['ID']}"
+    return None
+
+
+def peer_endpoint(attributes: Mapping[str, str]) -> str:
+    """``host:port`` where a server listens for its peers."""
+    given = attributes.get("ENDPOINT_PEER")
+    if given:
+        return given
+    host = urlsplit(attributes["ENDPOINT"]).hostname or ""
+    return f"[{host}]:{PEER_PORT}" if ":" in host else f"{host}:{PEER_PORT}"
+
+
+def member(server_id: int, attributes: Mapping[str, str], *, voter: bool = False) -> Member:
+    """The member of the Raft configuration that a SERVER vector stands for."""
+    return Member(
+        ServerId(server_id),
+        attributes["NAME"],
+        attributes["ENDPOINT"],
+        peer_endpoint(attributes),
+        voter=voter,
+    )
+
+
+def is_disabled(reader: Reader, zone_id: int) -> bool:
+    zone = Zone.load(reader, zone_id)
+    return zone is not None and zone.state == DISABLED

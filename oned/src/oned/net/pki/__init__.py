@@ -1,0 +1,69 @@
+"""A zone's CA, and the certificates of its servers.
+
+``oned.net.tls`` reads certificates here, ``oned.node.transport`` identifies its peers here, and
+``oned pki`` and a local zone issue certificates here. The operator issues the same certificates
+with its own code: the contract is the URI in the certificate and the file names
+(ARCHITECTURE.md).
+
+Why no host names are checked: a server is reached at addresses that change (a pod's, a
+forwarded port's) while it stays the same server. Its identity is
+``URI:onezone://<zone uuid>/<server name>``, which only the zone's own CA can grant, and
+which ``verify`` compares after the handshake. DNS names and addresses in the certificate are for
+people and for tools that insist on them.
+
+files       their names and how they are read and written
+peer        who a certificate speaks for
+authority   the zone's CA and its key
+requests    certificates for keys that stay on another machine
+issuing     certificates of its servers and of the API's port
+possession  a server's own files, checked before they are shown to anybody
+rotation    replacing the CA while the servers go on
+"""
+
+from oned.net.pki.authority import Authority, create_authority, load_authority, zone_of
+from oned.net.pki.files import API_CERTIFICATE, API_KEY, AUTHORITY_CERTIFICATE, AUTHORITY_KEY
+from oned.net.pki.issuing import (
+    issue_api,
+    issue_server,
+    named_hosts,
+    server_name,
+    sign_api,
+    sign_issuer,
+    sign_server,
+)
+from oned.net.pki.peer import PeerIdentity, identity, is_issuer, verify
+from oned.net.pki.possession import fingerprint, has_issued, read_authorities, read_server
+from oned.net.pki.requests import create_key, create_request, key_fingerprint, requested_key
+from oned.net.pki.rotation import Stage, rotate
+
+__all__ = [
+    "API_CERTIFICATE",
+    "API_KEY",
+    "AUTHORITY_CERTIFICATE",
+    "AUTHORITY_KEY",
+    "Authority",
+    "PeerIdentity",
+    "Stage",
+    "create_authority",
+    "create_key",
+    "create_request",
+    "fingerprint",
+    "has_issued",
+    "identity",
+    "is_issuer",
+    "issue_api",
+    "issue_server",
+    "key_fingerprint",
+    "load_authority",
+    "named_hosts",
+    "read_authorities",
+    "read_server",
+    "requested_key",
+    "rotate",
+    "server_name",
+    "sign_api",
+    "sign_issuer",
+    "sign_server",
+    "verify",
+    "zone_of",
+]

@@ -1,0 +1,171 @@
+"""A zone's CA: created once, and loaded to issue certificates."""
+
+from __future__ import annotations
+
+import uuid
+from dataclasses import dataclass, field
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.x509.oid import NameOID
+
+from oned.errors import PeerError
+from oned.net.pki.files import (
+    AUTHORITY_CERTIFICATE,
+    AUTHORITY_KEY,
+    PRIVATE,
+    PUBLIC,
+    key_pem,
+    load_certificates,
+    load_key,
+    write,
+)
+from oned.net.pki.peer import SCHEME, identities
+
+AUTHORITY_DAYS = 3650
+"""Ten years: replacing a CA means touching every server of the zone."""
+
+BACKDATED = timedelta(hours=1)
+"""Certificates begin in the past, so that a server whose clock is behind accepts a new one."""
+
+
+@dataclass(frozen=True, slots=True)
+class Authority:
+    """A zone's CA with its private key: who holds it can join the zone.
+
+    Attributes:
+        trusted: what ``ca.crt`` holds: this one, and beside it another while it is replaced.
+    """
+
+    zone_uuid: str
+    certificate: x509.Certificate
+    key: ec.EllipticCurvePrivateKey = field(repr=False)
+    trusted: tuple[x509.Certificate, ...] = ()
+
+    @property
+    def certificate_pem(self) -> bytes:
+        return self.certificate.public_bytes(serialization.Encoding.PEM)
+
+    @property
+    def trusted_pem(self) -> bytes:
+        """The content of ``ca.crt`` for servers and clients."""
+        return b"".join(each.public_bytes(serialization.Encoding.PEM) for each in self.trusted)
+
+    @property
+    def issuing_first_pem(self) -> bytes:
+        """The same, with the one that issues at the head."""
+        others = [each for each in self.trusted if each != self.certificate]
+        return self.certificate_pem + b"".join(
+            each.public_bytes(serialization.Encoding.PEM) for each in others
+        )
+
+
+def create_authority(directory: Path, zone_uuid: str | None = None) -> Authority:
+    """Make the CA of a zone: ``ca.crt`` and ``ca.key`` (mode 0600) in ``directory``.
+
+    Args:
+        directory: made when absent.
+        zone_uuid: the zone it speaks for; a new one when None.
+
+    Raises:
+        PeerError: there is a CA already (it is left alone), the uuid is none, or the
+            files cannot be written.
+    """
+    zone_uuid = _zone_uuid(zone_uuid) if zone_uuid is not None else str(uuid.uuid4())
+    for name in (AUTHORITY_CERTIFICATE, AUTHORITY_KEY):
+        if (directory / name).exists():
+            raise PeerError(
+                f"{directory / name} exists: a CA is never overwritten. "
+                "Use it, or choose an empty directory"
+            )
+    certificate, key = generate(zone_uuid)
+    authority = Authority(zone_uuid, certificate, key, (certificate,))
+    write(directory / AUTHORITY_KEY, key_pem(key), PRIVATE)
+    write(directory / AUTHORITY_CERTIFICATE, authority.certificate_pem, PUBLIC)
+    return authority
+
+
+def generate(zone_uuid: str) -> tuple[x509.Certificate, ec.EllipticCurvePrivateKey]:
+    """A new CA of a zone, in memory."""
+    key = ec.generate_private_key(ec.SECP256R1())
+    subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, f"zone {zone_uuid}"[:64])])
+    start, end = validity(AUTHORITY_DAYS)
+    certificate = (
+        x509.CertificateBuilder()
+        .subject_name(subject)
+        .issuer_name(subject)
+        .public_key(key.public_key())
+        .serial_number(x509.random_serial_number())
+        .not_valid_before(start)
+        .not_valid_after(end)
+        .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
+        .add_extension(key_usage(authority=True), critical=True)
+        .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
+        .add_extension(
+            x509.SubjectAlternativeName(
+                [x509.UniformResourceIdentifier(f"{SCHEME}://{zone_uuid}/")]
+            ),
+            critical=False,
+        )
+        .sign(key, hashes.SHA256())
+    )
+    return certificate, key
+
+
+def load_authority(directory: Path) -> Authority:
+    """Read back what ``create_authority`` made.
+
+    Raises:
+        PeerError: a file is missing or unreadable, or the two do not belong together.
+    """
+    trusted = load_certificates(directory / AUTHORITY_CERTIFICATE)
+    path = directory / AUTHORITY_KEY
+    key = load_key(path)
+    own = [each for each in trusted if each.public_key() == key.public_key()]
+    if not own:
+        raise PeerError(f"{path} is not the key of {directory / AUTHORITY_CERTIFICATE}")
+    return Authority(zone_of(own[0]), own[0], key, trusted)
+
+
+def zone_of(certificate: x509.Certificate) -> str:
+    """The uuid of the zone that a CA is of.
+
+    Raises:
+        PeerError: it is no CA of a zone.
+    """
+    for zone_uuid, name in identities(certificate):
+        if not name:
+            return zone_uuid
+    raise PeerError(
+        f"the CA names no zone (URI:{SCHEME}://<zone uuid>/): it was not made by oned pki"
+    )
+
+
+def _zone_uuid(text: str) -> str:
+    try:
+        uuid.UUID(text)
+    except (ValueError, AttributeError) as error:
+        raise PeerError(f"{text!r} is no uuid of a zone") from error
+    return text
+
+
+def validity(days: int) -> tuple[datetime, datetime]:
+    now = datetime.now(UTC).replace(microsecond=0)
+    return now - BACKDATED, now + timedelta(days=days)
+
+
+def key_usage(*, authority: bool) -> x509.KeyUsage:
+    return x509.KeyUsage(
+        digital_signature=not authority,
+        content_commitment=False,
+        key_encipherment=False,
+        data_encipherment=False,
+        key_agreement=False,
+        key_cert_sign=authority,
+        crl_sign=authority,
+        encipher_only=False,
+        decipher_only=False,
+    )

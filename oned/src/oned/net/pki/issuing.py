@@ -1,0 +1,235 @@
+"""Certificates that a CA issues: of its zone's servers, and of the API's port."""
+
+from __future__ import annotations
+
+import ipaddress
+import re
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
+
+from oned.errors import PeerError
+from oned.net.pki.authority import AUTHORITY_DAYS, Authority, key_usage, validity
+from oned.net.pki.files import (
+    API_CERTIFICATE,
+    API_KEY,
+    AUTHORITY_CERTIFICATE,
+    PRIVATE,
+    PUBLIC,
+    key_pem,
+    load_certificates,
+    write,
+)
+from oned.net.pki.peer import ISSUER_SCHEME, PeerIdentity
+from oned.net.pki.possession import has_issued
+from oned.net.pki.requests import create_key
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+SERVER_DAYS = 730
+API_DAYS = 365
+_COMMON_NAME_MAX = 64
+_SERVER_NAME = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._-]{0,126}[A-Za-z0-9])?")
+
+
+def issue_server(
+    authority: Authority,
+    name: str,
+    *,
+    hosts: Sequence[str],
+    directory: Path,
+    days: int = SERVER_DAYS,
+) -> Path:
+    """Make ``<name>.crt``, ``<name>.key`` (mode 0600) and a copy of ``ca.crt`` in ``directory``.
+
+    An existing certificate of the server is replaced: that is how one is renewed. A server is
+    both ends of its connections, so the certificate is good for both.
+
+    Args:
+        authority: of the server's zone.
+        name: the server's name in the zone.
+        hosts: DNS names and addresses it is reached at.
+        directory: made when absent.
+        days: validity; never beyond the CA's own.
+
+    Returns:
+        The path of the certificate.
+
+    Raises:
+        PeerError: a name, host or number is unusable, or the directory belongs to another
+            CA; nothing was changed.
+    """
+    key = create_key()
+    text = sign_server(authority, name, hosts=hosts, key=key.public_key(), days=days)
+    path = directory / f"{name}.crt"
+    _place(authority, text, key, path, directory / f"{name}.key")
+    return path
+
+
+def sign_server(
+    authority: Authority,
+    name: str,
+    *,
+    hosts: Sequence[str],
+    key: ec.EllipticCurvePublicKey,
+    days: int = SERVER_DAYS,
+) -> bytes:
+    """The same certificate (PEM) for a key that is elsewhere.
+
+    Raises:
+        PeerError: a name, host or number is unusable.
+    """
+    uri = str(PeerIdentity(authority.zone_uuid, server_name(name)))
+    names: list[x509.GeneralName] = [x509.UniformResourceIdentifier(uri)]
+    names.extend(_general_name(host) for host in dict.fromkeys(hosts))
+    usages = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
+    return _sign(authority, name, names, usages, days=days, key=key)
+
+
+def issue_api(
+    authority: Authority, *, hosts: Sequence[str], directory: Path, days: int = API_DAYS
+) -> Path:
+    """Make ``tls.crt``, ``tls.key`` (mode 0600) and a copy of ``ca.crt`` for the API's port.
+
+    It names no server of the zone and is good for listening only: whoever holds its key can
+    neither join the zone nor call a server's peer port.
+
+    Args:
+        authority: of the zone.
+        hosts: DNS names and addresses in the URLs that clients use; at least one.
+        directory: made when absent.
+        days: validity; never beyond the CA's own.
+
+    Returns:
+        The path of the certificate.
+
+    Raises:
+        PeerError: a host or number is unusable, or the directory belongs to another CA;
+            nothing was changed.
+    """
+    key = create_key()
+    text = sign_api(authority, hosts=hosts, key=key.public_key(), days=days)
+    path = directory / API_CERTIFICATE
+    _place(authority, text, key, path, directory / API_KEY)
+    return path
+
+
+def sign_api(
+    authority: Authority,
+    *,
+    hosts: Sequence[str],
+    key: ec.EllipticCurvePublicKey,
+    days: int = API_DAYS,
+) -> bytes:
+    """The same certificate (PEM) for a key that is elsewhere.
+
+    Raises:
+        PeerError: a host or number is unusable.
+    """
+    if not hosts:
+        raise PeerError("a certificate of the API names at least one host")
+    names = [_general_name(host) for host in dict.fromkeys(hosts)]
+    usages = [ExtendedKeyUsageOID.SERVER_AUTH]
+    return _sign(authority, hosts[0], names, usages, days=days, key=key)
+
+
+def sign_issuer(authority: Authority, key: ec.EllipticCurvePublicKey) -> bytes:
+    """A certificate (PEM) for the port at which the CA issues: no server's speaks for that."""
+    names = [x509.UniformResourceIdentifier(f"{ISSUER_SCHEME}://{authority.zone_uuid}")]
+    usages = [ExtendedKeyUsageOID.SERVER_AUTH]
+    return _sign(authority, "CA", names, usages, days=AUTHORITY_DAYS, key=key)
+
+
+def named_hosts(authority: Authority, text: str) -> tuple[str, ...]:
+    """The hosts that a certificate of the API names; none if the CA did not issue it."""
+    try:
+        certificate = x509.load_pem_x509_certificate(text.encode())
+        names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+    except (ValueError, x509.ExtensionNotFound):
+        return ()
+    if not any(has_issued(each, certificate) for each in authority.trusted):
+        return ()
+    addresses = map(str, names.get_values_for_type(x509.IPAddress))
+    return (*names.get_values_for_type(x509.DNSName), *addresses)
+
+
+def _sign(
+    authority: Authority,
+    subject: str,
+    names: Sequence[x509.GeneralName],
+    usages: Sequence[x509.ObjectIdentifier],
+    *,
+    days: int,
+    key: ec.EllipticCurvePublicKey,
+) -> bytes:
+    if days < 1:
+        raise PeerError(f"a certificate is valid for at least 1 day, not {days}")
+    start, end = validity(days)
+    certificate = (
+        x509.CertificateBuilder()
+        .subject_name(
+            x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, subject[:_COMMON_NAME_MAX])])
+        )
+        .issuer_name(authority.certificate.subject)
+        .public_key(key)
+        .serial_number(x509.random_serial_number())
+        .not_valid_before(start)
+        .not_valid_after(min(end, authority.certificate.not_valid_after_utc))
+        .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
+        .add_extension(key_usage(authority=False), critical=True)
+        .add_extension(x509.ExtendedKeyUsage(usages), critical=False)
+        .add_extension(x509.SubjectKeyIdentifier.from_public_key(key), critical=False)
+        .add_extension(
+            x509.AuthorityKeyIdentifier.from_issuer_public_key(authority.key.public_key()),
+            critical=False,
+        )
+        .add_extension(x509.SubjectAlternativeName(names), critical=False)
+        .sign(authority.key, hashes.SHA256())
+    )
+    return certificate.public_bytes(serialization.Encoding.PEM)
+
+
+def _place(
+    authority: Authority,
+    certificate: bytes,
+    key: ec.EllipticCurvePrivateKey,
+    certificate_path: Path,
+    key_path: Path,
+) -> None:
+    """Put certificate and key in place; between the two a reader finds a pair that does not fit."""
+    ours = certificate_path.with_name(AUTHORITY_CERTIFICATE)
+    if ours.exists() and not set(authority.trusted) & set(load_certificates(ours)):
+        raise PeerError(f"{ours} is another CA's: choose another directory")
+    if not ours.exists() or ours.read_bytes() != authority.trusted_pem:
+        write(ours, authority.trusted_pem, PUBLIC)
+    write(key_path, key_pem(key), PRIVATE)
+    write(certificate_path, certificate, PUBLIC)
+
+
+def server_name(name: str) -> str:
+    """The name, if a server can have it.
+
+    Raises:
+        PeerError: it cannot.
+    """
+    if not _SERVER_NAME.fullmatch(name):
+        raise PeerError(
+            f"{name!r} cannot be a server's name: letters, digits, '.', '_' and '-', at most "
+            "128, beginning and ending with a letter or digit"
+        )
+    return name
+
+
+def _general_name(host: str) -> x509.GeneralName:
+    try:
+        return x509.IPAddress(ipaddress.ip_address(host.strip("[]")))
+    except ValueError:
+        pass
+    if not host or not re.fullmatch(r"[A-Za-z0-9_*.-]{1,253}", host):
+        raise PeerError(f"{host!r} is neither an address nor a host name")
+    return x509.DNSName(host)

@@ -1,0 +1,357 @@
+"""The peers' port, and connections to all members: who is there, and frames to and from them.
+
+Losing a frame is normal and raises nothing into the node. A peer is known by the name in
+its certificate; which server id that is, and whether it may speak for it, the node decides.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import errno
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Protocol
+
+import aiohttp
+import structlog
+from aiohttp import web
+
+from oned.errors import PeerError
+from oned.net import pki, tls
+from oned.net.listener import Listener
+from oned.node.transport import codec, snapshot_streams
+from oned.node.transport.codec import Frame, Hello, Remembered
+from oned.node.transport.links import Link
+from oned.node.transport.sockets import AcceptedSocket, PeerConnector, authenticate
+from oned.sources import SYSTEM, Sources
+
+CONNECT_SECONDS = 2.0
+REDIAL_SECONDS = (0.05, 1.0)
+"""First and longest pause between attempts to reach a member; it doubles in between."""
+
+IDLE_SECONDS = 10.0
+"""A connection on which nothing at all was heard for so long is dead (WebSocket ping)."""
+
+LINKS_A_PEER = 4
+"""Each end keeps one to the other; more are left over from a peer that lost its own. The oldest is
+closed for a newer one."""
+
+CONNECTIONS = 512
+CONNECTIONS_BY_ADDRESS = 128
+"""A whole zone may be behind one address. Who has shown no certificate makes way for the next."""
+
+REFUSALS_KNOWN = 100
+REFUSED_AGAIN_SECONDS = 600.0
+"""A refusal is logged again after that long; as many peers' are remembered."""
+
+_log = structlog.get_logger()
+
+
+class PeerEvents(snapshot_streams.SnapshotEvents, Protocol):
+    """What happens at the port; all are called on the event loop."""
+
+    def hello(self, name: str) -> Hello:
+        """What this server says of itself to the peer of this name."""
+        ...
+
+    def remembers(self, name: str) -> Remembered | None:
+        """The most that the peer of this name is known to have promised."""
+        ...
+
+    def is_listed(self, name: str) -> bool:
+        """Whether a peer of this name is greeted before it has shown that it is a member."""
+        ...
+
+    def link_opened(self, link: Link) -> None:
+        """A peer has greeted, maybe again.
+
+        Raises:
+            PeerError: it is refused.
+        """
+        ...
+
+    def link_closed(self, link: Link) -> None: ...
+
+    def peer_gone(self, name: str) -> None:
+        """There is no connection to this peer, and its machine says that nobody listens."""
+        ...
+
+    def frame_received(self, link: Link, frame: Frame) -> None: ...
+
+
+class Peers:
+    """The port and the connections of one server.
+
+    Args:
+        directory: holds ``ca.crt`` and this server's certificate and key.
+        name: this server's name.
+        events: the node.
+        sources: the clock.
+    """
+
+    def __init__(
+        self,
+        *,
+        directory: Path,
+        name: str,
+        host: str,
+        port: int,
+        events: PeerEvents,
+        sources: Sources = SYSTEM,
+    ) -> None:
+        self._now = sources.now
+        self._name = name
+        self._host, self._port = host, port
+        self._events = events
+        files = (pki.AUTHORITY_CERTIFICATE, f"{name}.crt", f"{name}.key")
+        self.zone_uuid = pki.identity(directory / f"{name}.crt").zone_uuid
+        self.certificates = tls.Certificates(
+            "peer",
+            tuple(directory / file for file in files),
+            lambda: tls.load_peer(directory, name, self.zone_uuid),
+        )
+        self._links: dict[str, list[Link]] = {}
+        self._stopping = False
+        self._dialers: dict[tuple[str, str], asyncio.Task[None]] = {}
+        self._closing: set[asyncio.Task[None]] = set()
+        self._refusals: dict[str, tuple[str, float]] = {}
+        self._redialed_at = float("-inf")
+        self._lost: dict[str, asyncio.Event] = {}
+        self._runner: web.AppRunner | None = None
+        self._listener: Listener | None = None
+
+    async def start(self) -> None:
+        """Listen.
+
+        Raises:
+            PeerError: the address cannot be listened on.
+        """
+        app = web.Application()
+        app.router.add_get("/raft", self._accept)
+        app.add_routes(snapshot_streams.routes(self._events, self._peer))
+        self._runner = web.AppRunner(app, access_log=None, shutdown_timeout=0.5)
+        await self._runner.setup()
+        assert self._runner.server is not None
+        self._listener = Listener(
+            self._runner.server,
+            self._host,
+            self._port,
+            backlog=128,
+            most=CONNECTIONS,
+            most_by_address=CONNECTIONS_BY_ADDRESS,
+            context=self.certificates.server,
+        )
+        try:
+            await self._listener.start()
+        except OSError as error:
+            raise PeerError(
+                f"PEER: cannot listen on {self._host}:{self._port}: {error.strerror}"
+            ) from error
+        self.certificates.start()
+
+    async def stop(self) -> None:
+        """Close everything."""
+        # Peers dial again at once, and a handshake that has begun outlasts the port: a server that
+        # is fenced would seem to be there for as long as its process.
+        self._stopping = True
+        for task in self._dialers.values():
+            task.cancel()
+        await asyncio.gather(*self._dialers.values(), return_exceptions=True)
+        self._dialers.clear()
+        for link in [link for links in self._links.values() for link in links]:
+            await link.close()
+        if self._runner is not None:
+            if self._listener is not None:
+                self._listener.stop()
+            await self._runner.cleanup()
+            await self.certificates.stop()
+
+    def reach(self, members: Mapping[str, str]) -> None:
+        """Keep a connection to each of these peers, given as name → ``host:port``."""
+        wanted = {(name, address) for name, address in members.items() if name != self._name}
+        for key in self._dialers.keys() - wanted:
+            self._dialers.pop(key).cancel()
+        for key in wanted - self._dialers.keys():
+            self._dialers[key] = asyncio.create_task(self._dial(*key), name=f"dial {key[0]}")
+
+    def link(self, name: str) -> Link | None:
+        """The newest connection on which a peer has greeted.
+
+        An older one may belong to a machine that is gone, which only a missed ping tells.
+        """
+        for link in reversed(self._links.get(name, ())):
+            if link.hello is not None:
+                return link
+        return None
+
+    def greeted(self) -> list[Link]:
+        """All connections on which a peer has greeted."""
+        return [link for links in self._links.values() for link in links if link.hello is not None]
+
+    def greet_again(self) -> None:
+        """Tell all peers what has changed about this server."""
+        for name, links in self._links.items():
+            hello = self._events.hello(name)
+            for link in links:
+                if link.hello is not None or self._events.is_listed(name):
+                    link.send(hello)
+
+    def refuse(self, link: Link, reason: str) -> None:
+        """Close a connection, since the peer is no member any more."""
+        self._say(link.name, reason)
+        self._close_soon(link, reason)
+
+    async def send_snapshot(
+        self, name: str, address: str, path: Path, checksum: str, headers: Mapping[str, str]
+    ) -> int:
+        """Stream a snapshot to a peer, from where an earlier stream broke off.
+
+        Returns:
+            The index that the peer holds now.
+
+        Raises:
+            PeerError: it was refused, or the stream broke; try again later.
+        """
+        url = f"https://{address}/snapshot/{checksum}"
+        try:
+            async with self._session(name) as session:
+                return await snapshot_streams.send(
+                    session, url, path, headers, connect_seconds=CONNECT_SECONDS
+                )
+        except (aiohttp.ClientError, OSError, TimeoutError, ValueError, KeyError) as error:
+            raise PeerError(f"the snapshot stream to {name} broke: {error!r}") from error
+
+    # --- connecting ----------------------------------------------------------------
+
+    async def _dial(self, name: str, address: str) -> None:
+        first, longest = REDIAL_SECONDS
+        pause = first
+        said = ""
+        lost = self._lost[name] = asyncio.Event()
+        while True:
+            try:
+                if await self._connect(name, address):
+                    pause, said = first, ""
+            except (aiohttp.ClientError, OSError, TimeoutError, PeerError) as error:
+                if str(error) != said:
+                    said = str(error)
+                    log = _log.warning if isinstance(error, PeerError) else _log.info
+                    log("peer unreachable", peer=name, address=address, error=said)
+                refused = isinstance(error, OSError) and error.errno == errno.ECONNREFUSED
+                if refused and not self._links.get(name):
+                    self._events.peer_gone(name)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(pause):
+                    await lost.wait()
+            lost.clear()
+            pause = min(pause * 2, longest)
+
+    async def _connect(self, name: str, address: str) -> bool:
+        """Connect and stay until the connection ends; whether the peer has greeted."""
+        remembered = self._events.remembers(name)
+        async with self._session(name) as session:
+            async with asyncio.timeout(CONNECT_SECONDS):
+                socket = await session.ws_connect(
+                    f"https://{address}/raft",
+                    max_msg_size=codec.FRAME_BYTES,
+                    heartbeat=IDLE_SECONDS,
+                )
+            return await self._converse(Link(name, socket, remembered))
+
+    def _session(self, name: str) -> aiohttp.ClientSession:
+        """What reaches this peer and nobody else."""
+        return aiohttp.ClientSession(
+            connector=PeerConnector(name, self.zone_uuid, self.certificates)
+        )
+
+    async def _accept(self, request: web.Request) -> web.StreamResponse:
+        peer = self._peer(request)
+        remembered = self._events.remembers(peer)
+        socket = AcceptedSocket(request, max_msg_size=codec.FRAME_BYTES, heartbeat=IDLE_SECONDS)
+        await socket.prepare(request)
+        if not self._stopping:
+            await self._converse(Link(peer, socket, remembered))
+        return socket
+
+    async def _converse(self, link: Link) -> bool:
+        """Greet, then hand frames to the node until the connection ends."""
+        links = self._links.setdefault(link.name, [])
+        links.append(link)
+        if len(links) > LINKS_A_PEER:
+            self._close_soon(links[0])
+        since = self._now()
+        refusal, farewell = "", None
+        if self._events.is_listed(link.name):
+            link.send(self._events.hello(link.name))
+        try:
+            while (frame := await link.receive()) is not None:
+                if isinstance(frame, Hello):
+                    self._greeted(link, frame)
+                elif link.hello is not None:
+                    self._events.frame_received(link, frame)
+        except PeerError as error:
+            refusal = str(error)
+            self._say(link.name, refusal)
+            if link.hello is not None and link.hello.history:
+                # A former member may learn from it what became of the zone. A former release would
+                # come back at once, since it was greeted.
+                farewell = self._events.hello(link.name)
+        except ConnectionError:
+            pass  # a broken connection is normal; the dialer makes another
+        finally:
+            links.remove(link)
+            if not links:
+                del self._links[link.name]
+            if link.name in self._lost:
+                self._redial(since)
+            self._events.link_closed(link)
+            await link.close(refusal, farewell)
+        return link.hello is not None and not refusal
+
+    def _redial(self, opened_at: float) -> None:
+        """After a lost connection, dial all peers now: if a process died, an election needs them.
+
+        Connections that end as soon as they are made cause this only once in a longest pause.
+        """
+        now = self._now()
+        if now - min(opened_at, self._redialed_at) > REDIAL_SECONDS[-1]:
+            self._redialed_at = now
+            for lost in self._lost.values():
+                lost.set()
+
+    def _say(self, name: str, refusal: str) -> None:
+        """Log a refusal, once for as many attempts as a peer makes."""
+        now = self._now()
+        said, at = self._refusals.get(name, ("", 0.0))
+        if refusal != said or now > at + REFUSED_AGAIN_SECONDS:
+            if len(self._refusals) >= REFUSALS_KNOWN:
+                self._refusals.clear()
+            self._refusals[name] = refusal, now
+            _log.warning("peer refused", peer=name, error=refusal)
+
+    def _close_soon(self, link: Link, refusal: str = "") -> None:
+        task = asyncio.create_task(link.close(refusal))
+        self._closing.add(task)
+        task.add_done_callback(self._closing.discard)
+
+    def _greeted(self, link: Link, hello: Hello) -> None:
+        if hello.protocol != codec.PROTOCOL:
+            raise PeerError(f"it speaks protocol {hello.protocol}, this server {codec.PROTOCOL}")
+        is_new, link.hello = link.hello is None, hello
+        self._events.link_opened(link)
+        if is_new and not self._events.is_listed(link.name):
+            link.send(self._events.hello(link.name))
+
+    # --- checking ------------------------------------------------------------------
+
+    def _peer(self, request: web.Request) -> str:
+        """The name of the peer at the other end, which showed a certificate of our zone."""
+        try:
+            name = authenticate(request.transport, self.certificates, self.zone_uuid)
+        except PeerError as error:
+            _log.warning("peer refused", address=request.remote, error=str(error))
+            raise web.HTTPForbidden(text=str(error)) from error
+        if self._listener is not None:
+            self._listener.is_at_work(request.protocol, at_work=True)
+        return name

@@ -1,0 +1,74 @@
+"""aiohttp's connections, as the peers' port needs them."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from typing import Any
+
+import aiohttp
+from aiohttp import web
+
+from oned.errors import PeerError
+from oned.net import pki, tls
+
+
+def authenticate(
+    transport: asyncio.Transport | None,
+    certificates: tls.Certificates,
+    zone_uuid: str,
+    name: str | None = None,
+) -> str:
+    """The name of the server at the other end. The connection lasts while its CA is trusted.
+
+    Raises:
+        PeerError: it is no server of this zone, or not the one of this ``name``.
+    """
+    if transport is None or transport.is_closing():
+        raise PeerError("the connection was closed")
+    peer = pki.verify(transport.get_extra_info("peercert"), zone_uuid=zone_uuid, name=name)
+    certificates.track(transport)
+    return peer.name
+
+
+class PeerConnector(aiohttp.TCPConnector):
+    """Connections to one peer. Its certificate is checked before anything is sent.
+
+    The chain alone is not enough: the zone's CA also signs the certificates of the API's port and
+    of the other servers.
+    """
+
+    def __init__(self, name: str, zone_uuid: str, certificates: tls.Certificates) -> None:
+        super().__init__(ssl=certificates.client, limit=0)
+        self._expected = certificates, zone_uuid, name
+
+    async def connect(self, *request: Any, **options: Any) -> aiohttp.connector.Connection:
+        """See ``aiohttp.BaseConnector.connect``.
+
+        Raises:
+            PeerError: another server, or none, is at the other end.
+        """
+        connection = await super().connect(*request, **options)
+        try:
+            authenticate(connection.transport, *self._expected)
+        except PeerError:
+            connection.close()
+            raise
+        return connection
+
+
+class AcceptedSocket(web.WebSocketResponse):
+    """A WebSocket whose memory is free as soon as it is closed.
+
+    With a heartbeat, aiohttp's socket and the connection below it refer to each other for ever: 50
+    KiB of TLS buffers, of which Python's collector sees a few objects. It may take days to look.
+    """
+
+    def __init__(self, request: web.Request, **options: Any) -> None:
+        super().__init__(**options)
+        self._connection = request.protocol
+
+    async def close(self, **options: Any) -> bool:
+        with contextlib.suppress(AttributeError):  # a name inside aiohttp
+            self._connection._data_received_cb = None  # noqa: SLF001
+        return await super().close(**options)

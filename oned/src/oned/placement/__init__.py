@@ -1,1 +1,0 @@
-"""Where a VM runs: pure functions of what it needs and what hosts have."""

@@ -1,0 +1,125 @@
+"""Chooses a host and a system datastore for a VM, or says why there is none."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from typing import NamedTuple, TypeVar
+
+from oned.resources.hosts.model import Capacity
+
+T = TypeVar("T")
+
+_IDS_SHOWN = 10
+
+
+class HostOffer(NamedTuple):
+    """A host that is enabled and monitored."""
+
+    oid: int
+    cluster: int
+    free: Capacity
+    vms: int
+    meets_requirements: bool
+
+
+class DatastoreOffer(NamedTuple):
+    """A system datastore that is enabled."""
+
+    oid: int
+    clusters: frozenset[int]
+    meets_requirements: bool
+
+
+class Request(NamedTuple):
+    """A pending VM; ``clusters`` have all of its images and networks, None if it has neither."""
+
+    needs: Capacity
+    clusters: frozenset[int] | None
+    has_port_on: Callable[[int], bool]
+    may_use_host: Callable[[int], bool]
+    may_use_datastore: Callable[[int], bool]
+
+
+class Placement(NamedTuple):
+    host: int
+    datastore: int
+
+
+class NoPlacement(Exception):
+    """The text is the reason, for the VM's SCHED_MESSAGE."""
+
+
+def choose(
+    request: Request, hosts: Sequence[HostOffer], datastores: Sequence[DatastoreOffer]
+) -> Placement:
+    """Of the hosts that fit, the one with the fewest VMs: OpenNebula's default, striping.
+
+    Raises:
+        NoPlacement: none fits.
+    """
+    hosts = _suitable_hosts(request, hosts)
+    in_cluster = {
+        cluster: datastore.oid
+        for datastore in sorted(_suitable_datastores(request, datastores), reverse=True)
+        for cluster in datastore.clusters
+    }
+    hosts = _some(
+        (host for host in hosts if host.cluster in in_cluster),
+        "No system datastore is in the cluster of a suitable host",
+    )
+    lacking: dict[str, list[HostOffer]] = {}
+    for host in hosts:
+        lacking.setdefault(_lack(request.needs, host.free), []).append(host)
+    if "" not in lacking:
+        reasons = (f"Not enough {what} on hosts: {_ids(lacking[what])}" for what in sorted(lacking))
+        raise NoPlacement("; ".join(reasons))
+    best = min(lacking[""], key=lambda host: (host.vms, -host.free.memory_kb, host.oid))
+    return Placement(best.oid, in_cluster[best.cluster])
+
+
+def _suitable_hosts(request: Request, hosts: Iterable[HostOffer]) -> list[HostOffer]:
+    hosts = _some(hosts, "No hosts enabled to run VMs")
+    hosts = _some(
+        (host for host in hosts if request.may_use_host(host.oid)),
+        "User is not authorized to use any host",
+    )
+    hosts = _some(
+        (host for host in hosts if request.clusters is None or host.cluster in request.clusters),
+        "No host is in a cluster that has the VM's images and networks",
+    )
+    hosts = _some(
+        (host for host in hosts if host.meets_requirements), "No host meets SCHED_REQUIREMENTS"
+    )
+    return _some(
+        (host for host in hosts if request.has_port_on(host.oid)),
+        "Requested VNC port already assigned to a VM",
+    )
+
+
+def _suitable_datastores(request: Request, found: Iterable[DatastoreOffer]) -> list[DatastoreOffer]:
+    found = _some(found, "No system datastores found to run VMs")
+    found = _some(
+        (each for each in found if request.may_use_datastore(each.oid)),
+        "User is not authorized to use any system datastore",
+    )
+    return _some(
+        (each for each in found if each.meets_requirements),
+        "No system datastore meets SCHED_DS_REQUIREMENTS",
+    )
+
+
+def _some(candidates: Iterable[T], otherwise: str) -> list[T]:
+    if found := list(candidates):
+        return found
+    raise NoPlacement(otherwise)
+
+
+def _lack(needs: Capacity, free: Capacity) -> str:
+    """What a host has too little of; empty when the VM fits."""
+    amounts = zip(("CPU", "MEMORY", "disk space"), needs, free, strict=True)
+    return next((name for name, needed, left in amounts if needed > left), "")
+
+
+def _ids(hosts: list[HostOffer]) -> str:
+    shown = ",".join(map(str, sorted(host.oid for host in hosts)[:_IDS_SHOWN]))
+    return shown + (",..." if len(hosts) > _IDS_SHOWN else "")

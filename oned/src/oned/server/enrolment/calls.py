@@ -1,0 +1,129 @@
+"""Calls of the port of a zone's CA."""
+
+from __future__ import annotations
+
+import hmac
+import http.client
+import ssl
+from dataclasses import dataclass
+from typing import TypeVar
+
+import msgspec
+from cryptography import x509
+
+from oned.constants import CA_PORT
+from oned.errors import JoinError
+from oned.net import pki
+from oned.server.enrolment import messages
+
+SECONDS = 15.0
+ANSWER_BYTES = 8 * 2**20
+
+_T = TypeVar("_T")
+
+
+@dataclass(frozen=True, slots=True)
+class Address:
+    """Where the CA is served."""
+
+    host: str
+    port: int = CA_PORT
+
+    def __str__(self) -> str:
+        host = f"[{self.host}]" if ":" in self.host else self.host
+        return host if self.port == CA_PORT else f"{host}:{self.port}"
+
+
+def find_authority(address: Address, fingerprint: str) -> x509.Certificate:
+    """The CA with this fingerprint, as the one at the other end shows it.
+
+    The server is not authenticated yet: no secret is sent.
+
+    Raises:
+        JoinError: nobody answers, or it is another CA.
+    """
+    anybody = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    anybody.check_hostname = False
+    anybody.verify_mode = ssl.CERT_NONE
+    text = _exchange(address, anybody, "GET", messages.AUTHORITY, None)
+    try:
+        shown = x509.load_pem_x509_certificates(text)
+    except ValueError:
+        raise JoinError(f"{address} answers, and has no CA") from None
+    for certificate in shown:
+        if hmac.compare_digest(pki.fingerprint(certificate), fingerprint):
+            return certificate
+    raise JoinError(
+        f"{address} has another CA than the token names: it is another zone's, its CA was replaced"
+        " since, or somebody answers in its place. Nothing was sent"
+    )
+
+
+def call(
+    address: Address, context: ssl.SSLContext, path: str, question: msgspec.Struct, kind: type[_T]
+) -> _T:
+    """Ask the CA's server.
+
+    Args:
+        address: where it is.
+        context: trusts the zone's CA alone.
+        path: what for.
+        question: sent as JSON.
+        kind: of the answer.
+
+    Raises:
+        JoinError: it is not the zone's CA that answers, or it refuses.
+    """
+    text = _exchange(address, context, "POST", path, msgspec.json.encode(question))
+    try:
+        return msgspec.json.decode(text, type=kind)
+    except msgspec.MsgspecError as error:
+        raise JoinError(f"{address} answered something else than a certificate: {error}") from None
+
+
+def get_authorities(address: Address, context: ssl.SSLContext) -> bytes:
+    """What the zone trusts (PEM), the CA that issues first.
+
+    Raises:
+        JoinError: it is not the zone's CA that answers.
+    """
+    return _exchange(address, context, "GET", messages.AUTHORITY, None)
+
+
+def trusting(authorities: str) -> ssl.SSLContext:
+    """For calls to the server that has the key of one of these CAs (PEM)."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.minimum_version = ssl.TLSVersion.TLSv1_3
+    context.check_hostname = False  # the identity is the URI, see oned.net.pki
+    context.load_verify_locations(cadata=authorities)
+    return context
+
+
+def _exchange(
+    address: Address, context: ssl.SSLContext, method: str, path: str, body: bytes | None
+) -> bytes:
+    connection = http.client.HTTPSConnection(
+        address.host, address.port, timeout=SECONDS, context=context
+    )
+    try:
+        connection.connect()
+        if context.verify_mode is ssl.CERT_REQUIRED:
+            assert isinstance(connection.sock, ssl.SSLSocket)
+            if not pki.is_issuer(connection.sock.getpeercert() or {}):
+                raise JoinError(f"{address} is a server of the zone, and not its CA")
+        connection.request(method, path, body=body)
+        answer = connection.getresponse()
+        text = answer.read(ANSWER_BYTES)
+    except ssl.SSLCertVerificationError:
+        raise JoinError(f"{address} is not the zone's CA: its certificate is another's") from None
+    except (OSError, http.client.HTTPException) as error:
+        reason = getattr(error, "strerror", None) or str(error) or type(error).__name__
+        raise JoinError(
+            f"the zone's CA cannot be reached at {address}, port {address.port}: {reason}. It is"
+            " served by 'oned pki serve', the unit opennebula-ca, where /etc/one/ca/ca.key is"
+        ) from None
+    finally:
+        connection.close()
+    if answer.status != http.client.OK:
+        raise JoinError(f"{address} refuses: {text.decode(errors='replace')}")
+    return text

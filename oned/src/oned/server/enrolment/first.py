@@ -1,0 +1,169 @@
+"""The first server of a zone: what a machine lacks that was only installed.
+
+Credentials, a CA, a certificate and the database are made once. A machine that had a zone, or that
+joined one, is left alone: who makes a second zone in place of a lost disk loses the first.
+"""
+
+from __future__ import annotations
+
+import os
+import secrets
+import subprocess
+import sys
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import Enum, auto
+from pathlib import Path
+from typing import Literal
+from urllib.parse import urlsplit
+
+from oned.config import AUTO, SOLO, Config, Environment
+from oned.errors import JoinError
+from oned.net import pki
+from oned.net.pki.files import PRIVATE, write
+from oned.raft.types import ServerId
+from oned.server import forced_bootstrap, identity
+from oned.storage import durability_note
+
+BEGUN = ".first-server"
+"""File beside oned.conf while the first server is being made: an interrupted start goes on."""
+
+INIT_SECONDS = 120
+
+
+class Database(Enum):
+    """What the state directory holds."""
+
+    NONE = auto()
+    ALONE = auto()
+    """That of a server without a zone, which SERVER_ID now makes the first of one."""
+    OTHER = auto()
+    """A zone's, a lost one, or one that is not this server's."""
+
+
+class Step(Enum):
+    """What has to be made."""
+
+    CREDENTIALS = auto()
+    CERTIFICATE = auto()
+    DATABASE = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class Found:
+    """What there is on the machine.
+
+    Attributes:
+        server_id: as oned.conf has it.
+        managed: ONED_BOOTSTRAP or ONED_REBUILD is set: somebody else makes the zone.
+        credentials: oneadmin's.
+        certificate: one of a server, or a CA.
+        begun: an earlier start was interrupted here.
+    """
+
+    server_id: int | Literal["AUTO"]
+    managed: bool
+    credentials: bool
+    certificate: bool
+    begun: bool
+    database: Database
+
+
+def decide(found: Found) -> tuple[Step, ...]:
+    """What to make before the server starts."""
+    if found.managed or found.database is Database.OTHER:
+        return ()
+    if found.server_id == SOLO:
+        is_new = found.database is Database.NONE
+        return (Step.CREDENTIALS,) if is_new and not found.credentials else ()
+    if found.database is Database.ALONE:
+        return () if found.certificate else (Step.CERTIFICATE,)
+    if found.server_id not in (AUTO, 0) or (found.certificate and not found.begun):
+        return ()  # it is to join a zone, or has done so
+    credentials = () if found.credentials else (Step.CREDENTIALS,)
+    return (*credentials, Step.CERTIFICATE, Step.DATABASE)
+
+
+def look(
+    config: Config, environment: Environment, authority: Path, environ: Mapping[str, str]
+) -> Found:
+    """See what there is."""
+    path = environment.var / "one.db"
+    wanted = config.federation.server_id
+    owner = identity.read(path)
+    database = Database.NONE if durability_note.read(path) is None else Database.OTHER
+    if owner is not None:
+        known = wanted != AUTO and owner.configuration.get(ServerId(wanted)) is not None
+        is_alone = not owner.state.zone_uuid and known
+        database = Database.ALONE if is_alone else Database.OTHER
+    return Found(
+        server_id=wanted,
+        managed=bool(environ.get("ONED_BOOTSTRAP") or forced_bootstrap.requested(environ)),
+        credentials=environment.auth_file.exists(),
+        certificate=(authority / pki.AUTHORITY_KEY).exists()
+        or any(config.peer.directory.glob("*.crt")),
+        begun=config.path.with_name(BEGUN).exists(),
+        database=database,
+    )
+
+
+def make(
+    steps: tuple[Step, ...],
+    config: Config,
+    environment: Environment,
+    authority: Path,
+    environ: Mapping[str, str],
+) -> None:
+    """Make what is missing.
+
+    Raises:
+        OnedError: something cannot be made; the next call goes on.
+    """
+    begun = config.path.with_name(BEGUN)
+    if Step.DATABASE in steps:
+        write(begun, b"", PRIVATE)
+    if Step.CREDENTIALS in steps:
+        password = secrets.token_hex(16)
+        environment.auth_file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        write(environment.auth_file, f"oneadmin:{password}\n".encode(), PRIVATE)
+    if Step.CERTIFICATE in steps:
+        _certify(config, environment, authority)
+    if Step.DATABASE in steps:
+        _create_database(config, environment, environ)
+        begun.unlink()
+
+
+def _certify(config: Config, environment: Environment, directory: Path) -> None:
+    if (directory / pki.AUTHORITY_KEY).exists():
+        authority = pki.load_authority(directory)
+    else:
+        authority = pki.create_authority(directory)
+    host = urlsplit(environment.server_endpoint).hostname or environment.server_name
+    pki.issue_server(
+        authority, environment.server_name, hosts=[host], directory=config.peer.directory
+    )
+
+
+def _create_database(config: Config, environment: Environment, environ: Mapping[str, str]) -> None:
+    """As the user that the server runs as, who has to be able to write it."""
+    is_root = os.geteuid() == 0
+    owner = environment.var.stat()
+    done = subprocess.run(  # noqa: S603 (ourselves)
+        [sys.executable, "-m", "oned", "init", "-c", str(config.path)],
+        env={
+            **environ,
+            "ONED_SERVER_NAME": environment.server_name,
+            "ONED_SERVER_ENDPOINT": environment.server_endpoint,
+            "ONED_SERVER_PEER": environment.server_peer,
+            "ONED_ZONE_ENDPOINT": environment.zone_endpoint,
+        },
+        capture_output=True,
+        text=True,
+        timeout=INIT_SECONDS,
+        check=False,
+        user=owner.st_uid if is_root else None,
+        group=owner.st_gid if is_root else None,
+        extra_groups=() if is_root else None,
+    )
+    if done.returncode:
+        raise JoinError(f"the database cannot be made: {done.stderr.strip()}")

@@ -1,0 +1,90 @@
+"""Who may join the zone: one file a server, beside the CA's key.
+
+An invitation is for one machine. The first one that shows the secret has it; the same machine may
+ask again with the same key until it expires, since an answer can be lost on the way.
+"""
+
+from __future__ import annotations
+
+import hmac
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from oned.errors import JoinError, PeerError
+from oned.net.pki.files import PRIVATE, write
+
+VALID_SECONDS = 3600
+FOLDER = "invitations"
+
+
+class Invitation(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """One server's.
+
+    Attributes:
+        server: its name in the zone.
+        hosts: what its certificate says that it is reached at.
+        secret: SHA-256 of the token's secret.
+        expires: seconds since 1970.
+        key: SHA-256 of the public key that it was used with; empty until then.
+    """
+
+    server: str
+    hosts: tuple[str, ...]
+    secret: str
+    expires: int
+    key: str = ""
+
+
+class Invitations:
+    """Those beside a CA's key."""
+
+    def __init__(self, authority_directory: Path) -> None:
+        self._folder = authority_directory / FOLDER
+
+    def add(self, invitation: Invitation) -> None:
+        """Note it; the one that the server had is void.
+
+        Raises:
+            JoinError: it cannot be written.
+        """
+        try:
+            self._folder.mkdir(mode=0o700, exist_ok=True)
+            write(self._place(invitation.server), msgspec.json.encode(invitation), PRIVATE)
+        except (OSError, PeerError) as error:
+            raise JoinError(f"an invitation cannot be written: {error}") from error
+
+    def redeem(self, secret: str, key: str, now: float) -> Invitation | None:
+        """The invitation with this secret, which from now on is for this key alone.
+
+        Args:
+            secret: SHA-256 of the secret.
+            key: SHA-256 of the machine's public key.
+            now: seconds since 1970.
+        """
+        for invitation in self._valid(now):
+            if hmac.compare_digest(invitation.secret, secret):
+                if invitation.key and not hmac.compare_digest(invitation.key, key):
+                    return None
+                used = msgspec.structs.replace(invitation, key=key)
+                self.add(used)
+                return used
+        return None
+
+    def _valid(self, now: float) -> Iterator[Invitation]:
+        """Those that have not expired; the others are removed."""
+        for path in sorted(self._folder.glob("*.json")):
+            try:
+                invitation = msgspec.json.decode(path.read_bytes(), type=Invitation)
+            except (OSError, msgspec.MsgspecError):
+                continue
+            if invitation.expires > now:
+                yield invitation
+            else:
+                with suppress(OSError):
+                    path.unlink()
+
+    def _place(self, server: str) -> Path:
+        return self._folder / f"{server}.json"

@@ -1,0 +1,177 @@
+"""The port of the CA: it joins a machine that has a token, and renews servers' certificates.
+
+Callers are not authenticated until they show a token or a certificate, so connections, requests and
+wrong tokens are limited. Its own certificate is one that no server can have.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import signal
+import time
+from collections.abc import Awaitable, Callable
+from typing import Any, TypeVar
+
+import msgspec
+import structlog
+from aiohttp import web
+from cryptography.hazmat.primitives.asymmetric import ec
+
+from oned.api.guesses import Guesses
+from oned.errors import ConfigError, OnedError, PeerError
+from oned.net import pki, tls
+from oned.net.listener import Listener
+from oned.net.pki import ssh
+from oned.server.enrolment import messages
+from oned.server.enrolment.invitations import Invitations
+from oned.server.enrolment.tokens import digest
+from oned.server.enrolment.zone import Zone
+
+REQUEST_BYTES = 16 * 1024
+REQUEST_SECONDS = 10.0
+CONNECTIONS = 64
+CONNECTIONS_BY_ADDRESS = 8
+
+_log = structlog.get_logger()
+_T = TypeVar("_T")
+
+
+class Issuer:
+    """Answers requests; it decides from files alone, and remembers nothing but wrong tokens."""
+
+    def __init__(self, zone: Zone, clock: Callable[[], float] = time.time) -> None:
+        self._zone = zone
+        self._clock = clock
+        self._invitations = Invitations(zone.authority)
+        self._guesses = Guesses()
+
+    def application(self) -> web.Application:
+        """The paths that it answers."""
+        application = web.Application(client_max_size=REQUEST_BYTES, middlewares=[_explain])
+        application.add_routes(
+            [
+                web.get(messages.AUTHORITY, self._get_authority),
+                web.post(messages.JOIN, self._join),
+                web.post(messages.CERTIFICATE, self._certify),
+            ]
+        )
+        return application
+
+    async def _get_authority(self, _request: web.Request) -> web.Response:
+        return web.Response(body=pki.load_authority(self._zone.authority).issuing_first_pem)
+
+    async def _join(self, request: web.Request) -> web.Response:
+        asked = await _read(request, messages.JoinRequest)
+        who, now = (request.remote or "").encode(), self._clock()
+        if self._guesses.pause(who, b"", now):
+            raise web.HTTPTooManyRequests(text="too many wrong tokens: try again in 10 seconds")
+        key = _requested_key(asked.request)
+        invitation = self._invitations.redeem(digest(asked.secret), pki.key_fingerprint(key), now)
+        if invitation is None:
+            count = self._guesses.wrong(who, now)
+            _log.warning("a token was refused", address=request.remote, in_a_row=count)
+            raise web.HTTPForbidden(
+                text="the token is unknown, has expired or was used: 'onezone server-invite' on"
+                " this server prints a new one"
+            )
+        authority = pki.load_authority(self._zone.authority)
+        name, hosts = invitation.server, invitation.hosts
+        certificate = pki.sign_server(authority, name, hosts=hosts, key=key)
+        _log.info("a server joins", joining=name, address=request.remote)
+        return _answer(
+            messages.Joined(
+                server=name,
+                certificate=certificate.decode(),
+                authorities=authority.trusted_pem.decode(),
+                settings=self._zone.settings(),
+                credentials=self._zone.credentials(),
+                ssh=ssh.read(self._zone.environment.ssh_directory),
+            )
+        )
+
+    async def _certify(self, request: web.Request) -> web.Response:
+        asked = await _read(request, messages.CertificateRequest)
+        zone_uuid = pki.load_authority(self._zone.authority).zone_uuid
+        try:
+            name = pki.verify(request.get_extra_info("peercert"), zone_uuid=zone_uuid).name
+        except PeerError as error:
+            raise web.HTTPForbidden(text=str(error)) from None
+        _requested_key(asked.request)
+        certified = self._zone.certify(name, asked)
+        if certified is None:
+            raise web.HTTPForbidden(text=f"{name} is no member of this zone")
+        _log.info("certificate issued", to=name, api=asked.api)
+        return _answer(certified)
+
+
+async def serve(zone: Zone, host: str, port: int) -> None:
+    """Answer until SIGTERM or SIGINT.
+
+    Raises:
+        OnedError: there is no CA here, or the port cannot be opened.
+    """
+    directory = zone.authority
+    files = (directory / pki.AUTHORITY_CERTIFICATE, directory / pki.AUTHORITY_KEY)
+    certificates = tls.Certificates("ca", files, lambda: tls.load_issuer(directory))
+    runner = web.AppRunner(Issuer(zone).application(), access_log=None)
+    await runner.setup()
+    assert runner.server is not None
+    listener = Listener(
+        runner.server,
+        host,
+        port,
+        backlog=CONNECTIONS,
+        most=CONNECTIONS,
+        most_by_address=CONNECTIONS_BY_ADDRESS,
+        context=certificates.server,
+    )
+    stopped = asyncio.Event()
+    for number in (signal.SIGTERM, signal.SIGINT):
+        asyncio.get_running_loop().add_signal_handler(number, stopped.set)
+    try:
+        await listener.start()
+    except OSError as error:
+        await runner.cleanup()
+        raise ConfigError(f"cannot listen on {host}:{port}: {error.strerror}") from error
+    certificates.start()
+    _log.info("issuing certificates", port=listener.port)
+    try:
+        await stopped.wait()
+    finally:
+        listener.stop()
+        await certificates.stop()
+        await runner.cleanup()
+
+
+async def _read(request: web.Request, kind: type[_T]) -> _T:
+    try:
+        async with asyncio.timeout(REQUEST_SECONDS):
+            return msgspec.json.decode(await request.read(), type=kind)
+    except TimeoutError:
+        raise web.HTTPRequestTimeout from None
+    except msgspec.MsgspecError as error:
+        raise web.HTTPBadRequest(text=f"not what is expected here: {error}") from None
+
+
+def _requested_key(text: str) -> ec.EllipticCurvePublicKey:
+    try:
+        return pki.requested_key(text)
+    except PeerError as error:
+        raise web.HTTPBadRequest(text=str(error)) from None
+
+
+def _answer(answer: msgspec.Struct) -> web.Response:
+    return web.Response(body=msgspec.json.encode(answer), content_type="application/json")
+
+
+@web.middleware
+async def _explain(
+    request: web.Request, handler: Callable[[web.Request], Awaitable[Any]]
+) -> web.StreamResponse:
+    """What went wrong inside goes to the log: the caller may be anybody."""
+    try:
+        response: web.StreamResponse = await handler(request)
+    except OnedError as error:
+        _log.error("a request failed", path=request.path, error=str(error))
+        return web.Response(status=500, text="this failed on the CA's server: see its log")
+    return response

@@ -1,0 +1,289 @@
+"""Rebuilds a zone from one server's database; those of the other servers are renamed.
+
+One mechanism for a new zone from a backup, for going back to a backup, and for a zone that has
+lost its majority. It is asked for by ``ONED_REBUILD`` and carried out before the servers start,
+once on each server: what was done is noted beside the database. Interrupted anywhere it is done
+again, and nothing is lost by that: databases that make way are kept under another name.
+"""
+
+from __future__ import annotations
+
+import shutil
+import tempfile
+import time
+import uuid
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from enum import Enum, auto
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import msgspec
+
+from oned import textfiles
+from oned.config import Config, Environment
+from oned.errors import ConfigError, StorageError
+from oned.net import pki
+from oned.net.endpoint import located
+from oned.raft.types import Configuration, Member, ServerId
+from oned.storage import backup, locations
+from oned.storage.bootstrap import forced_bootstrap_change, server_id_for
+from oned.storage.inspection import read_only
+from oned.storage.store import Store
+
+NOTE = "founding"
+"""File in the state directory: the id of the rebuild that was carried out last."""
+
+_ID_MAX = 128
+
+
+class Request(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """What ``ONED_REBUILD`` asks for, as JSON.
+
+    Attributes:
+        id: tells this rebuild from all others.
+        server: the name of the server that is to be the zone's only one.
+        source: where the backup is that it begins with; None: with its own database.
+        drop: reserved; databases are never dropped, they are put aside.
+    """
+
+    id: str
+    server: str
+    source: str | None = None
+    drop: bool = False
+
+
+class Task(Enum):
+    """What a server has to do."""
+
+    NOTHING = auto()
+    BEGIN_WITH_OWN = auto()
+    BEGIN_WITH_BACKUP = auto()
+    MAKE_WAY = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class Held:
+    """What a database holds, read without opening it for writing.
+
+    Attributes:
+        term: of the last entry in its log; with ``index`` it orders the servers of a zone.
+        index: of the last entry in its log.
+        server_id: -1 when it belongs to no server.
+    """
+
+    zone_uuid: str
+    server_id: int
+    term: int
+    index: int
+
+
+def requested(environ: Mapping[str, str]) -> str:
+    """The variable's text. Pods that run have it under its former name, in their template."""
+    return environ.get("ONED_REBUILD") or environ.get("ONED_FOUNDING", "")
+
+
+def parse(text: str) -> Request | None:
+    """What the variable asks for; None when it is empty.
+
+    Raises:
+        ConfigError: it is no rebuild.
+    """
+    if not text.strip():
+        return None
+    try:
+        request = msgspec.json.decode(text, type=Request)
+    except msgspec.MsgspecError as error:
+        raise ConfigError(f"ONED_REBUILD: {error}") from None
+    if not (request.id.replace("-", "").isalnum() and len(request.id) <= _ID_MAX):
+        raise ConfigError("ONED_REBUILD: id must be letters, digits and -")
+    if request.drop:
+        raise ConfigError("ONED_REBUILD: drop must be false, databases are kept under another name")
+    return request
+
+
+def decide(request: Request | None, *, done: str, server: str) -> Task:
+    """What the server called ``server`` has to do, after the rebuild ``done``."""
+    if request is None or request.id == done:
+        return Task.NOTHING
+    if request.server != server:
+        return Task.MAKE_WAY
+    return Task.BEGIN_WITH_OWN if request.source is None else Task.BEGIN_WITH_BACKUP
+
+
+def prepare(request: Request | None, config: Config, environment: Environment) -> Task:
+    """Carry it out; the server must not run.
+
+    Raises:
+        OnedError: it could not be done; it is as it was, or can be done again.
+    """
+    note = environment.var / NOTE
+    task = decide(request, done=_done(note), server=environment.server_name)
+    if request is None or task is Task.NOTHING:
+        return Task.NOTHING
+    database = environment.var / "one.db"
+    _clear(environment.var)
+    match task:
+        case Task.BEGIN_WITH_OWN:
+            _begin_with_own(database, config, environment)
+        case Task.BEGIN_WITH_BACKUP:
+            assert request.source is not None
+            _begin_with_backup(database, request.source, request.id, config, environment)
+        case Task.MAKE_WAY:
+            with backup.claimed(database):
+                backup.make_way(database, request.id)
+    backup.write_whole(note, request.id.encode())
+    return task
+
+
+def held(database: Path) -> Held | None:
+    """What ``database`` holds; None when there is none, or no zone in it.
+
+    Raises:
+        StorageError: it cannot be read.
+    """
+    if not database.exists():
+        return None
+    with read_only(database) as connection:
+        rows = dict(connection.execute("SELECT name, value FROM raft_state").fetchall())
+        last = connection.execute(
+            "SELECT term, log_index FROM logdb ORDER BY log_index DESC LIMIT 1"
+        ).fetchone()
+    if rows.get("initialised") != "1":
+        return None
+    term, index = last or (rows["base_term"], rows["base_index"])
+    return Held(rows["zone_uuid"], int(rows["server_id"]), int(term), int(index))
+
+
+def rebuild(
+    store: Store,
+    config: Config,
+    environment: Environment,
+    *,
+    oneadmin: tuple[str, str] | None = None,
+) -> None:
+    """Make the content of ``store`` a zone whose only server is this one.
+
+    All of its log counts: what a majority may have acknowledged is in the longest log of any
+    majority. So entries that are not known to be committed are applied first.
+
+    Args:
+        store: the database; nothing else uses it.
+        config: oned.conf.
+        environment: who this server is.
+        oneadmin: name and password of the administrator from now on; as they are if None.
+    """
+    store.apply_all()
+    now = int(time.time())
+    if config.federation.solo:
+        store.force_bootstrap(
+            forced_bootstrap_change(store, None, now=now, oneadmin=oneadmin),
+            zone_uuid="",
+            server_id=ServerId(-1),
+            configuration=Configuration(()),
+        )
+        return
+    certificate = config.peer.directory / f"{environment.server_name}.crt"
+    wanted = config.federation.server_id
+    known = server_id_for(store, environment.server_name)
+    registered = store.configurations()[-1][1].get(known)
+    environment = located(environment, config, registered.endpoint if registered else "")
+    server = member(store, environment, known if wanted == "AUTO" else ServerId(wanted))
+    # Servers that were left out have a vote of the former disk in their log.
+    server = replace(server, disk=str(uuid.uuid4()))
+    zone_uuid = pki.identity(certificate).zone_uuid
+    # With the endpoint in the backup, FireEdge beside a copy would call the original zone.
+    is_copy = zone_uuid != store.state.zone_uuid
+    is_stated = urlsplit(environment.zone_endpoint).hostname != "localhost"
+    endpoint = environment.zone_endpoint if is_copy and is_stated else None
+    store.force_bootstrap(
+        forced_bootstrap_change(store, server, now=now, oneadmin=oneadmin, endpoint=endpoint),
+        zone_uuid=zone_uuid,
+        server_id=server.server_id,
+        configuration=Configuration((server,)),
+    )
+
+
+def member(store: Store, environment: Environment, server_id: ServerId) -> Member:
+    """This server as the first member of a zone."""
+    if server_id < 0:
+        raise ConfigError("SERVER_ID must be AUTO or a number from 0 on")
+    return Member(
+        server_id,
+        environment.server_name,
+        environment.server_endpoint,
+        environment.server_peer,
+        disk=store.state.disk,
+        voter=True,
+    )
+
+
+def read_credentials(path: Path) -> tuple[str, str]:
+    """Name and password of the administrator.
+
+    Raises:
+        ConfigError: the file is not there, or holds something else.
+    """
+    try:
+        name, colon, password = textfiles.first_line(textfiles.read_text(path)).partition(":")
+    except OSError as error:
+        raise ConfigError(
+            f"{path}: {error.strerror}. A new zone needs oneadmin's credentials there: "
+            f"mkdir -p {path.parent}; (umask 077; echo oneadmin:PASSWORD > {path})"
+        ) from error
+    if not (name and colon and password):
+        raise ConfigError(f"{path} must hold one line, oneadmin:PASSWORD")
+    return name, password
+
+
+def _begin_with_own(database: Path, config: Config, environment: Environment) -> None:
+    if held(database) is None:
+        raise StorageError(
+            f"there is no zone in {database} to begin with: name another server, or a backup"
+        )
+    oneadmin = read_credentials(environment.auth_file)
+    store = Store(database)
+    try:
+        rebuild(store, config, environment, oneadmin=oneadmin)
+        store.sync()
+    finally:
+        store.close()
+
+
+def _begin_with_backup(
+    database: Path, source: str, name: str, config: Config, environment: Environment
+) -> None:
+    oneadmin = read_credentials(environment.auth_file)
+    environment.var.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(prefix=".founding-", dir=environment.var) as directory:
+        path = Path(directory) / f"source{locations.SUFFIX}"
+        locations.place(source).fetch(path)
+        backup.restore(
+            path,
+            database,
+            finish=lambda store: rebuild(store, config, environment, oneadmin=oneadmin),
+            replace=True,
+            name=name,
+        )
+
+
+def has_run(environment: Environment) -> bool:
+    """Whether this server took part in a rebuild: then it must never create another zone."""
+    return bool(_done(environment.var / NOTE))
+
+
+def _clear(directory: Path) -> None:
+    """Remove what an attempt left that was cut off: each holds a whole database or backup."""
+    for left_over in (*directory.glob(".founding-*"), *directory.glob(f"{backup.SCRATCH}*")):
+        shutil.rmtree(left_over, ignore_errors=True)
+    for left_over in directory.glob(f".{NOTE}.*"):
+        left_over.unlink(missing_ok=True)
+
+
+def _done(note: Path) -> str:
+    try:
+        return note.read_text().strip()
+    except FileNotFoundError:
+        return ""
+    except OSError as error:
+        raise StorageError(f"{note} cannot be read: {error.strerror}") from error

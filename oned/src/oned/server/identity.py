@@ -1,0 +1,217 @@
+"""Who a server is: what oned.conf, its certificate and its database say together.
+
+Decided before it starts, and by ``oned check`` as well.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import socket
+from dataclasses import replace
+from pathlib import Path
+from typing import Literal, NamedTuple, Self
+
+from oned.config import Config, Environment
+from oned.errors import (
+    ConfigError,
+    DatabaseDamaged,
+    DatabaseFailed,
+    ForeignDatabase,
+    StorageError,
+)
+from oned.model.zones import LOCAL_ZONE, Zone
+from oned.net import pki, tls
+from oned.raft.types import Configuration, ServerId
+from oned.server import forced_bootstrap
+from oned.storage import backends, durability_note, server_state
+from oned.storage.inspection import has_table, read_only
+from oned.storage.server_state import ServerState
+from oned.storage.store import Store
+
+
+class Owner(NamedTuple):
+    """Whose database it is.
+
+    Attributes:
+        path: where it stands.
+        configuration: the newest one in its log.
+    """
+
+    path: Path
+    state: ServerState
+    configuration: Configuration
+
+    @classmethod
+    def of(cls, store: Store) -> Self:
+        return cls(store.path, store.state, store.configurations()[-1][1])
+
+
+def server_id(owner: Owner, wanted: int | Literal["AUTO"], zone_uuid: str | None) -> ServerId:
+    """The id of the server that may be started with a database which holds a zone.
+
+    Args:
+        owner: whose it is.
+        wanted: SERVER_ID in oned.conf.
+        zone_uuid: the zone in this server's certificate; None for a solo server.
+
+    Raises:
+        ForeignDatabase: it is not this server's.
+        ConfigError: nobody knows the server's id.
+    """
+    state = owner.state
+    if zone_uuid is None:
+        _refuse_to_part(owner)
+        return state.server_id
+    if state.zone_uuid not in ("", zone_uuid):
+        raise ForeignDatabase(
+            f"the database is of zone {state.zone_uuid}, the certificate of zone {zone_uuid}: "
+            f"give this server the right volume, or an empty one"
+        )
+    if wanted == "AUTO":
+        if state.server_id < 0 and not state.zone_uuid:
+            raise ConfigError(
+                "SERVER_ID = AUTO needs a zone that knows this server: set its number"
+            )
+        return state.server_id
+    member = owner.configuration.get(state.server_id)
+    is_granted = member is not None and member.disk == state.disk
+    if state.zone_uuid and is_granted and state.server_id != wanted:
+        raise ForeignDatabase(
+            f"the database is of server {state.server_id}, oned.conf says {wanted}"
+        )
+    return ServerId(wanted)
+
+
+def _refuse_to_part(owner: Owner) -> None:
+    """A server of a zone must not go on alone while the zone does: both would write as one."""
+    state = owner.state
+    others = [m.name for m in owner.configuration.members if m.server_id != state.server_id]
+    if state.zone_uuid and others:
+        raise ForeignDatabase(
+            f"the database {owner.path} is of a zone with other servers ({', '.join(others)}), and"
+            " SERVER_ID = -1 in oned.conf is for a server without a zone. To be a server of that"
+            ' zone, set SERVER_ID = "AUTO". To go on without the others, since they are lost for'
+            " good, see 'onedb prepare --help'. For a separate copy of the content, restore a"
+            " backup with 'onedb restore --first-server'"
+        )
+
+
+def named(config: Config, environment: Environment) -> Environment:
+    """The environment, with the name that this server has in its zone.
+
+    The others know it by the name that it was added with, which may differ from the host's. Unless
+    ONED_SERVER_NAME says so, it is that of SERVER_ID in the database's zone, else that of the only
+    certificate that is here.
+
+    """
+    if config.federation.solo or environment.server_name != socket.gethostname():
+        return environment
+    owner, wanted = None, config.federation.server_id
+    with contextlib.suppress(StorageError):  # told, or healed, by who opens it
+        owner = read(environment.var / "one.db")
+    if owner is not None and wanted != "AUTO":
+        member = owner.configuration.get(ServerId(wanted))
+        if member is not None:
+            return replace(environment, server_name=member.name)
+    directory = config.peer.directory
+    pairs = [path for path in directory.glob("*.crt") if path.with_suffix(".key").exists()]
+    names = [path.stem for path in pairs if path.name != pki.AUTHORITY_CERTIFICATE]
+    if len(names) == 1:
+        return replace(environment, server_name=names[0])
+    return environment
+
+
+def check(config: Config, environment: Environment) -> None:
+    """Refuse what no server can start with. Nothing is changed, and a server may run meanwhile.
+
+    ``oned serve`` begins with this, so that ``oned check`` says the same before a restart.
+
+    Raises:
+        OnedError: the first reason.
+    """
+    solo = config.federation.solo
+    zone_uuid = None
+    if config.api_tls is not None:
+        files = config.api_tls
+        tls.load_api(files.certificate, files.key, files.authority)
+    if not solo:
+        directory, name = config.peer.directory, environment.server_name
+        tls.load_peer(directory, name)
+        zone_uuid = pki.identity(directory / f"{name}.crt").zone_uuid
+    with contextlib.suppress(DatabaseFailed):  # the server tries again until it answers
+        backends.check(config.database)
+    path = environment.var / "one.db"
+    try:
+        owner = read(path)
+    except DatabaseDamaged as error:
+        if solo or not Store.others_vote(path):
+            raise damaged(path, error) from error
+        return  # the zone replaces it
+    except DatabaseFailed:
+        return  # the server tries again until the disk gives it
+    if owner is not None:
+        server_id(owner, config.federation.server_id, zone_uuid)
+    elif durability_note.read(path) is not None:
+        refuse_to_lose(path, solo=solo)
+    elif solo or environment.may_bootstrap:
+        forced_bootstrap.read_credentials(environment.auth_file)
+
+
+def refuse_to_lose(path: Path, *, solo: bool) -> None:
+    """An empty database stands where another one was: only a zone can send its content again.
+
+    Raises:
+        StorageError: no other server has the data, and a new zone here would replace it.
+    """
+    if solo or not Store.others_vote(path):
+        raise StorageError(
+            f"the database {path} is empty, and there was another one in its place: put a backup"
+            f" there, or remove {path}.synced to create a new zone"
+        )
+
+
+def damaged(path: Path, error: Exception) -> StorageError:
+    """Nobody can replace this database but an administrator."""
+    return StorageError(
+        f"{error}. No other server is known to have its content, so that nothing was replaced. Put"
+        f" a backup in its place; or, if the zone has other servers, move {path} away and start"
+        " again: they send this server a copy"
+    )
+
+
+def read(path: Path) -> Owner | None:
+    """Whose database stands there; None when it holds no zone. A server may use it meanwhile.
+
+    Raises:
+        StorageError: it cannot be read.
+    """
+    if not path.exists():
+        return None
+    with read_only(path) as connection:
+        if not has_table(connection, "raft_state"):
+            return None
+        if connection.execute("SELECT 1 FROM raft_state").fetchone() is None:
+            return None
+        state = server_state.load(connection)
+        newest = connection.execute(
+            "SELECT members FROM logdb WHERE members<>'' ORDER BY log_index DESC LIMIT 1"
+        ).fetchone()
+    if not state.initialised:
+        return None
+    configuration = (
+        state.base_configuration if newest is None else server_state.decode_configuration(newest[0])
+    )
+    return Owner(path, state, configuration)
+
+
+def zone_endpoint(path: Path) -> str:
+    """The zone's own endpoint, as the database ``path`` has it; empty when it has none.
+
+    Raises:
+        StorageError: it cannot be read.
+    """
+    with read_only(path) as connection:
+        found = connection.execute(
+            "SELECT body FROM zone_pool WHERE oid=?", (LOCAL_ZONE,)
+        ).fetchone()
+    return "" if found is None else Zone.parse(found[0]).template.get("ENDPOINT") or ""

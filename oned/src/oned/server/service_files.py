@@ -1,0 +1,84 @@
+"""Files that OpenNebula's own services need beside a server: credentials, keys, a folder.
+
+Each server of a zone writes them when it has the zone's content, so that a FireEdge on any of them
+works, and goes on after a failover.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+import structlog
+
+from oned import textfiles
+from oned.errors import StorageError
+from oned.model.accounts import services
+from oned.model.tables.entry import Reader
+from oned.storage.backup import write_whole
+
+SERVICES = ("sunstone", "onegate", "oneflow", "oneform", "oneks")
+"""Each reads serveradmin's credentials from a file of its own."""
+
+FORECASTS = """\
+# Forecasts in the charts of hosts and virtual machines: none are computed yet.
+host:
+  forecast: {enabled: false}
+  forecast_far: {enabled: false}
+virtualmachine:
+  forecast: {enabled: false}
+  forecast_far: {enabled: false}
+"""
+"""FireEdge serves no page while the folder of such a file is missing."""
+
+_log = structlog.get_logger()
+
+
+def provide(var: Path, reader: Reader) -> None:
+    """Create missing files in the state directory ``var``, and replace credentials of another zone.
+
+    What cannot be written is logged: the server does not need it.
+    """
+    try:
+        for path, text in _wanted(var, reader):
+            write_whole(path, text.encode())
+            _give_to_owner(path, var)
+            _log.info("written for OpenNebula's services", file=str(path))
+    except (OSError, StorageError) as error:
+        _log.warning("OpenNebula's services may lack files on this server", error=str(error))
+
+
+def _wanted(var: Path, reader: Reader) -> Iterator[tuple[Path, str]]:
+    probes = var / "remotes" / "etc" / "im"
+    if not any(probes.glob("*-probes.d")):
+        yield probes / "kvm-probes.d" / "forecast.conf", FORECASTS
+    password = services.password(reader)
+    if not password:
+        return
+    credentials = f"{services.NAME}:{password}\n"
+    for service in SERVICES:
+        path = var / ".one" / f"{service}_auth"
+        if not _logs_in(path, reader):
+            yield path, credentials
+    key = var / ".one" / "fireedge_key"
+    if not key.exists():
+        # Without a newline: FireEdge would take it for a part of the key.
+        yield key, services.fireedge_key(password)
+
+
+def _give_to_owner(path: Path, var: Path) -> None:
+    """Let the owner of ``var`` read a file in it: a server may run as root, the services do not."""
+    if os.geteuid() == 0:
+        owner = var.stat()
+        for made in (path, *path.parents[: len(path.relative_to(var).parts) - 1]):
+            os.chown(made, owner.st_uid, owner.st_gid)
+
+
+def _logs_in(path: Path, reader: Reader) -> bool:
+    """Whether the credentials in a file are good in this zone, or somebody chose another user."""
+    try:
+        name, _, password = textfiles.first_line(textfiles.read_text(path)).partition(":")
+    except (FileNotFoundError, textfiles.NotText):
+        return False
+    return bool(name) and (name != services.NAME or services.is_right(reader, password))

@@ -1,0 +1,263 @@
+"""What a new zone's database holds before the first call."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import NamedTuple
+
+from oned.config import Config
+from oned.errors import StorageError
+from oned.model.access import rules
+from oned.model.access.callers import ONEADMIN, USERS_GROUP
+from oned.model.access.rules import Rules
+from oned.model.accounts import services
+from oned.model.accounts.disclosure import TOKEN_PASSWORD
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User, stored_password
+from oned.model.tables import counters, levels, orders, recognition, series, zone_history
+from oned.model.tables.entry import Change, Reader, Statement
+from oned.model.zones import LOCAL_ZONE, Zone
+from oned.raft.types import Member, ServerId
+from oned.resources.acls import FIRST_RULES, group_rules
+from oned.resources.catalogue import LATEST, MODELS
+from oned.resources.clusters import DEFAULT, Cluster
+from oned.resources.datastores.attributes import first_datastores
+from oned.sources import SYSTEM
+from oned.template import Template, Vector
+
+ONEADMIN_GROUP_NAME = "oneadmin"
+SERVERADMIN = 1
+SERVERADMIN_DRIVER = "server_cipher"
+ZONE_NAME = "OpenNebula"
+
+
+class _Content(NamedTuple):
+    """What a zone has when it reaches a level; ``groups`` are all but oneadmin's."""
+
+    oneadmin: str
+    groups: list[int]
+    rules: Rules
+    last_rule: int
+    default_cluster: Cluster | None
+
+
+def bootstrap_change(
+    *,
+    oneadmin: tuple[str, str],
+    serveradmin_password: str,
+    zone_endpoint: str,
+    server: Member | None,
+    now: int,
+    level: int = LATEST,
+    config: Config = Config(),  # noqa: B008  # immutable
+    token: Callable[[int], str] = SYSTEM.token,
+) -> Change:
+    """The first change of a zone.
+
+    Args:
+        oneadmin: name and password of the administrator.
+        serveradmin_password: secret of the user that OpenNebula's own services log in as.
+        zone_endpoint: where clients reach the zone.
+        server: the seed, when it is to be a member from the start; its id counts as given.
+        now: seconds since the epoch.
+        level: a simulated server of a former release creates a zone of a lower one.
+        config: oned.conf.
+        token: makes secrets; see ``Sources``.
+    """
+    name, password = oneadmin
+    users = (
+        _user(ONEADMIN, name, stored_password("core", password), "core", token(32)),
+        _user(
+            SERVERADMIN,
+            services.NAME,
+            stored_password("core", serveradmin_password),
+            SERVERADMIN_DRIVER,
+            token(32),
+        ),
+    )
+    groups = (
+        Group(
+            oid=ONEADMIN,
+            gid=ONEADMIN,
+            name=ONEADMIN_GROUP_NAME,
+            gname=ONEADMIN_GROUP_NAME,
+            users={user.oid for user in users},
+        ),
+        Group(
+            oid=USERS_GROUP,
+            gid=USERS_GROUP,
+            name="users",
+            gname="users",
+            template=_users_template(),
+        ),
+    )
+    given = {
+        rules.TABLE: max(rule.oid for rule in FIRST_RULES),
+        counters.ZONE_SERVER: server.server_id if server else -1,
+    }
+    known = Rules(FIRST_RULES, zone_id=config.federation.zone_id)
+    content = _Content(name, [USERS_GROUP], known, given[rules.TABLE], None)
+    return Change(
+        (
+            *[rules.insert(rule) for rule in FIRST_RULES],
+            *[group.insert() for group in groups],
+            *[user.insert() for user in users],
+            _zone(zone_endpoint, server).insert(),
+            *[counters.start(table, oid) for table, oid in given.items()],
+            *_gained(0, level, config, content),
+            zone_history.begun(now, token),
+            *recognition.renewed((), token(recognition.KEY_BYTES)),
+            services.kept(serveradmin_password),
+        )
+    )
+
+
+def raised(reader: Reader, level: int, config: Config) -> Change:
+    """The change that raises a zone's level. Nothing else may change until it is applied."""
+    oneadmin = User.load(reader, ONEADMIN)
+    assert oneadmin is not None
+    groups = reader.rows("SELECT oid FROM group_pool WHERE oid != ? ORDER BY oid", (ONEADMIN,))
+    content = _Content(
+        oneadmin.name,
+        [int(oid or 0) for (oid,) in groups],
+        Rules.read(reader, zone_id=config.federation.zone_id),
+        counters.last_oid(reader, rules.TABLE),
+        Cluster.load(reader, DEFAULT),
+    )
+    return Change(_gained(levels.of(reader), level, config, content))
+
+
+def _gained(after: int, level: int, config: Config, content: _Content) -> tuple[Statement, ...]:
+    """What a zone gets with the levels behind ``after``: counters and first objects, rows only."""
+    models = [model for model in MODELS if after < model.KIND.level <= level]
+    return (
+        *[counters.start(model.KIND.table, model.KIND.last_id) for model in models],
+        *[each.insert() for model in models for each in model.first()],
+        *(_for_vms(config, content) if after < orders.LEVEL <= level else ()),
+        *levels.reached(level),
+    )
+
+
+def _for_vms(config: Config, content: _Content) -> Iterator[Statement]:
+    """The counter of orders, the first datastores, and the rules that let groups run VMs."""
+    yield from (counters.start(table, 0) for table in (orders.TABLE, series.LOG.table))
+    cluster = content.default_cluster or Cluster.first()[0]
+    for datastore in first_datastores(config, content.oneadmin, ONEADMIN_GROUP_NAME):
+        cluster.datastores.add(datastore.oid)
+        yield datastore.insert()
+    yield cluster.update()
+    wanted = [rule for gid in content.groups for rule in group_rules(config, gid)]
+    missing = [rule for rule in wanted if content.rules.equal_to(rule) is None]
+    for oid, rule in enumerate(missing, content.last_rule + 1):
+        yield rules.insert(rule.with_id(oid))
+    yield counters.raise_to(rules.TABLE, content.last_rule + len(missing))
+
+
+def forced_bootstrap_change(
+    reader: Reader,
+    server: Member | None,
+    *,
+    now: int,
+    oneadmin: tuple[str, str] | None = None,
+    endpoint: str | None = None,
+    token: Callable[[int], str] = SYSTEM.token,
+) -> Change:
+    """The change that leaves ``server`` as the only one of a zone; None for a solo server.
+
+    The content gets a new history, so that the servers that were left out cannot come back with
+    theirs.
+
+    Args:
+        reader: the content.
+        server: its id counts as given.
+        now: seconds since the epoch.
+        oneadmin: name and password of the administrator from now on; as they are if None.
+        endpoint: the zone's from now on; as it is if None.
+        token: makes secrets; see ``Sources``.
+    """
+    zone = Zone.load(reader, LOCAL_ZONE)
+    if zone is None:
+        raise StorageError("there is no zone in it")
+    zone.servers = {}
+    if endpoint is not None:
+        zone.template.set("ENDPOINT", endpoint)
+    statements = [
+        zone_history.rebuilt(reader, now, token),
+        *recognition.renewed(recognition.read(reader), token(recognition.KEY_BYTES)),
+    ]
+    if server is not None:
+        _register(zone, server)
+        statements.append(counters.raise_to(counters.ZONE_SERVER, server.server_id))
+    if oneadmin is not None:
+        statements.append(_with_password(reader, *oneadmin))
+    return Change((zone.update(), *statements))
+
+
+def _with_password(reader: Reader, name: str, password: str) -> Statement:
+    user = User.load(reader, ONEADMIN)
+    if user is None or user.name != name:
+        raise StorageError(f"the administrator of this zone is not called {name}")
+    user.driver, user.enabled = "core", True
+    user.password = stored_password("core", password)
+    return user.update()
+
+
+def server_id_for(reader: Reader, name: str) -> ServerId:
+    """The id of the server with this name, or one that none ever had."""
+    zone = Zone.load(reader, LOCAL_ZONE)
+    known = zone.servers.values() if zone else ()
+    for server in known:
+        if server.get("NAME") == name:
+            return ServerId(int(server["ID"]))
+    return ServerId(counters.last_oid(reader, counters.ZONE_SERVER) + 1)
+
+
+def _user(oid: int, name: str, password: str, driver: str, token_password: str) -> User:
+    template = Template()
+    template.set(TOKEN_PASSWORD, token_password)
+    return User(
+        oid=oid,
+        uid=oid,
+        gid=ONEADMIN,
+        gname=ONEADMIN_GROUP_NAME,
+        name=name,
+        groups={ONEADMIN},
+        password=password,
+        driver=driver,
+        template=template,
+    )
+
+
+def _users_template() -> Template:
+    template = Template()
+    template.set(
+        "FIREEDGE",
+        Vector(
+            {
+                "VIEWS": "cloud",
+                "DEFAULT_VIEW": "cloud",
+                "GROUP_ADMIN_VIEWS": "groupadmin,cloud",
+                "GROUP_ADMIN_DEFAULT_VIEW": "groupadmin",
+            }
+        ),
+    )
+    return template
+
+
+def _zone(endpoint: str, server: Member | None) -> Zone:
+    zone = Zone(oid=LOCAL_ZONE, name=ZONE_NAME)
+    zone.template.set("ENDPOINT", endpoint)
+    if server:
+        _register(zone, server)
+    return zone
+
+
+def _register(zone: Zone, server: Member) -> None:
+    zone.add_server(
+        server.server_id,
+        {
+            "NAME": server.name,
+            "ENDPOINT": server.endpoint,
+            "ENDPOINT_PEER": server.peer_endpoint,
+        },
+    )

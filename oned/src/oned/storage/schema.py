@@ -1,0 +1,184 @@
+"""Tables, as OpenNebula names them (``src/sql/OneDB.cc``).
+
+``REPLICATED`` is what a snapshot carries and what must be equal on all servers at
+an equal applied index; the other tables are a server's own.
+"""
+
+from __future__ import annotations
+
+from sqlalchemy import (
+    BigInteger,
+    Column,
+    Index,
+    Integer,
+    MetaData,
+    String,
+    Table,
+    Text,
+    UniqueConstraint,
+    text,
+)
+
+from oned.model.accounts import vlans
+from oned.model.pools.objects import Kind
+from oned.model.tables import orders, series
+from oned.resources.catalogue import MODELS
+
+metadata = MetaData()
+
+SIZE = "length(CAST(body AS BLOB))"
+"""Bytes of an object; characters would have to be counted. Queries must say it the same way."""
+
+
+def _pool(kind: Kind) -> Table:
+    """A pool: id, name, XML body, and beside the body what permissions are filtered by."""
+    name = kind.table
+    extra = [Column(column, Integer, nullable=False) for column in kind.columns]
+    unique = ("name", "uid") if kind.per_owner else ("name",)
+    names = [UniqueConstraint(*unique, name=f"{kind.root.lower()}_name")] if kind.taken_by else []
+    return Table(
+        name,
+        metadata,
+        Column("oid", Integer, primary_key=True, autoincrement=False),
+        Column("name", String(128), nullable=False),
+        Column("body", Text, nullable=False),
+        Column("uid", Integer, nullable=False),
+        Column("gid", Integer, nullable=False),
+        Column("owner_u", Integer, nullable=False),
+        Column("group_u", Integer, nullable=False),
+        Column("other_u", Integer, nullable=False),
+        *extra,
+        *names,
+        # What a list is chosen by, and how long it gets, without reading the bodies: SQLite has to
+        # read a body to find the columns behind it.
+        Index(
+            f"{name}_access",
+            *("oid", "uid", "gid", "group_u", "other_u"),
+            *kind.columns,
+            text(SIZE),
+        ),
+        *([Index(f"{name}_size", "uid", text(SIZE))] if kind.has_sizes else ()),
+    )
+
+
+pools = tuple(_pool(model.KIND) for model in MODELS)
+
+acl = Table(
+    "acl",
+    metadata,
+    Column("oid", Integer, primary_key=True, autoincrement=False),
+    Column("userset", BigInteger, nullable=False),
+    Column("resource", BigInteger, nullable=False),
+    Column("rights", BigInteger, nullable=False),
+    Column("zone", BigInteger, nullable=False),
+    UniqueConstraint("userset", "resource", "rights", "zone", name="acl_rule"),
+)
+
+user_quotas = Table(
+    "user_quotas",
+    metadata,
+    Column("user_oid", Integer, primary_key=True, autoincrement=False),
+    Column("body", Text, nullable=False),
+)
+
+group_quotas = Table(
+    "group_quotas",
+    metadata,
+    Column("group_oid", Integer, primary_key=True, autoincrement=False),
+    Column("body", Text, nullable=False),
+)
+
+group_vlans = Table(
+    vlans.RULES.table,
+    metadata,
+    Column(vlans.RULES.column, Integer, primary_key=True, autoincrement=False),
+    Column("body", Text, nullable=False),
+)
+
+open_orders = Table(
+    orders.TABLE,
+    metadata,
+    Column("name", String(128), primary_key=True),
+    Column("body", Text, nullable=False),
+)
+
+vm_history, vm_log = (
+    Table(
+        each.table,
+        metadata,
+        Column("oid", Integer, primary_key=True, autoincrement=False),
+        Column("body", Text, nullable=False),
+    )
+    for each in (series.HISTORY, series.LOG)
+)
+
+pool_control = Table(
+    "pool_control",
+    metadata,
+    Column("tablename", String(32), primary_key=True),
+    Column("last_oid", BigInteger, nullable=False),
+)
+
+db_versioning = Table(
+    "db_versioning",
+    metadata,
+    Column("oid", Integer, primary_key=True, autoincrement=False),
+    Column("version", String(256), nullable=False),
+    Column("timestamp", Integer, nullable=False),
+    Column("comment", String(256), nullable=False),
+)
+
+system_attributes = Table(
+    "system_attributes",
+    metadata,
+    Column("name", String(128), primary_key=True),
+    Column("body", Text, nullable=False),
+)
+
+REPLICATED = (
+    *pools,
+    acl,
+    user_quotas,
+    group_quotas,
+    group_vlans,
+    open_orders,
+    vm_history,
+    vm_log,
+    pool_control,
+    db_versioning,
+    system_attributes,
+)
+
+LEVELS = {vlans.RULES.table: vlans.LEVEL} | {
+    str(table.name): orders.LEVEL for table in (open_orders, vm_history, vm_log)
+}
+"""From which level on a zone has a table that is no pool, if that is not the first one."""
+
+logdb = Table(
+    "logdb",
+    metadata,
+    # In SQLite an INTEGER key is the table's own order; any other costs a second tree.
+    Column(
+        "log_index",
+        BigInteger().with_variant(Integer, "sqlite"),
+        primary_key=True,
+        autoincrement=False,
+    ),
+    Column("term", Integer, nullable=False),
+    Column("sqlcmd", Text, nullable=False),
+    Column("timestamp", Integer, nullable=False),
+    Column("fed_index", BigInteger, nullable=False),
+    Column("applied", Integer, nullable=False),
+    Column("members", Text, nullable=False),
+    Column("checksum", Integer, nullable=False),
+)
+"""The Raft log. Ours are ``members``, the configuration of an entry that changes it, and
+``checksum``, the CRC-32 of what Raft needs of the record: see ``oned.storage.records``."""
+
+raft_state = Table(
+    "raft_state",
+    metadata,
+    Column("name", String(32), primary_key=True),
+    Column("value", Text, nullable=False),
+)
+"""This server's own Raft state, one row for each field: see ``oned.storage.server_state``."""

@@ -1,0 +1,231 @@
+"""How a call changes something: read, decide, replicate, answer.
+
+A decision counts only if nothing that it read is about to change; otherwise the call waits for that
+and is decided again. Nothing is awaited between the last read and the moment when the change is
+queued, so that what was read is still true when the change is made.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from functools import partial
+from typing import Any, Concatenate, ParamSpec, TypeVar
+
+from msgspec import Struct
+
+from oned.agent.protocol import Query, Result
+from oned.errors import Busy, NotLeader, ProposalError, TemplateError
+from oned.model import zones
+from oned.model.access.callers import SERVER, Caller
+from oned.model.accounts import users
+from oned.model.calls.call import Call
+from oned.model.calls.failures import ZONE_DISABLED, Failure, internal
+from oned.model.calls.registry import Method
+from oned.model.tables import rows
+from oned.model.tables.entry import Change
+from oned.model.tables.orders import Target
+from oned.model.tables.rows import Key
+from oned.raft.types import Role, Term
+from oned.transactions import templates
+from oned.transactions.effects import Effects
+from oned.transactions.facts import Bulky, Contended, Current, Gathered, Unasked
+from oned.transactions.holds import CHANGE_MAX, Hold, Room, change_limit
+from oned.transactions.pending import Pending
+from oned.transactions.services import TransactionServices
+from oned.transactions.throttle import BULK, Throttle, characters
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+ROUNDS_MAX = 100
+"""How often a call is decided before it is refused as busy."""
+
+
+class Decision(Struct, frozen=True):
+    """What a call comes to.
+
+    Attributes:
+        term: in which everything was read.
+        size: characters of its change.
+        error: for the caller, instead of an answer.
+    """
+
+    call: Call
+    term: Term
+    answer: bytes = b""
+    size: int = 0
+    error: Exception | None = None
+
+
+async def _no_hosts(target: Target, _query: Query, _uid: int) -> Result:
+    return Result(outcome="failed", message=f"this server has no driver {target.driver}")
+
+
+class Changes:
+    """Carries out the calls that change something, and the leader's own decisions.
+
+    Attributes:
+        ask: gets the answer of a host that a decision needs, for the user with this id.
+    """
+
+    def __init__(self, services: TransactionServices) -> None:
+        self.services = services
+        self.ask: Callable[[Target, Query, int], Awaitable[Result]] = _no_hosts
+        self._effects = Effects(services.database, services.sources.now)
+        self._pending = Pending()
+        self._room = Room()
+        rate = services.config.xmlrpc.bulk_write_rate * 1024
+        self._throttle = Throttle(rate, services.sources.now, services.count_rejection)
+        self._ids_valid_in = (Term(-1), 0)
+        self._ids: dict[str, int] = {}
+
+    def read(self, look: Callable[Concatenate[Call, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
+        """What a function finds in the tables as they are."""
+        call = self.services.call(look.__name__, SERVER, Current(self.services))
+        return look(call, *args, **kwargs)
+
+    async def decide(
+        self, decision: Callable[Concatenate[Call, P], None], *args: P.args, **kwargs: P.kwargs
+    ) -> None:
+        """Carry out a decision of the server itself, as a call is: see ``carry_out``."""
+
+        def handler(call: Call) -> str:
+            decision(call, *args, **kwargs)
+            return ""
+
+        await self.carry_out(
+            Method.internal(decision.__name__, handler), [], SERVER, lambda: SERVER
+        )
+
+    async def carry_out(
+        self,
+        method: Method,
+        arguments: list[Any],
+        caller: Caller,
+        authenticate: Callable[[], Caller],
+    ) -> bytes:
+        """The answer of a call, once its change is applied here.
+
+        Args:
+            method: what is called.
+            arguments: its parameters.
+            caller: who asks.
+            authenticate: says it again, after the call has waited.
+
+        Raises:
+            Failure, TemplateError, ProposalError: nothing was changed, unless they say otherwise.
+        """
+        replies: dict[str, Result] = {}
+        with Hold(self._pending, self._room, self._throttle, caller) as hold:
+            if hold.is_throttled and (size := characters(arguments)) > BULK:
+                await hold.admit(size)
+                caller = authenticate()
+            if await templates.read(method, arguments):
+                caller = authenticate()
+            for _ in range(ROUNDS_MAX):
+                decision = self._decide(method, arguments, caller, hold, replies)
+                if isinstance(decision, Key):
+                    await hold.wait_for(decision)
+                elif isinstance(decision, Unasked):
+                    hold.release()
+                    replies[decision.key] = await self.ask(
+                        decision.target, decision.query, caller.uid
+                    )
+                elif isinstance(decision, Bulky):
+                    await hold.admit(decision.size)
+                elif not hold.try_room(size := decision.size):
+                    del decision  # who waits holds no more than the call itself
+                    await hold.make_room(size)
+                else:
+                    break
+                caller = authenticate()
+            else:
+                raise Busy("what this call is about changes all the time, try again")
+            change = self._propose(decision)
+            if change is not None:
+                hold.keep_room(change)
+        if change is not None:
+            await _outcome(change)
+        if decision.call.effect is not None:
+            answer = await self._effects.carry_out(decision.call.effect)
+            return decision.answer if answer is None else self.services.encode(answer)
+        return decision.answer
+
+    def _decide(
+        self,
+        method: Method,
+        arguments: list[Any],
+        caller: Caller,
+        hold: Hold,
+        replies: dict[str, Result],
+    ) -> Decision | Key | Unasked | Bulky:
+        """What a call comes to by what is true now, or what it has to wait for."""
+        services = self.services
+        status = services.database.status()
+        if not status.serving or status.role not in (Role.LEADER, Role.SOLO):
+            raise NotLeader("leadership was lost while the call waited")
+        zone = Key(zones.KIND.table, "oid", services.config.federation.zone_id)
+        if (level_change := services.database.level_change()) is not None:
+            self._pending.touch([zone], level_change)  # every decision rests on this row
+            return zone
+        if (current := (status.term, services.level)) != self._ids_valid_in:
+            # What was given before is in the tables, or never will be. A new level gives ids too.
+            self._ids_valid_in, self._ids = current, {}
+        changing = partial(self._pending.first, mine=hold.row)
+        facts = Gathered(services, self._ids, changing, replies, is_throttled=hold.is_throttled)
+        call = services.call(method.name, caller, facts)
+        try:
+            facts.rest_on(Key(users.KIND.table, "oid", caller.uid), zone)
+            if services.zone_disabled and not method.when_disabled:
+                raise internal(ZONE_DISABLED)
+            answer = services.encode(method.handler(call, *arguments))
+            size = sum([characters(each.parameters) for each in call.changes])
+            if size > CHANGE_MAX and size > (limit := change_limit(facts.sizes())):
+                raise internal(
+                    f"Nothing was changed: a change has {limit >> 20} MiB at most. Replace the"
+                    " object's template with a shorter one"
+                )
+        except Contended as contended:
+            return contended.key
+        except Unasked as unasked:
+            return unasked
+        except Bulky as bulky:
+            return bulky.with_traceback(None)  # which would keep the object while the call waits
+        except (Failure, TemplateError, ProposalError) as error:
+            return Decision(call.again(), status.term, error=error)
+        if hold.is_throttled and size > BULK:
+            return Bulky(size)
+        return Decision(call, status.term, answer, size)
+
+    def _propose(self, decision: Decision) -> asyncio.Future[None] | None:
+        """Queue the change of a decision, if it has one.
+
+        Raises:
+            Failure, TemplateError, ProposalError: there is none, or it cannot be made now.
+        """
+        if decision.error is not None:
+            raise decision.error
+        call = decision.call
+        if not call.changes:
+            return None
+        change = self.services.database.propose(
+            Change(call.changes), term=decision.term, configuration=call.configuration
+        )
+        self._ids |= call.ids
+        self._throttle.record(call.caller, decision.size)
+        # Not a set: its order would decide who goes on first, and differ between processes.
+        touched = dict.fromkeys(key for each in call.changes for key in rows.written(each))
+        self._pending.touch(touched, change)
+        return change
+
+
+async def _outcome(change: asyncio.Future[None]) -> None:
+    """Wait for a change, which goes on if its call is cancelled.
+
+    Not ``asyncio.shield``: newer Pythons log it as a bug when such a change then fails.
+    """
+    ended = change.get_loop().create_future()
+    change.add_done_callback(lambda _: None if ended.done() else ended.set_result(None))
+    await ended
+    change.result()

@@ -1,0 +1,74 @@
+"""Does what calls effect beside the tables: leadership is transferred, a server restarts."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+
+from oned.model.calls.effects import (
+    AllowRestart,
+    Effect,
+    SendSnapshot,
+    StepDown,
+    TransferLeadership,
+)
+from oned.model.calls.failures import action, internal, lost
+from oned.raft.types import NO_SERVER, ServerId
+from oned.transactions.database import ReplicatedDatabase
+from oned.transactions.restarts import Restarts
+
+LEADER_KNOWN_SECONDS = 3.0
+"""How long to wait for the word of the new leader after this server has stepped down."""
+
+_POLL_SECONDS = 0.01
+
+
+class PassToNewLeader(Exception):
+    """This server gave the lead away for the call's sake: nothing is done yet, the next one can."""
+
+
+class Effects:
+    """Carries out effects on one server."""
+
+    def __init__(self, database: ReplicatedDatabase, now: Callable[[], float]) -> None:
+        self._now = now
+        self._database = database
+        self._restarts = Restarts()
+
+    async def carry_out(self, effect: Effect) -> int | None:
+        """Do it, and return the call's answer if it is another one than was decided.
+
+        Raises:
+            Failure: it cannot be done, or nobody knows whether it was.
+            PassToNewLeader: the next leader answers the call.
+        """
+        match effect:
+            case TransferLeadership(to, any_will_do):
+                if not await self._database.transfer_leadership(to):
+                    raise lost(f"server {to} did not take over in time", writes=True)
+                return await self._new_leader(to, any_will_do=any_will_do)
+            case StepDown(otherwise):
+                if not await self._database.transfer_leadership():
+                    raise internal(otherwise)
+                raise PassToNewLeader
+            case SendSnapshot(to):
+                await self._database.reset_server(to)
+            case AllowRestart(server, unwell):
+                term = self._database.status().term
+                reason = self._restarts.refusal(server, unwell, term, self._now())
+                if reason:
+                    raise action(f"Server {server} has to wait with its restart: {reason}")
+        return None
+
+    async def _new_leader(self, target: ServerId, *, any_will_do: bool) -> int:
+        """Who leads now that this server does not any more."""
+        deadline = self._now() + LEADER_KNOWN_SECONDS
+        while (leader := self._database.status().leader_id) == NO_SERVER:
+            if self._now() >= deadline:
+                text = "this server no longer leads, and does not know the new leader"
+                raise lost(text, writes=True)
+            # The database has no event for this; it happens once in a transfer.
+            await asyncio.sleep(_POLL_SECONDS)
+        if leader != target and not any_will_do:
+            raise action(f"Server {leader} leads now: it was elected before server {target} was")
+        return leader

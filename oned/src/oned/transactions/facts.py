@@ -1,0 +1,147 @@
+"""What calls know of the zone: the tables as they are, or what was read for a decision.
+
+A decision reads as it goes, from the server's own SQLite file with either backend. Fetching each
+row outside and starting the decision again was tried: its cost grows with the square of the rows,
+to 70 ms for a usual VM and to seconds for a hostile one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Generator, Mapping
+from functools import cached_property
+
+from oned.agent.protocol import Query, Result
+from oned.model.access.rules import TABLE as RULES
+from oned.model.access.rules import Rules
+from oned.model.pools.encryption import AttributeCipher
+from oned.model.tables import rows
+from oned.model.tables.entry import Row, Statement, Value
+from oned.model.tables.orders import Target
+from oned.model.tables.rows import Key
+from oned.transactions.services import TransactionServices
+from oned.transactions.throttle import BULK, characters
+
+
+class Current:
+    """The tables at the moment of each read, for a call that changes nothing."""
+
+    def __init__(self, services: TransactionServices) -> None:
+        self.observed = services.observed
+        self._services = services
+
+    def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:
+        return self._services.database.reader.rows(sql, parameters)
+
+    def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
+        return self._services.database.reader.scan(sql, parameters)
+
+    @property
+    def rules(self) -> Rules:
+        return self._services.rules
+
+    @property
+    def cipher(self) -> AttributeCipher | None:
+        return self._services.vault.cipher()
+
+    def ask(self, _target: Target, _query: Query) -> Result:
+        raise AssertionError("only a call that writes may ask a host")
+
+    def last_id(self, _table: str) -> int | None:
+        return None
+
+
+class Contended(Exception):
+    """A decision has read a row that is about to change: wait for that, and decide again."""
+
+    def __init__(self, key: Key) -> None:
+        super().__init__()
+        self.key = key
+
+
+class Unasked(Exception):
+    """A decision needs the answer of a host: wait for it, then read and decide again."""
+
+    def __init__(self, target: Target, query: Query) -> None:
+        super().__init__()
+        self.target, self.query = target, query
+        self.key = repr((target, query))
+
+
+class Bulky(Exception):
+    """A decision is about a very large object: wait for the throttle, then decide again."""
+
+    def __init__(self, size: int) -> None:
+        super().__init__()
+        self.size = size
+
+
+class Gathered:
+    """The tables for one decision, which ends with ``Contended`` at a row that is about to change.
+
+    Args:
+        services: where it is read.
+        ids: the last ones that this leader gave, by table.
+        changing: finds among rows one that is about to change.
+        replies: what hosts have answered to this call, by ``Unasked.key``.
+        is_throttled: the decision ends with ``Bulky`` before it parses a very large object.
+    """
+
+    def __init__(
+        self,
+        services: TransactionServices,
+        ids: Mapping[str, int],
+        changing: Callable[[Collection[Key]], Key | None],
+        replies: Mapping[str, Result],
+        *,
+        is_throttled: bool,
+    ) -> None:
+        self.observed = services.observed
+        self._is_throttled = is_throttled
+        self._replies = replies
+        self._changing = changing
+        self._services = services
+        self._rules = services.rules
+        self._ids = ids
+        self._answers: dict[Statement, list[Row]] = {}
+
+    def rest_on(self, *keys: Key) -> None:
+        """Let the decision go on only if none of these rows is about to change."""
+        if (key := self._changing(keys)) is not None:
+            raise Contended(key)
+
+    def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:
+        question = Statement(sql, parameters)
+        answer = self._answers.get(question)
+        if answer is None:
+            answer = self._services.database.reader.rows(*question)
+            if self._is_throttled and answer and (size := characters(answer[0])) > BULK:
+                raise Bulky(size)
+            self.rest_on(*rows.read(question, answer))
+            self._answers[question] = answer
+        return answer
+
+    def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
+        yield from self.rows(sql, parameters)
+
+    def sizes(self) -> list[int]:
+        """Return the length of each distinct text that was read."""
+        values = {value for answer in self._answers.values() for row in answer for value in row}
+        return [len(value) for value in values if isinstance(value, str)]
+
+    @property
+    def rules(self) -> Rules:
+        self.rest_on(Key(RULES))
+        return self._rules
+
+    @cached_property
+    def cipher(self) -> AttributeCipher | None:
+        return self._services.vault.cipher()
+
+    def ask(self, target: Target, query: Query) -> Result:
+        unasked = Unasked(target, query)
+        if unasked.key not in self._replies:
+            raise unasked
+        return self._replies[unasked.key]
+
+    def last_id(self, table: str) -> int | None:
+        return self._ids.get(table)

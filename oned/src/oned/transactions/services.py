@@ -1,0 +1,131 @@
+"""The state that all transactions of a server share."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Generic, TypeVar
+
+from oned.config import Config
+from oned.model import zones
+from oned.model.access import rules
+from oned.model.access.callers import Caller
+from oned.model.access.rules import Rules
+from oned.model.calls.call import Call, Facts
+from oned.model.calls.failures import action
+from oned.model.calls.registry import Method
+from oned.model.calls.values import Answer
+from oned.model.observed import Observed
+from oned.model.tables import attributes, levels
+from oned.model.tables.entry import Reader
+from oned.sources import Sources
+from oned.transactions.database import ReplicatedDatabase
+from oned.transactions.turns import Turns
+from oned.transactions.vault import Vault
+
+T = TypeVar("T")
+
+
+class Followed(Generic[T]):
+    """What is read from one table, again only after that has changed."""
+
+    def __init__(
+        self, database: ReplicatedDatabase, table: str, read: Callable[[Reader], T]
+    ) -> None:
+        self._database = database
+        self._table = table
+        self._read = read
+        self._found: tuple[int, T] | None = None
+
+    @property
+    def value(self) -> T:
+        version = self._database.table_version(self._table)
+        if self._found is None or self._found[0] != version:
+            self._found = version, self._read(self._database.reader)
+        return self._found[1]
+
+
+class TransactionServices:
+    """The database, settings and caches that transactions use.
+
+    Args:
+        database: the replicated database.
+        config: oned.conf.
+        sources: clocks and random numbers.
+        keys: files that may hold the key of encrypted attributes.
+        count_rejection: records a refused call, by reason.
+        encode: turns a method's result into the bytes of its response.
+    """
+
+    def __init__(
+        self,
+        database: ReplicatedDatabase,
+        config: Config,
+        *,
+        sources: Sources,
+        keys: Sequence[Path],
+        count_rejection: Callable[[str], None],
+        encode: Callable[[Answer], bytes],
+    ) -> None:
+        self.database = database
+        self.config = config
+        self.count_rejection = count_rejection
+        self.encode = encode
+        self.observed = Observed()
+        self.turns = Turns(sources.now)
+        self.vault = Vault(keys)
+        self.sources = sources
+        zone_id = config.federation.zone_id
+        self._rules = Followed(
+            database, rules.TABLE, lambda tables: Rules.read(tables, zone_id=zone_id)
+        )
+        self._disabled = Followed(
+            database, zones.KIND.table, lambda tables: zones.is_disabled(tables, zone_id)
+        )
+        self._level = Followed(database, attributes.TABLE, levels.of)
+
+    @property
+    def rules(self) -> Rules:
+        """The access rules at the applied index."""
+        return self._rules.value
+
+    @property
+    def zone_disabled(self) -> bool:
+        """Whether this zone refuses changes."""
+        return self._disabled.value
+
+    @property
+    def level(self) -> int:
+        return self._level.value
+
+    def check_level(self, method: Method) -> None:
+        """Refuse a call that not all servers of the zone could carry out yet.
+
+        Raises:
+            Failure: it names those that have to be upgraded.
+        """
+        if method.level <= self.level:
+            return
+        lagging = ", ".join(self.database.lagging(method.level))
+        reason = (
+            f"these run a former release, or are not connected: {lagging}"
+            if lagging
+            else "the zone's level is held, see 'onezone level --help'"
+        )
+        raise action(f"{method.name} works once all servers of the zone know it: {reason}")
+
+    def now(self) -> int:
+        """Seconds since the epoch."""
+        return int(self.sources.wall())
+
+    def call(self, method: str, caller: Caller, facts: Facts) -> Call:
+        """A call that begins now."""
+        return Call(
+            method=method,
+            caller=caller,
+            facts=facts,
+            servers=self.database,
+            config=self.config,
+            now=self.now(),
+            fresh=self.sources.token(32),
+        )

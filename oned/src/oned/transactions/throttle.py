@@ -1,0 +1,94 @@
+"""Limits the rate of bulk writes while other users write.
+
+The log is one queue, and an entry cannot be split: whoever writes after an object of a megabyte
+waits until every server has received and stored it. Fair turns do not help with that, so bulk
+writes are spaced out instead. Administrators are exempt, and so is a user who delays nobody.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from collections.abc import Callable, Iterable
+from weakref import WeakValueDictionary
+
+from oned.model.access.callers import Caller
+from oned.model.calls.failures import internal
+
+BULK = 128 * 1024
+"""Characters of a change that are free. A VM with its quotas, image and network has a tenth."""
+
+ACTIVE_SECONDS = 2.0
+"""How long a user counts as writing after an ordinary change."""
+
+WAIT_SECONDS = 5.0
+"""After this a call is rejected, so that its client or a forwarding server does not time out."""
+
+
+def characters(values: Iterable[object]) -> int:
+    """The size of a row or of parameters: numbers hardly count."""
+    return sum([len(value) for value in values if isinstance(value, str)])
+
+
+class Schedule:
+    """Decides when the next bulk write may start.
+
+    Args:
+        rate: characters a second, beyond ``BULK`` of each change; 0 is unlimited.
+    """
+
+    def __init__(self, rate: int) -> None:
+        self._rate = rate or math.inf
+        self._free_at = -math.inf
+        # The last two users with an ordinary change, and when: one of them is not who asks.
+        self._last = self._other = (-1, -math.inf)
+
+    def record(self, caller: Caller, size: int, now: float) -> None:
+        """Count a change. It may be counted again when its size is known better."""
+        if size <= BULK:
+            if self._last[0] != caller.uid:
+                self._other = self._last
+            self._last = caller.uid, now
+        elif not caller.is_admin:
+            self._free_at = max(self._free_at, now + (size - BULK) / self._rate)
+
+    def delay(self, caller: Caller, now: float) -> float:
+        """Seconds until a bulk write may start, if nothing else happens."""
+        _, written_at = self._other if self._last[0] == caller.uid else self._last
+        return max(min(self._free_at, written_at + ACTIVE_SECONDS) - now, 0.0)
+
+
+class Throttle:
+    """Lets bulk writes wait for the schedule. Users take turns."""
+
+    def __init__(
+        self, rate: int, clock: Callable[[], float], rejected: Callable[[str], None]
+    ) -> None:
+        self._schedule = Schedule(rate)
+        self._clock = clock
+        self._rejected = rejected
+        self._queue = asyncio.Lock()
+        self._by_user: WeakValueDictionary[int, asyncio.Lock] = WeakValueDictionary()
+
+    def record(self, caller: Caller, size: int) -> None:
+        """Count a change."""
+        self._schedule.record(caller, size, self._clock())
+
+    async def admit(self, caller: Caller, size: int) -> None:
+        """Return once a bulk write of about this size may be decided.
+
+        Raises:
+            Failure: it has waited too long.
+        """
+        own = self._by_user.setdefault(caller.uid, asyncio.Lock())
+        try:
+            async with asyncio.timeout(WAIT_SECONDS), own, self._queue:
+                while delay := self._schedule.delay(caller, self._clock()):  # noqa: ASYNC110
+                    await asyncio.sleep(delay)
+                self.record(caller, size)
+        except TimeoutError:
+            self._rejected("bulk_write_rate")
+            raise internal(
+                f"Cannot process request, changes of more than {BULK >> 10} KiB are limited by"
+                " BULK_WRITE_RATE while other users write, try again"
+            ) from None

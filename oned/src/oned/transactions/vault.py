@@ -1,0 +1,50 @@
+"""The key of encrypted attributes: OpenNebula's ``one_key``, a file beside each server."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+
+import structlog
+
+from oned import textfiles
+from oned.model.pools.encryption import AttributeCipher
+
+_log = structlog.get_logger()
+
+
+def _read_key(path: Path) -> str:
+    try:
+        # A UTF-8 byte order mark stays part of the key: stored values were encrypted with it.
+        return path.read_text(encoding="utf-8").strip()
+    except UnicodeDecodeError:
+        return textfiles.read_text(path).strip()
+
+
+class Vault:
+    """Finds the key.
+
+    Args:
+        places: files that may hold it; the first that exists counts.
+    """
+
+    def __init__(self, places: Sequence[Path]) -> None:
+        self._places = places
+        self._cipher: AttributeCipher | None = None
+        self._is_missed = False
+
+    def cipher(self) -> AttributeCipher | None:
+        """The key, read when it is needed first: it may come while the server runs."""
+        if self._cipher is None:
+            for place in self._places:
+                try:
+                    self._cipher = AttributeCipher(_read_key(place))
+                    break
+                except FileNotFoundError:
+                    continue
+                except (OSError, ValueError) as error:
+                    _log.error("a key cannot be used", file=str(place), error=str(error))
+            if self._cipher is None and not self._is_missed:
+                self._is_missed = True
+                _log.warning("no key for encrypted attributes", places=[*map(str, self._places)])
+        return self._cipher

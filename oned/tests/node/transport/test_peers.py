@@ -1,0 +1,64 @@
+"""Real connections between two peers. The simulator opens its own, so it cannot check these."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import AsyncExitStack
+
+from benchmarks.processes import free_ports
+from oned.net import pki
+from oned.node.transport.codec import PROTOCOL, Hello, Remembered
+from oned.node.transport.links import Link
+from oned.node.transport.peers import Peers
+from oned.raft.types import ServerId
+
+
+class RacingEvents:
+    """Both ends of a connection: as soon as one has greeted, the other hears a newer promise."""
+
+    def __init__(self, name: str, promises: dict[str, Remembered], opened: asyncio.Queue[Link]):
+        self.name = name
+        self.promises = promises
+        self.link_opened = opened.put_nowait
+
+    def hello(self, _name: str) -> Hello:
+        self.promises[self.name] = promise(2)
+        return Hello(PROTOCOL, "", ServerId(1), "disk", True)
+
+    def remembers(self, name: str) -> Remembered:
+        return self.promises[name]
+
+    def is_listed(self, _name: str) -> bool:
+        return True
+
+    def link_closed(self, _link: Link) -> None:
+        pass
+
+
+def promise(index: int) -> Remembered:
+    return Remembered("disk", "run", (1, index))
+
+
+async def test_a_greeting_is_compared_only_with_promises_from_before_its_connection(
+    tmp_path, virtual_time
+):
+    authority = pki.create_authority(tmp_path / "ca")
+    ports = dict(zip(("acceptor", "dialer"), free_ports(2), strict=True))
+    promises = dict.fromkeys(ports, promise(1))
+    opened: asyncio.Queue[Link] = asyncio.Queue()
+    peers = {}
+    async with AsyncExitStack() as stack:
+        for name, port in ports.items():
+            pki.issue_server(authority, name, hosts=["127.0.0.1"], directory=tmp_path)
+            events = RacingEvents(name, promises, opened)
+            peers[name] = Peers(
+                directory=tmp_path, name=name, host="127.0.0.1", port=port, events=events
+            )
+            await peers[name].start()
+            stack.push_async_callback(peers[name].stop)
+
+        peers["dialer"].reach({"acceptor": f"127.0.0.1:{ports['acceptor']}"})
+        links = [await opened.get() for _ in ports]
+
+        assert promises == dict.fromkeys(ports, promise(2))
+        assert {link.name: link.remembered for link in links} == dict.fromkeys(ports, promise(1))

@@ -1,0 +1,112 @@
+"""Calls are decided without a server: what is known goes in, an answer and changes come out."""
+
+import sqlite3
+from contextlib import contextmanager
+
+from oned.config import Config
+from oned.model.access.callers import Caller
+from oned.model.access.rules import Rules
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.observed import Observed
+from oned.resources.catalogue import all_methods
+from oned.storage import tables
+from oned.storage.bootstrap import bootstrap_change
+
+METHODS = all_methods()
+ONEADMIN = Caller(0, 0, "oneadmin", "oneadmin", frozenset({0}), umask=0o177)
+ALICE = Caller(2, 1, "alice", "users", frozenset({1}), umask=0o177)
+
+
+class Known:
+    """All that calls may know: the tables of a new zone.
+
+    Attributes:
+        answers: what every host answers, by query.
+        asked: the hosts that were asked, and their queries.
+    """
+
+    cipher = None
+    observed = Observed()
+
+    def __init__(self) -> None:
+        space = {"total_mb": 100_000, "used_mb": 0, "free_mb": 100_000}
+        self.answers = {
+            "stat": {"outcome": "done", "size_mb": 256},
+            "measure": {"outcome": "done", "space": space},
+        }
+        self.asked = []
+        self.config = Config()
+        self._connection = sqlite3.connect(":memory:")
+        for statement in tables.CREATE:
+            self._connection.execute(statement)
+        self.write(
+            bootstrap_change(
+                oneadmin=("oneadmin", "pw"),
+                serveradmin_password="secret",
+                zone_endpoint="http://localhost:2633/RPC2",
+                server=None,
+                now=1_700_000_000,
+            ).statements
+        )
+
+    def write(self, statements) -> None:
+        for statement in statements:
+            self._connection.execute(*statement)
+
+    def rows(self, sql, parameters=()):
+        return self._connection.execute(sql, parameters).fetchall()
+
+    def scan(self, sql, parameters=()):
+        yield from self.rows(sql, parameters)
+
+    @property
+    def rules(self) -> Rules:
+        return Rules.read(self, zone_id=0)
+
+    def ask(self, target, query):
+        self.asked.append((target, query))
+        return self.answers[query["query"]]
+
+    def last_id(self, _table: str) -> None:
+        return None
+
+    def close(self) -> None:
+        self._connection.close()
+
+    def __call__(self, caller, method, *arguments):
+        """The answer of a call, whose changes are made."""
+        answer, changes = decided(self, caller, method, *arguments)
+        self.write(changes)
+        return answer
+
+    def decide(self, decision, *arguments):
+        """The same for a decision of the leader itself."""
+        answer = decision(call := new_call(self, ONEADMIN), *arguments)
+        self.write(call.changes)
+        return answer
+
+    @contextmanager
+    def draft(self, caller=ONEADMIN):
+        """A change that is no call of the API; it is made when the block ends."""
+        with Draft(new_call(self, caller)) as draft:
+            yield draft
+        self.write(draft.call.changes)
+
+
+def decided(known, caller, method, *arguments) -> tuple:
+    """The answer of a call, and what it would change."""
+    call = new_call(known, caller, method)
+    return METHODS.get(method).handler(call, *arguments), call.changes
+
+
+def new_call(known, caller, method="") -> Call:
+    return Call(
+        method=method,
+        caller=caller,
+        facts=known,
+        servers=None,
+        config=known.config,
+        now=1_700_000_000,
+        fresh="f" * 64,
+    )

@@ -1,0 +1,77 @@
+"""What the page of methods says that a caller needs is what a refusal names."""
+
+import pytest
+from decisions import METHODS, ONEADMIN
+
+from oned.model.access.callers import Caller
+from oned.model.calls.failures import Code, Failure
+from oned.model.calls.registry import Type
+from oned.model.calls.template_argument import Given
+
+STRANGER = Caller(50, 100, "stranger", "lab", frozenset({100}), umask=0o177)
+RESTRICTED = [
+    name
+    for name in METHODS.names()
+    if name.startswith("one.")
+    and METHODS.get(name).rights
+    and name != "one.zone.allocate"  # which no zone but a federation's master has
+]
+
+IDS = {"user": 2, "group": 101, "cluster": 100, "user_id": 2, "group_id": 101, "uid": 2}
+"""Of the objects that are there; the others are 0."""
+
+GIVEN = {"username": "alice", "user": "100000000", "resource": "4400000000", "rights": "1"}
+
+
+def arguments(method) -> list:
+    noun = method.name.split(".")[1]
+    found = []
+    for parameter in method.parameters:
+        if parameter.is_template:
+            found.append(Given.parse("NAME=a"))
+        elif parameter.type is Type.STRING:
+            found.append(GIVEN.get(parameter.name, ""))
+        elif parameter.type is Type.INT:
+            found.append(IDS.get(noun if parameter.name == "id" else parameter.name, 0))
+        else:
+            found.append(() if parameter.type is Type.INTEGERS else parameter.name != "force")
+    return found
+
+
+@pytest.fixture
+def filled(known):
+    for name in ("lab", "other"):
+        known(ONEADMIN, "one.group.allocate", name)
+    known(ONEADMIN, "one.user.allocate", "alice", "secret", "core", ())
+    known(ONEADMIN, "one.host.allocate", "node-1", "kvm", "kvm", -1)
+    known(ONEADMIN, "one.cluster.allocate", "rack")
+    known(ONEADMIN, "one.document.allocate", Given.parse("NAME=a"), 7)
+    known(ONEADMIN, "one.datastore.update", 1, Given.parse("DS_MAD=dummy"), 1)
+    known(ONEADMIN, "one.image.allocate", Given.parse("NAME=a\nSIZE=1"), 1, False)
+    known(ONEADMIN, "one.vn.allocate", Given.parse("NAME=a\nVN_MAD=bridge"), -1)
+    known(ONEADMIN, "one.template.allocate", Given.parse("NAME=a\nCPU=1\nMEMORY=1"))
+    known(ONEADMIN, "one.vm.allocate", Given.parse("CPU=1\nMEMORY=1"), False)
+    for rule in known.rules.rules:  # by which groups see zones, hosts, networks and datastores
+        known(ONEADMIN, "one.acl.delrule", rule.oid)
+    return known
+
+
+@pytest.mark.parametrize("name", RESTRICTED)
+def test_a_refusal_names_what_is_declared(filled, name):
+    method = METHODS.get(name)
+    with pytest.raises(Failure) as refused:
+        filled(STRANGER, name, *arguments(method))
+    assert refused.value.code is Code.AUTHORIZATION
+    for right in method.rights:
+        assert right in refused.value.text
+
+
+def test_others_are_for_everybody():
+    free = {
+        name for name in METHODS.names() if name.startswith("one.") and not METHODS.get(name).rights
+    }
+    lists = {name for name in free if "pool.info" in name or name.endswith("quota.info")}
+    refused = {
+        f"one.zone.{name}" for name in ("replicate", "voterequest", "fedreplicate", "updatedb")
+    }
+    assert free - lists - refused == {"one.system.version", "one.system.config", "one.zone.level"}

@@ -1,0 +1,139 @@
+"""What release 0.2 stored and made VMs from still works; the same values as new input do not."""
+
+import pytest
+from decisions import ALICE
+from inventory import CAPACITY
+from lxml import etree
+
+from oned.model.calls.failures import Failure
+from oned.model.calls.template_argument import Given
+from oned.resources.images import Image
+from oned.resources.templates import VmTemplate
+from oned.resources.vms.model import Vm
+from oned.template import Template
+
+# The text, the name in the warning, and a path in the VM's TEMPLATE with its value.
+MALFORMED = [
+    ("GRAPHICS=VNC", "GRAPHICS", "GRAPHICS", None),
+    ("MEMORY=64", "MEMORY", "MEMORY", "64"),
+    ("VCPU=[COUNT=2]", "VCPU", "VCPU", None),
+    ("SUBMIT_ON_HOLD=later", "SUBMIT_ON_HOLD", "SUBMIT_ON_HOLD", None),
+    ("SCHED_REQUIREMENT=x CONTEXT=[A=$SCHED_REQUIREMENT]", "SCHED_REQUIREMENT", "CONTEXT/A", "x"),
+    ("FEATURES=[ACPI=maybe]", "FEATURES/ACPI", "FEATURES/ACPI", "NO"),
+    ("GRAPHICS=[TYPE=VNC] GRAPHICS=[TYPE=SPICE]", "GRAPHICS", "GRAPHICS/TYPE", "VNC"),
+    ("GRAPHICS=[PORT=1]", "GRAPHICS/PORT", "GRAPHICS/PORT", None),
+    ("GRAPHICS=[TYPE=VNC, PASSWORD=s3cret]", "GRAPHICS/PASSWORD", "GRAPHICS/TYPE", "VNC"),
+    ('GRAPHICS=[TYPE=VNC, PASSWD="s3cret7é"]', "GRAPHICS/PASSWD", "GRAPHICS/PASSWD", "s3cret7"),
+    ("DISK=[IMAGE_ID=0, READ_ONLY=YES]", "DISK/READ_ONLY", "DISK/READONLY", "NO"),
+    ("DISK=[IMAGE_ID=0, READONLY=true, TARGET=hda]", "READONLY", "DISK/READONLY", "NO"),
+    ("NIC=[NETWORK_ID=0, DNS=ns] CONTEXT=[NETWORK=YES]", "NIC/DNS", "CONTEXT/ETH0_DNS", "ns"),
+    ("NIC=[NETWORK_ID=0] CONTEXT=[NETWORK=lan]", "CONTEXT/NETWORK", "CONTEXT/ETH0_IP", None),
+]
+UNSUPPORTED = [
+    ("BACKUP_CONFIG=[MODE=INCREMENT]", "BACKUP_CONFIG", "BACKUP_CONFIG", None),
+    ("DISK=[IMAGE_ID=0, TM_MAD_SYSTEM=shared]", "DISK/TM_MAD_SYSTEM", "DISK/TM_MAD_SYSTEM", None),
+]
+
+
+def given(text) -> Given:
+    return Given.parse(f"{text} {CAPACITY}")
+
+
+def stored(zone, text) -> int:
+    """Store a template unchecked."""
+    oid = zone(ALICE, "one.template.allocate", given("NAME=old"))
+    with zone.draft() as draft:
+        draft.edit(VmTemplate, oid).template = given(text).read()
+    return oid
+
+
+def instantiate(zone, oid, extra="", *, persistent=False) -> Vm:
+    arguments = (oid, "", False, Given.parse(extra), persistent)
+    return Vm.load(zone, zone(ALICE, "one.template.instantiate", *arguments))
+
+
+def warnings(zone, vm) -> list[str]:
+    log = etree.fromstring(zone(ALICE, "one.vm.log", vm.oid))
+    return log.xpath("ENTRY[SEVERITY='W']/MESSAGE/text()")
+
+
+@pytest.mark.parametrize(("text", "name", "path", "value"), MALFORMED + UNSUPPORTED)
+def test_a_stored_fault_is_a_warning(inventory, text, name, path, value):
+    oid = stored(inventory, text)
+    inventory(ALICE, "one.template.update", oid, given(f"NOTE=new {text}"), 0)
+    clone = inventory(ALICE, "one.template.clone", oid, "clone", False)
+    for vm in (
+        instantiate(inventory, clone),
+        instantiate(inventory, oid, f"{text} {CAPACITY}"),
+        instantiate(inventory, oid, persistent=True),
+    ):
+        assert etree.fromstring(vm.body()).findtext(f"TEMPLATE/{path}") == value
+        (warning,) = warnings(inventory, vm)
+        assert warning.startswith(f"{name} ")
+        assert "s3cret" not in warning
+        assert inventory.work(vm)["action"] == "boot"
+
+
+@pytest.mark.parametrize("text", [case[0] for case in MALFORMED])
+def test_no_call_adds_a_malformed_value(inventory, text):
+    oid = stored(inventory, "")
+    for method, *arguments in (
+        ("one.template.allocate", given(f"NAME=new {text}")),
+        ("one.template.update", oid, given(text), 1),
+        ("one.template.instantiate", oid, "", False, given(text), False),
+        ("one.template.instantiate", oid, "", False, given(text), True),
+        ("one.vm.allocate", given(text), False),
+    ):
+        with pytest.raises(Failure, match=r"must|Only one|Did you mean|read-only"):
+            inventory(ALICE, method, *arguments)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        *(case[0] for case in UNSUPPORTED),
+        "OS=[ARCH=aarch64, MACHINE=virt] VMGROUP=[ROLE=web] MEMORY=0",
+        "NIC=[DNS=$DNS] CONTEXT=[NETWORK=$WANTED] MEMORY_MAX=$MAX",
+        'GRAPHICS="" FEATURES=[ACPI=""] MEMORY=""',
+    ],
+)
+def test_templates_store_what_a_vm_cannot_have(inventory, text):
+    oid = inventory(ALICE, "one.template.allocate", Given.parse(f"NAME=new {text}"))
+    assert VmTemplate.load(inventory, oid).template == Template.parse(text)
+
+
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [
+        ("TM_MAD_SYSTEM=shared", "TM_MAD_SYSTEM other than"),
+        ("NIC=[NETWORK_ID=0, NETWORK_MODE=auto]", "NETWORK_MODE other than"),
+        ("NIC=[NETWORK_ID=0] NIC_DEFAULT=[FILTER=clean-traffic]", "FILTER is not supported"),
+        ("NIC=[NETWORK_ID=0, DNS=ns] " * 9, "Too many NIC"),
+        ("OS=[MACHINE=virt]", "MACHINE must be"),
+        ("OS=[ARCH=i686] OS=[ARCH=x86_64]", "Only one OS"),
+        ("DISK=[IMAGE_ID=0, READONLY=YES, TARGET=hda]", "needs virtio"),
+    ],
+)
+def test_what_never_booted_stays_refused(inventory, text, error):
+    with pytest.raises(Failure, match=error):
+        instantiate(inventory, stored(inventory, text))
+
+
+def test_an_unreadable_random_passwd_gives_a_password(inventory):
+    vm = instantiate(inventory, stored(inventory, "GRAPHICS=[TYPE=VNC, RANDOM_PASSWD=si]"))
+    assert len(vm.spec.vector("GRAPHICS")["PASSWD"]) == 8
+
+
+@pytest.mark.parametrize("text", ["READONLY=maybe", "READONLY=true DEV_PREFIX=hd"])
+def test_an_image_that_gave_a_writable_disk_still_does(inventory, text):
+    with inventory.draft() as draft:
+        draft.edit(Image, 0).template = Template.parse(text)
+    vm = inventory.vm("DISK=[IMAGE_ID=0]")
+    assert vm.spec.vector("DISK")["READONLY"] == "NO"
+    assert [line.split()[0] for line in warnings(inventory, vm)] == ["READONLY"]
+
+
+def test_warnings_are_limited(inventory):
+    slips = " ".join(f"SUBMIT{'_' * count}ON_HOLD=YES" for count in range(2, 72))
+    lines = warnings(inventory, instantiate(inventory, stored(inventory, slips)))
+    assert lines[64:] == ["The template has 6 more faults"]

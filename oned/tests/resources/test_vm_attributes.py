@@ -1,0 +1,172 @@
+"""Each attribute of a VM is read as meant or refused by name, and is returned as it was sent."""
+
+from dataclasses import replace
+
+import pytest
+from decisions import ALICE, ONEADMIN
+from inventory import CAPACITY
+from lxml import etree
+
+from oned.model.calls.failures import Failure
+from oned.model.calls.template_argument import Given
+from oned.model.vm_states import State
+from oned.resources.vms import holdings
+from oned.resources.vms.model import Vm
+from oned.template import Template, Vector
+
+REFUSED = {
+    "SCHED_RANK=FREE_CPU": "SCHED_RANK is not supported yet",
+    "SCHED_ACTION=[ACTION=terminate]": "SCHED_ACTION is not supported yet",
+    "VMGROUP=[VMGROUP_ID=0, ROLE=db]": "VMGROUP is not supported yet",
+    "BACKUP_CONFIG=[KEEP_LAST=3]": "BACKUP_CONFIG: KEEP_LAST is not supported yet",
+    "DISK=[IMAGE_ID=0, TM_MAD_SYSTEM=shared]": "DISK 0: TM_MAD_SYSTEM other than",
+    "DISK=[IMAGE_ID=0, SIZ=9000]": "Did you mean SIZE",
+    "NIC=[NETWORK_ID=0, NETWORK_MASK=24x]": "NIC 0: NETWORK_MASK must be",
+    "CONTEXT=[TOKEN=true]": "TOKEN is not supported yet",
+    "NIC=[A=1] " * 33: "Too many NIC attributes",
+    "AS_UID=0": "AS_UID other than 2",
+    'SCHED_REQUIREMENTS="(ID = 1"': "Error in SCHED_REQUIREMENTS",
+    'REQUIREMENTS="ID"': "Error in SCHED_REQUIREMENTS",
+    'SCHED_DS_REQUIREMENTS="ID ="': "Error in SCHED_DS_REQUIREMENTS",
+    'SCHED_REQUIREMENT="ID = 1"': "Did you mean SCHED_REQUIREMENTS",
+    "SUBMIT_ON_HOLD=later": "SUBMIT_ON_HOLD must be YES or NO",
+    "GRAPHICS=[TYPE=VNC, RANDOM_PASSWD=ja]": "RANDOM_PASSWD must be YES or NO",
+    "GRAPHICS=[TYPE=VNC, KEYMAP=jp]": "KEYMAP must be one of .* ja,",
+    "GRAPHICS=[TYPE=VNC] GRAPHICS=[TYPE=SPICE]": "Only one GRAPHICS",
+    "VCPU=2 VCPU=4": "Only one VCPU",
+    "VCPU=256": "VCPU must be an integer from 1 to 255",
+    "VCPU=[A=2]": "VCPU must be a single value",
+    "OS=[MACHINE=virt]": "MACHINE must be pc, q35",
+    "CPU_MODEL=[MODEL=host]": "MODEL must be host-model",
+    **{f"{name}=x": f"{name} must be a vector" for name in ("GRAPHICS", "CONTEXT", "OS", "RAW")},
+}
+
+
+def domain(zone, vm):
+    return etree.fromstring(zone.work(vm)["xml"])
+
+
+def shown(zone, vm) -> Template:
+    body = etree.fromstring(zone(ALICE, "one.vm.info", vm.oid, False))
+    return Template.parse(etree.tostring(body.find("TEMPLATE"), encoding="unicode"))
+
+
+@pytest.mark.parametrize("text", REFUSED, ids=lambda text: text[:40])
+def test_create_instantiate_and_update_refuse_alike(inventory, text):
+    vm, given = inventory.vm(), Given.parse(text)
+    template = inventory(ALICE, "one.template.allocate", Given.parse(f"NAME=t {CAPACITY}"))
+    for attempt in (
+        lambda: inventory.vm(text),
+        lambda: inventory(ALICE, "one.template.instantiate", template, "", True, given, False),
+        lambda: inventory(ALICE, "one.vm.update", vm.oid, given, 0),
+        lambda: inventory(ALICE, "one.vm.update", vm.oid, given, 1),
+    ):
+        with pytest.raises(Failure, match=REFUSED[text]):
+            attempt()
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        ("INPUT=[TYPE=tablet, BUS=ps2]", "tablet needs BUS=usb"),
+        ("GRAPHICS=[TYPE=VNC, PASSWORD=secret]", "Did you mean PASSWD"),
+        (f"GRAPHICS=[TYPE=SPICE, PASSWD={'x' * 60}]", "at most 59 bytes"),
+        ("GRAPHICS=[TYPE=VNC, PASSWD=1234567ü]", "middle of a character"),
+        ("CONTEXT=[NETWORK=lan]", "CONTEXT: NETWORK must be YES or NO"),
+        ("MEMORY=0.5", "whole number of MB"),
+    ],
+)
+def test_a_vm_that_would_not_work_is_refused(inventory, text, reason):
+    with pytest.raises(Failure, match=reason):
+        inventory.vm(text)
+
+
+@pytest.mark.parametrize("yes", ["“YES”", "'YES'", '"YES "', "true", "1", "Y", "on"])
+def test_every_spelling_of_yes_counts(inventory, yes):
+    text = f"""{CAPACITY} SUBMIT_ON_HOLD={yes} GRAPHICS=[TYPE=VNC, RANDOM_PASSWD={yes}]
+        CONTEXT=[NETWORK={yes}] NIC=[NETWORK_ID=0] DISK=[IMAGE_ID=0, READONLY={yes}]
+        FEATURES=[PAE={yes}, GUEST_AGENT=off]"""
+    vm = Vm.load(inventory, inventory(ALICE, "one.vm.allocate", Given.parse(text), False))
+    assert vm.phase is State.HOLD
+    assert vm.spec.vector("CONTEXT")["ETH0_IP"] == "10.0.0.10"
+    xml = domain(inventory, vm)
+    assert len(xml.xpath("string(//@passwd)")) == 8
+    found = xml.xpath("//pae | //disk[@device='disk']/readonly | //channel")
+    assert [node.tag for node in found] == ["pae", "readonly"]
+
+
+def test_sizes_take_units_and_cpu_is_exact(inventory):
+    vm = inventory.vm('CPU=0.125000 MEMORY="2 GB" DISK=[IMAGE_ID=0, SIZE=1.5G] VIDEO=[VRAM=32M]')
+    spec = shown(inventory, vm)
+    assert [spec.get("CPU"), spec.get("MEMORY")] == ["0.125", "2048"]
+    assert spec.vector("DISK")["SIZE"] == "1536"
+    assert domain(inventory, vm).xpath("//@vram") == ["32768"]
+    assert holdings.capacity(vm).cpu == 13
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        'OS=[ARCH=X86_64, MACHINE="", BOOT="", KERNEL="", FIRMWARE_SECURE=false]',
+        'FEATURES=[ACPI=yes, HYPERV=no, IOTHREADS=0, GIC=""] CPU_MODEL=[MODEL=""] RAW=[TYPE=kvm]',
+        'GRAPHICS=[TYPE=vnc, PASSWD=longer-than-eight, PORT="", LISTEN=localhost]',
+        "GRAPHICS=[LISTEN=0.0.0.0] VIDEO=[] TPM=[] DISK=[] NIC=[] BACKUP_CONFIG=[MODE=FULL]",
+        'DISK=[] DISK=[IMAGE_ID=0, DEV_PREFIX=VD, CACHE=NONE, SERIAL="", TM_MAD_SYSTEM=ssh]',
+        'NIC=[NETWORK_ID=0, MODEL=VirtIO, NETWORK_MASK=/22, FLOATING_IP=false, NETWORK_MODE=""]',
+        'CONTEXT=[NETWORK=true, TOKEN=false, A=""]',
+    ],
+)
+def test_clients_get_back_what_they_sent(inventory, text):
+    vm = inventory.vm(text)
+    spec = shown(inventory, vm)
+    for name, sent, _ in Template.parse(text):
+        assert sent.items() <= (spec.vector(name) or vm.template.vector(name) or {}).items()
+    assert "AS_WRITTEN" not in spec.to_xml()
+    assert not domain(inventory, vm).xpath("//@*[. = '']")
+    assert inventory(ONEADMIN, "one.vm.update", vm.oid, Given(spec), 1) == vm.oid
+
+
+def test_what_is_stored_is_canonical(inventory):
+    vm = inventory.vm(
+        'OS=[ARCH=X86_64, MACHINE=""] FEATURES=[ACPI=true] GRAPHICS=[TYPE=VNC, PASSWD=1234567890]'
+    )
+    assert (vm.spec.vector("OS")["ARCH"], vm.spec.vector("OS").get("MACHINE")) == ("x86_64", None)
+    assert vm.spec.vector("FEATURES") == Vector({"ACPI": "YES"})
+    assert vm.spec.vector("GRAPHICS")["PASSWD"] == "12345678"
+
+
+def test_a_new_domain_suits_cloud_images(inventory):
+    vm = inventory.vm("DISK=[IMAGE_ID=0]")
+    assert domain(inventory, vm).xpath(
+        "cpu/model/text() | on_crash/text() | pm/*/@enabled | //@error_policy | //serial/@type"
+        " | //video/model/@type | //panic/@model"
+    ) == ["Nehalem", "preserve", "no", "no", "enospace", "pty", "vga"]
+    assert "CPU_MODEL" not in shown(inventory, vm)
+    watched = inventory.vm("FEATURES=[PVPANIC=YES]")
+    assert domain(inventory, watched).xpath("//panic/@model") == ["isa"]
+
+
+def test_the_cpu_model_comes_from_vm_host_cluster_or_zone(inventory):
+    vm = inventory.vm()
+    inventory.config = replace(inventory.config, default_cpu_model="Westmere")
+    assert domain(inventory, vm).findtext("cpu/model") == "Westmere"
+    for noun, model in (("cluster", "Haswell"), ("host", "EPYC-Rome")):
+        inventory(ONEADMIN, f"one.{noun}.update", 0, Given.parse(f"CPU_MODEL=[MODEL={model}]"), 1)
+        assert domain(inventory, vm).findtext("cpu/model") == model
+    own = inventory.vm("CPU_MODEL=[MODEL=ivybridge]")
+    assert domain(inventory, own).findtext("cpu/model") == "IvyBridge"
+
+
+@pytest.mark.parametrize("garbage", ["x", "DISK.9.A=", "OS.0.%3C=", "DISK.0.SIZE=1"])
+def test_a_vm_of_release_0_2_keeps_its_hardware_and_odd_values(inventory, garbage):
+    vm = inventory.vm("DISK=[IMAGE_ID=0, TARGET=hda]")
+    vm.spec.set("OS", Vector({"UUID": vm.spec.vector("OS")["UUID"], "AS_WRITTEN": garbage}))
+    vm.spec.set("DISK", Vector({**vm.spec.vector("DISK"), "READONLY": "true"}))
+    odd = "\n".join([*REFUSED, "MEMORY=1 MEMORY=2"])
+    vm.template = Template.parse(odd)
+    inventory.write([vm.update()])
+    inventory(ALICE, "one.vm.update", vm.oid, Given.parse(f"{odd} LABELS=a"), 0)
+    assert Vm.load(inventory, vm.oid).template == Template.parse(f"{odd} LABELS=a")
+    assert shown(inventory, vm).vector("DISK")["SIZE"] == "256"
+    found = domain(inventory, vm).xpath("cpu | //video | //panic | //readonly | //serial")
+    assert [node.tag for node in found] == ["serial"]

@@ -1,0 +1,116 @@
+"""Who may join with what, and what a first server lacks."""
+
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from oned.config import AUTO, SOLO, Config, default_text, for_member, load_environment, parse_config
+from oned.errors import JoinError
+from oned.net import pki
+from oned.server.enrolment import first
+from oned.server.enrolment.first import Database, Found, Step, decide
+from oned.server.enrolment.invitations import Invitation, Invitations
+from oned.server.enrolment.renewal import is_due
+from oned.server.enrolment.tokens import Token
+
+NOW = 1000.0
+
+
+def test_token_survives_being_copied():
+    token = Token.create("ab" * 32)
+    assert Token.parse(f" {token}\n") == token
+    assert str(token) not in repr(token)
+
+
+@pytest.mark.parametrize("text", ["", "x", "ä", "a" * 63, "a" * 68, "!" * 64])
+def test_what_is_no_token_is_refused_and_not_shown(text):
+    with pytest.raises(JoinError, match="this is no token") as refused:
+        Token.parse(text)
+    assert len(text) < 60 or text not in str(refused.value)
+
+
+def test_invitation_is_for_the_first_machine_that_uses_it(tmp_path):
+    invitations = Invitations(tmp_path)
+    invitations.add(Invitation("a", ("192.0.2.1",), secret="s", expires=2000))
+    invitations.add(Invitation("b", (), secret="t", expires=2000))
+    assert invitations.redeem("u", "key", NOW) is None
+    used = invitations.redeem("s", "key", NOW)
+    assert used is not None
+    assert (used.server, used.hosts) == ("a", ("192.0.2.1",))
+    assert invitations.redeem("s", "another", NOW) is None
+    assert invitations.redeem("s", "key", NOW) == used, "the answer may have been lost"
+
+
+def test_invitation_ends_with_its_time_or_the_next_one(tmp_path):
+    invitations = Invitations(tmp_path)
+    invitations.add(Invitation("a", (), secret="old", expires=2000))
+    invitations.add(Invitation("a", (), secret="new", expires=1500))
+    assert invitations.redeem("old", "key", NOW) is None
+    assert invitations.redeem("new", "key", 1500) is None
+    assert list((tmp_path / "invitations").iterdir()) == []
+
+
+@pytest.mark.parametrize(
+    ("changes", "steps"),
+    [
+        ({}, (Step.CREDENTIALS, Step.CERTIFICATE, Step.DATABASE)),
+        ({"credentials": True}, (Step.CERTIFICATE, Step.DATABASE)),
+        ({"server_id": 0}, (Step.CREDENTIALS, Step.CERTIFICATE, Step.DATABASE)),
+        ({"server_id": 1}, ()),
+        ({"managed": True}, ()),
+        ({"certificate": True}, ()),  # it has joined, or lost its disk
+        ({"certificate": True, "begun": True}, (Step.CREDENTIALS, Step.CERTIFICATE, Step.DATABASE)),
+        ({"database": Database.OTHER}, ()),
+        ({"server_id": SOLO}, (Step.CREDENTIALS,)),
+        ({"server_id": SOLO, "credentials": True}, ()),
+        ({"server_id": SOLO, "database": Database.OTHER}, ()),
+        # OpenNebula's way: alone at first, then SERVER_ID is set.
+        ({"server_id": 0, "credentials": True, "database": Database.ALONE}, (Step.CERTIFICATE,)),
+        ({"server_id": 0, "certificate": True, "database": Database.ALONE}, ()),
+    ],
+)
+def test_only_a_first_server_is_given_what_it_lacks(changes, steps):
+    found = {
+        "server_id": AUTO,
+        "managed": False,
+        "credentials": False,
+        "certificate": False,
+        "begun": False,
+        "database": Database.NONE,
+    }
+    assert decide(Found(**{**found, **changes})) == steps
+
+
+def test_certificate_is_due_in_its_last_third_or_when_the_ca_changes(tmp_path):
+    authority = pki.create_authority(tmp_path / "ca")
+    path = pki.issue_server(authority, "a", hosts=(), directory=tmp_path, days=300)
+    (certificate,) = pki.read_authorities(path)
+    now = datetime.now(UTC)
+    assert not is_due(certificate, authority.certificate, now + timedelta(days=190))
+    assert is_due(certificate, authority.certificate, now + timedelta(days=210))
+    other = pki.create_authority(tmp_path / "other", authority.zone_uuid)
+    assert is_due(certificate, other.certificate, now)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        default_text(),
+        'FEDERATION = [ MODE = "STANDALONE", SERVER_ID = 0 ]\n# SERVER_ID = 3\n',
+        'FEDERATION = [\n  SERVER_ID     = "7", # this one\n  ZONE_ID = 0 ]\n',
+    ],
+)
+def test_settings_for_another_server_differ_in_the_id_alone(text):
+    changed = for_member(text)
+    assert parse_config(changed).federation.server_id == AUTO
+    before, after = text.splitlines(), changed.splitlines()
+    assert sum(old != new for old, new in zip(before, after, strict=True)) == 1
+
+
+@pytest.mark.parametrize("variable", ["ONED_BOOTSTRAP", "ONED_REBUILD", "ONED_FOUNDING"])
+def test_a_zone_that_somebody_else_makes_is_not_made_here(tmp_path, variable):
+    config = Config()
+    environment = replace(load_environment(config, {}), var=tmp_path)
+    found = first.look(config, environment, tmp_path / "ca", {variable: "{}"})
+    assert found.managed
