@@ -63,7 +63,7 @@ integration: prepare  ## tests on real servers, network namespaces and clients
 	$(BIN)/pytest $(SUITES) -m "integration and not e2e" -q -n $(shell expr 2 \* $(CPUS)) $(PYTEST_ARGS)
 
 test-databases: deps  ## tests with MariaDB, and those of real zones and chaos again with it
-	$(BIN)/python -m benchmarks.apt ip mariadbd mariadb-dump
+	$(BIN)/python -m lab.apt ip mariadbd mariadb-dump
 	ONEZONE_RANDOM_CALLS=10000 $(BIN)/pytest oned/tests/storage/test_mysql.py oned/tests/processes/test_zone_with_mysql.py -q $(PYTEST_ARGS)
 	ONEZONE_BACKEND=mysql $(BIN)/pytest $(shell grep -l "import LocalZone" oned/tests/processes/test_*.py) -q -n $(CPUS) $(PYTEST_ARGS)
 	$(BIN)/python -m proof.chaos --mariadb --servers 3 --seconds $(or $(SECONDS_OF_CHAOS),240)
@@ -86,7 +86,7 @@ chaos: deps       ## ten minutes of real processes under kills, partitions and f
 	$(BIN)/python -m proof.chaos --seconds $(or $(SECONDS_OF_CHAOS),600)
 
 chaos-cloud: deps ## every operation on VMs and images under every fault of the leader, on real hypervisors (SEED=n)
-	$(BIN)/python -m proof.hostlab prepare
+	$(BIN)/python -m lab.hostlab prepare
 	$(BIN)/python -m proof.cloud --seed $(or $(SEED),1)
 
 failover: deps    ## 20 kills of the leader, measured through MetalLB's address (KILLS=n)
@@ -102,11 +102,11 @@ bench-compare: deps ## is oned slower than at an earlier commit? Five runs of ea
 	$(BIN)/python -m benchmarks.compare $(or $(AGAINST),HEAD) $(BENCH_ARGS)
 
 bench-cloud: deps ## how soon an order continues after a failover, and a VM answers (BENCH_ARGS=--write-table)
-	$(BIN)/python -m proof.hostlab prepare
+	$(BIN)/python -m lab.hostlab prepare
 	$(BIN)/python -m benchmarks.cloud $(BENCH_ARGS)
 
 bench-operator: deps ## 300 zones on one operator: a real API server, simulated servers (BENCH_ARGS=--write-table)
-	$(BIN)/python -m benchmarks.goprograms kube helm
+	$(BIN)/python -m lab.goprograms kube helm
 	$(BIN)/python -m benchmarks.scale $(BENCH_ARGS)
 
 image: deps       ## build the images whose sources changed

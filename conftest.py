@@ -6,7 +6,7 @@ distribution of that name, and one in ``operator/tests/`` hides the standard lib
 pytest leaves a parent alone that is imported already and looks like a package, so both names are
 settled here.
 
-Tests run in parallel: each process of them has a network of its own (``benchmarks.isolation``),
+Tests run in parallel: each process of them has a network of its own (``lab.isolation``),
 the tests of a file share a process and its fixtures, and what measures time runs alone.
 """
 
@@ -21,8 +21,8 @@ import pytest
 import structlog
 
 import oned
-from benchmarks import history, isolation
-from benchmarks.goprograms import NotBuilt
+from lab import history, isolation
+from lab.goprograms import NotBuilt
 from tests import parts
 
 assert oned.__file__ is not None, "oned is not installed: run uv sync, or pip install -e oned"

@@ -15,9 +15,9 @@ from pathlib import Path
 
 from benchmarks import machine, targets
 from benchmarks.plan import FULL, QUICK
-from benchmarks.processes import BenchmarkError
 from benchmarks.run import WORKLOADS, all_systems, run
-from proof.table import PERFORMANCE, write_between_marks
+from lab.processes import BenchmarkError
+from lab.results import PERFORMANCE, write_between_marks
 
 PAGE = PERFORMANCE
 UNPUBLISHED = (", 16 clients", ", 256 clients")

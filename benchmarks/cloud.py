@@ -13,17 +13,17 @@ from pathlib import Path
 from statistics import median
 
 from benchmarks import machine
-from benchmarks.processes import BenchmarkError, wait_until
+from lab import results
+from lab.cloudlab import gates, servers
+from lab.cloudlab.cloud import DATASTORES, Cloud, vm_template
+from lab.cloudlab.gates import Moment
+from lab.cloudlab.servers import Fault, Servers
+from lab.hostlab import guests
+from lab.hostlab.lab import VIRSH, temporary
+from lab.processes import BenchmarkError, wait_until
 from oned.model.vm_states import State
-from proof import table
-from proof.cloud import gates, servers
-from proof.cloud.cloud import DATASTORES, Cloud, vm_template
-from proof.cloud.gates import Moment
-from proof.cloud.servers import Fault, Servers
-from proof.hostlab import guests
-from proof.hostlab.lab import VIRSH, temporary
 
-PAGE = table.PERFORMANCE
+PAGE = results.PERFORMANCE
 CONTINUE_SECONDS_MAX = 3.0
 START_RATIO_MAX = 1.5
 
@@ -117,7 +117,7 @@ def main() -> None:
     ]
     print(*lines, sep="\n")
     if arguments.write_table:
-        table.write_between_marks(PAGE, "\n".join(lines), "vms")
+        results.write_between_marks(PAGE, "\n".join(lines), "vms")
     if max(median(killed), median(silent)) > CONTINUE_SECONDS_MAX or ratio > START_RATIO_MAX:
         raise BenchmarkError(
             f"the targets are {CONTINUE_SECONDS_MAX} s and {START_RATIO_MAX} times"

@@ -17,11 +17,12 @@ from collections.abc import Sequence
 from pathlib import Path
 from statistics import median
 
-from benchmarks import history, processes, together
-from benchmarks.processes import BenchmarkError
+from benchmarks import together
 from benchmarks.run import WORKLOADS, say
 from benchmarks.tables import Table
 from benchmarks.targets import Values
+from lab import history, processes
+from lab.processes import BenchmarkError
 
 TOLERANCE = 0.1
 

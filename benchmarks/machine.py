@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from benchmarks.generator import percentile
-from proof.table import current_commit
+from lab.results import current_commit
 
 ROOT = Path(__file__).resolve().parent.parent
 _SYNCS = 500

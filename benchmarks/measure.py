@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from benchmarks.generator import Load, Outcome
 from benchmarks.machine import ROOT
 from benchmarks.plan import Plan
-from benchmarks.processes import BenchmarkError, cpu_seconds, resident_bytes
 from benchmarks.systems.system import System
+from lab.processes import BenchmarkError, cpu_seconds, resident_bytes
 
 _GRACE_SECONDS = 60.0
 

@@ -10,7 +10,6 @@ from pathlib import Path
 
 from benchmarks.measure import Cost
 from benchmarks.plan import Plan, Results
-from benchmarks.processes import BenchmarkError
 from benchmarks.systems.dqlite import Dqlite
 from benchmarks.systems.etcd import Etcd
 from benchmarks.systems.oned import Oned, OnedWithMariaDB
@@ -27,6 +26,7 @@ from benchmarks.workloads import (
     snapshot,
     writes,
 )
+from lab.processes import BenchmarkError
 
 SIDE_BY_SIDE = ("idle", "writes", "reads", "failover")
 """Done to every system."""

@@ -14,12 +14,13 @@ from contextlib import ExitStack
 from itertools import product
 from pathlib import Path
 
-from benchmarks import history, machine
+from benchmarks import machine
 from benchmarks.generator import Load
 from benchmarks.measure import measure
 from benchmarks.plan import QUICK
 from benchmarks.systems.oned import Oned
 from benchmarks.targets import Values
+from lab import history
 
 LOADS: dict[str, Callable[[Oned], Load]] = {
     "writes oned 1": lambda zone: zone.writes(zone.leader(), 1),

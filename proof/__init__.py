@@ -5,3 +5,7 @@
 `python -m proof.exhaust`  every reachable state of a small zone of the shipped core
 `python -m proof.chaos`    real processes under kills, partitions and full disks, histories judged
 """
+
+from lab import aliases
+
+aliases.install(__name__)

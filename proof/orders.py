@@ -6,8 +6,8 @@ import uuid
 from itertools import count
 from typing import Any, cast
 
+from lab.hostlab.guests import TINY_MEMORY_MB
 from oned.agent.protocol import Disk, Machine, Order, Origin, Work
-from proof.hostlab.guests import TINY_MEMORY_MB
 
 DATASTORES = "/var/lib/one/datastores"
 

@@ -12,7 +12,7 @@ import tempfile
 import xml.etree.ElementTree as ET
 from typing import NamedTuple
 
-from proof.table import ROOT
+from lab.results import ROOT
 
 REVIEWED = "451b6f1"
 SEEN_CHARACTERS = 110

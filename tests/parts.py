@@ -12,18 +12,18 @@ from dataclasses import dataclass
 SUITES = ("oned/tests", "operator/tests", "proof/tests", "tests")
 
 PREPARATIONS = {
-    "network tools": "-m benchmarks.apt ip arping ping iptables cc",
-    "HAProxy": "-m benchmarks.apt haproxy",
-    "MariaDB": "-m benchmarks.apt mariadbd mariadb-dump",
-    "Prometheus": "-m benchmarks.apt promtool",
-    "host lab": "-m proof.hostlab prepare",
-    "Debian guest": "-m proof.hostlab prepare-debian",
+    "network tools": "-m lab.apt ip arping ping iptables cc",
+    "HAProxy": "-m lab.apt haproxy",
+    "MariaDB": "-m lab.apt mariadbd mariadb-dump",
+    "Prometheus": "-m lab.apt promtool",
+    "host lab": "-m lab.hostlab prepare",
+    "Debian guest": "-m lab.hostlab prepare-debian",
     "Debian machines": "-m tests.hosts.debian",
     "cluster images": "tools/cluster build",
-    "Helm": "-m benchmarks.goprograms helm",
-    "API server": "-m benchmarks.goprograms kube",
-    "S3 server": "-m benchmarks.goprograms versitygw",
-    "cert-manager": "-m benchmarks.goprograms certmanager",
+    "Helm": "-m lab.goprograms helm",
+    "API server": "-m lab.goprograms kube",
+    "S3 server": "-m lab.goprograms versitygw",
+    "cert-manager": "-m lab.goprograms certmanager",
 }
 """Arguments of Python that install or build something once, in the order in which they run."""
 
@@ -96,7 +96,8 @@ SLOW = (
     Part(
         "faults",
         (
-            *_files("proof/tests", "chaos fuzz hostile benchmarks"),
+            *_files("proof/tests", "chaos fuzz hostile"),
+            "tests/benchmarks/",
             *_files("oned/tests/processes", "disk_trouble leader_killed_twenty_times"),
             *_files("oned/tests/processes", "certificates_rotate upgrade_of_a_running_zone"),
         ),

@@ -3,7 +3,7 @@ takes it away.
 
 Which cluster: the one of KUBECONFIG when that is set; else one that an earlier run made; else a
 new kind cluster of kind-config.yaml, on kind's own node image where a registry answers and on one
-made from packages (tests/e2e/kindlab) where none does.
+made from packages (lab/kindlab) where none does.
 """
 
 from __future__ import annotations

@@ -22,7 +22,7 @@ REPOSITORY = "localhost/onezone"
 """Where local images live: a name that no engine and no node tries to pull from elsewhere."""
 TARGETS = ("oned", "operator")
 WHEELS = commands.ROOT / "dist" / "wheels"
-KINDLAB = commands.ROOT / "tests" / "e2e" / "kindlab" / "kindlab"
+KINDLAB = commands.ROOT / "lab" / "kindlab" / "kindlab"
 PULL_SECONDS = 300
 
 

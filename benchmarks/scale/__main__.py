@@ -10,10 +10,10 @@ import time
 from pathlib import Path
 
 from benchmarks import machine
-from benchmarks.goprograms import KUBERNETES
-from benchmarks.processes import BenchmarkError
 from benchmarks.scale import bench
-from proof.table import PERFORMANCE, write_between_marks
+from lab.goprograms import KUBERNETES
+from lab.processes import BenchmarkError
+from lab.results import PERFORMANCE, write_between_marks
 
 
 def main() -> None:

@@ -13,9 +13,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from benchmarks.generator import percentile
-from benchmarks.processes import BenchmarkError, cpu_seconds, wait_until
-from benchmarks.scale.lab import Lab, Operator, is_steady
 from benchmarks.tables import Table
+from lab.operatorlab.lab import Lab, Operator, is_steady
+from lab.processes import BenchmarkError, cpu_seconds, wait_until
 from onezone_operator import naming
 from onezone_operator.kube import Informers, KubeReader, Store
 

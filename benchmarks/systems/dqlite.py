@@ -8,8 +8,8 @@ import subprocess
 from pathlib import Path
 
 from benchmarks.generator import Load
-from benchmarks.processes import Child, free_ports, wait_until
 from benchmarks.systems.system import PAYLOAD, SERVERS, Children, http_request
+from lab.processes import Child, free_ports, wait_until
 
 NAME = "dqlite"
 SHELL_SECONDS = 3.0

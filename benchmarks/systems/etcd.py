@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks.generator import Load
-from benchmarks.processes import Child, free_ports, wait_until
 from benchmarks.systems.system import PAYLOAD, SERVERS, Children, http_request
+from lab.processes import Child, free_ports, wait_until
 
 NAME_GRPC, NAME_JSON = "etcd, gRPC", "etcd, JSON"
 _KEY = "client-{:03}"

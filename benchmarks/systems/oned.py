@@ -14,12 +14,12 @@ import xmlrpc.client
 from pathlib import Path
 from typing import Any
 
-from benchmarks import mariadb
 from benchmarks.generator import Load
-from benchmarks.goprograms import NotBuilt
-from benchmarks.mariadb import MariaDB
-from benchmarks.processes import BenchmarkError, has_ended, wait_until
 from benchmarks.systems.system import CLIENTS_MAX, PAYLOAD, SERVERS, System, http_request
+from lab import mariadb
+from lab.goprograms import NotBuilt
+from lab.mariadb import MariaDB
+from lab.processes import BenchmarkError, has_ended, wait_until
 from oned import __version__
 from oned.cli.server.local_zone import LocalZone
 

@@ -10,8 +10,8 @@ from pathlib import Path
 
 from benchmarks.generator import Load
 from benchmarks.machine import ROOT
-from benchmarks.processes import Child, free_ports, wait_until
 from benchmarks.systems.system import PAYLOAD, SERVERS, Children, http_request
+from lab.processes import Child, free_ports, wait_until
 
 NAME, NAME_TUNED = "PySyncObj", "PySyncObj, tuned, synced"
 

@@ -7,7 +7,7 @@ from abc import ABC, abstractmethod
 from pathlib import Path
 
 from benchmarks.generator import Load
-from benchmarks.processes import Child
+from lab.processes import Child
 
 PAYLOAD_BYTES = 256
 PAYLOAD = "x" * PAYLOAD_BYTES

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 
 from benchmarks.measure import Generator
 from benchmarks.plan import Plan, Results
-from benchmarks.processes import wait_until
 from benchmarks.systems.oned import Oned
 from benchmarks.tables import Table
+from lab.processes import wait_until
 
 WRITERS = 128
 WRITING_SECONDS = 600.0

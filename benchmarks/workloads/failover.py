@@ -13,9 +13,9 @@ from dataclasses import dataclass, field
 
 from benchmarks.generator import HttpCalls, percentile
 from benchmarks.plan import Results, lacking
-from benchmarks.processes import BenchmarkError
 from benchmarks.systems.system import System
 from benchmarks.tables import Table, ms
+from lab.processes import BenchmarkError
 
 ATTEMPT_SECONDS = 1.0
 """After which the client gives a server up and asks the next."""

@@ -5,9 +5,9 @@ from __future__ import annotations
 import time
 
 from benchmarks.plan import Plan, Results, lacking
-from benchmarks.processes import cpu_seconds, resident_bytes
 from benchmarks.systems.system import System
 from benchmarks.tables import Table, mib
+from lab.processes import cpu_seconds, resident_bytes
 
 SETTLE_SECONDS = 3.0
 

@@ -10,9 +10,9 @@ from pathlib import Path
 
 from benchmarks.measure import Generator
 from benchmarks.plan import Plan, Results
-from benchmarks.processes import BenchmarkError
 from benchmarks.systems.oned import Oned
 from benchmarks.tables import Table
+from lab.processes import BenchmarkError
 
 CLIENTS = 64
 SAMPLES_A_SECOND = 500

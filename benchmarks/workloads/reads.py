@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from benchmarks.measure import Cost, measure
 from benchmarks.plan import Plan, Results, lacking
-from benchmarks.processes import BenchmarkError
 from benchmarks.systems.system import System
 from benchmarks.tables import Table, ms
+from lab.processes import BenchmarkError
 
 CLIENTS = 64
 

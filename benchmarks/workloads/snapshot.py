@@ -17,9 +17,9 @@ from typing import Any
 from benchmarks.generator import Outcome
 from benchmarks.measure import Generator
 from benchmarks.plan import Plan, Results
-from benchmarks.processes import BenchmarkError, resident_bytes, wait_until
 from benchmarks.systems.oned import Oned
 from benchmarks.tables import Table, mib, ms, ratio
+from lab.processes import BenchmarkError, resident_bytes, wait_until
 
 DOCUMENT_BYTES = 60_000
 FILLERS = 8

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from benchmarks.measure import Cost, measure
 from benchmarks.plan import Plan, Results, lacking
-from benchmarks.processes import BenchmarkError
 from benchmarks.systems.system import System
 from benchmarks.tables import Table, mib, ms, ratio
+from lab.processes import BenchmarkError
 
 TITLE = "Writes"
 

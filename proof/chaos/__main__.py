@@ -15,16 +15,16 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
-from benchmarks import mariadb
-from benchmarks.mariadb import MariaDB
+from lab import mariadb
+from lab.mariadb import MariaDB
+from lab.results import current_commit
+from lab.zonelab.zone import SCHEMA, NotConverged, Zone
 from oned.errors import OnedError
 from proof.chaos import judgement
 from proof.chaos.clients import Caller, Client, Keys, Records
 from proof.chaos.nemesis import DEFAULT_FAULTS, FAULTS, Nemesis
 from proof.chaos.table import write_table
-from proof.chaos.zone import SCHEMA, NotConverged, Zone
 from proof.linearizability import Outcome, told
-from proof.table import current_commit
 
 WORK = ("register", "set", "allocation", "register", "set", "register")
 KEYS = 3

@@ -11,11 +11,11 @@ from collections.abc import Callable
 from itertools import permutations
 from typing import ClassVar
 
+from lab.zonelab.trouble import Trouble
+from lab.zonelab.zone import Zone
 from oned.errors import OnedError
 from proof.chaos import damage
 from proof.chaos.clients import Caller
-from proof.chaos.trouble import Trouble
-from proof.chaos.zone import Zone
 
 HOLD_SECONDS = (0.5, 5.0)
 CALM_SECONDS = (0.5, 3.0)

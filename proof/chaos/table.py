@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from proof.table import DEVELOPMENT, today, write_between_marks
+from lab.results import DEVELOPMENT, today, write_between_marks
 
 PAGE = DEVELOPMENT / "fault-tests.md"
 HEAD = (

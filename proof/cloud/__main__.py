@@ -9,17 +9,18 @@ import tempfile
 import time
 from pathlib import Path
 
-from benchmarks.processes import BenchmarkError
-from proof import table
-from proof.cloud import gates, rounds, servers
-from proof.cloud.cloud import Cloud
-from proof.cloud.gates import Moment
+from lab import results
+from lab.cloudlab import gates, servers
+from lab.cloudlab.cloud import Cloud
+from lab.cloudlab.gates import Moment
+from lab.cloudlab.servers import Fault
+from lab.hostlab import records
+from lab.hostlab.lab import Lab, temporary
+from lab.processes import BenchmarkError
+from proof.cloud import rounds
 from proof.cloud.operations import OPERATIONS, Operation
-from proof.cloud.servers import Fault
-from proof.hostlab import records
-from proof.hostlab.lab import Lab, temporary
 
-PAGE = table.DEVELOPMENT / "fault-tests.md"
+PAGE = results.DEVELOPMENT / "fault-tests.md"
 
 Passed = dict[tuple[Operation, Fault, Moment], int]
 """The seed of the round in which each case has passed."""
@@ -63,7 +64,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=rounds.ROUNDS)
     parser.add_argument("--write-table", action="store_true", help=f"into {PAGE.name}")
     arguments = parser.parse_args()
-    commit, began = table.current_commit(), time.monotonic()
+    commit, began = results.current_commit(), time.monotonic()
     directory = Path(tempfile.mkdtemp(prefix="chaos-cloud-"))
     with temporary(directory / "lab") as lab:
         passed = _run(lab, directory, range(arguments.seed, arguments.seed + arguments.rounds))
@@ -74,8 +75,8 @@ def main() -> None:
         f"libvirt recorded {starts} starts, each of them requested, and no VM ran twice at once"
     )
     if arguments.write_table:
-        body = f"{table.today()}, commit {commit}: {summary}."
-        table.write_between_marks(PAGE, body, "vms")
+        body = f"{results.today()}, commit {commit}: {summary}."
+        results.write_between_marks(PAGE, body, "vms")
     print(f"{_table(passed)}\npass: {summary}")
 
 

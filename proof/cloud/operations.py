@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from typing import Literal, NamedTuple, TypeAlias
 from xml.etree import ElementTree as ET
 
+from lab.cloudlab.cloud import IMAGE_READY, RECOVER, Cloud, id_of, state_of
+from lab.cloudlab.gates import Moment
+from lab.hostlab import guests
 from oned.model.vm_states import State
-from proof.cloud.cloud import IMAGE_READY, RECOVER, Cloud, id_of, state_of
-from proof.cloud.gates import Moment
-from proof.hostlab import guests
 
 Facts: TypeAlias = Iterator[tuple[str, object, object]]
 """What was looked at, how it is, and how it must be in the end."""

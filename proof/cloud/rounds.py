@@ -9,13 +9,13 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from typing import NamedTuple
 
-from proof.cloud import gates
-from proof.cloud.cloud import DATASTORES, Cloud, settle
-from proof.cloud.gates import Gate, Moment
+from lab.cloudlab import gates
+from lab.cloudlab.cloud import DATASTORES, Cloud, settle
+from lab.cloudlab.gates import Gate, Moment
+from lab.cloudlab.servers import Fault, Servers
+from lab.hostlab import records
+from lab.hostlab.processes import LabError
 from proof.cloud.operations import OPERATIONS, Operation, Subject, moments_of
-from proof.cloud.servers import Fault, Servers
-from proof.hostlab import records
-from proof.hostlab.processes import LabError
 
 ROUNDS = len(Fault) * len(Moment)
 """So many consecutive seeds give each operation every fault at every moment."""

@@ -7,13 +7,13 @@ import sys
 import time
 from dataclasses import fields, replace
 
+from lab.results import current_commit
 from proof.exhaust.bounds import Bounds
 from proof.exhaust.configurations import DEFAULT, LONG
 from proof.exhaust.runs import run_all
 from proof.exhaust.search import Found
 from proof.exhaust.starts import STARTS
 from proof.exhaust.table import write_table
-from proof.table import current_commit
 
 
 def say(text: str) -> None:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from lab.results import BEGIN, DEVELOPMENT, END, today, write_between_marks
 from proof.exhaust.search import Found
-from proof.table import BEGIN, DEVELOPMENT, END, today, write_between_marks
 
 PAGE = DEVELOPMENT / "exhaustive-search.md"
 HEAD = (

@@ -7,11 +7,11 @@ import asyncio
 import os
 import sys
 
+from lab.results import current_commit
 from proof.mutants import table
 from proof.mutants.catalogue import MUTANTS, named
 from proof.mutants.mutant import mutated_sources
 from proof.mutants.runner import SEEDS, run
-from proof.table import current_commit
 
 
 def _say(text: str) -> None:

@@ -5,9 +5,9 @@ from __future__ import annotations
 import csv
 from pathlib import Path
 
+from lab.results import DEVELOPMENT, today, write_between_marks
 from proof.mutants.catalogue import MUTANTS
 from proof.mutants.runner import Report
-from proof.table import DEVELOPMENT, today, write_between_marks
 
 PAGE = DEVELOPMENT / "mutants.md"
 RESULTS = Path(__file__).with_name("results.csv")

@@ -7,11 +7,11 @@ import os
 import sys
 import time
 
+from lab.results import current_commit
 from proof.sim.run import Result, in_parallel
 from proof.sim.shrink import shrink
 from proof.sim.suites import CLOUD, ZONE, Suite
 from proof.sim.table import Totals, write_table
-from proof.table import current_commit
 
 PROGRESS_EVERY = 200
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, field
 
+from lab.results import DEVELOPMENT, today, write_between_marks
 from proof.linearizability import Outcome
 from proof.sim.run import Result
-from proof.table import DEVELOPMENT, today, write_between_marks
 
 HOUR = 3600.0
 COVERED_FROM = 400

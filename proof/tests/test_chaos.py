@@ -13,14 +13,14 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks import mariadb
+from lab import mariadb
+from lab.zonelab.network import LOOPBACK, UNKNOWN, Network, owner
+from lab.zonelab.trouble import Machine, Trouble, build
+from lab.zonelab.zone import Zone
 from proof.chaos import clients, judgement
 from proof.chaos.__main__ import run
 from proof.chaos.clients import ALLOCATIONS, Caller, Client, Records
 from proof.chaos.nemesis import DEFAULT_FAULTS
-from proof.chaos.network import LOOPBACK, UNKNOWN, Network, owner
-from proof.chaos.trouble import Machine, Trouble, build
-from proof.chaos.zone import Zone
 from proof.linearizability import Operation, Outcome
 
 SECONDS = 60.0

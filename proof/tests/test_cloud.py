@@ -6,10 +6,10 @@ from typing import get_args
 
 import pytest
 
+from lab.cloudlab.servers import Fault
 from oned.resources.vms.lifecycle import Action
 from proof.cloud import rounds
 from proof.cloud.operations import OPERATIONS, moments_of
-from proof.cloud.servers import Fault
 
 
 @pytest.mark.parametrize("first", [0, 1, 1001])

@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from lab.results import BEGIN, END
 from oned.raft import elections, following, replication
 from oned.raft.leader_state import Leadership
 from oned.raft.log import Log
@@ -32,7 +33,6 @@ from proof.exhaust.server import AT_ELECTION, AT_HEARTBEAT, AT_ONCE, AT_TIMEOUT,
 from proof.exhaust.space import Space
 from proof.exhaust.steps import Step
 from proof.exhaust.table import row, rows_of, table
-from proof.table import BEGIN, END
 
 pytestmark = [pytest.mark.spread, pytest.mark.timeout(120)]
 

@@ -10,10 +10,10 @@ import sys
 
 import pytest
 
+from lab.results import ROOT
 from oned.resources.vms.lifecycle import Event
 from proof.sim.cloud import operations, run
 from proof.sim.cloud.files import FileSystem
-from proof.table import ROOT
 
 pytestmark = pytest.mark.timeout(600)
 

@@ -20,7 +20,7 @@ from typing import Any
 import pytest
 import yaml
 
-from benchmarks.processes import free_ports
+from lab.processes import free_ports
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tools"))

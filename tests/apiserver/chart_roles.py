@@ -6,7 +6,7 @@ from typing import Any
 
 import rendering
 
-from benchmarks.scale.lab import Lab
+from lab.operatorlab.lab import Lab
 
 SYSTEM = "onezone-system"
 RBAC = "/apis/rbac.authorization.k8s.io/v1"

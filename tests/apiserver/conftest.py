@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.goprograms import NotBuilt
-from benchmarks.scale.lab import Lab
+from lab.goprograms import NotBuilt
+from lab.operatorlab.lab import Lab
 
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE))

@@ -10,7 +10,7 @@ from typing import Any
 
 import yaml
 
-from benchmarks.goprograms import HELM
+from lab.goprograms import HELM
 
 ROOT = Path(__file__).resolve().parents[2]
 CHART = ROOT / "charts" / "onezone-operator"

@@ -10,8 +10,8 @@ import pytest
 import rendering
 import yaml
 
-from benchmarks.processes import BenchmarkError
-from benchmarks.scale.lab import Lab
+from lab.operatorlab.lab import Lab
+from lab.processes import BenchmarkError
 
 ROOT = Path(__file__).resolve().parents[2]
 LABELS = {

@@ -20,8 +20,8 @@ from authorities import Authority, shake, trusting
 from chart_roles import SYSTEM, granted, install, render, used_by
 from cryptography import x509
 
-from benchmarks.processes import wait_until
-from benchmarks.scale.lab import Lab
+from lab.operatorlab.lab import Lab
+from lab.processes import wait_until
 from oned.net import tls
 
 NAMESPACE = "cert-manager-zone"

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from benchmarks.scale.lab import Lab
+from lab.operatorlab.lab import Lab
 from onezone_operator.errors import FactsChanged, NotFound
 from onezone_operator.kube import KubeClient, KubeReader
 from onezone_operator.kube.apply import apply_objects

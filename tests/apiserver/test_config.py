@@ -11,8 +11,8 @@ import pytest
 import yaml
 from rendering import ROOT
 
-from benchmarks.processes import wait_until
-from benchmarks.scale.lab import Lab
+from lab.operatorlab.lab import Lab
+from lab.processes import wait_until
 from onezone_operator.kube.apply import secret_data
 
 NAMESPACE = "config"

@@ -9,8 +9,8 @@ import pytest
 import rendering
 from chart_roles import KINDS, SYSTEM, install
 
-from benchmarks.processes import wait_until
-from benchmarks.scale.lab import ZONES, Lab
+from lab.operatorlab.lab import ZONES, Lab
+from lab.processes import wait_until
 
 FORBIDDEN = {
     "images": {"image": "example.org/stranger:1"},

@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 from rendering import CHART, RENDER_SECONDS
 
-from benchmarks.goprograms import HELM
-from benchmarks.scale.lab import ZONES, Lab
+from lab.goprograms import HELM
+from lab.operatorlab.lab import ZONES, Lab
 from onezone_operator.config import Allowed, Settings
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile import allowance

@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from benchmarks.processes import wait_until
-from benchmarks.scale.lab import Lab, Operator
+from lab.operatorlab.lab import Lab, Operator
+from lab.processes import wait_until
 
 LEASE = "/apis/coordination.k8s.io/v1/namespaces/onezone-system/leases/replicas"
 PLANNED_SECONDS = 2.0

@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 import pytest
 from muting import Muted
 
-from benchmarks.scale.lab import Lab
+from lab.operatorlab.lab import Lab
 from onezone_operator import naming
 from onezone_operator.errors import Unavailable
 from onezone_operator.kube import WATCHED, CachedKube, Informers, KubeReader, Store

@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from benchmarks.processes import BenchmarkError, wait_until
-from benchmarks.scale.lab import Lab, Operator
+from lab.operatorlab.lab import Lab, Operator
+from lab.processes import BenchmarkError, wait_until
 
 REPAIR_SECONDS = 10.0
 REST_SECONDS = 12.0

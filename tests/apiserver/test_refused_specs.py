@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 import yaml
 
-from benchmarks.processes import BenchmarkError
-from benchmarks.scale.lab import ZONES, Lab
+from lab.operatorlab.lab import ZONES, Lab
+from lab.processes import BenchmarkError
 
 ROOT = Path(__file__).resolve().parents[2]
 REFUSED = yaml.safe_load((ROOT / "operator" / "tests" / "data" / "refused.yaml").read_text())

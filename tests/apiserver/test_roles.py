@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 from chart_roles import SYSTEM, granted, install, render, used_by
 
-from benchmarks.processes import wait_until
-from benchmarks.scale.lab import Lab
+from lab.operatorlab.lab import Lab
+from lab.processes import wait_until
 
 NOT_ITS_OWN = {("endpointslices", "update")}
 """Granted so that it may be granted to the servers; the API server refuses to grant more."""

@@ -12,8 +12,8 @@ from typing import Any
 
 import pytest
 
-from benchmarks.processes import wait_until
-from benchmarks.scale.lab import ZONES, Lab, Operator
+from lab.operatorlab.lab import ZONES, Lab, Operator
+from lab.processes import wait_until
 
 NAMESPACE = "triggers"
 LOOK_SECONDS = "60"

@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from benchmarks.processes import wait_until
-from benchmarks.scale.lab import Lab
+from lab.operatorlab.lab import Lab
+from lab.processes import wait_until
 
 SERVERS = 3
 POLICY = {"whenDeleted": "Delete", "whenScaled": "Delete"}

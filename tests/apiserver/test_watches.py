@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from benchmarks.processes import wait_until
-from benchmarks.scale.lab import Lab
+from lab.operatorlab.lab import Lab
+from lab.processes import wait_until
 from onezone_operator.kube import WATCHED
 
 READING = {"get", "list", "watch"}

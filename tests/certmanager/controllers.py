@@ -7,8 +7,8 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-from benchmarks.goprograms import CERT_MANAGER, NotBuilt
-from benchmarks.processes import stop
+from lab.goprograms import CERT_MANAGER, NotBuilt
+from lab.processes import stop
 
 __all__ = ["NotBuilt", "binary", "crds", "running"]
 

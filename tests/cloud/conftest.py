@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from proof.hostlab import guests, records
-from proof.hostlab.lab import Lab, temporary
+from lab.hostlab import guests, records
+from lab.hostlab.lab import Lab, temporary
 
 
 @pytest.fixture(scope="module")

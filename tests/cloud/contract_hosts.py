@@ -9,14 +9,14 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
+from lab.hostlab import guests
+from lab.hostlab.lab import Lab
 from oned.agent.agent import Agent
 from oned.agent.errors import Stale
 from oned.agent.protocol import Location, Order, Result
 from oned.agent.system import Lock
 from oned.controller.drivers.interface import Connection, Fenced
 from oned.controller.drivers.ssh.driver import SshDriver
-from proof.hostlab import guests
-from proof.hostlab.lab import Lab
 from proof.orders import Vm
 from proof.sim.cloud.files import DiskImage
 from proof.sim.cloud.hypervisor import Health, Hypervisor

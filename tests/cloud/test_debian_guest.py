@@ -1,4 +1,4 @@
-"""A guest with Debian's own boot process and cloud-init: python -m proof.hostlab prepare-debian."""
+"""A guest with Debian's own boot process and cloud-init: python -m lab.hostlab prepare-debian."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from lab.cloudlab import servers
+from lab.cloudlab.cloud import NAME, Cloud
+from lab.hostlab import guests
+from lab.hostlab.lab import Lab
 from oned.model.vm_states import State
-from proof.cloud import servers
-from proof.cloud.cloud import NAME, Cloud
-from proof.hostlab import guests
-from proof.hostlab.lab import Lab
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 

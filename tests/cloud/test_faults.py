@@ -7,13 +7,14 @@ from collections.abc import Iterator
 
 import pytest
 
+from lab.cloudlab import gates, servers
+from lab.cloudlab.cloud import Cloud, settle
+from lab.cloudlab.servers import Fault, Servers
+from lab.hostlab import guests
+from lab.hostlab.lab import Host, Lab
 from oned.model.vm_states import State
-from proof.cloud import gates, rounds, servers
-from proof.cloud.cloud import Cloud, settle
+from proof.cloud import rounds
 from proof.cloud.operations import OPERATIONS
-from proof.cloud.servers import Fault, Servers
-from proof.hostlab import guests
-from proof.hostlab.lab import Host, Lab
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(400)]
 

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from proof.hostlab import guests, packages
-from proof.hostlab.lab import Lab
-from proof.table import ROOT
+from lab.hostlab import guests, packages
+from lab.hostlab.lab import Lab
+from lab.results import ROOT
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(400)]
 

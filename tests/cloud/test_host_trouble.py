@@ -9,12 +9,12 @@ from contextlib import contextmanager
 
 import pytest
 
+from lab.cloudlab import servers
+from lab.cloudlab.cloud import DATASTORES, NAME, RECOVER, Cloud, settle, state_of, vm_template
+from lab.hostlab import guests
+from lab.hostlab.lab import Host, Lab
 from oned.cli.client import Client, ClientError
 from oned.model.vm_states import State
-from proof.cloud import servers
-from proof.cloud.cloud import DATASTORES, NAME, RECOVER, Cloud, settle, state_of, vm_template
-from proof.hostlab import guests
-from proof.hostlab.lab import Host, Lab
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(400)]
 

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.processes import has_ended, wait_until
-from proof.hostlab import guests, records
-from proof.hostlab.lab import Host, temporary
+from lab.hostlab import guests, records
+from lab.hostlab.lab import Host, temporary
+from lab.processes import has_ended, wait_until
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 

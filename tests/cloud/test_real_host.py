@@ -7,8 +7,8 @@ from contextlib import closing
 
 import pytest
 
+from lab.hostlab.lab import Lab
 from oned.controller.drivers.interface import Fenced, Unreachable
-from proof.hostlab.lab import Lab
 from proof.orders import Vm, disk
 from tests.cloud.contract_hosts import RealHost, do, send, until
 

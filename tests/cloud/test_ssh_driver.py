@@ -15,13 +15,13 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.processes import wait_until
+from lab.hostlab.lab import Host, Lab, temporary
+from lab.processes import wait_until
 from oned.agent.protocol import Disk, Measure, Order, Origin, Token, Work
 from oned.controller.drivers.interface import Connection, Fenced, Unreachable
 from oned.controller.drivers.ssh import connection, launch
 from oned.controller.drivers.ssh.driver import SshDriver
 from oned.net.pki import ssh
-from proof.hostlab.lab import Host, Lab, temporary
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 

@@ -10,12 +10,12 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import lab
+import kube
 import pytest
 
 from oned.net import pki
 
-sys.path.append(str(lab.ROOT / "tests" / "s3"))
+sys.path.append(str(kube.ROOT / "tests" / "s3"))
 
 import server as s3
 
@@ -28,7 +28,7 @@ BUCKET = "backups"
 
 def gateway() -> str:
     """This machine's address on the nodes' network."""
-    network = json.loads(lab.docker("network", "inspect", NETWORK))[0]["IPAM"]["Config"]
+    network = json.loads(kube.docker("network", "inspect", NETWORK))[0]["IPAM"]["Config"]
     return next(str(each["Gateway"]) for each in network if ":" not in each["Subnet"])
 
 
@@ -68,7 +68,7 @@ class Store:
 
 def make_secret(namespace: str, name: str, values: dict[str, str]) -> None:
     """A Secret of texts."""
-    lab.apply(
+    kube.apply(
         {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": values},
         "-n",
         namespace,

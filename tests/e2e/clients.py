@@ -19,7 +19,7 @@ import xmlrpc.client
 from collections import Counter
 from typing import Any, Self
 
-import lab
+import kube
 import onezones
 import timeouts
 
@@ -158,7 +158,7 @@ class RetryingClient:
         """Stop, and say how it went."""
         self._stopped.set()
         self._thread.join(timeouts.CALL)
-        lab.step(
+        kube.step(
             f"  client: {len(self.done)} calls, {len(self.failed)} failed, "
             f"longest gap {self.longest_gap():.2f} s, tried again after {dict(self.errors)}"
         )
@@ -186,7 +186,7 @@ class RetryingClient:
         """Every server has every acknowledged write."""
         acknowledged = {each.document: each.name for each in self.done}
         for server in zone.pods():
-            lab.wait_until(
+            kube.wait_until(
                 f"{server} has every acknowledged write",
                 lambda server=server: acknowledged.items() <= zone.documents(server).items(),
                 timeouts.CATCH_UP,

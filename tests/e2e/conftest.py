@@ -23,7 +23,7 @@ ROOT = HERE.parent.parent
 sys.path[:0] = [str(HERE), str(ROOT / "tools")]
 
 import clusters  # noqa: E402 - the tools and the helpers beside this file are no packages
-import lab  # noqa: E402
+import kube  # noqa: E402
 import onezones  # noqa: E402
 import sharing  # noqa: E402
 import timeouts  # noqa: E402
@@ -79,13 +79,13 @@ def _prepare() -> str:
     """The cluster, the images and the operator of these sources; what went wrong."""
     if "KUBECONFIG" in os.environ and os.environ.get("ONEZONE_E2E_ANY_CONTEXT") != "1":
         clusters.find_programs()
-        context = lab.kubectl("config", "current-context").strip()
+        context = kube.kubectl("config", "current-context").strip()
         if not context.startswith("kind-"):
             return (
                 f"the kube-context {context} is not a kind cluster, and these tests break nodes "
                 "and delete zones. ONEZONE_E2E_ANY_CONTEXT=1 runs them anyway."
             )
-    lab.step("preparing the cluster, the images and the operator")
+    kube.step("preparing the cluster, the images and the operator")
     try:
         subprocess.run(
             [sys.executable, ROOT / "tools" / "cluster", "prepare"],
@@ -100,15 +100,15 @@ def _prepare() -> str:
     found.use()
     # What a run that was interrupted may have left.
     if found.kind_name is not None:
-        for node in lab.nodes():
-            lab.bring_node_back(node)
-    lab.scale_operator(1)
+        for node in kube.nodes():
+            kube.bring_node_back(node)
+    kube.scale_operator(1)
     _delete_namespaces()
     return ""
 
 
 def _delete_namespaces() -> None:
-    lab.kubectl("delete", "namespace", "-l", lab.OURS, "--wait=false")
+    kube.kubectl("delete", "namespace", "-l", kube.OURS, "--wait=false")
 
 
 @pytest.fixture(scope="session")
@@ -150,11 +150,11 @@ def metallb(nodes: None) -> None:
 @pytest.fixture
 def namespace(cluster: clusters.Cluster, request: pytest.FixtureRequest) -> Iterator[str]:
     """A namespace for one test, deleted with all that is in it."""
-    name = lab.make_namespace()
+    name = kube.make_namespace()
     yield name
     if request.node.stash.get(FAILED, False):
         save_evidence(name, request.node.name)
-    lab.kubectl("delete", "namespace", name, "--wait=false")
+    kube.kubectl("delete", "namespace", name, "--wait=false")
 
 
 @pytest.fixture(scope="session")
@@ -168,7 +168,7 @@ def lend(cluster: clusters.Cluster) -> Lend:
             servers = manifest["spec"]["replicas"]
             namespace = known.read_text()
             if not namespace:
-                namespace = lab.make_namespace()
+                namespace = kube.make_namespace()
                 known.write_text(namespace)
                 onezones.declare(namespace, manifest, servers)
             zone = onezones.Zone(namespace, manifest["metadata"]["name"])
@@ -182,7 +182,7 @@ def lend(cluster: clusters.Cluster) -> Lend:
                 if request.node.stash.get(FAILED, False):  # the next test gets another one
                     known.write_text("")
                     save_evidence(namespace, request.node.name)
-                    lab.kubectl("delete", "namespace", namespace, "--wait=false")
+                    kube.kubectl("delete", "namespace", namespace, "--wait=false")
 
     return lent
 
@@ -220,8 +220,8 @@ def save_evidence(namespace: str, test: str) -> None:
 
     def save(file: str, *words: object) -> None:
         try:
-            text = lab.kubectl(*words)
-        except (lab.CommandFailed, subprocess.TimeoutExpired) as error:
+            text = kube.kubectl(*words)
+        except (kube.CommandFailed, subprocess.TimeoutExpired) as error:
             text = str(error)
         (folder / file).write_text(text)
 
@@ -233,10 +233,10 @@ def save_evidence(namespace: str, test: str) -> None:
     save("secrets.txt", *where, "get", "secrets")
     save("events.txt", *where, "get", "events", "--sort-by=.lastTimestamp")
     save("nodes.txt", "get", "nodes,pods", "-A", "-o", "wide")
-    operator = ("-n", lab.OPERATOR_NAMESPACE, "logs", lab.OPERATOR_DEPLOYMENT)
+    operator = ("-n", kube.OPERATOR_NAMESPACE, "logs", kube.OPERATOR_DEPLOYMENT)
     save("operator.log", *operator, f"--tail={LOG_LINES}")
-    for pod in lab.kubectl(*where, "get", "pods", "-o", "name").split():
+    for pod in kube.kubectl(*where, "get", "pods", "-o", "name").split():
         name = pod.removeprefix("pod/")
         save(f"{name}.log", *where, "logs", name, f"--tail={LOG_LINES}")
         save(f"{name}.previous.log", *where, "logs", name, "--previous", f"--tail={LOG_LINES}")
-    lab.step(f"  evidence in {folder.relative_to(ROOT)}")
+    kube.step(f"  evidence in {folder.relative_to(ROOT)}")

@@ -11,7 +11,7 @@ import time
 from typing import Self
 
 import clients
-import lab
+import kube
 import onezones
 import pytest
 import timeouts
@@ -28,11 +28,11 @@ def address(zone: onezones.Zone) -> str:
     """The zone's floating address, as soon as it has one."""
 
     def given() -> str:
-        service = lab.kubectl_json("-n", zone.namespace, "get", "service", zone.name)
+        service = kube.kubectl_json("-n", zone.namespace, "get", "service", zone.name)
         found = service["status"].get("loadBalancer", {}).get("ingress", [])
         return found[0]["ip"] if found else ""
 
-    return lab.wait_until("MetalLB gave an address", given, timeouts.STEP)
+    return kube.wait_until("MetalLB gave an address", given, timeouts.STEP)
 
 
 def url(zone: onezones.Zone) -> str:
@@ -47,9 +47,9 @@ def client(zone: onezones.Zone) -> clients.RetryingClient:
 
 def hardware_address(node: str) -> str:
     """A node's Ethernet address on the nodes' network."""
-    found: str = json.loads(lab.docker("inspect", node))[0]["NetworkSettings"]["Networks"][NETWORK][
-        "MacAddress"
-    ]
+    found: str = json.loads(kube.docker("inspect", node))[0]["NetworkSettings"]["Networks"][
+        NETWORK
+    ]["MacAddress"]
     return found
 
 
@@ -68,7 +68,7 @@ class Neighbour:
     def __init__(self, wanted: str) -> None:
         """Get ready to listen."""
         self.claims: list[Claim] = []
-        network = json.loads(lab.docker("network", "inspect", NETWORK))[0]
+        network = json.loads(kube.docker("network", "inspect", NETWORK))[0]
         self._bridge = network["Options"].get(
             "com.docker.network.bridge.name", f"br-{network['Id'][:12]}"
         )

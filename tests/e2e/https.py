@@ -12,7 +12,7 @@ import threading
 import xmlrpc.client
 from typing import Any, Self
 
-import lab
+import kube
 import onezones
 import timeouts
 from clients import Refused
@@ -26,7 +26,7 @@ CALLS_MIN = 50
 
 def secret(zone: onezones.Zone, name: str) -> dict[str, bytes]:
     """Values of a Secret."""
-    found = lab.kubectl_json("-n", zone.namespace, "get", "secret", name)
+    found = kube.kubectl_json("-n", zone.namespace, "get", "secret", name)
     return {key: base64.b64decode(value) for key, value in found["data"].items()}
 
 
@@ -95,12 +95,12 @@ class Client:
         """Stop."""
         self._stopped.set()
         self._thread.join(timeouts.CALL)
-        lab.step(f"  client: {len(self.written)} written, errors {self.errors[:3]}")
+        kube.step(f"  client: {len(self.written)} written, errors {self.errors[:3]}")
 
 
 def state(zone: onezones.Zone) -> dict[str, Any]:
     """What a rotation must leave alone: pods, their restarts, leader and term."""
-    pods = lab.kubectl_json(
+    pods = kube.kubectl_json(
         "-n", zone.namespace, "get", "pods", "-l", f"app.kubernetes.io/instance={zone.name}"
     )["items"]
     found = {

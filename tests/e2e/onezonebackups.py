@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-import lab
+import kube
 import timeouts
 
 CLAIM = {
@@ -18,7 +18,7 @@ STORAGE = {"volume": {"claimName": "backups"}}
 
 def backup(namespace: str, name: str) -> dict[str, Any]:
     """The OneZoneBackup."""
-    return dict(lab.kubectl_json("-n", namespace, "get", "onezonebackup", name))
+    return dict(kube.kubectl_json("-n", namespace, "get", "onezonebackup", name))
 
 
 def wait_until_taken(namespace: str, name: str) -> dict[str, Any]:
@@ -30,10 +30,10 @@ def wait_until_taken(namespace: str, name: str) -> dict[str, Any]:
         message = str(status.get("message"))
         if message not in seen:
             seen.add(message)
-            lab.step(f"  backup {name}: {message}")
+            kube.step(f"  backup {name}: {message}")
         return any(each["status"] != "Unknown" for each in status.get("conditions") or [])
 
-    lab.wait_until(f"backup {name} is over", is_over, timeouts.BACKUP)
+    kube.wait_until(f"backup {name} is over", is_over, timeouts.BACKUP)
     status = dict(backup(namespace, name)["status"])
     assert status["conditions"][0]["status"] == "True", status["message"]
     return status

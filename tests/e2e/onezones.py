@@ -9,7 +9,7 @@ import json
 from typing import Any
 
 import apis
-import lab
+import kube
 import timeouts
 import yaml
 
@@ -44,12 +44,12 @@ class Zone:
 
     def get(self) -> dict[str, Any]:
         """The OneZone."""
-        found: dict[str, Any] = lab.kubectl_json("-n", self.namespace, "get", "onezone", self.name)
+        found: dict[str, Any] = kube.kubectl_json("-n", self.namespace, "get", "onezone", self.name)
         return found
 
     def patch(self, **spec: Any) -> None:
         """Change the spec."""
-        lab.kubectl(
+        kube.kubectl(
             "-n", self.namespace, "patch", "onezone", self.name, "--type=merge",
             "-p", json.dumps({"spec": spec}),
         )  # fmt: skip
@@ -72,7 +72,7 @@ class Zone:
             lab_line = f"{status.get('readyServers')} {plan.get('message')}"
             if lab_line not in seen:
                 seen.add(lab_line)
-                lab.step(f"  {self.name}: {lab_line}")
+                kube.step(f"  {self.name}: {lab_line}")
             return (
                 status.get("observedGeneration") == zone["metadata"]["generation"]
                 and len(servers) == replicas
@@ -84,13 +84,13 @@ class Zone:
             )
 
         seen: set[str] = set()
-        lab.wait_until(f"{self.name} is Ready with {replicas} servers", is_ready, seconds)
+        kube.wait_until(f"{self.name} is Ready with {replicas} servers", is_ready, seconds)
 
     def wait_until_rolled(self, memory: str, seconds: float) -> None:
         """Wait until every server runs in a pod with this memory request."""
 
         def is_rolled() -> bool:
-            items = lab.kubectl_json(
+            items = kube.kubectl_json(
                 "-n", self.namespace, "get", "pods", "-l", f"app.kubernetes.io/instance={self.name}"
             )["items"]
             asked = {
@@ -101,7 +101,7 @@ class Zone:
             }
             return asked == {memory}
 
-        lab.wait_until(f"every server has {memory}", is_rolled, seconds)
+        kube.wait_until(f"every server has {memory}", is_rolled, seconds)
 
     # --- who leads ---------------------------------------------------------------
 
@@ -113,16 +113,16 @@ class Zone:
         found: dict[str, Any]
         if self.get()["spec"].get("networkPolicy", {}).get("enabled"):
             if not (text := self.python(server, READ_STATUS).strip()):
-                raise lab.CommandFailed(f"{server} gave no status: its pod is being replaced")
+                raise kube.CommandFailed(f"{server} gave no status: its pod is being replaced")
             found = json.loads(text)
         else:
             pod = f"{apis.path(self.namespace, 'pod', server)}:{ADMIN_PORT}"
-            found = lab.ask(f"{pod}/proxy/status", STATUS_SECONDS)
+            found = kube.ask(f"{pod}/proxy/status", STATUS_SECONDS)
         return found
 
     def pods(self) -> list[str]:
         """Names of the servers' pods."""
-        items = lab.kubectl_json(
+        items = kube.kubectl_json(
             "-n", self.namespace, "get", "pods", "-l", f"app.kubernetes.io/instance={self.name}"
         )["items"]
         return sorted(item["metadata"]["name"] for item in items)
@@ -137,13 +137,13 @@ class Zone:
             for pod in self.pods():
                 try:
                     status = self.server_status(pod)
-                except lab.CommandFailed:
+                except kube.CommandFailed:
                     continue
                 if status["serving"] and status["state"] in ("leader", "solo"):
                     leaders.append((status["term"], pod))
             return max(leaders)[1] if leaders else ""
 
-        return lab.wait_until(f"{self.name} has a leader", serving, timeouts.FAILOVER * 2)
+        return kube.wait_until(f"{self.name} has a leader", serving, timeouts.FAILOVER * 2)
 
     def follower(self) -> str:
         """A server that does not lead, the last one."""
@@ -152,13 +152,13 @@ class Zone:
 
     def node_of(self, server: str) -> str:
         """The node of a server's pod."""
-        pod = lab.kubectl_json("-n", self.namespace, "get", "pod", server)
+        pod = kube.kubectl_json("-n", self.namespace, "get", "pod", server)
         node: str = pod["spec"]["nodeName"]
         return node
 
     def route(self) -> Route:
         """Where the leader Service leads."""
-        found = lab.kubectl_json(
+        found = kube.kubectl_json(
             "-n", self.namespace, "get", "endpointslice", f"{self.name}-leader"
         )
         return Route.parse(found)
@@ -167,28 +167,28 @@ class Zone:
         """Wait until the leader Service leads to one server's pod, and only there."""
 
         def is_routed() -> bool:
-            pod = lab.kubectl_json("-n", self.namespace, "get", "pod", server)
+            pod = kube.kubectl_json("-n", self.namespace, "get", "pod", server)
             return self.route().addresses == (pod["status"]["podIP"],)
 
-        lab.wait_until(f"the Service leads to {server}", is_routed, timeouts.ROUTE)
+        kube.wait_until(f"the Service leads to {server}", is_routed, timeouts.ROUTE)
 
     # --- reaching it --------------------------------------------------------------
 
     def session(self) -> str:
         """Oneadmin's credentials."""
-        secret = lab.kubectl_json("-n", self.namespace, "get", "secret", f"{self.name}-auth")
+        secret = kube.kubectl_json("-n", self.namespace, "get", "secret", f"{self.name}-auth")
         return base64.b64decode(secret["data"]["one_auth"]).decode().strip()
 
     def url(self) -> str:
         """The leader Service from outside of the cluster: a port of a node that no test breaks."""
-        service = lab.kubectl_json("-n", self.namespace, "get", "service", self.name)
+        service = kube.kubectl_json("-n", self.namespace, "get", "service", self.name)
         ports = {port["name"]: port for port in service["spec"]["ports"]}
         port = ports.get("api", service["spec"]["ports"][0])["nodePort"]
-        return f"http://{lab.node_address(lab.entry_node())}:{port}/RPC2"
+        return f"http://{kube.node_address(kube.entry_node())}:{port}/RPC2"
 
     def python(self, server: str, script: str) -> str:
         """Run a program in a server's pod."""
-        return lab.kubectl(
+        return kube.kubectl(
             "-n", self.namespace, "exec", "-i", server, "-c", "oned", "--", "python3", "-",
             stdin=script, seconds=timeouts.CALL,
         )  # fmt: skip
@@ -221,7 +221,7 @@ class Route:
 
 def example(name: str) -> dict[str, Any]:
     """A manifest of examples/, as documentation shows it."""
-    loaded: dict[str, Any] = yaml.safe_load((lab.ROOT / "examples" / f"{name}.yaml").read_text())
+    loaded: dict[str, Any] = yaml.safe_load((kube.ROOT / "examples" / f"{name}.yaml").read_text())
     return loaded
 
 
@@ -231,7 +231,7 @@ def declare(namespace: str, manifest: dict[str, Any], replicas: int) -> Zone:
     manifest["spec"]["replicas"] = replicas
     endpoint = manifest["spec"].setdefault("endpoint", {"type": "NodePort"})
     endpoint.pop("nodePort", None)  # zones beside each other cannot share the example's port
-    lab.apply(manifest, "-n", namespace)
+    kube.apply(manifest, "-n", namespace)
     return Zone(namespace, manifest["metadata"]["name"])
 
 

@@ -11,7 +11,7 @@ import zipfile
 from pathlib import Path
 from typing import Any
 
-import lab
+import kube
 import onezones
 import timeouts
 import yaml
@@ -35,7 +35,7 @@ def check_status(zone: onezones.Zone) -> None:
     """Health, leader and every server, as a table and for a program."""
     leader = zone.leader()
     table = onezone(zone, "status", zone.name)
-    lab.step("\n" + table)
+    kube.step("\n" + table)
     assert "Health:   Healthy" in table
     shown = {line.split()[0]: line.split()[1] for line in table.splitlines()[-3:]}
     assert shown == {server: "leader" if server == leader else "follower" for server in zone.pods()}
@@ -51,7 +51,7 @@ def check_explain(zone: onezones.Zone) -> None:
     manifest["metadata"]["namespace"] = zone.namespace
     manifest["spec"] = {**before["spec"], "replicas": 5}
     told = onezone(zone, "explain", "-f", "-", stdin=json.dumps(manifest))
-    lab.step("\n" + told)
+    kube.step("\n" + told)
     assert told.index(f"{zone.name}-3") < told.index(f"{zone.name}-4")
     assert zone.get()["spec"] == before["spec"]
 

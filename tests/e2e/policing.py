@@ -9,7 +9,7 @@ import subprocess
 import sys
 from typing import Any
 
-import lab
+import kube
 import timeouts
 
 LISTENS = 8000
@@ -40,7 +40,9 @@ def enforce(*, wanted: bool) -> None:
     """Have the nodes enforce policies, or go back to how they were."""
     verb = "policies" if wanted else "no-policies"
     subprocess.run(
-        [sys.executable, lab.ROOT / "tools" / "cluster", verb], check=True, timeout=timeouts.POLICED
+        [sys.executable, kube.ROOT / "tools" / "cluster", verb],
+        check=True,
+        timeout=timeouts.POLICED,
     )
 
 
@@ -102,8 +104,8 @@ class Visitor:
         }
         metadata = {"name": name, "labels": labels}
         pod = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
-        lab.apply(pod, "-n", namespace)
-        lab.kubectl(
+        kube.apply(pod, "-n", namespace)
+        kube.kubectl(
             "-n", namespace, "wait", "--for=condition=Ready", f"pod/{name}",
             f"--timeout={timeouts.STEP}s", seconds=timeouts.STEP + 10,
         )  # fmt: skip
@@ -111,12 +113,12 @@ class Visitor:
 
     def address(self) -> str:
         """Of the pod."""
-        found = lab.kubectl_json("-n", self.namespace, "get", "pod", self.name)
+        found = kube.kubectl_json("-n", self.namespace, "get", "pod", self.name)
         return str(found["status"]["podIP"])
 
     def tries(self, targets: list[tuple[str, int]]) -> list[str]:
         """What it comes to, one after the other."""
-        text = lab.kubectl(
+        text = kube.kubectl(
             "-n", self.namespace, "exec", "-i", self.name, "--", "python3", "-",
             stdin=probe(targets),
         )  # fmt: skip

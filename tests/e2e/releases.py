@@ -5,12 +5,12 @@ from __future__ import annotations
 from pathlib import Path
 
 import clusters
-import lab
+import kube
 import onezones
 import pytest
 import timeouts
 
-from benchmarks import history
+from lab import history
 
 DOCKERFILE = """
 FROM {image}
@@ -24,7 +24,7 @@ USER 10001:10001
 
 def image_of(zone: onezones.Zone) -> str:
     """The image that its leader runs."""
-    pod = lab.kubectl_json("-n", zone.namespace, "get", "pod", zone.leader())
+    pod = kube.kubectl_json("-n", zone.namespace, "get", "pod", zone.leader())
     return str(pod["spec"]["containers"][0]["image"])
 
 
@@ -36,8 +36,8 @@ def former_image(cluster: clusters.Cluster, present: str, commit: str, folder: P
         pytest.skip(str(error))
     (folder / "Dockerfile").write_text(DOCKERFILE.format(image=present))
     name = f"{present.rpartition(':')[0]}:{commit}"
-    lab.run("docker", "build", "--quiet", "-t", name, folder, seconds=timeouts.STEP)
-    workers = ",".join(set(lab.nodes()) - {lab.entry_node()})
+    kube.run("docker", "build", "--quiet", "-t", name, folder, seconds=timeouts.STEP)
+    workers = ",".join(set(kube.nodes()) - {kube.entry_node()})
     load = ("kind", "load", "docker-image", "--name", cluster.kind_name, "--nodes", workers)
-    lab.run(*load, name, seconds=timeouts.STEP)
+    kube.run(*load, name, seconds=timeouts.STEP)
     return name

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 import clients
-import lab
+import kube
 import onezones
 import pytest
 import timeouts
@@ -38,7 +38,7 @@ class Server:
 
     def get(self, path: str) -> str:
         """The admin port's answer."""
-        return lab.docker(
+        return kube.docker(
             "exec", self.node, "curl", "-sf", "-m", "5", f"http://{self.address}:2636{path}"
         )
 
@@ -46,14 +46,14 @@ class Server:
         """Whether it serves as the leader now."""
         try:
             status = json.loads(self.get("/status"))
-        except lab.CommandFailed:
+        except kube.CommandFailed:
             return False
         return status["state"] == "leader" and bool(status["serving"])
 
     def allocate(self, session: str, name: str) -> str:
         """Write through this server; the answer."""
         body = CALL.format(session=session, name=name, kind=onezones.DOCUMENT_TYPE)
-        return lab.run(
+        return kube.run(
             "docker", "exec", "-i", self.node, "curl", "-s", "-m", "5", "--data-binary", "@-",
             "-H", "Content-Type: text/xml", f"http://{self.address}:{onezones.API_PORT}/RPC2",
             stdin=body,
@@ -64,9 +64,9 @@ def servers(zone: onezones.Zone) -> list[Server]:
     """What must be known before the API is gone."""
     found = []
     for name in zone.pods():
-        pod = lab.kubectl_json("-n", zone.namespace, "get", "pod", name)
+        pod = kube.kubectl_json("-n", zone.namespace, "get", "pod", name)
         node = pod["spec"]["nodeName"]
-        process = lab.process_of_pod(pod["metadata"]["uid"], node)
+        process = kube.process_of_pod(pod["metadata"]["uid"], node)
         found.append(Server(name, pod["status"]["podIP"], node, process))
     return found
 
@@ -74,12 +74,12 @@ def servers(zone: onezones.Zone) -> list[Server]:
 @contextmanager
 def api_server_stopped() -> Iterator[None]:
     """The process stands still: connections to it hang, which is worse than being refused."""
-    node = lab.entry_node()
+    node = kube.entry_node()
     try:
-        lab.docker("exec", node, "pkill", "-STOP", "-x", "kube-apiserver")
+        kube.docker("exec", node, "pkill", "-STOP", "-x", "kube-apiserver")
         yield
     finally:
-        lab.docker("exec", node, "pkill", "-CONT", "-x", "kube-apiserver")
+        kube.docker("exec", node, "pkill", "-CONT", "-x", "kube-apiserver")
 
 
 def unconfirmed_seconds(leader: Server) -> float:
@@ -96,44 +96,44 @@ def test_zone_goes_on_and_the_route_follows(nodes: None, zone: onezones.Zone) ->
     old = next(server for server in known if server.name == before)
     with RouteWatch(zone) as watch, clients.RetryingClient(zone.url(), session) as client:
         with api_server_stopped():
-            lab.step(f"the API server stands still, killing the leader {before}")
+            kube.step(f"the API server stands still, killing the leader {before}")
             killed = time.time()
-            lab.docker("exec", old.node, "kill", "-9", old.process)
-            leader = lab.wait_until(
+            kube.docker("exec", old.node, "kill", "-9", old.process)
+            leader = kube.wait_until(
                 "another leader",
                 lambda: next((s for s in known if s is not old and s.leads()), None),
                 timeouts.FAILOVER,
             )
             first = client.first_after(killed + 1, timeouts.FAILOVER)
-            lab.step(f"  {leader.name} leads, first write {first.answered - killed:.2f} s after")
+            kube.step(f"  {leader.name} leads, first write {first.answered - killed:.2f} s after")
             for server in known:
-                lab.wait_until(
+                kube.wait_until(
                     f"a write through {server.name}",
                     lambda server=server: (
                         "<boolean>1</boolean>" in server.allocate(session, f"by-{server.name}")
                     ),
                     timeouts.SERVER_BACK,
                 )
-            lab.wait_until(
+            kube.wait_until(
                 "the leader tells that its route is unconfirmed",
                 lambda: unconfirmed_seconds(leader) > timeouts.CONFIRMED,
                 timeouts.ROUTE,
             )
         back = time.time()
-        route = lab.wait_until(
+        route = kube.wait_until(
             "the route names the leader",
             lambda: (found := zone.route()).leader == leader.name and found,
             timeouts.ROUTE,
         )
         # By the watch, which is there already: another kubectl takes its own time to ask.
-        followed = lab.wait_until(
+        followed = kube.wait_until(
             "the watch has seen it", lambda: watch.first_named(leader.name), timeouts.ROUTE
         )
-        lab.step(f"  the API is back, route right within {followed - back:.2f} s")
+        kube.step(f"  the API is back, route right within {followed - back:.2f} s")
         assert route.addresses == (leader.address,)
         assert followed - back <= timeouts.API_BACK
         # It confirms its route when it has heard that it was written, a moment after others see it.
-        lab.wait_until(
+        kube.wait_until(
             "the leader tells that its route is confirmed",
             lambda: unconfirmed_seconds(leader) <= timeouts.CONFIRMED,
             timeouts.CONFIRMED,

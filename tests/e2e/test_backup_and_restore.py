@@ -7,7 +7,7 @@ from __future__ import annotations
 import copy
 from typing import Any
 
-import lab
+import kube
 import onezones
 import timeouts
 from onezonebackups import CLAIM, STORAGE, backup, wait_until_taken
@@ -25,7 +25,7 @@ def manifest(name: str, **spec: Any) -> dict[str, Any]:
 
 def test_a_new_zone_begins_with_a_backup_of_one_that_is_gone(namespace: str) -> None:
     """From a follower, under a writing client; the first zone and its volumes are deleted."""
-    lab.apply(CLAIM, "-n", namespace)
+    kube.apply(CLAIM, "-n", namespace)
     policy = {"whenDeleted": "Delete", "whenScaled": "Delete"}
     storage = {"size": "1Gi", "persistentVolumeClaimRetentionPolicy": policy}
     zone = onezones.make(namespace, manifest("first", storage=storage), 3)
@@ -33,7 +33,7 @@ def test_a_new_zone_begins_with_a_backup_of_one_that_is_gone(namespace: str) -> 
     with Writer(zone) as writer:
         writer.wait_for_writes(100, timeouts.FAILOVER)
         before = dict(writer.acknowledged)
-        lab.apply(
+        kube.apply(
             {
                 "apiVersion": "onezone.dev/v1alpha1",
                 "kind": "OneZoneBackup",
@@ -47,15 +47,15 @@ def test_a_new_zone_begins_with_a_backup_of_one_that_is_gone(namespace: str) -> 
     assert status["verified"] is True
     if zone.leader() == leader:
         assert status["server"] != leader
-    lab.kubectl("-n", namespace, "delete", "onezone", "first", "--wait", seconds=timeouts.DELETED)
+    kube.kubectl("-n", namespace, "delete", "onezone", "first", "--wait", seconds=timeouts.DELETED)
 
     def is_gone() -> bool:
-        left = lab.kubectl(
+        left = kube.kubectl(
             "-n", namespace, "get", "pods,pvc", "-l", "onezone.dev/zone=first", "-o", "name"
         )
         return not left.split()
 
-    lab.wait_until("the first zone and its volumes are gone", is_gone, timeouts.DELETED)
+    kube.wait_until("the first zone and its volumes are gone", is_gone, timeouts.DELETED)
     restore = {"restore": {"backupRef": {"name": "now"}}}
     again = onezones.make(namespace, manifest("second", bootstrap=restore), 3)
     for server in again.pods():
@@ -69,7 +69,7 @@ def test_a_new_zone_begins_with_a_backup_of_one_that_is_gone(namespace: str) -> 
 
 def test_a_schedule_takes_its_first_backup_at_once(namespace: str) -> None:
     """And the condition, the status and the file's folder say so."""
-    lab.apply(CLAIM, "-n", namespace)
+    kube.apply(CLAIM, "-n", namespace)
     schedule = {"schedule": "0 2 * * *", "storage": STORAGE, "retention": {"last": 1}}
     zone = onezones.make(namespace, manifest("nightly", backup=schedule), 1)
 
@@ -78,7 +78,7 @@ def test_a_schedule_takes_its_first_backup_at_once(namespace: str) -> None:
         (ready,) = [each for each in found if each["type"] == "BackupReady"]
         return str(ready["reason"])
 
-    lab.wait_until("the backup is fresh", lambda: condition() == "Fresh", timeouts.BACKUP)
+    kube.wait_until("the backup is fresh", lambda: condition() == "Fresh", timeouts.BACKUP)
     status = zone.get()["status"]["backup"]
     found = backup(namespace, status["lastSuccessful"])["status"]
     assert found["location"].startswith("file:///backups/nightly/nightly-")

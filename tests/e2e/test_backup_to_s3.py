@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import buckets
-import lab
+import kube
 import onezones
 import pyone
 import pytest
@@ -52,7 +52,7 @@ def zone_of(namespace: str, name: str, replicas: int, **spec: Any) -> onezones.Z
 
 
 def ask(namespace: str, name: str, **spec: Any) -> None:
-    lab.apply(
+    kube.apply(
         {
             "apiVersion": "onezone.dev/v1alpha1",
             "kind": "OneZoneBackup",
@@ -77,17 +77,17 @@ def wait_until_failed(namespace: str, name: str) -> str:
         assert over != ["True"], "it succeeded"
         return str(status["message"]) if over == ["False"] else ""
 
-    return lab.wait_until(f"backup {name} has failed", words, timeouts.BACKUP)
+    return kube.wait_until(f"backup {name} has failed", words, timeouts.BACKUP)
 
 
 def everything_said(namespace: str) -> dict[str, str]:
     """All that somebody without a right to Secrets may read of this."""
     where = ("-n", namespace)
-    found = {"objects": lab.kubectl(*where, "get", SHOWN, "-o", "yaml")}
-    for pod in lab.kubectl(*where, "get", "pods", "-o", "name").split():
-        found[pod] = lab.kubectl(*where, "logs", pod, "--all-containers", "--tail=-1")
-    operator = ("-n", lab.OPERATOR_NAMESPACE, "logs", lab.OPERATOR_DEPLOYMENT)
-    found["operator"] = lab.kubectl(*operator, "--tail=-1")
+    found = {"objects": kube.kubectl(*where, "get", SHOWN, "-o", "yaml")}
+    for pod in kube.kubectl(*where, "get", "pods", "-o", "name").split():
+        found[pod] = kube.kubectl(*where, "logs", pod, "--all-containers", "--tail=-1")
+    operator = ("-n", kube.OPERATOR_NAMESPACE, "logs", kube.OPERATOR_DEPLOYMENT)
+    found["operator"] = kube.kubectl(*operator, "--tail=-1")
     return found
 
 
@@ -115,7 +115,7 @@ def test_a_zone_goes_into_a_bucket_and_another_comes_out(
     storage = store.storage("nightly")
     schedule = {"schedule": "0 2 * * *", "storage": storage}
     zone = zone_of(namespace, "first", 3, backup=schedule)
-    lab.wait_until(
+    kube.wait_until(
         "the schedule's first backup is there",
         lambda: (zone.get()["status"].get("backup") or {}).get("lastSuccessful"),
         timeouts.BACKUP,
@@ -135,7 +135,7 @@ def test_a_zone_goes_into_a_bucket_and_another_comes_out(
     wrong = {"AWS_ACCESS_KEY_ID": "not-this-key", "AWS_SECRET_ACCESS_KEY": "nor-this-secret"}
     buckets.make_secret(namespace, "wrong-keys", wrong)
     ask(namespace, "refused", storage=store.storage("nightly", keys="wrong-keys"))
-    lab.step(f"  with wrong keys: {wait_until_failed(namespace, 'refused')}")
+    kube.step(f"  with wrong keys: {wait_until_failed(namespace, 'refused')}")
     assert store.server.unfinished(buckets.BUCKET) == []
 
     # By the location alone, as in another cluster.
@@ -146,7 +146,7 @@ def test_a_zone_goes_into_a_bucket_and_another_comes_out(
     assert writer.acknowledged.items() <= wanted[0].items()
     assert [name for name, _ in wanted[1].values() if name == "ada"]
     for server in again.pods():
-        lab.wait_until(
+        kube.wait_until(
             f"{server} holds what the first zone holds",
             lambda server=server: (again.documents(server), users(again, server)) == wanted,
             timeouts.CATCH_UP,

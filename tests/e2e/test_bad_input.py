@@ -5,7 +5,7 @@ What is refused, and with which words: tests/apiserver/test_refused_specs.py.
 
 from __future__ import annotations
 
-import lab
+import kube
 import onezones
 
 
@@ -15,7 +15,7 @@ def test_refused_change_leaves_the_zone(zone: onezones.Zone) -> None:
     manifest = onezones.example("three-servers")
     manifest["metadata"]["namespace"] = zone.namespace
     manifest["spec"]["replicas"] = 4
-    assert "replicas must be odd" in lab.refused(manifest)
+    assert "replicas must be odd" in kube.refused(manifest)
     after = zone.get()
     assert after["spec"] == before["spec"]
     assert after["metadata"]["generation"] == before["metadata"]["generation"]

@@ -17,7 +17,7 @@ from typing import Any, Self
 
 import clusters
 import floating
-import lab
+import kube
 import onezones
 import policing
 import pytest
@@ -77,9 +77,9 @@ def cleaner(metallb: None) -> Iterator[None]:
     """The connection cleaner on every node, as docs/how-to/clients.md has it installed."""
     upgrade = ("helm", "upgrade", clusters.RELEASE, clusters.CHART, "-n", clusters.NAMESPACE)
     upgrade += ("--reuse-values", "--skip-crds", "--wait", "--set")
-    lab.run(*upgrade, "connectionCleaner.enabled=true", seconds=timeouts.OPERATOR_READY)
+    kube.run(*upgrade, "connectionCleaner.enabled=true", seconds=timeouts.OPERATOR_READY)
     yield
-    lab.run(*upgrade, "connectionCleaner.enabled=false", seconds=timeouts.OPERATOR_READY)
+    kube.run(*upgrade, "connectionCleaner.enabled=false", seconds=timeouts.OPERATOR_READY)
 
 
 class Clients:
@@ -126,7 +126,7 @@ class Clients:
 
 def delete_by_force(zone: onezones.Zone, leader: str) -> None:
     """Take the leader's pod away without a word."""
-    lab.kubectl(
+    kube.kubectl(
         "-n", zone.namespace, "delete", "pod", leader, "--force", "--grace-period=0", "--wait=false"
     )
 
@@ -135,22 +135,22 @@ def kill_node(zone: onezones.Zone, leader: str) -> None:
     """Take the leader's node away without a word: killed processes alone would still refuse."""
     node = zone.node_of(leader)
     # Its name changes when the node is connected again, as other tests do.
-    device = lab.docker("exec", node, "ip", "-o", "-4", "route", "show", "default").split()[4]
-    lab.docker("exec", node, "ip", "link", "set", device, "down")
-    lab.docker("kill", node)
+    device = kube.docker("exec", node, "ip", "-o", "-4", "route", "show", "default").split()[4]
+    kube.docker("exec", node, "ip", "link", "set", device, "down")
+    kube.docker("kill", node)
 
 
 def wait_until_watched(address: str, node: str) -> None:
     """A node's cleaner has seen that a server answers: its silence means something from now on."""
     namespace, selector = CLEANERS
-    pods = lab.kubectl_json("-n", namespace, "get", "pods", "-l", selector)["items"]
+    pods = kube.kubectl_json("-n", namespace, "get", "pods", "-l", selector)["items"]
     (cleaner,) = [pod["metadata"]["name"] for pod in pods if pod["spec"]["nodeName"] == node]
 
     def is_watched() -> bool:
-        log = lab.kubectl("-n", namespace, "logs", cleaner)
+        log = kube.kubectl("-n", namespace, "logs", cleaner)
         return any("server watched" in line and address in line for line in log.splitlines())
 
-    lab.wait_until(f"the cleaner of {node} knows the leader", is_watched, timeouts.STEP)
+    kube.wait_until(f"the cleaner of {node} knows the leader", is_watched, timeouts.STEP)
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
@@ -169,9 +169,9 @@ def test_calls_are_answered_within_seconds(
     zone = floating_zone
     leader = zone.leader()
     zone.wait_until_routed_to(leader)
-    pod = lab.kubectl_json("-n", zone.namespace, "get", "pod", leader)
+    pod = kube.kubectl_json("-n", zone.namespace, "get", "pod", leader)
     image = pod["spec"]["containers"][0]["image"]
-    visitor = policing.Visitor.make(zone.namespace, "client", image, {}, node=lab.entry_node())
+    visitor = policing.Visitor.make(zone.namespace, "client", image, {}, node=kube.entry_node())
     into = ("kubectl", "-n", zone.namespace, "exec", "-i", visitor.name, "--", "python3")
     node = zone.node_of(leader)
     try:
@@ -179,19 +179,19 @@ def test_calls_are_answered_within_seconds(
             Clients(zone.name, zone.session(), *into) as inside,
             Clients(floating.address(zone), zone.session(), sys.executable) as outside,
         ):
-            for each in (lab.entry_node(), node):
+            for each in (kube.entry_node(), node):
                 wait_until_watched(pod["status"]["podIP"], each)
-            lab.step(f"{fault.__name__}: {leader} on {node}")
+            kube.step(f"{fault.__name__}: {leader} on {node}")
             for clients in (inside, outside):
                 clients.begin()
             fault(zone, leader)
             found = {"ClusterIP": inside.answers(), "floating address": outside.answers()}
     finally:
-        lab.bring_node_back(node)
-        lab.kubectl("-n", zone.namespace, "delete", "pod", visitor.name, "--force")
+        kube.bring_node_back(node)
+        kube.kubectl("-n", zone.namespace, "delete", "pod", visitor.name, "--force")
     for way, answers in found.items():
         slow = [answer for answer in answers if answer[1] > 1 or answer[2] != "ok"]
-        lab.step(f"  {way}: {len(answers)} answers; slow or failed: {slow}")
+        kube.step(f"  {way}: {len(answers)} answers; slow or failed: {slow}")
     zone.wait_until_ready(3, timeouts.NODE_BACK)
     for way, answers in found.items():
         calls = [(seconds, text) for kind, seconds, text in answers if kind == "call"]

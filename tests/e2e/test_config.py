@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import lab
+import kube
 import onezones
 import timeouts
 
@@ -20,7 +20,7 @@ def test_config_is_checked_and_rolled_out(namespace: str) -> None:
     def set_prefix(value: str) -> None:
         metadata = {"name": "onezone-site", "namespace": namespace}
         secret = {"apiVersion": "v1", "kind": "Secret", "metadata": metadata}
-        lab.apply({**secret, "stringData": {"prefix": value}})
+        kube.apply({**secret, "stringData": {"prefix": value}})
 
     def shows(name: str, value: str) -> bool:
         answer = zone.python(pod, SHOW)
@@ -30,7 +30,7 @@ def test_config_is_checked_and_rolled_out(namespace: str) -> None:
         return any(each["reason"] == "InvalidConfig" for each in zone.get()["status"]["conditions"])
 
     def pod_uid() -> str:
-        return str(lab.kubectl_json("-n", namespace, "get", "pod", pod)["metadata"]["uid"])
+        return str(kube.kubectl_json("-n", namespace, "get", "pod", pod)["metadata"]["uid"])
 
     set_prefix("02:42")
     manifest = onezones.example("config")
@@ -38,7 +38,7 @@ def test_config_is_checked_and_rolled_out(namespace: str) -> None:
     manifest["spec"]["config"]["MAC_PREFIX"] = reference
     zone = onezones.make(namespace, manifest, 1)
     (pod,) = zone.pods()
-    lab.wait_until(
+    kube.wait_until(
         "the Secret's value is used", lambda: shows("MAC_PREFIX", "02:42"), timeouts.STEP
     )
     assert shows("DEFAULT_UMASK", "077")
@@ -47,15 +47,15 @@ def test_config_is_checked_and_rolled_out(namespace: str) -> None:
 
     before = pod_uid()
     set_prefix("not-a-prefix")
-    lab.wait_until("the value is refused", is_refused, timeouts.STEP)
+    kube.wait_until("the value is refused", is_refused, timeouts.STEP)
     assert pod_uid() == before
     assert "not-a-prefix" not in str(zone.get())
-    lab.kubectl("-n", namespace, "delete", "pod", pod, seconds=timeouts.STEP)
-    lab.wait_until(
+    kube.kubectl("-n", namespace, "delete", "pod", pod, seconds=timeouts.STEP)
+    kube.wait_until(
         "the old value is kept", lambda: shows("MAC_PREFIX", "02:42"), timeouts.ZONE_READY
     )
 
     set_prefix("02:44")
-    lab.wait_until(
+    kube.wait_until(
         "the new value is used", lambda: shows("MAC_PREFIX", "02:44"), timeouts.ZONE_READY
     )

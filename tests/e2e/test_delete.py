@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import lab
+import kube
 import onezones
 import pytest
 import timeouts
@@ -19,7 +19,7 @@ KINDS = (
 
 def leftovers(namespace: str, zone: str) -> set[str]:
     """Everything in the namespace that bears the zone's name."""
-    listed = lab.kubectl("-n", namespace, "get", ",".join(KINDS), "-o", "name").split()
+    listed = kube.kubectl("-n", namespace, "get", ",".join(KINDS), "-o", "name").split()
     return {item for item in listed if zone in item.partition("/")[2]}
 
 
@@ -31,7 +31,7 @@ def test_nothing_is_left_but_what_the_policy_keeps(namespace: str, policy: str) 
     zone = onezones.make(namespace, manifest, 1)
     with Writer(zone) as writer:
         writer.wait_for_writes(10, timeouts.FAILOVER)
-    lab.kubectl(
+    kube.kubectl(
         "-n", namespace, "delete", "onezone", zone.name, f"--timeout={timeouts.DELETED}s",
         seconds=timeouts.DELETED + 10,
     )  # fmt: skip
@@ -43,8 +43,8 @@ def test_nothing_is_left_but_what_the_policy_keeps(namespace: str, policy: str) 
             return not left
         return kinds <= {"persistentvolumeclaim", "secret"} and "persistentvolumeclaim" in kinds
 
-    lab.wait_until(f"only what {policy} says is left", is_clean, timeouts.DELETED)
-    lab.step(f"  left: {sorted(leftovers(namespace, zone.name))}")
+    kube.wait_until(f"only what {policy} says is left", is_clean, timeouts.DELETED)
+    kube.step(f"  left: {sorted(leftovers(namespace, zone.name))}")
     if policy == "Retain":
         again = onezones.make(namespace, manifest, 1)
         assert writer.acknowledged.items() <= again.documents(f"{again.name}-0").items()

@@ -8,7 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-import lab
+import kube
 import onezones
 import pytest
 import timeouts
@@ -18,7 +18,7 @@ pytestmark = timeouts.limit(900)
 BLOCK = re.compile(r"^<!-- runs on a cluster -->\n```sh\n(.*?)^```", re.DOTALL | re.MULTILINE)
 PAGES = {
     path.stem: blocks
-    for path in sorted((lab.ROOT / "docs" / "how-to").glob("*.md"))
+    for path in sorted((kube.ROOT / "docs" / "how-to").glob("*.md"))
     if (blocks := BLOCK.findall(path.read_text()))
 }
 
@@ -29,8 +29,8 @@ def test_commands_of_a_page_run(zone: onezones.Zone, tmp_path: Path, page: str) 
     pods have oneadmin's password: the kubelet takes a while to bring a new one.
     """
     config = tmp_path / "kubeconfig"
-    config.write_text(lab.kubectl("config", "view", "--raw", "--minify", "--flatten"))
-    lab.run(
+    config.write_text(kube.kubectl("config", "view", "--raw", "--minify", "--flatten"))
+    kube.run(
         "kubectl", "--kubeconfig", config, "config", "set-context", "--current",
         "--namespace", zone.namespace,
     )  # fmt: skip
@@ -44,4 +44,4 @@ def test_commands_of_a_page_run(zone: onezones.Zone, tmp_path: Path, page: str) 
     zone.wait_until_ready(3, timeouts.STEP * 3)
     for pod in zone.pods():
         command = ("-n", zone.namespace, "exec", pod, "--", "oneuser", "show")
-        lab.wait_until(f"{pod} logs in", lambda c=command: lab.kubectl(*c), timeouts.STEP * 2)
+        kube.wait_until(f"{pod} logs in", lambda c=command: kube.kubectl(*c), timeouts.STEP * 2)

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 import clients
 import floating
-import lab
+import kube
 import onezones
 import pytest
 import timeouts
@@ -19,10 +19,10 @@ pytestmark = [timeouts.limit(480), pytest.mark.alone]
 def drained(node: str) -> Iterator[None]:
     """A node that is asked to be empty, and is used again afterwards."""
     try:
-        lab.drain(node)
+        kube.drain(node)
         yield
     finally:
-        lab.kubectl("uncordon", node)
+        kube.kubectl("uncordon", node)
 
 
 @pytest.fixture(params=["zone", "floating_zone"])
@@ -38,16 +38,16 @@ def test_leader_hands_over(reached: tuple[onezones.Zone, str]) -> None:
     leader = zone.leader()
     node = zone.node_of(leader)
     with clients.RetryingClient(url, zone.session()) as client:
-        lab.step(f"draining {node}, the node of the leader {leader}")
+        kube.step(f"draining {node}, the node of the leader {leader}")
         with drained(node):
             client.first_after(client.done[-1].answered + 3, timeouts.FAILOVER)
             gap = client.longest_gap()
-            lab.step(f"  gap {gap * 1000:.0f} ms")
+            kube.step(f"  gap {gap * 1000:.0f} ms")
             assert zone.leader() != leader
             second = zone.node_of(zone.leader())
-            with pytest.raises(lab.CommandFailed, match="disruption budget"):
-                lab.drain(second, seconds=timeouts.REFUSED_DRAIN)
-            lab.kubectl("uncordon", second)
+            with pytest.raises(kube.CommandFailed, match="disruption budget"):
+                kube.drain(second, seconds=timeouts.REFUSED_DRAIN)
+            kube.kubectl("uncordon", second)
         zone.wait_until_ready(3, timeouts.SERVER_BACK)
     assert not client.failed
     assert gap <= timeouts.DRAIN_GAP

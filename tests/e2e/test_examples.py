@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import lab
+import kube
 import pytest
 
-EXAMPLES = sorted(path.stem for path in (lab.ROOT / "examples").glob("*.yaml"))
+EXAMPLES = sorted(path.stem for path in (kube.ROOT / "examples").glob("*.yaml"))
 
 
 @pytest.mark.parametrize("name", EXAMPLES)
 def test_example_is_accepted(namespace: str, name: str) -> None:
     """By the API server itself, rules included, unchanged."""
-    path = lab.ROOT / "examples" / f"{name}.yaml"
-    lab.kubectl("-n", namespace, "apply", "--dry-run=server", "--validate=strict", "-f", path)
+    path = kube.ROOT / "examples" / f"{name}.yaml"
+    kube.kubectl("-n", namespace, "apply", "--dry-run=server", "--validate=strict", "-f", path)

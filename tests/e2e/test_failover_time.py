@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import clients
 import floating
-import lab
+import kube
 import onezones
 import pytest
 import timeouts
@@ -21,14 +21,14 @@ def kill_and_measure(
     """Seconds without the zone; on return it has its three servers again."""
     leader = zone.leader()
     term = zone.server_status(leader)["term"]
-    killed = lab.kill_process_of_pod(zone.namespace, leader)
+    killed = kube.kill_process_of_pod(zone.namespace, leader)
     first = client.first_after(killed, timeouts.FAILOVER)
     seconds = first.answered - killed
     claims = [claim.at - killed for claim in heard.claims if claim.at > killed]
     announced = f"{claims[0]:.2f} s" if claims else "not needed"
-    lab.step(f"  killed {leader} of term {term}: {seconds:.2f} s, announced {announced}")
+    kube.step(f"  killed {leader} of term {term}: {seconds:.2f} s, announced {announced}")
     # A pod that dies again and again is started later and later; a new one is started at once.
-    lab.kubectl(
+    kube.kubectl(
         "-n", zone.namespace, "delete", "pod", leader, f"--timeout={timeouts.STEP}s",
         seconds=timeouts.STEP + 10,
     )  # fmt: skip
@@ -51,7 +51,7 @@ def test_from_kill_to_first_write(
             for _ in range(request.config.getoption("--kills", default=3))
         ]
     half, most = (clients.percentile(taken, share) for share in (0.5, 0.95))
-    lab.step(
+    kube.step(
         f"failover through the floating address: {len(taken)} kills, p50 {half:.2f} s, "
         f"p95 {most:.2f} s, max {max(taken):.2f} s"
     )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import lab
+import kube
 import onezones
 import timeouts
 from writer import Writer
@@ -16,17 +16,17 @@ def test_leader_is_fenced_and_comes_back(namespace: str) -> None:
     with Writer(zone) as writer:
         leader, follower = zone.leader(), zone.follower()
         uid = pod(zone, leader)["metadata"]["uid"]
-        lab.step(f"fence {leader}, which leads")
+        kube.step(f"fence {leader}, which leads")
         zone.patch(fencedServers=[leader])
-        lab.wait_until(
+        kube.wait_until(
             f"{leader} is fenced",
             lambda: zone.server_status(leader)["state"] == "fenced",
             timeouts.STEP,
         )
         writer.wait_for_writes(20, timeouts.FAILOVER)
-        lab.step("a second one is refused")
+        kube.step("a second one is refused")
         zone.patch(fencedServers=[leader, follower])
-        lab.wait_until(
+        kube.wait_until(
             "the zone tells why",
             lambda: zone.get()["status"]["plan"].get("waitingFor") == "FenceRefused",
             timeouts.STEP,
@@ -39,5 +39,5 @@ def test_leader_is_fenced_and_comes_back(namespace: str) -> None:
 
 
 def pod(zone: onezones.Zone, name: str) -> dict:
-    found: dict = lab.kubectl_json("-n", zone.namespace, "get", "pod", name)
+    found: dict = kube.kubectl_json("-n", zone.namespace, "get", "pod", name)
     return found

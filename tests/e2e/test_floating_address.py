@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import floating
-import lab
+import kube
 import onezones
 import timeouts
 
@@ -18,7 +18,7 @@ def wait_until_claimed(heard: floating.Neighbour, zone: onezones.Zone) -> str:
         wanted = floating.hardware_address(zone.node_of(leader))
         return leader if heard.claims and heard.claims[-1].hardware == wanted else ""
 
-    return lab.wait_until(
+    return kube.wait_until(
         "the leader's node claims the address", last_is_the_leaders, timeouts.ROUTE
     )
 
@@ -32,19 +32,19 @@ def test_last_announcement_names_the_last_leaders_node(floating_zone: onezones.Z
     before = zone.leader()
     with floating.Neighbour(floating.address(zone)) as heard, floating.client(zone) as client:
         term = zone.route().term
-        lab.step(f"killing the leader {before}")
-        lab.kill_process_of_pod(zone.namespace, before)
-        lab.wait_until("a newer term is routed", lambda: zone.route().term > term, timeouts.ROUTE)
+        kube.step(f"killing the leader {before}")
+        kube.kill_process_of_pod(zone.namespace, before)
+        kube.wait_until("a newer term is routed", lambda: zone.route().term > term, timeouts.ROUTE)
         second = zone.route()
-        lab.step(f"asking its successor {second.leader} to go")
-        lab.kubectl("-n", zone.namespace, "delete", "pod", second.leader, "--wait=false")
-        lab.wait_until(
+        kube.step(f"asking its successor {second.leader} to go")
+        kube.kubectl("-n", zone.namespace, "delete", "pod", second.leader, "--wait=false")
+        kube.wait_until(
             "a third leader", lambda: zone.route().term > second.term, timeouts.SERVER_BACK
         )
         zone.wait_until_ready(3, timeouts.SERVER_BACK)
         last = wait_until_claimed(heard, zone)
         nodes = [floating.hardware_address(zone.node_of(each)) for each in zone.pods()]
-        lab.step(
+        kube.step(
             f"  {before} -> {second.leader} -> {last}, claims by "
             f"{[zone.pods()[nodes.index(claim.hardware)] for claim in heard.claims]}"
         )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import clusters
-import lab
+import kube
 import onezones
 import pyone
 import pytest
@@ -26,14 +26,14 @@ def level_of(zone: onezones.Zone, server: str) -> int | None:
 
 def kill_leader_halfway(zone: onezones.Zone) -> None:
     """SIGKILL to the leader, as soon as the first server runs this release."""
-    lab.wait_until(
+    kube.wait_until(
         "one server is upgraded",
         lambda: any(level_of(zone, server) for server in zone.pods()),
         timeouts.STEP,
     )
     leader = zone.leader()
-    lab.step(f"killing the leader {leader}")
-    lab.kill_process_of_pod(zone.namespace, leader)
+    kube.step(f"killing the leader {leader}")
+    kube.kill_process_of_pod(zone.namespace, leader)
 
 
 @pytest.mark.usefixtures("nodes")
@@ -57,19 +57,19 @@ def test_to_this_release_and_back(
     disks = [rolled.server_status(server)["disk"] for server in rolled.pods()]
     with Writer(rolled) as writer:
         for image, level in ((present, FIRST_LEVEL), (former, None)):
-            lab.step(f"rolling to {image}")
+            kube.step(f"rolling to {image}")
             rolled.patch(image=image, updateStrategy={"holdLevel": True})
             rolled.wait_until_ready(3, timeouts.ZONE_READY * 2)
             writer.wait_for_writes(20, timeouts.FAILOVER)
             assert {level_of(rolled, server) for server in rolled.pods()} == {level}
         assert writer.longest_gap <= timeouts.FAILOVER
 
-        lab.step(f"rolling to {present} for good")
+        kube.step(f"rolling to {present} for good")
         rolled.patch(image=present, updateStrategy={"holdLevel": False})
         kill_leader_halfway(rolled)
         rolled.wait_until_ready(3, timeouts.ZONE_READY * 2)
         latest = level_of(zone, zone.leader())
-        lab.wait_until(
+        kube.wait_until(
             "the level has risen",
             lambda: level_of(rolled, rolled.leader()) == latest,
             timeouts.STEP,

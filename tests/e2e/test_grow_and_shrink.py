@@ -4,7 +4,7 @@ along.
 
 from __future__ import annotations
 
-import lab
+import kube
 import onezones
 import timeouts
 from watches import SizeWatch
@@ -20,14 +20,14 @@ def test_no_acknowledged_write_is_lost(namespace: str) -> None:
     with Writer(zone) as writer, SizeWatch(zone) as watch:
         before = 1
         for replicas in sizes:
-            lab.step(f"{before} -> {replicas} servers")
+            kube.step(f"{before} -> {replicas} servers")
             zone.patch(replicas=replicas)
             zone.wait_until_ready(replicas, timeouts.STEP * abs(replicas - before))
             writer.wait_for_writes(10, timeouts.FAILOVER)
             assert writer.longest_gap <= timeouts.FAILOVER
             before = replicas
             if replicas == max(sizes):
-                lab.step("every one of five servers has the first write")
+                kube.step("every one of five servers has the first write")
                 first = min(writer.acknowledged)
                 for server in zone.pods():
                     assert zone.documents(server)[first] == writer.acknowledged[first]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import lab
+import kube
 import onezones
 import timeouts
 from writer import Writer
@@ -20,15 +20,15 @@ def test_zone_sleeps_and_wakes(namespace: str) -> None:
         writer.wait_for_writes(20, timeouts.FAILOVER)
         writer.stop()
     claims = volumes(zone)
-    lab.step("hibernate")
+    kube.step("hibernate")
     zone.patch(hibernated=True)
-    lab.wait_until(
+    kube.wait_until(
         "the zone sleeps", lambda: condition(zone, "Hibernated") == "True", timeouts.STEP * 3
     )
     assert not zone.pods()
     assert volumes(zone) == claims
     assert condition(zone, "Degraded") == "False"
-    lab.step("wake")
+    kube.step("wake")
     zone.patch(hibernated=False)
     zone.wait_until_ready(3)
     assert volumes(zone) == claims
@@ -36,7 +36,7 @@ def test_zone_sleeps_and_wakes(namespace: str) -> None:
 
 
 def volumes(zone: onezones.Zone) -> set[str]:
-    items = lab.kubectl_json(
+    items = kube.kubectl_json(
         "-n", zone.namespace, "get", "pvc", "-l", f"app.kubernetes.io/instance={zone.name}"
     )["items"]
     return {item["metadata"]["uid"] for item in items}

@@ -4,7 +4,7 @@ more.
 
 from __future__ import annotations
 
-import lab
+import kube
 import onezones
 import pytest
 import timeouts
@@ -28,8 +28,8 @@ def write_in_isolation(zone: onezones.Zone, node: str, address: str) -> str:
         f"curl -s -m 10 -H 'Content-Type: text/xml' --data-binary @- http://{address}:2633/RPC2"
     )
     try:
-        return lab.run("docker", "exec", "-i", node, "sh", "-c", command, stdin=body)
-    except lab.CommandFailed as error:
+        return kube.run("docker", "exec", "-i", node, "sh", "-c", command, stdin=body)
+    except kube.CommandFailed as error:
         return f"no answer: {error}"
 
 
@@ -40,21 +40,21 @@ def test_writes_go_on_elsewhere_only(nodes: None, zone: onezones.Zone, writer: W
     """
     leader = zone.leader()
     node = zone.node_of(leader)
-    pod = lab.kubectl_json("-n", zone.namespace, "get", "pod", leader)
+    pod = kube.kubectl_json("-n", zone.namespace, "get", "pod", leader)
     with RouteWatch(zone) as watch:
         term = zone.route().term
-        lab.step(f"cutting off {node}, the node of the leader {leader}")
-        lab.docker("network", "disconnect", "kind", node)
+        kube.step(f"cutting off {node}, the node of the leader {leader}")
+        kube.docker("network", "disconnect", "kind", node)
         try:
-            lab.wait_until("a newer term", lambda: zone.route().term > term, timeouts.ROUTE)
+            kube.wait_until("a newer term", lambda: zone.route().term > term, timeouts.ROUTE)
             writer.wait_for_writes(50, timeouts.NODE_LOSS)
             assert zone.route().leader != leader
             answer = write_in_isolation(zone, node, pod["status"]["podIP"])
-            lab.step(f"  the isolated server says: {' '.join(answer.split())[:300]}")
+            kube.step(f"  the isolated server says: {' '.join(answer.split())[:300]}")
             assert "<boolean>1</boolean>" not in answer, "a write without a majority was confirmed"
         finally:
-            lab.step(f"connecting {node}")
-            lab.bring_node_back(node)
+            kube.step(f"connecting {node}")
+            kube.bring_node_back(node)
         zone.wait_until_ready(3, timeouts.NODE_BACK)
         zone.wait_until_routed_to(zone.leader())
     assert writer.longest_gap <= timeouts.NODE_LOSS

@@ -4,7 +4,7 @@ it.
 
 from __future__ import annotations
 
-import lab
+import kube
 import onezones
 import pytest
 import timeouts
@@ -20,15 +20,15 @@ def test_writes_go_on(nodes: None, zone: onezones.Zone, writer: Writer) -> None:
     node = zone.node_of(leader)
     with RouteWatch(zone) as watch:
         term = zone.route().term
-        lab.step(f"killing {node}, the node of the leader {leader}")
-        lab.docker("kill", node)
+        kube.step(f"killing {node}, the node of the leader {leader}")
+        kube.docker("kill", node)
         try:
-            lab.wait_until("a newer term", lambda: zone.route().term > term, timeouts.ROUTE)
+            kube.wait_until("a newer term", lambda: zone.route().term > term, timeouts.ROUTE)
             writer.wait_for_writes(50, timeouts.NODE_LOSS)
             assert zone.route().leader != leader
         finally:
-            lab.step(f"starting {node}")
-            lab.bring_node_back(node)
+            kube.step(f"starting {node}")
+            kube.bring_node_back(node)
         zone.wait_until_ready(3, timeouts.NODE_BACK)
         zone.wait_until_routed_to(zone.leader())
     assert writer.longest_gap <= timeouts.NODE_LOSS

@@ -4,7 +4,7 @@ the zone.
 
 from __future__ import annotations
 
-import lab
+import kube
 import onezones
 import pytest
 import timeouts
@@ -17,8 +17,8 @@ def lose_volume(zone: onezones.Zone, server: str) -> str:
     """Delete the claim and the pod that holds it; returns the disk that is gone."""
     disk: str = zone.server_status(server)["disk"]
     where = ("-n", zone.namespace, "delete", "--wait=false")
-    lab.kubectl(*where, "pvc", f"data-{server}")
-    lab.kubectl(*where, "pod", server, "--force", "--grace-period=0")
+    kube.kubectl(*where, "pvc", f"data-{server}")
+    kube.kubectl(*where, "pod", server, "--force", "--grace-period=0")
     return disk
 
 
@@ -36,14 +36,14 @@ def test_server_comes_back(zone: onezones.Zone, writer: Writer, which: str) -> N
     }
     server = choose[which]()
     uuid = zone.server_status(server)["zone_uuid"]
-    lab.step(f"losing the volume of {server}")
+    kube.step(f"losing the volume of {server}")
     disk = lose_volume(zone, server)
 
     def has_new_disk() -> bool:
         status = zone.server_status(server)
         return bool(status["disk"] != disk and status["initialised"])
 
-    lab.wait_until(f"{server} has the zone on a new disk", has_new_disk, timeouts.SERVER_BACK)
+    kube.wait_until(f"{server} has the zone on a new disk", has_new_disk, timeouts.SERVER_BACK)
     zone.wait_until_ready(3, timeouts.SERVER_BACK)
     assert zone.server_status(server)["zone_uuid"] == uuid
     members = zone.server_status(zone.leader())["members"]

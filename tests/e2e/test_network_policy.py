@@ -11,7 +11,7 @@ from typing import Any
 import clusters
 import floating
 import https
-import lab
+import kube
 import onezones
 import policing
 import pytest
@@ -39,7 +39,7 @@ def policed(nodes: None) -> Iterator[None]:
 @pytest.fixture
 def zone(policed: None, namespace: str) -> onezones.Zone:
     """A zone of three servers without policies, to begin with."""
-    lab.apply(CLAIM, "-n", namespace)
+    kube.apply(CLAIM, "-n", namespace)
     manifest = onezones.example("three-servers")
     manifest["spec"]["backup"] = {"storage": STORAGE}
     return onezones.make(namespace, manifest, 3)
@@ -48,7 +48,7 @@ def zone(policed: None, namespace: str) -> onezones.Zone:
 @pytest.fixture
 def visitors(zone: onezones.Zone) -> tuple[policing.Visitor, policing.Visitor]:
     """A stranger, and a pod with a client's label."""
-    pod = lab.kubectl_json("-n", zone.namespace, "get", "pod", zone.pods()[0])
+    pod = kube.kubectl_json("-n", zone.namespace, "get", "pod", zone.pods()[0])
     image = next(each["image"] for each in pod["spec"]["containers"] if each["name"] == "oned")
     make = policing.Visitor.make
     return make(zone.namespace, "stranger", image, {}), make(
@@ -57,7 +57,7 @@ def visitors(zone: onezones.Zone) -> tuple[policing.Visitor, policing.Visitor]:
 
 
 def addresses(zone: onezones.Zone) -> list[str]:
-    found = lab.kubectl_json(
+    found = kube.kubectl_json(
         "-n", zone.namespace, "get", "pods", "-l", f"app.kubernetes.io/instance={zone.name}"
     )["items"]
     return [each["status"]["podIP"] for each in found]
@@ -72,7 +72,7 @@ def doors(zone: onezones.Zone, visitor: policing.Visitor) -> list[str]:
 
 
 def wait_until_doors(zone: onezones.Zone, visitor: policing.Visitor, wanted: list[str]) -> None:
-    lab.wait_until(
+    kube.wait_until(
         f"{visitor.name} finds API, peer and admin port {wanted}",
         lambda: doors(zone, visitor) == wanted,
         timeouts.POLICY,
@@ -85,13 +85,13 @@ def declare(zone: onezones.Zone, **policy: Any) -> None:
 
 
 def policies(zone: onezones.Zone) -> list[str]:
-    found = lab.kubectl_json("-n", zone.namespace, "get", "networkpolicies")["items"]
+    found = kube.kubectl_json("-n", zone.namespace, "get", "networkpolicies")["items"]
     return sorted(each["metadata"]["name"] for each in found)
 
 
 def wait_until_there_are(zone: onezones.Zone, wanted: list[str]) -> None:
     """A zone is Ready with or without its policies: that they are written is awaited here."""
-    lab.wait_until(f"policies {wanted}", lambda: policies(zone) == wanted, timeouts.POLICY)
+    kube.wait_until(f"policies {wanted}", lambda: policies(zone) == wanted, timeouts.POLICY)
 
 
 def ways_out(zone: onezones.Zone, visitor: policing.Visitor) -> dict[str, str]:
@@ -104,14 +104,14 @@ def ways_out(zone: onezones.Zone, visitor: policing.Visitor) -> dict[str, str]:
 def fail_over(zone: onezones.Zone, writer: Writer) -> None:
     """The leader is killed: another one is elected, routed to by its hook, and written to."""
     before, term = zone.leader(), zone.route().term
-    lab.kill_process_of_pod(zone.namespace, before)
-    lab.wait_until("a newer term is routed", lambda: zone.route().term > term, timeouts.ROUTE)
+    kube.kill_process_of_pod(zone.namespace, before)
+    kube.wait_until("a newer term is routed", lambda: zone.route().term > term, timeouts.ROUTE)
     writer.wait_for_writes(20, timeouts.FAILOVER)
     zone.wait_until_ready(3, timeouts.SERVER_BACK)
 
 
 def back_up(zone: onezones.Zone, name: str) -> None:
-    lab.apply(
+    kube.apply(
         {
             "apiVersion": "onezone.dev/v1alpha1",
             "kind": "OneZoneBackup",
@@ -125,7 +125,7 @@ def back_up(zone: onezones.Zone, name: str) -> None:
 
 def nodes_network() -> str:
     """Where calls through a port of a node come from."""
-    network = json.loads(lab.docker("network", "inspect", "kind"))[0]["IPAM"]["Config"]
+    network = json.loads(kube.docker("network", "inspect", "kind"))[0]["IPAM"]["Config"]
     return next(str(each["Subnet"]) for each in network if ":" not in each["Subnet"])
 
 
@@ -138,7 +138,7 @@ def test_a_zone_lives_behind_its_policies_and_strangers_are_cut_off(
     assert doors(zone, stranger) == [OPEN, OPEN, OPEN]
     assert ways_out(zone, stranger) == {"visitor": OPEN, "API server": OPEN}
     with Writer(zone) as writer:
-        lab.step("policies that let every client in")
+        kube.step("policies that let every client in")
         declare(zone, enabled=True)
         wait_until_there_are(zone, [zone.name, f"{zone.name}-backup"])
         wait_until_doors(zone, stranger, [OPEN, CUT_OFF, CUT_OFF])
@@ -146,7 +146,7 @@ def test_a_zone_lives_behind_its_policies_and_strangers_are_cut_off(
         fail_over(zone, writer)
         back_up(zone, "behind-policies")
 
-        lab.step("policies that let some clients in")
+        kube.step("policies that let some clients in")
         named = [
             {"podSelector": {"matchLabels": CLIENT}},
             {"ipBlock": {"cidr": nodes_network()}},
@@ -166,7 +166,7 @@ def test_a_zone_lives_behind_its_policies_and_strangers_are_cut_off(
         zone.patch(replicas=3)
         zone.wait_until_ready(3, timeouts.STEP * 2)
 
-        lab.step("no policies")
+        kube.step("no policies")
         declare(zone, enabled=False, clientsFrom=None, metricsFrom=None)
         wait_until_there_are(zone, [])
         wait_until_doors(zone, stranger, [OPEN, OPEN, OPEN])
@@ -186,38 +186,38 @@ def test_behind_a_floating_address_a_client_is_known_by_its_own(
     here = policing.own_address(address)
 
     def finds(wanted: str) -> None:
-        lab.wait_until(
+        kube.wait_until(
             f"{address} is {wanted}",
             lambda: policing.finds_from_here(address, onezones.API_PORT) == wanted,
             timeouts.POLICY,
         )
 
     finds(OPEN)
-    lab.step("the nodes' network is let in, but for this machine")
+    kube.step("the nodes' network is let in, but for this machine")
     nodes = nodes_network()
     declare(
         zone, enabled=True, clientsFrom=[{"ipBlock": {"cidr": nodes, "except": [f"{here}/32"]}}]
     )
     finds(CUT_OFF)
 
-    lab.step("this machine alone is let in")
+    kube.step("this machine alone is let in")
     declare(zone, enabled=True, clientsFrom=[{"ipBlock": {"cidr": f"{here}/32"}}])
     finds(OPEN)
     client = https.Client(zone, f"https://{address}:{onezones.API_PORT}/RPC2")
-    lab.wait_until(
+    kube.wait_until(
         "calls are served at the address that MetalLB gave", client.is_served, https.STAGE
     )
     before = zone.leader()
-    lab.step(f"the leader {before} is asked to go")
-    lab.kubectl("-n", namespace, "delete", "pod", before, "--wait=false")
-    lab.wait_until("another one is routed", lambda: zone.route().leader != before, timeouts.ROUTE)
-    lab.wait_until("calls are served on its node", client.is_served, timeouts.FAILOVER)
+    kube.step(f"the leader {before} is asked to go")
+    kube.kubectl("-n", namespace, "delete", "pod", before, "--wait=false")
+    kube.wait_until("another one is routed", lambda: zone.route().leader != before, timeouts.ROUTE)
+    kube.wait_until("calls are served on its node", client.is_served, timeouts.FAILOVER)
 
 
 def test_the_nodes_heed_policies(policed: None, namespace: str) -> None:
     """What the other test relies on: a policy that lets nobody in, without any zone."""
-    image = lab.kubectl_json(
-        "-n", clusters.NAMESPACE, "get", lab.OPERATOR_DEPLOYMENT
+    image = kube.kubectl_json(
+        "-n", clusters.NAMESPACE, "get", kube.OPERATOR_DEPLOYMENT
     )["spec"]["template"]["spec"]["containers"][0]["image"]  # fmt: skip
     make = policing.Visitor.make
     first, second = (
@@ -227,7 +227,7 @@ def test_the_nodes_heed_policies(policed: None, namespace: str) -> None:
     target = [(first.address(), policing.LISTENS)]
     assert second.tries(target) == [OPEN]
     shut = {"podSelector": {"matchLabels": {"app": "first"}}, "policyTypes": ["Ingress"]}
-    lab.apply(
+    kube.apply(
         {
             "apiVersion": "networking.k8s.io/v1",
             "kind": "NetworkPolicy",
@@ -236,4 +236,4 @@ def test_the_nodes_heed_policies(policed: None, namespace: str) -> None:
         },
         "-n", namespace,
     )  # fmt: skip
-    lab.wait_until("it is cut off", lambda: second.tries(target) == [CUT_OFF], timeouts.POLICY)
+    kube.wait_until("it is cut off", lambda: second.tries(target) == [CUT_OFF], timeouts.POLICY)

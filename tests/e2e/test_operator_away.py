@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
 from pathlib import Path
 
-import lab
+import kube
 import onezones
 import plugin
 import pytest
@@ -27,13 +27,13 @@ def zones(lend: Lend, request: pytest.FixtureRequest) -> Iterator[dict[int, onez
     """
     single, three = lend("one-server", request), lend("three-servers", request)
     with single as little, three as zone:
-        lab.step("stopping the operator")
-        lab.scale_operator(0)
+        kube.step("stopping the operator")
+        kube.scale_operator(0)
         try:
             yield {1: little, 3: zone}
         finally:
-            lab.step("starting the operator")
-            lab.scale_operator(1)
+            kube.step("starting the operator")
+            kube.scale_operator(1)
         zone.wait_until_ready(3, timeouts.SERVER_BACK)
 
 
@@ -48,9 +48,9 @@ def test_service_follows_the_leader(zones: dict[int, onezones.Zone]) -> None:
     leader = zone.leader()
     with RouteWatch(zone) as watch, Writer(zone) as writer:
         term = zone.route().term
-        lab.step(f"killing the leader {leader}")
-        lab.kill_process_of_pod(zone.namespace, leader)
-        lab.wait_until("a newer term is routed", lambda: zone.route().term > term, timeouts.ROUTE)
+        kube.step(f"killing the leader {leader}")
+        kube.kill_process_of_pod(zone.namespace, leader)
+        kube.wait_until("a newer term is routed", lambda: zone.route().term > term, timeouts.ROUTE)
         writer.wait_for_writes(20, timeouts.FAILOVER)
         zone.wait_until_routed_to(zone.leader())
         assert writer.longest_gap <= timeouts.FAILOVER
@@ -61,8 +61,8 @@ def test_service_follows_the_leader(zones: dict[int, onezones.Zone]) -> None:
 def test_delete_ends(zones: dict[int, onezones.Zone]) -> None:
     """Whoever takes the operator away first can still delete zones."""
     zone = zones[1]
-    lab.kubectl(
+    kube.kubectl(
         "-n", zone.namespace, "delete", "onezone", zone.name, f"--timeout={timeouts.DELETED}s",
         seconds=timeouts.DELETED + 10,
     )  # fmt: skip
-    lab.wait_until("the pods are gone", lambda: not zone.pods(), timeouts.DELETED)
+    kube.wait_until("the pods are gone", lambda: not zone.pods(), timeouts.DELETED)

@@ -9,7 +9,7 @@ import threading
 import time
 from typing import Any, Self
 
-import lab
+import kube
 import onezones
 import timeouts
 from writer import Writer
@@ -36,10 +36,10 @@ class Killer:
     def _work(self) -> None:
         for _ in range(KILLS):
             time.sleep(self._moments.uniform(*MOMENTS))
-            for uid, node, name in lab.operator_pods():
-                lab.kill_operator(uid, node, name)
+            for uid, node, name in kube.operator_pods():
+                kube.kill_operator(uid, node, name)
             self.killed.append(round(time.monotonic() - self._started, 1))
-            lab.scale_operator(1)
+            kube.scale_operator(1)
         self._done.set()
 
     def __enter__(self) -> Self:
@@ -53,7 +53,7 @@ class Killer:
         if error[0] is None:
             came_back = self._done.wait(KILLS * timeouts.OPERATOR_READY)
             assert came_back, "the operator did not come back"
-            lab.step(f"  the operator was killed after {self.killed} s")
+            kube.step(f"  the operator was killed after {self.killed} s")
 
 
 def assert_nothing_left_over(zone: onezones.Zone, servers: int) -> None:
@@ -65,11 +65,11 @@ def assert_nothing_left_over(zone: onezones.Zone, servers: int) -> None:
     assert all(each["voter"] for each in members)
 
     def listed(kind: str, selector: str) -> list[str]:
-        items = lab.kubectl_json("-n", zone.namespace, "get", kind, "-l", selector)["items"]
+        items = kube.kubectl_json("-n", zone.namespace, "get", kind, "-l", selector)["items"]
         return sorted(each["metadata"]["name"] for each in items)
 
     own = f"onezone.dev/zone={zone.name}"
-    lab.wait_until(
+    kube.wait_until(
         "volumes of the servers alone",
         lambda: listed("pvc", own) == [f"data-{name}" for name in names],
         timeouts.STEP,
@@ -94,7 +94,7 @@ def test_every_change_is_finished(namespace: str) -> None:
     ]
     with Writer(zone) as writer:
         for seed, (what, spec, servers) in enumerate(changes):
-            lab.step(what)
+            kube.step(what)
             with Killer(seed):
                 zone.patch(**spec)
             if "resources" in spec:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import UTC, datetime
 
 import clusters
-import lab
+import kube
 import onezones
 import pytest
 import timeouts
@@ -19,30 +19,30 @@ HEARD = {"example.org/heard": "yes"}
 
 def unrenewed_seconds() -> float:
     asked = datetime.now(UTC)  # not afterwards: what kubectl takes is no delay of the operator's
-    lease = lab.kubectl_json("-n", clusters.NAMESPACE, "get", "lease", clusters.RELEASE)
+    lease = kube.kubectl_json("-n", clusters.NAMESPACE, "get", "lease", clusters.RELEASE)
     return (asked - datetime.fromisoformat(lease["spec"]["renewTime"])).total_seconds()
 
 
 def test_a_change_of_the_spec_is_heard_of(nodes: None, zone: onezones.Zone) -> None:
-    ((_, node, _),) = lab.operator_pods()
-    lab.step(f"cutting off {node}, the node of the operator")
-    lab.docker("network", "disconnect", "kind", node)
+    ((_, node, _),) = kube.operator_pods()
+    kube.step(f"cutting off {node}, the node of the operator")
+    kube.docker("network", "disconnect", "kind", node)
     try:
-        lab.wait_until(
+        kube.wait_until(
             "the operator misses a renewal",
             lambda: unrenewed_seconds() > MISSED_SECONDS,
             timeouts.STEP,
         )
     finally:
-        lab.step(f"connecting {node}")
-        lab.bring_node_back(node)
+        kube.step(f"connecting {node}")
+        kube.bring_node_back(node)
     zone.patch(endpoint={"annotations": HEARD})
     generation = zone.get()["metadata"]["generation"]
-    lab.wait_until(
+    kube.wait_until(
         "the operator has seen the spec",
         lambda: zone.get()["status"]["observedGeneration"] == generation,
         timeouts.SPEC_HEARD,
     )
-    lab.step("  it was heard of")
+    kube.step("  it was heard of")
     zone.patch(endpoint={"annotations": dict.fromkeys(HEARD)})
     zone.wait_until_ready(3, timeouts.SERVER_BACK)

@@ -15,7 +15,7 @@ from typing import Any
 
 import clients
 import clusters
-import lab
+import kube
 import onezones
 import pytest
 import timeouts
@@ -55,7 +55,7 @@ class State:
     def of(cls, zone: onezones.Zone) -> State:
         """As it is now."""
         own = f"onezone.dev/zone={zone.name}"
-        found = lab.kubectl_json("-n", zone.namespace, "get", CHILDREN, "-l", own)["items"]
+        found = kube.kubectl_json("-n", zone.namespace, "get", CHILDREN, "-l", own)["items"]
         items = {f"{each['kind']}/{each['metadata']['name']}": each["metadata"] for each in found}
         return cls(
             versions={name: each["resourceVersion"] for name, each in items.items()},
@@ -66,7 +66,7 @@ class State:
 
 def documented(begins: str) -> list[str]:
     """The one command of the page that begins so, in words."""
-    page = (lab.ROOT / "docs" / "how-to" / "upgrade.md").read_text()
+    page = (kube.ROOT / "docs" / "how-to" / "upgrade.md").read_text()
     (found,) = re.findall(rf"^{re.escape(begins)} .*$", page, re.MULTILINE)
     return shlex.split(found)
 
@@ -82,7 +82,7 @@ def make_newer_chart(folder: Path) -> Path:
 
 
 def deployment() -> dict[str, Any]:
-    found: dict[str, Any] = lab.kubectl_json(*WHERE, "get", lab.OPERATOR_DEPLOYMENT)
+    found: dict[str, Any] = kube.kubectl_json(*WHERE, "get", kube.OPERATOR_DEPLOYMENT)
     return found
 
 
@@ -95,16 +95,16 @@ def make_newer_image() -> str:
     repository, _, _ = image().rpartition(":")
     name = f"{repository}:{NEWER}"
     tag = ("ctr", "--namespace=k8s.io", "images", "tag", "--force", image(), name)
-    for node in lab.nodes():
-        lab.docker("exec", node, *tag)
+    for node in kube.nodes():
+        kube.docker("exec", node, *tag)
     return name
 
 
 def leading_image() -> str:
     """The image of the operator that holds the Lease; empty while its pod is gone."""
-    lease = lab.kubectl_json(*WHERE, "get", "lease", clusters.RELEASE)
+    lease = kube.kubectl_json(*WHERE, "get", "lease", clusters.RELEASE)
     holder = str(lease["spec"].get("holderIdentity") or "").partition("_")[0]
-    found = lab.kubectl_json(
+    found = kube.kubectl_json(
         *WHERE, "get", "pods", "-l", "app.kubernetes.io/name=onezone-operator"
     )["items"]
     images = {
@@ -117,7 +117,7 @@ def leading_image() -> str:
 
 def see_at_work(zone: onezones.Zone, wanted: str, number: int) -> None:
     """Wait until an operator of this image leads, and has carried out a change of the spec."""
-    lab.wait_until(
+    kube.wait_until(
         "the other operator holds the Lease",
         lambda: leading_image() == wanted,
         timeouts.OPERATOR_READY,
@@ -126,10 +126,10 @@ def see_at_work(zone: onezones.Zone, wanted: str, number: int) -> None:
     zone.patch(endpoint={"annotations": annotations})
 
     def is_done() -> bool:
-        service = lab.kubectl_json("-n", zone.namespace, "get", "service", zone.name)
+        service = kube.kubectl_json("-n", zone.namespace, "get", "service", zone.name)
         return annotations.items() <= service["metadata"].get("annotations", {}).items()
 
-    lab.wait_until("it does what the spec says", is_done, timeouts.STEP)
+    kube.wait_until("it does what the spec says", is_done, timeouts.STEP)
     zone.wait_until_ready(3, timeouts.STEP)
 
 
@@ -150,15 +150,15 @@ def test_newer_and_back_without_a_restart(
     state, revision = State.of(zone), deployment()["metadata"]["generation"]
     assert f"StatefulSet/{zone.name}" in state.versions
     with clients.RetryingClient(zone.url(), zone.session()) as client:
-        lab.step(f"upgrading to the chart {NEWER} and {newer}")
+        kube.step(f"upgrading to the chart {NEWER} and {newer}")
         crds = documented("kubectl apply --server-side")
-        lab.run(*crds[:-1], lab.ROOT / crds[-1])
+        kube.run(*crds[:-1], kube.ROOT / crds[-1])
         upgrade = documented("helm upgrade")
-        assert lab.ROOT / upgrade[3] == clusters.CHART
+        assert kube.ROOT / upgrade[3] == clusters.CHART
         upgrade[3] = str(chart)
-        lab.run(*upgrade, "--set-string", f"image.tag={NEWER}", seconds=timeouts.OPERATOR_READY)
+        kube.run(*upgrade, "--set-string", f"image.tag={NEWER}", seconds=timeouts.OPERATOR_READY)
         try:
-            lab.wait_until(
+            kube.wait_until(
                 "the newer operator holds the Lease",
                 lambda: leading_image() == newer,
                 timeouts.OPERATOR_READY,
@@ -169,9 +169,9 @@ def test_newer_and_back_without_a_restart(
             see_at_work(zone, newer, 1)
         finally:
             settled = State.of(zone)
-            lab.step(f"rolling back to {before}")
-            lab.run(*documented("helm rollback"), seconds=timeouts.OPERATOR_READY)
-        lab.wait_until(
+            kube.step(f"rolling back to {before}")
+            kube.run(*documented("helm rollback"), seconds=timeouts.OPERATOR_READY)
+        kube.wait_until(
             "the older operator holds the Lease",
             lambda: leading_image() == before,
             timeouts.OPERATOR_READY,
@@ -180,7 +180,7 @@ def test_newer_and_back_without_a_restart(
         assert State.of(zone) == settled
         see_at_work(zone, before, 2)
     zone.patch(endpoint={"annotations": {MARK: None}})
-    lab.scale_operator(1)
+    kube.scale_operator(1)
     assert State.of(zone).pods == state.pods
     assert not client.failed
     assert not client.errors, "a call had to be tried again"

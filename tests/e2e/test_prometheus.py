@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-import lab
+import kube
 import monitoring
 import onezones
 import pytest
@@ -54,7 +54,7 @@ class Prometheus:
     def get(self, path: str, **parameters: str) -> Any:
         """One answer of its API."""
         query = urllib.parse.urlencode(parameters)
-        text = lab.run("curl", "-sf", "-m", "5", f"{self._base}/{path}?{query}")
+        text = kube.run("curl", "-sf", "-m", "5", f"{self._base}/{path}?{query}")
         return json.loads(text)["data"]
 
     def names(self) -> set[str]:
@@ -90,7 +90,7 @@ def configuration() -> dict[str, Any]:
     Debian's Prometheus is built without a Kubernetes client, so that ``discover`` writes a file of
     what that would find; the page's rules for it stay as they are.
     """
-    page = (lab.ROOT / "docs" / "how-to" / "monitor.md").read_text()
+    page = (kube.ROOT / "docs" / "how-to" / "monitor.md").read_text()
     block = re.search(r"```yaml\n(scrape_configs:.*?)```", page, re.DOTALL)
     assert block
     found: dict[str, Any] = yaml.safe_load(block[1])
@@ -105,7 +105,7 @@ def configuration() -> dict[str, Any]:
 def discover(directory: Path) -> None:
     """Tell Prometheus of every port of every pod, with the labels that it has from Kubernetes."""
     targets = []
-    for pod in lab.kubectl_json("get", "pods", "--all-namespaces")["items"]:
+    for pod in kube.kubectl_json("get", "pods", "--all-namespaces")["items"]:
         facts = {"namespace": pod["metadata"]["namespace"], "pod_name": pod["metadata"]["name"]}
         for label, value in pod["metadata"].get("labels", {}).items():
             facts[f"pod_label_{re.sub(r'[^a-zA-Z0-9_]', '_', label)}"] = value
@@ -116,7 +116,7 @@ def discover(directory: Path) -> None:
                 labels = {f"__meta_kubernetes_{name}": value for name, value in known.items()}
                 targets.append({"targets": [address], "labels": labels})
     (directory / DISCOVERED).write_text(json.dumps(targets))
-    lab.docker("cp", directory / DISCOVERED, f"{lab.entry_node()}:{HERE}/{DISCOVERED}")
+    kube.docker("cp", directory / DISCOVERED, f"{kube.entry_node()}:{HERE}/{DISCOVERED}")
 
 
 def rules() -> dict[str, Any]:
@@ -141,24 +141,24 @@ def prometheus(nodes: None, tmp_path_factory: pytest.TempPathFactory) -> Iterato
         pytest.fail("prometheus is missing: make deps installs it, from Debian")
     if program is None:
         pytest.skip("no prometheus: it is Debian's package of that name")
-    node, directory = lab.entry_node(), tmp_path_factory.mktemp("prometheus")
+    node, directory = kube.entry_node(), tmp_path_factory.mktemp("prometheus")
     (directory / "prometheus.yml").write_text(yaml.safe_dump(configuration()))
     (directory / "alerts.yaml").write_text(yaml.safe_dump(rules()))
     shutil.copy2(program, directory / "prometheus")
-    lab.docker("exec", node, "rm", "-rf", HERE)
-    lab.docker("cp", directory, f"{node}:{HERE}")
+    kube.docker("exec", node, "rm", "-rf", HERE)
+    kube.docker("cp", directory, f"{node}:{HERE}")
     # It would die of writing to a pipe that nobody reads.
     options = f"--config.file=prometheus.yml --storage.tsdb.path=data --web.listen-address=:{PORT}"
     start = f"exec {HERE}/prometheus {options} > log 2>&1"
-    lab.docker("exec", "-d", "-w", HERE, node, "sh", "-c", start)
+    kube.docker("exec", "-d", "-w", HERE, node, "sh", "-c", start)
     try:
-        yield Prometheus(lab.node_address(node), directory)
+        yield Prometheus(kube.node_address(node), directory)
     finally:
         # It writes until it has ended: a folder to which files are added cannot be removed.
         ours = f"-f '^{HERE}/prometheus'"
         end = f"pkill {ours} && while pgrep {ours} > /dev/null; do sleep 0.1; done"
-        lab.docker("exec", node, "sh", "-c", end)
-        lab.docker("exec", node, "rm", "-rf", HERE)
+        kube.docker("exec", node, "sh", "-c", end)
+        kube.docker("exec", node, "rm", "-rf", HERE)
 
 
 def missing(prometheus: Prometheus) -> set[str]:
@@ -171,10 +171,10 @@ def wait_for_none(what: str, found: Callable[[], set[str]]) -> None:
 
     def none() -> bool:
         if left := found():
-            raise lab.CommandFailed(f"{what}: {sorted(left)}")
+            raise kube.CommandFailed(f"{what}: {sorted(left)}")
         return True
 
-    lab.wait_until(f"no {what}", none, timeouts.SCRAPED)
+    kube.wait_until(f"no {what}", none, timeouts.SCRAPED)
 
 
 def test_healthy_zone_shows_every_series_and_no_alert(
@@ -183,7 +183,7 @@ def test_healthy_zone_shows_every_series_and_no_alert(
     """The page that users follow finds servers and operator."""
     zone.documents(zone.leader())
     discover(prometheus.directory)
-    lab.wait_until(
+    kube.wait_until(
         "servers and operator are scraped",
         lambda: prometheus.answering("oned") >= 3 and prometheus.answering("onezone-operator"),
         timeouts.SCRAPED,
@@ -199,23 +199,23 @@ def test_zone_without_a_majority_alarms(prometheus: Prometheus, zone: onezones.Z
     still = []
     for server in zone.pods():
         if server != leader:
-            pod = lab.kubectl_json("-n", zone.namespace, "get", "pod", server)
+            pod = kube.kubectl_json("-n", zone.namespace, "get", "pod", server)
             node = pod["spec"]["nodeName"]
-            still.append((node, lab.process_of_pod(pod["metadata"]["uid"], node)))
+            still.append((node, kube.process_of_pod(pod["metadata"]["uid"], node)))
     expected = {"OneZoneServerDown", "OneZoneNoLeader"}
     try:
         for node, process in still:
-            lab.docker("exec", node, "kill", "-STOP", process)
-        lab.wait_until(
+            kube.docker("exec", node, "kill", "-STOP", process)
+        kube.wait_until(
             f"{sorted(expected)}",
             lambda: expected <= prometheus.alerts(zone.namespace),
             timeouts.SCRAPED,
         )
-        lab.step(f"  {sorted(prometheus.alerts(zone.namespace))}")
+        kube.step(f"  {sorted(prometheus.alerts(zone.namespace))}")
     finally:
         for node, process in still:
-            lab.docker("exec", node, "kill", "-CONT", process)
+            kube.docker("exec", node, "kill", "-CONT", process)
     zone.wait_until_ready(3, timeouts.SERVER_BACK)
-    lab.wait_until(
+    kube.wait_until(
         "they are over", lambda: not expected & prometheus.alerts(zone.namespace), timeouts.SCRAPED
     )

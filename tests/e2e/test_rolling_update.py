@@ -5,7 +5,7 @@ stops at one pod.
 from __future__ import annotations
 
 import clients
-import lab
+import kube
 import onezones
 import pytest
 import timeouts
@@ -25,7 +25,9 @@ def test_roll_changes_the_leader_once(namespace: str) -> None:
     with clients.RetryingClient(zone.url(), zone.session()) as client:
         term, before = zone.get()["status"]["term"], uids(zone)
         zone.patch(resources={"requests": {"cpu": "110m", "memory": "128Mi"}})
-        lab.wait_until("all pods are new", lambda: not uids(zone) & before, timeouts.ZONE_READY * 2)
+        kube.wait_until(
+            "all pods are new", lambda: not uids(zone) & before, timeouts.ZONE_READY * 2
+        )
         zone.wait_until_ready(3)
         client.first_after(client.done[-1].answered, timeouts.FAILOVER)
         assert zone.get()["status"]["term"] == term + 1
@@ -40,21 +42,21 @@ def test_bad_image_stops_at_one_pod(namespace: str) -> None:
     with Writer(zone) as writer:
         before, image = uids(zone), zone.get()["spec"].get("image")
         zone.patch(image=BAD_IMAGE)
-        lab.wait_until(
+        kube.wait_until(
             "the first pod is replaced", lambda: len(before - uids(zone)) == 1, timeouts.STEP
         )
-        lab.step("watch that no other follows")
+        kube.step("watch that no other follows")
         for _ in range(PATIENCE_SECONDS):
             writer.wait_for_write(timeouts.FAILOVER)
             assert len(before - uids(zone)) <= 1
-            lab.run("sleep", "1")
+            kube.run("sleep", "1")
         zone.patch(image=image)
         zone.wait_until_ready(3, timeouts.ZONE_READY * 2)
     writer.assert_nothing_lost()
 
 
 def uids(zone: onezones.Zone) -> set[str]:
-    items = lab.kubectl_json(
+    items = kube.kubectl_json(
         "-n", zone.namespace, "get", "pods", "-l", f"app.kubernetes.io/instance={zone.name}"
     )["items"]
     return {item["metadata"]["uid"] for item in items}

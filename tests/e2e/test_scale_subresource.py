@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import lab
+import kube
 import onezones
 import pytest
 import timeouts
@@ -13,7 +13,7 @@ pytestmark = timeouts.limit(600)
 
 def scale(zone: onezones.Zone, replicas: int) -> None:
     """What a user types."""
-    lab.kubectl("-n", zone.namespace, "scale", f"onezone/{zone.name}", f"--replicas={replicas}")
+    kube.kubectl("-n", zone.namespace, "scale", f"onezone/{zone.name}", f"--replicas={replicas}")
 
 
 def test_scale_to_one_and_back(zone: onezones.Zone, writer: Writer) -> None:
@@ -25,7 +25,7 @@ def test_scale_to_one_and_back(zone: onezones.Zone, writer: Writer) -> None:
     zone.wait_until_ready(3, timeouts.STEP * 2)
     status = zone.get()["status"]
     assert status["replicas"] == 3
-    selected = lab.kubectl_json("-n", zone.namespace, "get", "pods", "-l", status["selector"])
+    selected = kube.kubectl_json("-n", zone.namespace, "get", "pods", "-l", status["selector"])
     assert len(selected["items"]) == 3
     writer.assert_nothing_lost()
 
@@ -33,6 +33,6 @@ def test_scale_to_one_and_back(zone: onezones.Zone, writer: Writer) -> None:
 def test_scale_to_even_is_refused(zone: onezones.Zone) -> None:
     """Two servers survive no more than one: the API server says so, and nothing changes."""
     before = zone.get()["metadata"]["generation"]
-    with pytest.raises(lab.CommandFailed, match="must be odd"):
+    with pytest.raises(kube.CommandFailed, match="must be odd"):
         scale(zone, 2)
     assert zone.get()["metadata"]["generation"] == before

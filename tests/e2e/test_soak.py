@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import clusters
-import lab
+import kube
 import onezones
 import pytest
 import timeouts
@@ -58,11 +58,11 @@ class Steps:
                     self.size,
                     self._random.choice([size for size in SIZES if size != self.size]),
                 )
-                lab.step(f"{before} -> {self.size} servers")
+                kube.step(f"{before} -> {self.size} servers")
                 self.zone.patch(replicas=self.size)
             case "roll":
                 self._memory += 1
-                lab.step(f"a roll: memory request {self._memory}Mi")
+                kube.step(f"a roll: memory request {self._memory}Mi")
                 self.zone.patch(resources={"requests": {"memory": f"{self._memory}Mi"}})
                 self.zone.wait_until_rolled(f"{self._memory}Mi", timeouts.STEP * 5)
             case _:
@@ -72,7 +72,7 @@ class Steps:
 
     def _uids(self) -> dict[str, str]:
         """Of the pods that are not being deleted."""
-        pods = lab.kubectl_json("-n", self.zone.namespace, "get", "pods")["items"]
+        pods = kube.kubectl_json("-n", self.zone.namespace, "get", "pods")["items"]
         found = [pod["metadata"] for pod in pods]
         return {each["name"]: each["uid"] for each in found if "deletionTimestamp" not in each}
 
@@ -82,18 +82,18 @@ class Steps:
         pods = {"kill the leader": [leader], "kill a follower": others or [leader]}
         pod = self._random.choice(pods.get(chosen, self.zone.pods()))
         polite = self._random.random() < 0.3
-        lab.step(f"{chosen}: {pod}{' is deleted' if polite else ''}")
+        kube.step(f"{chosen}: {pod}{' is deleted' if polite else ''}")
         if not polite:
-            lab.kill_process_of_pod(self.zone.namespace, pod)
+            kube.kill_process_of_pod(self.zone.namespace, pod)
         # The kubelet would start a container that dies often later and later; a new pod starts.
-        lab.kubectl(
+        kube.kubectl(
             "-n", self.zone.namespace, "delete", "pod", pod, f"--timeout={timeouts.STEP}s",
             seconds=timeouts.STEP + 10,
         )  # fmt: skip
         # The zone's status may be of the moment before: the next step is for servers that run.
-        lab.wait_until(
+        kube.wait_until(
             f"{pod} is ready again",
-            lambda: lab.is_ready(lab.kubectl_json("-n", self.zone.namespace, "get", "pod", pod)),
+            lambda: kube.is_ready(kube.kubectl_json("-n", self.zone.namespace, "get", "pod", pod)),
             timeouts.SERVER_BACK,
         )
 
@@ -105,7 +105,7 @@ def assert_databases_equal(zone: onezones.Zone) -> None:
         found: dict[str, Any] = {pod: zone.python(pod, TABLES).strip() for pod in zone.pods()}
         return len(set(found.values())) == 1
 
-    lab.wait_until("all databases are equal", equal, timeouts.CATCH_UP)
+    kube.wait_until("all databases are equal", equal, timeouts.CATCH_UP)
 
 
 def test_no_acknowledged_write_is_lost(
@@ -120,7 +120,7 @@ def test_no_acknowledged_write_is_lost(
         manifest["spec"]["image"] = former_image(cluster, present, commit, tmp_path)
     zone = onezones.make(namespace, manifest, 3)
     taking = Steps(zone, seed)
-    lab.step(f"soak: {steps} steps of seed {seed}")
+    kube.step(f"soak: {steps} steps of seed {seed}")
     gaps, first_term = [], zone.server_status(zone.leader())["term"]
     with Writer(zone) as writer:
         for _ in range(steps):
@@ -131,7 +131,7 @@ def test_no_acknowledged_write_is_lost(
         writer.assert_nothing_lost()
     assert_databases_equal(zone)
     elections = zone.server_status(zone.leader())["term"] - first_term
-    lab.step(
+    kube.step(
         f"soak: {steps} steps of seed {seed} {dict(taking.taken)}, {len(writer.acknowledged)} "
         f"acknowledged writes, none lost, databases equal, longest pause {max(gaps):.2f} s, "
         f"{elections} elections for {taking.leaders_lost} lost leaders"

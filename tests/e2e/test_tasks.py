@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from typing import Any
 
-import lab
+import kube
 import onezones
 import pytest
 import timeouts
@@ -20,7 +20,7 @@ class Task:
     def __init__(self, zone: onezones.Zone, name: str, **spec: Any) -> None:
         self.zone, self.name = zone, name
         self._where = ("-n", zone.namespace)
-        lab.apply(
+        kube.apply(
             {
                 "apiVersion": "onezone.dev/v1alpha1",
                 "kind": "OneZoneTask",
@@ -31,11 +31,11 @@ class Task:
         )
 
     def status(self) -> dict[str, Any]:
-        found = lab.kubectl_json(*self._where, "get", "onezonetask", self.name)
+        found = kube.kubectl_json(*self._where, "get", "onezonetask", self.name)
         return dict(found.get("status") or {})
 
     def confirm(self) -> None:
-        lab.kubectl(
+        kube.kubectl(
             *self._where, "patch", "onezonetask", self.name, "--type=merge",
             "-p", json.dumps({"spec": {"confirm": True}}),
         )  # fmt: skip
@@ -52,16 +52,16 @@ class Task:
             message = str(self.status().get("message"))
             if message not in seen:
                 seen.add(message)
-                lab.step(f"  {self.name}: {message}")
+                kube.step(f"  {self.name}: {message}")
             return self.outcome() in {"True", "False"}
 
-        lab.wait_until(f"task {self.name} is over", is_over, seconds)
+        kube.wait_until(f"task {self.name} is over", is_over, seconds)
         message = str(self.status()["message"])
         assert self.outcome() == "True", message
         return message
 
     def delete(self) -> None:
-        lab.kubectl(*self._where, "delete", "onezonetask", self.name)
+        kube.kubectl(*self._where, "delete", "onezonetask", self.name)
 
 
 def members(zone: onezones.Zone) -> dict[str, int]:
@@ -70,7 +70,7 @@ def members(zone: onezones.Zone) -> dict[str, int]:
 
 
 def claim_uid(zone: onezones.Zone, server: str) -> str:
-    found = lab.kubectl_json("-n", zone.namespace, "get", "pvc", f"data-{server}")
+    found = kube.kubectl_json("-n", zone.namespace, "get", "pvc", f"data-{server}")
     return str(found["metadata"]["uid"])
 
 
@@ -83,7 +83,7 @@ def test_leadership_goes_where_a_task_says(zone: onezones.Zone, writer: Writer) 
     assert zone.leader() == wanted
     zone.wait_until_routed_to(wanted)
     writer.wait_for_writes(20, timeouts.FAILOVER)
-    lab.step(f"  hand-over: longest gap between two writes {writer.longest_gap * 1000:.0f} ms")
+    kube.step(f"  hand-over: longest gap between two writes {writer.longest_gap * 1000:.0f} ms")
     assert writer.longest_gap <= timeouts.HAND_OVER
     writer.assert_nothing_lost()
     task.delete()
@@ -121,15 +121,15 @@ def test_a_zone_goes_on_after_most_of_its_volumes_were_lost(namespace: str) -> N
             return writer.acknowledged.items() <= zone.documents(survivor).items()
 
         # What is on the survivor must not depend on which majority acknowledged the last write.
-        lab.wait_until(f"{survivor} has every write", has_all, timeouts.CATCH_UP)
+        kube.wait_until(f"{survivor} has every write", has_all, timeouts.CATCH_UP)
     for server in (f"{zone.name}-0", f"{zone.name}-2"):
-        lab.kubectl("-n", namespace, "delete", "pvc", f"data-{server}", "--wait=false")
+        kube.kubectl("-n", namespace, "delete", "pvc", f"data-{server}", "--wait=false")
     for server in (f"{zone.name}-0", f"{zone.name}-2"):
-        lab.kubectl("-n", namespace, "delete", "pod", server, "--force", "--grace-period=0")
+        kube.kubectl("-n", namespace, "delete", "pod", server, "--force", "--grace-period=0")
     task = Task(zone, "rescue", type="RecoverQuorum")
     # It is taken back while it is not certain, for one pass, that there is no quorum.
     preview = " ".join(
-        lab.wait_until(
+        kube.wait_until(
             "the task tells what it would do", lambda: task.status().get("preview"), timeouts.STEP
         )
     )
@@ -175,7 +175,7 @@ def test_a_task_that_makes_no_sense_is_refused(
         "metadata": {"name": "refused", "namespace": zone.namespace},
         "spec": {**reference, **spec},
     }
-    assert message in lab.refused(manifest)
+    assert message in kube.refused(manifest)
 
 
 @pytest.mark.parametrize(
@@ -205,7 +205,7 @@ def test_a_task_stays_what_it_was_made_as(
         },
     }
     try:
-        assert message in lab.refused(manifest)
+        assert message in kube.refused(manifest)
     finally:
         task.delete()
 
@@ -214,10 +214,10 @@ def test_a_task_that_cannot_be_done_says_why(zone: onezones.Zone) -> None:
     """It fails, or waits, and the zone stays as it is."""
     before = members(zone)
     stranger = Task(zone, "stranger", type="ReplaceServer", server="other-0")
-    lab.wait_until("the task failed", lambda: stranger.outcome() == "False", timeouts.STEP)
+    kube.wait_until("the task failed", lambda: stranger.outcome() == "False", timeouts.STEP)
     assert "is no server of this zone" in stranger.status()["message"]
     healthy = Task(zone, "needless", type="RecoverQuorum", confirm=True)
-    lab.wait_until("the task failed", lambda: healthy.outcome() == "False", timeouts.STEP)
+    kube.wait_until("the task failed", lambda: healthy.outcome() == "False", timeouts.STEP)
     assert members(zone) == before
     stranger.delete()
     healthy.delete()

@@ -6,7 +6,7 @@ import json
 import ssl
 import xmlrpc.client
 
-import lab
+import kube
 import onezones
 import pytest
 import timeouts
@@ -22,7 +22,7 @@ pytestmark = timeouts.limit(timeouts.ZONE_READY + 8 * STAGE)
 def https_zone(namespace: str) -> tuple[onezones.Zone, str]:
     """examples/tls.yaml, reached by a node's port, and its URL."""
     manifest = onezones.example("tls")
-    address = lab.node_address(lab.entry_node())
+    address = kube.node_address(kube.entry_node())
     manifest["spec"]["tls"] |= {
         "ipAddresses": [address],
         "authorityOverlapSeconds": OVERLAP_SECONDS,
@@ -34,22 +34,22 @@ def https_zone(namespace: str) -> tuple[onezones.Zone, str]:
 def renew(zone: onezones.Zone, _client: Client) -> None:
     """A Secret that is gone is recreated; servers take what is in it."""
     before = secret(zone, f"{zone.name}-tls")["tls.crt"]
-    lab.kubectl("-n", zone.namespace, "delete", "secret", f"{zone.name}-tls")
-    lab.wait_until(
+    kube.kubectl("-n", zone.namespace, "delete", "secret", f"{zone.name}-tls")
+    kube.wait_until(
         "the operator has made another certificate",
         lambda: secret(zone, f"{zone.name}-tls")["tls.crt"] != before,
         timeouts.STEP,
     )
     shown = fingerprint(secret(zone, f"{zone.name}-tls")["tls.crt"])
     wanted = dict.fromkeys(zone.pods(), shown)
-    lab.wait_until("all servers show it", lambda: all_use(zone, "api", wanted), STAGE)
+    kube.wait_until("all servers show it", lambda: all_use(zone, "api", wanted), STAGE)
 
 
 def rotate_authority(zone: onezones.Zone, client: Client) -> None:
     """All three stages; the client learns what the Secret says."""
     authority = f"{zone.name}-ca"
     before = fingerprint(secret(zone, authority)["tls.crt"])
-    lab.kubectl("-n", zone.namespace, "annotate", "secret", authority, "onezone.dev/rotate=now")
+    kube.kubectl("-n", zone.namespace, "annotate", "secret", authority, "onezone.dev/rotate=now")
 
     def is_replaced() -> bool:
         client.learn()
@@ -58,11 +58,11 @@ def rotate_authority(zone: onezones.Zone, client: Client) -> None:
         plan = zone.get()["status"]["plan"]
         if plan["message"] not in seen:
             seen.add(plan["message"])
-            lab.step(f"  {plan['message']}")
+            kube.step(f"  {plan['message']}")
         return alone and fingerprint(values["tls.crt"]) != before and plan["step"] == "Nothing"
 
     seen: set[str] = set()
-    lab.wait_until("the authority is another one", is_replaced, 4 * STAGE)
+    kube.wait_until("the authority is another one", is_replaced, 4 * STAGE)
     peers = secret(zone, f"{zone.name}-peers")
     wanted = {server: fingerprint(peers[f"{server}.crt"]) for server in zone.pods()}
     assert all_use(zone, "peer", wanted)
@@ -70,7 +70,7 @@ def rotate_authority(zone: onezones.Zone, client: Client) -> None:
     for server in zone.pods():
         certificates = zone.server_status(server)["certificates"]
         for which in ("api", "peer"):
-            lab.wait_until(
+            kube.wait_until(
                 f"{server} trusts the new authority alone ({which})",
                 lambda server=server, which=which: (
                     zone.server_status(server)["certificates"][which]["authorities"] == [new]
@@ -91,7 +91,7 @@ def test_certificates_are_rotated_with_no_failed_call(https_zone) -> None:
     before = state(zone)
     with Client(zone, url) as client:
         for stage in (renew, rotate_authority):
-            lab.step(f"{stage.__name__} under a client that writes")
+            kube.step(f"{stage.__name__} under a client that writes")
             written = len(client.written)
             stage(zone, client)
             assert len(client.written) - written >= CALLS_MIN
@@ -102,4 +102,4 @@ def test_certificates_are_rotated_with_no_failed_call(https_zone) -> None:
     assert all(member["endpoint"].startswith("https://") for member in members)
     pool = client.call("one.documentpool.info", -2, -1, -1, onezones.DOCUMENT_TYPE)
     assert all(f"<NAME>{name}</NAME>" in pool for name in client.written.values())
-    lab.step(json.dumps(zone.get()["status"]["certificates"]))
+    kube.step(json.dumps(zone.get()["status"]["certificates"]))

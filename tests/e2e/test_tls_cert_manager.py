@@ -16,7 +16,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import clusters
-import lab
+import kube
 import onezones
 import pytest
 import timeouts
@@ -26,7 +26,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 from https import CALLS_MIN, STAGE, Client, all_use, condition, fingerprint, secret, state
 
-sys.path.append(str(lab.ROOT / "tests" / "certmanager"))
+sys.path.append(str(kube.ROOT / "tests" / "certmanager"))
 
 import controllers
 
@@ -79,7 +79,7 @@ def write_issuer_secret(namespace: str, issuing: Pair, root: Pair) -> None:
         serialization.NoEncryption(),
     )
     data = {"tls.crt": chain, "tls.key": key}
-    lab.apply(
+    kube.apply(
         {
             "apiVersion": "v1",
             "kind": "Secret",
@@ -95,10 +95,10 @@ def cert_manager(cluster: clusters.Cluster, tmp_path_factory) -> Iterator[None]:
     """cert-manager's kinds and controllers, at work on the cluster."""
     if cluster.kubeconfig != str(clusters.LAB_KUBECONFIG):
         pytest.skip("cert-manager's controllers are run on clusters that were made from packages")
-    lab.step("compiling cert-manager's controllers (the first time takes about 6 minutes)")
+    kube.step("compiling cert-manager's controllers (the first time takes about 6 minutes)")
     controllers.binary()
     for path in controllers.crds():
-        lab.kubectl("apply", "--server-side", "-f", str(path))
+        kube.kubectl("apply", "--server-side", "-f", str(path))
     log = tmp_path_factory.mktemp("cert-manager") / "log"
     with controllers.running(Path(cluster.kubeconfig), log):
         yield
@@ -114,17 +114,17 @@ def root() -> Pair:
 def issued_zone(cert_manager: None, namespace: str, root: Pair) -> onezones.Zone:
     """A zone whose certificate comes from an Issuer of its namespace, which is made later."""
     manifest = onezones.example("tls")
-    address = lab.node_address(lab.entry_node())
+    address = kube.node_address(kube.entry_node())
     manifest["spec"]["tls"] |= {"issuerRef": {"name": ISSUER}, "ipAddresses": [address]}
     zone = onezones.declare(namespace, manifest, 3)
-    lab.wait_until(
+    kube.wait_until(
         "the zone waits for its certificate",
         lambda: zone.get().get("status", {}).get("plan", {}).get("waitingFor") == MISSING,
         timeouts.STEP,
     )
     assert condition(zone, "CertificatesReady")["reason"] == MISSING
     write_issuer_secret(namespace, make_authority("Issuing 1", root), root)
-    lab.apply(
+    kube.apply(
         {
             "apiVersion": "cert-manager.io/v1",
             "kind": "Issuer",
@@ -141,7 +141,7 @@ def renew(zone: onezones.Zone) -> None:
     name = f"{zone.name}-tls"
     before = secret(zone, name)["tls.crt"]
     where = ("-n", zone.namespace)
-    conditions = lab.kubectl_json(*where, "get", "certificate", name)["status"]["conditions"]
+    conditions = kube.kubectl_json(*where, "get", "certificate", name)["status"]["conditions"]
     issuing = {
         "type": "Issuing",
         "status": "True",
@@ -151,17 +151,17 @@ def renew(zone: onezones.Zone) -> None:
     }
     others = [each for each in conditions if each["type"] != "Issuing"]
     change = {"status": {"conditions": [*others, issuing]}}
-    lab.kubectl(
+    kube.kubectl(
         *where, "patch", "certificate", name, "--subresource=status", "--type=merge",
         "-p", json.dumps(change),
     )  # fmt: skip
-    lab.wait_until(
+    kube.wait_until(
         "cert-manager has issued another certificate",
         lambda: secret(zone, name)["tls.crt"] != before,
         timeouts.STEP,
     )
     wanted = dict.fromkeys(zone.pods(), fingerprint(secret(zone, name)["tls.crt"]))
-    lab.wait_until("all servers show it", lambda: all_use(zone, "api", wanted), STAGE)
+    kube.wait_until("all servers show it", lambda: all_use(zone, "api", wanted), STAGE)
 
 
 def issuer_of(pem: bytes) -> str:
@@ -182,10 +182,10 @@ def test_certificates_of_cert_manager_are_rotated_with_no_failed_call(
     )
     before = state(zone)
     with Client(zone, zone.url().replace("http://", "https://")) as client:
-        lab.step("renewal under a client that writes")
+        kube.step("renewal under a client that writes")
         renew(zone)
         assert len(client.written) >= CALLS_MIN
-        lab.step("another issuing authority under a client that writes")
+        kube.step("another issuing authority under a client that writes")
         written = len(client.written)
         write_issuer_secret(zone.namespace, make_authority("Issuing 2", root), root)
         renew(zone)

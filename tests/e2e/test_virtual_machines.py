@@ -11,16 +11,16 @@ from contextlib import ExitStack
 from itertools import cycle, product
 from pathlib import Path
 
-import lab
+import kube
 import onezones
 import pytest
 import timeouts
 
+from lab.cloudlab import gates
+from lab.cloudlab.cloud import Cloud, settle, vm_template
+from lab.hostlab import guests
+from lab.hostlab.lab import temporary
 from oned.cli.client import Client
-from proof.cloud import gates
-from proof.cloud.cloud import Cloud, settle, vm_template
-from proof.hostlab import guests
-from proof.hostlab.lab import temporary
 
 pytestmark = [timeouts.limit(600), pytest.mark.alone]
 
@@ -34,8 +34,8 @@ def cloud(nodes: None, zone: onezones.Zone, tmp_path: Path) -> Iterator[Cloud]:
     with temporary(tmp_path / "lab") as hosts:
         gates.install(hosts)
         plugin, which = BIN / "kubectl-onezone", (zone.name, "-n", zone.namespace)
-        lab.run(plugin, "known-hosts", *which, "--add", "-", stdin=hosts.known_hosts)
-        hosts.authorize(lab.run(plugin, "ssh-key", *which))
+        kube.run(plugin, "known-hosts", *which, "--add", "-", stdin=hosts.known_hosts)
+        hosts.authorize(kube.run(plugin, "ssh-key", *which))
         cloud = Cloud(Client(zone.url(), zone.session(), timeouts.CLIENT_PATIENCE), hosts)
         cloud.register()
         yield cloud
@@ -59,10 +59,10 @@ def create_and_kill(zone: onezones.Zone, cloud: Cloud, folder: Path) -> list[int
                 for vm in vms
             ]
         settle(lambda: not all(gate.is_reached() for gate in held) and "not every order is held")
-        lab.step(f"deleting the leader {leader} with {len(vms)} open orders")
+        kube.step(f"deleting the leader {leader} with {len(vms)} open orders")
         force = ("--force", "--grace-period=0", "--wait=false")
-        lab.kubectl("-n", zone.namespace, "delete", "pod", leader, *force)
-        lab.wait_until("a newer term is routed", lambda: zone.route().term > term, timeouts.ROUTE)
+        kube.kubectl("-n", zone.namespace, "delete", "pod", leader, *force)
+        kube.wait_until("a newer term is routed", lambda: zone.route().term > term, timeouts.ROUTE)
     for vm in vms:
         cloud.wait_for_boot(vm)
     zone.wait_until_ready(3, timeouts.SERVER_BACK)

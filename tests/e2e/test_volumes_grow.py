@@ -12,7 +12,7 @@ import json
 from collections.abc import Iterator
 
 import clients
-import lab
+import kube
 import onezones
 import pytest
 import timeouts
@@ -29,7 +29,7 @@ PATIENCE_SECONDS = 10
 @pytest.fixture
 def storage_class(nodes: None) -> Iterator[str]:
     """The lab's class, which allows no expansion before and after."""
-    found = lab.kubectl_json("get", "storageclass", CLASS)
+    found = kube.kubectl_json("get", "storageclass", CLASS)
     if found["provisioner"] != DIRECTORIES:
         pytest.skip("the storage driver is only stood in for in the lab")
     allow(CLASS, is_allowed=False)
@@ -57,7 +57,7 @@ def test_volumes_grow_one_at_a_time_or_say_why_not(namespace: str, storage_class
         set_size(zone, AFTER)
         grown: list[str] = []
         for _ in zone.pods():
-            claim = lab.wait_until(
+            claim = kube.wait_until(
                 "one claim asks for more",
                 lambda: asking(zone)[0] if len(asking(zone)) == 1 else "",
                 timeouts.STEP,
@@ -80,12 +80,12 @@ def test_volumes_grow_one_at_a_time_or_say_why_not(namespace: str, storage_class
 
 
 def watch_that_no_other_asks(zone: onezones.Zone, claim: str) -> None:
-    lab.step(f"watch that only {claim} asks while its driver takes its time")
+    kube.step(f"watch that only {claim} asks while its driver takes its time")
     for _ in range(PATIENCE_SECONDS):
         assert asking(zone) == [claim]
-        lab.run("sleep", "1")
+        kube.run("sleep", "1")
     # A server that answers late is waited for first, for one pass.
-    lab.wait_until(
+    kube.wait_until(
         "the zone waits for the driver",
         lambda: zone.get()["status"]["plan"].get("waitingFor") == "VolumeGrowing",
         timeouts.STEP,
@@ -96,7 +96,7 @@ def watch_that_no_other_asks(zone: onezones.Zone, claim: str) -> None:
 
 
 def set_size(zone: onezones.Zone, size: str) -> None:
-    lab.step(f"storage.size: {size}")
+    kube.step(f"storage.size: {size}")
     zone.patch(storage={"size": size})
 
 
@@ -114,8 +114,8 @@ def wait_for_verdict(zone: onezones.Zone, reason: str) -> str:
         ]
         return str(told[0]["message"]) if told else ""
 
-    text = lab.wait_until(f"VolumesInSync says {reason}", message, timeouts.STEP)
-    lab.step(f"  {text}")
+    text = kube.wait_until(f"VolumesInSync says {reason}", message, timeouts.STEP)
+    kube.step(f"  {text}")
     return text
 
 
@@ -123,7 +123,7 @@ def wait_for_verdict(zone: onezones.Zone, reason: str) -> str:
 
 
 def allow(storage_class: str, *, is_allowed: bool) -> None:
-    lab.kubectl(
+    kube.kubectl(
         "patch", "storageclass", storage_class, "--type=merge",
         "-p", json.dumps({"allowVolumeExpansion": is_allowed}),
     )  # fmt: skip
@@ -131,7 +131,7 @@ def allow(storage_class: str, *, is_allowed: bool) -> None:
 
 def sizes(zone: onezones.Zone) -> dict[str, tuple[str, str]]:
     """What each claim asks for, and has."""
-    items = lab.kubectl_json("-n", zone.namespace, "get", "pvc")["items"]
+    items = kube.kubectl_json("-n", zone.namespace, "get", "pvc")["items"]
     return {
         item["metadata"]["name"]: (
             item["spec"]["resources"]["requests"]["storage"],
@@ -148,11 +148,11 @@ def asking(zone: onezones.Zone) -> list[str]:
 
 def grow(zone: onezones.Zone, claim: str) -> None:
     """As a storage driver says that it is done: first of the volume, then of the claim."""
-    found = lab.kubectl_json("-n", zone.namespace, "get", "pvc", claim)
+    found = kube.kubectl_json("-n", zone.namespace, "get", "pvc", claim)
     size = {"storage": found["spec"]["resources"]["requests"]["storage"]}
     volume = json.dumps({"spec": {"capacity": size}})
-    lab.kubectl("patch", "pv", found["spec"]["volumeName"], "--type=merge", "-p", volume)
-    lab.kubectl(
+    kube.kubectl("patch", "pv", found["spec"]["volumeName"], "--type=merge", "-p", volume)
+    kube.kubectl(
         "-n", zone.namespace, "patch", "pvc", claim, "--subresource=status", "--type=merge",
         "-p", json.dumps({"status": {"capacity": size}}),
     )  # fmt: skip
@@ -160,13 +160,13 @@ def grow(zone: onezones.Zone, claim: str) -> None:
 
 def template_size(zone: onezones.Zone) -> str:
     """What new servers would get."""
-    live = lab.kubectl_json("-n", zone.namespace, "get", "statefulset", zone.name)
+    live = kube.kubectl_json("-n", zone.namespace, "get", "statefulset", zone.name)
     claim = live["spec"]["volumeClaimTemplates"][0]["spec"]
     return str(claim["resources"]["requests"]["storage"])
 
 
 def uids(zone: onezones.Zone) -> set[str]:
-    items = lab.kubectl_json(
+    items = kube.kubectl_json(
         "-n", zone.namespace, "get", "pods", "-l", f"app.kubernetes.io/instance={zone.name}"
     )["items"]
     return {item["metadata"]["uid"] for item in items}

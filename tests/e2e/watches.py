@@ -10,7 +10,7 @@ import threading
 import time
 from typing import Any, Self
 
-import lab
+import kube
 import timeouts
 from onezones import Route, Zone
 
@@ -44,7 +44,7 @@ class Watch:
     def __enter__(self) -> Self:
         """Start watching; the first version is what stands now."""
         self._reader.start()
-        lab.wait_until("the watch has begun", lambda: self.versions, timeouts.CALL)
+        kube.wait_until("the watch has begun", lambda: self.versions, timeouts.CALL)
         return self
 
     def __exit__(self, *error: object) -> None:
@@ -79,7 +79,7 @@ class RouteWatch(Watch):
             if after.term == before.term and before.leader:
                 assert after.leader == before.leader, f"two leaders: {before} -> {after}"
         terms = sorted({route.term for route in routes})
-        lab.step(f"  routes seen: {len(routes)}, terms {terms}")
+        kube.step(f"  routes seen: {len(routes)}, terms {terms}")
 
 
 class SizeWatch(Watch):
@@ -99,4 +99,4 @@ class SizeWatch(Watch):
             learners = [server["name"] for server in each if not server.get("voter")]
             assert len(learners) <= 1, f"two learners at once: {learners}"
         sizes = [size for size, _ in itertools.groupby(len(each) for each in servers)]
-        lab.step(f"  sizes seen: {sizes}")
+        kube.step(f"  sizes seen: {sizes}")

@@ -14,7 +14,7 @@ import uuid
 from collections import Counter
 from typing import Self
 
-import lab
+import kube
 import onezones
 import pyone
 import timeouts
@@ -98,7 +98,7 @@ class Writer:
             return
         self._stopped.set()
         self._thread.join(timeouts.WRITE + timeouts.CALL)
-        lab.step(
+        kube.step(
             f"  writer: {len(self.acknowledged)} acknowledged of {len(self.attempted)}, "
             f"longest gap {self.longest_gap:.2f} s, errors {dict(self.errors)}"
         )
@@ -134,7 +134,7 @@ class Writer:
             return self.acknowledged.items() <= held.items()
 
         try:
-            lab.wait_until(f"{server} has caught up", is_complete, timeouts.CATCH_UP)
+            kube.wait_until(f"{server} has caught up", is_complete, timeouts.CATCH_UP)
         except AssertionError as error:
             lost = sorted(self.acknowledged.items() - held.items())
             raise AssertionError(f"{server} lacks {len(lost)} writes: {lost[:10]}") from error

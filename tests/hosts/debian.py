@@ -12,8 +12,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from benchmarks import apt
-from benchmarks.goprograms import NotBuilt
+from lab import apt
+from lab.goprograms import NotBuilt
 
 ROOT = Path(__file__).resolve().parents[2]
 CACHE = Path(os.environ.get("ONEZONE_CACHE", Path.home() / ".cache" / "onezone")) / "debian"

@@ -19,7 +19,7 @@ import pytest
 from balanced_client import Client
 from haproxies import haproxy, page_configuration
 
-from benchmarks.processes import free_ports
+from lab.processes import free_ports
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs" / "how-to" / "clients.md"

@@ -19,7 +19,7 @@ from pathlib import Path
 import pytest
 from haproxies import haproxy, page_configuration
 
-from benchmarks.processes import free_ports
+from lab.processes import free_ports
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "how-to" / "sunstone.md"
 SECONDS = 30.0

@@ -13,8 +13,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from benchmarks.goprograms import S3_SERVER, NotBuilt
-from benchmarks.processes import free_ports, stop
+from lab.goprograms import S3_SERVER, NotBuilt
+from lab.processes import free_ports, stop
 
 __all__ = ["REGION", "NotBuilt", "S3Server", "binary", "running"]
 

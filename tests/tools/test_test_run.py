@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks import apt
+from lab import apt
 from tests import parts
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.processes import wait_until
+from lab.processes import wait_until
 from oned.agent.agent import Agent
 from oned.agent.errors import AgentError
 from oned.agent.journal import KEPT_ORDERS

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from benchmarks.processes import free_ports
+from lab.processes import free_ports
 from oned.api.server import ApiServer
 
 

@@ -10,7 +10,7 @@ from contextlib import asynccontextmanager
 from functools import partial
 from pathlib import Path
 
-from benchmarks.processes import free_ports
+from lab.processes import free_ports
 from oned.model.tables.entry import Change, Statement
 from oned.model.tables.levels import FIRST
 from oned.net import pki

@@ -11,7 +11,7 @@ from pathlib import Path
 import aiohttp
 from zone_of_nodes import Zone
 
-from benchmarks.processes import free_ports
+from lab.processes import free_ports
 from oned.api.metrics import Metrics
 from oned.api.server import ApiServer
 from oned.config import Config

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks import mariadb
+from lab import mariadb
 
 sys.path.insert(0, str(Path(__file__).parent))
 

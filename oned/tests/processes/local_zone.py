@@ -19,8 +19,8 @@ from pathlib import Path
 
 import pyone
 
-from benchmarks import mariadb
-from benchmarks.mariadb import MariaDB
+from lab import mariadb
+from lab.mariadb import MariaDB
 
 UP_SECONDS = 60
 

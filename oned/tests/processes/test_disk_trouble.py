@@ -25,9 +25,9 @@ from pathlib import Path
 import pyone
 import pytest
 
+from lab.zonelab.trouble import Trouble
+from lab.zonelab.zone import Zone
 from proof.chaos import damage
-from proof.chaos.trouble import Trouble
-from proof.chaos.zone import Zone
 
 pytestmark = [
     pytest.mark.integration,

@@ -10,7 +10,7 @@ import sys
 import pytest
 from local_zone import LocalZone
 
-from benchmarks.processes import wait_until
+from lab.processes import wait_until
 from oned.cli.server import local_zone as shipped
 from oned.net import pki
 

@@ -13,7 +13,7 @@ import aiohttp
 import pytest
 from local_zone import LocalZone
 
-from benchmarks.processes import free_ports
+from lab.processes import free_ports
 from oned.cli.server import local_zone as shipped
 from oned.model.tables import recognition
 from oned.model.tables.entry import Change, Statement

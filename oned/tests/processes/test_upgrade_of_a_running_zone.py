@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 from local_zone import LocalZone, Writer
 
-from benchmarks import history
+from lab import history
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 

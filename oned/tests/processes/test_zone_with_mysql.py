@@ -9,7 +9,7 @@ from contextlib import ExitStack
 import pytest
 from local_zone import LocalZone, Writer
 
-from benchmarks import mariadb
+from lab import mariadb
 from oned.config import load_config
 from oned.storage import tables
 

@@ -5,9 +5,9 @@ from contextlib import closing
 import pytest
 from inventory import Inventory
 
-from benchmarks.processes import wait_until
-from proof.hostlab import guests
-from proof.hostlab.lab import temporary
+from lab.hostlab import guests
+from lab.hostlab.lab import temporary
+from lab.processes import wait_until
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 

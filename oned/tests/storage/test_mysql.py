@@ -8,8 +8,8 @@ import os
 import pymysql
 import pytest
 
-from benchmarks import mariadb
-from benchmarks.mariadb import PASSWORD, USER, MariaDB
+from lab import mariadb
+from lab.mariadb import PASSWORD, USER, MariaDB
 from oned.config.settings import DatabaseSettings
 from oned.errors import DatabaseFailed, DatabaseFull, StorageError
 from oned.model.tables.entry import Change, Statement, encode

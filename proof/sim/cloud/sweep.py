@@ -16,6 +16,7 @@ from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass, field
 from functools import partial
 
+from lab.results import DEVELOPMENT, current_commit, today, write_between_marks
 from proof.linearizability import Outcome
 from proof.sim.cloud import faults
 from proof.sim.cloud.operations import OPERATIONS, perform
@@ -24,7 +25,6 @@ from proof.sim.fork import in_a_copy
 from proof.sim.liveness import ELECTED
 from proof.sim.rules import Broken, Violation
 from proof.sim.run import Result, in_parallel
-from proof.table import DEVELOPMENT, current_commit, today, write_between_marks
 
 PAGE = DEVELOPMENT / "simulator.md"
 COMMAND = "python -m proof.sim.cloud.sweep"

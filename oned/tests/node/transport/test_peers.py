@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from contextlib import AsyncExitStack
 
-from benchmarks.processes import free_ports
+from lab.processes import free_ports
 from oned.net import pki
 from oned.node.transport.codec import PROTOCOL, Hello, Remembered
 from oned.node.transport.links import Link

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from benchmarks.processes import free_ports, wait_until
+from lab.processes import free_ports, wait_until
 
 SECONDS = 300
 

@@ -14,7 +14,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import pytest
 from cryptography import x509
 
-from benchmarks.processes import free_ports, wait_until
+from lab.processes import free_ports, wait_until
 from oned.net import pki, tls
 
 from .conftest import Machine, wait_until_ready  # type: ignore[import-not-found]

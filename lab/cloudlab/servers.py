@@ -12,11 +12,11 @@ from enum import Enum
 from pathlib import Path
 from typing import Any, TypeVar
 
+from lab.hostlab.lab import Lab
+from lab.zonelab.zone import Zone
 from oned.cli.client import Client
 from oned.cli.server.local_server import ssh_directory
 from oned.net.pki.ssh import KNOWN_HOSTS, PUBLIC_KEY
-from proof.chaos.zone import Zone
-from proof.hostlab.lab import Lab
 
 T = TypeVar("T")
 
@@ -39,7 +39,7 @@ def exchange_keys(zone_directory: Path, lab: Lab) -> None:
 
 
 class Servers:
-    """``proof.chaos.zone`` for callers that block: its network runs in another thread."""
+    """``lab.zonelab.zone`` for callers that block: its network runs in another thread."""
 
     def __init__(self, zone: Zone, loop: asyncio.AbstractEventLoop) -> None:
         self._zone, self._loop = zone, loop

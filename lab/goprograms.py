@@ -18,13 +18,13 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from benchmarks.processes import BenchmarkError
+from lab.processes import BenchmarkError
 
 __all__ = ["CERT_MANAGER", "HELM", "KUBERNETES", "S3_SERVER", "GoProgram", "NotBuilt"]
 
 ROOT = Path(__file__).resolve().parents[1]
 CACHE = Path(os.environ.get("ONEZONE_CACHE", Path.home() / ".cache" / "onezone")) / "go"
-KINDLAB = ROOT / "tests" / "e2e" / "kindlab" / "kindlab"
+KINDLAB = ROOT / "lab" / "kindlab" / "kindlab"
 KINDLAB_BIN = Path(os.environ.get("KINDLAB_HOME", Path.home() / ".cache" / "kindlab")) / "bin"
 SOURCES = ("go.mod", "go.sum", "main.go")
 QUICK_BUILD = ("-trimpath", "-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w")

@@ -19,9 +19,9 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
 
-from benchmarks.goprograms import KUBERNETES
-from benchmarks.processes import BenchmarkError, Child, free_ports, wait_until
-from benchmarks.scale.identities import Identities
+from lab.goprograms import KUBERNETES
+from lab.operatorlab.identities import Identities
+from lab.processes import BenchmarkError, Child, free_ports, wait_until
 
 __all__ = ["ADMIN", "ApiServer"]
 

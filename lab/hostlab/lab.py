@@ -21,9 +21,9 @@ from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from benchmarks.processes import wait_until
-from proof.hostlab import guests, packages, processes, records, switch
-from proof.hostlab.processes import LabError, run, succeeds
+from lab.hostlab import guests, packages, processes, records, switch
+from lab.hostlab.processes import LabError, run, succeeds
+from lab.processes import wait_until
 
 SOURCE = Path(__file__).resolve().parent
 DEFAULT_FOLDER = Path(os.environ.get("HOSTLAB_DIR") or guests.CACHE / "lab")
@@ -76,7 +76,7 @@ class Lab:
         for host in self.hosts:
             if name in (host.name, host.address):
                 return host
-        raise LabError(f"no host {name} in {self.folder}: python -m proof.hostlab status")
+        raise LabError(f"no host {name} in {self.folder}: python -m lab.hostlab status")
 
     def address(self, number: int) -> str:
         lan = self.settings.lan
@@ -239,7 +239,7 @@ class Host:
 def temporary(folder: Path, count: int = 2) -> Iterator[Lab]:
     """A lab that is removed afterwards, even if this process is killed."""
     packages.require()
-    down = (sys.executable, "-m", "proof.hostlab", "--dir", str(folder.resolve()), "down")
+    down = (sys.executable, "-m", "lab.hostlab", "--dir", str(folder.resolve()), "down")
     with subprocess.Popen(
         ["sh", "-c", 'read -r _; exec "$@"', "sh", *down],
         stdin=subprocess.PIPE,

@@ -1,6 +1,6 @@
 """What a node would do: pods get an address and become ready, and their servers answer.
 
-``python -m benchmarks.scale.simulator KUBECONFIG NETWORK``; the StatefulSet's controller is
+``python -m lab.operatorlab.simulator KUBECONFIG NETWORK``; the StatefulSet's controller is
 Kubernetes' own.
 """
 
@@ -16,7 +16,7 @@ from pathlib import Path
 
 import uvloop
 
-from benchmarks.scale.servers import Servers
+from lab.operatorlab.servers import Servers
 from onezone_operator import naming
 from onezone_operator.errors import KubeError, NotFound
 from onezone_operator.kube import Informers, KubeReader, Store

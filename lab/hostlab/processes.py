@@ -9,7 +9,7 @@ import subprocess
 from contextlib import suppress
 from pathlib import Path
 
-from benchmarks.processes import BenchmarkError, wait_until
+from lab.processes import BenchmarkError, wait_until
 
 PATH = "/usr/sbin:/usr/bin"
 MARK = "HOSTLAB_PROCESS"

@@ -12,9 +12,9 @@ from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from typing import Any
 
-from benchmarks import goprograms
-from benchmarks.processes import wait_until
-from proof.hostlab.processes import PATH, LabError, run
+from lab import goprograms
+from lab.hostlab.processes import PATH, LabError, run
+from lab.processes import wait_until
 
 SOURCE = Path(__file__).resolve().parent / "guest"
 DEBIAN_SOURCE = SOURCE.with_name("debian")
@@ -111,5 +111,5 @@ def _folder(source: Path) -> Path:
 
 def _built(name: str, source: Path = SOURCE, verb: str = "prepare") -> Path:
     if not (file := _folder(source) / name).exists():
-        raise goprograms.NotBuilt(f"the lab's guests are not built: python -m proof.hostlab {verb}")
+        raise goprograms.NotBuilt(f"the lab's guests are not built: python -m lab.hostlab {verb}")
     return file

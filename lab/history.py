@@ -5,7 +5,7 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-from benchmarks.processes import BenchmarkError
+from lab.processes import BenchmarkError
 
 ROOT = Path(__file__).resolve().parents[1]
 

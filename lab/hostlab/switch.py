@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from pathlib import Path
 
-from proof.hostlab import processes
-from proof.hostlab.processes import LabError, run, succeeds
+from lab.hostlab import processes
+from lab.hostlab.processes import LabError, run, succeeds
 
 UPLINK = "frontend"
 

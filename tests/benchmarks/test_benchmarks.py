@@ -13,12 +13,12 @@ from benchmarks.__main__ import PAGE
 from benchmarks.generator import HttpCalls
 from benchmarks.measure import Generator
 from benchmarks.plan import QUICK
-from benchmarks.processes import BenchmarkError
 from benchmarks.run import run
 from benchmarks.systems.dqlite import Dqlite
 from benchmarks.systems.etcd import Etcd
 from benchmarks.systems.oned import Oned
-from proof.table import BEGIN, END, write_between_marks
+from lab.processes import BenchmarkError
+from lab.results import BEGIN, END, write_between_marks
 
 TINY = dataclasses.replace(QUICK, clients=(1, 64), seconds=1.0, warm_up=0.1, applied=2000)
 

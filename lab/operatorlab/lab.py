@@ -12,8 +12,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
 
-from benchmarks.processes import Child, free_ports, wait_until
-from benchmarks.scale.apiserver import ApiServer
+from lab.operatorlab.apiserver import ApiServer
+from lab.processes import Child, free_ports, wait_until
 from onezone_operator.config import Allowed
 
 __all__ = ["CONTROLLERS", "Lab", "Operator"]
@@ -79,7 +79,7 @@ class Lab:
                 [
                     sys.executable,
                     "-m",
-                    "benchmarks.scale.simulator",
+                    "lab.operatorlab.simulator",
                     str(kubeconfig),
                     self._network,
                 ],

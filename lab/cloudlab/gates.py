@@ -14,8 +14,8 @@ from enum import Enum
 from pathlib import Path
 from typing import Self
 
+from lab.hostlab.lab import Lab
 from oned.agent.journal import Entry
-from proof.hostlab.lab import Lab
 
 JOURNAL = "/var/lib/one/journal"
 

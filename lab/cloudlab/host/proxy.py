@@ -1,4 +1,4 @@
-"""Runs on a lab host, between sshd and the unchanged agent: see ``proof.cloud.gates``."""
+"""Runs on a lab host, between sshd and the unchanged agent: see ``lab.cloudlab.gates``."""
 
 from __future__ import annotations
 

@@ -10,11 +10,11 @@ from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree as ET
 
+from lab.hostlab import guests
+from lab.hostlab.lab import Lab
+from lab.hostlab.processes import LabError
 from oned.cli.client import Client, ClientError
 from oned.model.vm_states import State
-from proof.hostlab import guests
-from proof.hostlab.lab import Lab
-from proof.hostlab.processes import LabError
 
 NAME = "lab"
 """Of the lab's datastore, network and template."""

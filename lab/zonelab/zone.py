@@ -1,4 +1,4 @@
-"""A zone of real processes whose peers meet through the network of ``proof.chaos.network``."""
+"""A zone of real processes whose peers meet through the network of ``lab.zonelab.network``."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from benchmarks.mariadb import MariaDB
+from lab.mariadb import MariaDB
+from lab.zonelab.network import Network
+from lab.zonelab.trouble import Machine, Trouble, build
 from oned.cli.server.local_server import ADDRESS, LocalServer, stop
 from oned.cli.server.local_zone import GRACE_SECONDS, LocalZone
 from oned.storage import tables
-from proof.chaos.network import Network
-from proof.chaos.trouble import Machine, Trouble, build
 
 POLL_SECONDS = 0.05
 CONVERGE_SECONDS = 90.0

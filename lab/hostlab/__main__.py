@@ -7,10 +7,10 @@ import os
 import sys
 from pathlib import Path
 
-from benchmarks import apt
-from benchmarks.processes import BenchmarkError
-from proof.hostlab import guests, packages
-from proof.hostlab.lab import DEFAULT_FOLDER, Lab
+from lab import apt
+from lab.hostlab import guests, packages
+from lab.hostlab.lab import DEFAULT_FOLDER, Lab
+from lab.processes import BenchmarkError
 
 VERBS = {
     "prepare": "install the lab's packages and build its guests",
@@ -26,7 +26,7 @@ VERBS = {
 
 
 def _arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="python -m proof.hostlab", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m lab.hostlab", description=__doc__)
     parser.add_argument("--dir", type=Path, default=DEFAULT_FOLDER, help="the lab's folder")
     subparsers = parser.add_subparsers(dest="verb", required=True)
     verbs = {verb: subparsers.add_parser(verb, help=text) for verb, text in VERBS.items()}

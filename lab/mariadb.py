@@ -19,8 +19,8 @@ from typing import Any
 
 import pymysql
 
-from benchmarks.goprograms import NotBuilt
-from benchmarks.processes import BenchmarkError, Child, wait_until
+from lab.goprograms import NotBuilt
+from lab.processes import BenchmarkError, Child, wait_until
 from oned.cli.server.local_zone import LocalZone
 from oned.storage.tables import REPLICATED
 from oned.template import Template, Vector

@@ -1,6 +1,6 @@
 """Installs the Debian packages that tests and labs need, without a prompt and without services.
 
-``python -m benchmarks.apt PROGRAM...`` installs the packages of the programs that are missing.
+``python -m lab.apt PROGRAM...`` installs the packages of the programs that are missing.
 Without root or apt it only names them.
 """
 
@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from benchmarks.processes import BenchmarkError
+from lab.processes import BenchmarkError
 
 PACKAGE_OF = {
     "arping": "iputils-arping",

@@ -5,9 +5,9 @@ from __future__ import annotations
 import os
 import platform
 
-from benchmarks import apt
-from benchmarks.goprograms import NotBuilt
-from proof.hostlab.processes import run
+from lab import apt
+from lab.goprograms import NotBuilt
+from lab.hostlab.processes import run
 
 PACKAGES = (
     # for hosts
@@ -37,7 +37,7 @@ def require() -> None:
     if reason := unsupported():
         raise NotBuilt(reason)
     if missing := _missing():
-        raise NotBuilt(f"the host lab needs {', '.join(missing)}: python -m proof.hostlab prepare")
+        raise NotBuilt(f"the host lab needs {', '.join(missing)}: python -m lab.hostlab prepare")
 
 
 def install() -> None:

@@ -1,0 +1,1 @@
+"""A zone together with the hypervisors of ``lab.hostlab``."""
