@@ -22,7 +22,7 @@ class Disk:
         self._changes, self._waiting = asyncio.Semaphore(0), asyncio.Semaphore(0)
         database.propose = self
         monkeypatch.setattr(Pending, "turn", self._counted(Pending.turn))
-        monkeypatch.setattr(holds.Room, "take", self._counted(holds.Room.take))
+        monkeypatch.setattr(holds.WriteBudget, "take", self._counted(holds.WriteBudget.take))
 
     def __call__(self, change, *, term, configuration=None):
         self._changes.release()

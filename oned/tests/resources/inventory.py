@@ -3,10 +3,10 @@
 import storage_zone
 from decisions import ALICE, ONEADMIN, Known, new_call
 
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.model.pools.encryption import AttributeCipher
 from oned.resources.vms import work
-from oned.resources.vms.model import Record, Vm
+from oned.resources.vms.model import HistoryRecord, Vm
 from oned.template import Template
 
 LAN = """
@@ -30,10 +30,16 @@ class Inventory(Known):
             self.imported(self.image(text), image_format)
 
     def network(self, text, cluster=-1) -> int:
-        return self(ONEADMIN, "one.vn.allocate", Given.parse(text), cluster)
+        return self(ONEADMIN, "one.vn.allocate", TemplateArgument.parse(text), cluster)
 
     def image(self, text, caller=ALICE) -> int:
-        return self(caller, "one.image.allocate", Given.parse(f"{text} PATH=/var/tmp/a"), 1, False)
+        return self(
+            caller,
+            "one.image.allocate",
+            TemplateArgument.parse(f"{text} PATH=/var/tmp/a"),
+            1,
+            False,
+        )
 
     def imported(self, oid, image_format="qcow2") -> None:
         storage_zone.finish(self, oid, format=image_format, size_mb=256)
@@ -44,12 +50,12 @@ class Inventory(Known):
         for name, value, _ in Template.parse(CAPACITY):
             if name not in template:
                 template.add(name, value)
-        given = Given(template)
+        given = TemplateArgument(template)
         return Vm.load(self, self(caller, "one.vm.allocate", given, True))
 
     def work(self, vm, build=work.boot, vm_mad="qemu"):
         """What host 0 would be told."""
-        vm.record = Record(
+        vm.record = HistoryRecord(
             oid=vm.oid,
             seq=0,
             hostname="node1",

@@ -5,7 +5,7 @@ from dataclasses import replace
 from decisions import ALICE, ONEADMIN, new_call
 
 from oned.model.accounts.quotas import USERS, Quotas
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables import orders
 from oned.resources import images, results
 from oned.resources.images import Image
@@ -23,11 +23,11 @@ def prepared(known):
 
 
 def configure(known, text, oid=1, caller=ONEADMIN):
-    known(caller, "one.datastore.update", oid, Given.parse(text), 1)
+    known(caller, "one.datastore.update", oid, TemplateArgument.parse(text), 1)
 
 
 def allocate(known, text="SIZE=10", *, name="disk", caller=ALICE, datastore=1):
-    template = Given.parse(f"NAME={name}\n{text}")
+    template = TemplateArgument.parse(f"NAME={name}\n{text}")
     return known(caller, "one.image.allocate", template, datastore, False)
 
 

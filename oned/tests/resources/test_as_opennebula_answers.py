@@ -6,7 +6,7 @@ from decisions import ALICE, ONEADMIN, decided
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.calls.failures import Code, Failure
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.clusters import Cluster
 from oned.resources.documents import Document
 from oned.resources.hosts import Host
@@ -19,9 +19,9 @@ def alice(known):
 
 @pytest.mark.parametrize("how", [0, 1])
 def test_the_last_attribute_counts_for_users_and_clusters_alone(known, alice, how):
-    given = Given.parse('A=1 A=[X=2] A=3 NOTE="x"')
+    given = TemplateArgument.parse('A=1 A=[X=2] A=3 NOTE="x"')
     group = known(ONEADMIN, "one.group.allocate", "lab")
-    document = known(ONEADMIN, "one.document.allocate", Given.parse("NAME=a"), 7)
+    document = known(ONEADMIN, "one.document.allocate", TemplateArgument.parse("NAME=a"), 7)
     for noun, model, oid, count in (
         *(("user", User, alice, 1), ("cluster", Cluster, 0, 1)),
         *(("group", Group, group, 3), ("document", Document, document, 3)),
@@ -33,7 +33,7 @@ def test_the_last_attribute_counts_for_users_and_clusters_alone(known, alice, ho
 
 def test_a_document_needs_no_name(known):
     for oid, text in enumerate(("A=1", 'NAME="" A=1', 'NAME="web/app: 1"')):
-        assert known(ALICE, "one.document.allocate", Given.parse(text), 7) == oid
+        assert known(ALICE, "one.document.allocate", TemplateArgument.parse(text), 7) == oid
     assert known(ALICE, "one.document.clone", 0, "") == 3
     names = [Document.load(known, oid).name for oid in range(4)]
     assert names == ["document-0", "document-1", "web/app: 1", "document-3"]
@@ -56,13 +56,13 @@ def test_a_renewed_token_keeps_its_group(known, alice):
 
 def test_an_update_names_other_drivers(known):
     host = known(ONEADMIN, "one.host.allocate", "node-1", "kvm", "kvm", -1)
-    known(ONEADMIN, "one.host.update", host, Given.parse("VM_MAD=lxc"), 0)
+    known(ONEADMIN, "one.host.update", host, TemplateArgument.parse("VM_MAD=lxc"), 0)
     loaded = Host.load(known, host)
     assert (loaded.im_mad, loaded.vm_mad, loaded.template.get("IM_MAD")) == ("kvm", "lxc", "kvm")
 
 
 def vlans(known, group, text) -> str:
-    known(ONEADMIN, "one.group.vlan", group, Given.parse(text))
+    known(ONEADMIN, "one.group.vlan", group, TemplateArgument.parse(text))
     shown = known(ONEADMIN, "one.group.info", group, False)
     return shown[shown.index("<VLAN_RULES>") : shown.index("<DEFAULT_GROUP_QUOTAS>")]
 
@@ -87,7 +87,7 @@ def test_a_former_release_never_hears_of_the_table_of_vlan_rules(known):
 
 
 def test_default_quotas_show_what_is_used(known):
-    shown = known(ONEADMIN, "one.userquota.update", Given.parse('VM=[VMS="9"]'))
+    shown = known(ONEADMIN, "one.userquota.update", TemplateArgument.parse('VM=[VMS="9"]'))
     assert "<VMS><![CDATA[9]]></VMS><VMS_USED><![CDATA[0]]></VMS_USED></VM>" in shown
 
 

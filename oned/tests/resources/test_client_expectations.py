@@ -3,15 +3,17 @@
 from decisions import ALICE
 from lxml import etree
 
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.images import Image
 
 
 def test_terraform_sends_the_format_of_a_datablock_after_creating_it(inventory):
-    empty = Given.parse("NAME=empty TYPE=DATABLOCK SIZE=128")
+    empty = TemplateArgument.parse("NAME=empty TYPE=DATABLOCK SIZE=128")
     oid = inventory(ALICE, "one.image.allocate", empty, 1, False)
     inventory.imported(oid, "raw")
-    inventory(ALICE, "one.image.update", oid, Given.parse("DRIVER=qcow2 FORMAT=qcow2"), 1)
+    inventory(
+        ALICE, "one.image.update", oid, TemplateArgument.parse("DRIVER=qcow2 FORMAT=qcow2"), 1
+    )
     template = Image.load(inventory, oid).template
     assert template.get("FORMAT") == "qcow2"
     assert template.get("WARNING") == "FORMAT has no effect after creation: the file stays raw."

@@ -4,7 +4,7 @@ import pytest
 from decisions import ALICE, ONEADMIN
 
 from oned.model.calls.failures import Code, Failure
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.clusters import Cluster
 from oned.resources.hosts.model import DISABLED, INIT, OFFLINE, Host
 
@@ -70,7 +70,7 @@ def test_states_of_a_host(known, host):
 
 
 def test_the_drivers_survive_an_update(known, host):
-    known(ONEADMIN, "one.host.update", host, Given.parse("RESERVED_CPU=100"), 0)
+    known(ONEADMIN, "one.host.update", host, TemplateArgument.parse("RESERVED_CPU=100"), 0)
     template = Host.load(known, host).template
     assert (template.get("VM_MAD"), template.get("RESERVED_CPU")) == ("kvm", "100")
 

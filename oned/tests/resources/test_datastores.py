@@ -10,17 +10,19 @@ from storage_zone import allocate, configure, finish, open_order, prepared
 from oned.config import parse_config
 from oned.model.access.acl import CLUSTER, GROUP, ObjectType
 from oned.model.calls.failures import Failure
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.resources import datastores, images
 from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import MONITORED, Host
 from oned.resources.images import Image
-from oned.resources.vms.model import Record, Vm
+from oned.resources.vms.model import HistoryRecord, Vm
 
 
 def create(known, text="DS_MAD=fs\nTM_MAD=ssh", cluster=-1):
-    return known(ONEADMIN, "one.datastore.allocate", Given.parse(f"NAME=new\n{text}"), cluster)
+    return known(
+        ONEADMIN, "one.datastore.allocate", TemplateArgument.parse(f"NAME=new\n{text}"), cluster
+    )
 
 
 def listed(known, caller, noun):
@@ -118,7 +120,7 @@ def test_images_move_only_when_confirmed_and_no_order_uses_them(known):
 
 def test_it_stays_while_it_has_images_or_vms(known):
     allocate(prepared(known))
-    record = Record(
+    record = HistoryRecord(
         oid=7, seq=0, hostname="h", hid=0, cid=0, stime=1, vm_mad="", tm_mad="", ds_id=0
     )
     vm = Vm(oid=7, name="off", state=8, stime=1, record=record)
@@ -149,7 +151,7 @@ def test_a_rule_for_a_cluster_follows_its_members(known, noun):
     resource = ObjectType[noun.upper()] | CLUSTER | rack
     known(ONEADMIN, "one.acl.addrule", f"{GROUP | 1:x}", f"{resource:x}", "7", "")
     known(ONEADMIN, f"one.cluster.add{noun}", rack, 0)
-    known(ALICE, f"one.{noun}.update", 0, Given.parse("NOTE=mine"), 1)
+    known(ALICE, f"one.{noun}.update", 0, TemplateArgument.parse("NOTE=mine"), 1)
     assert "mine" in known(ALICE, f"one.{noun}.info", 0, False)
     assert listed(known, ALICE, noun) == [0]
     known(ONEADMIN, f"one.cluster.del{noun}", rack, 0)

@@ -4,11 +4,11 @@ import pytest
 from decisions import ALICE, ONEADMIN, decided
 
 from oned.model.calls.failures import Code, Failure
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 
 
 def test_equal_facts_give_equal_decisions(known):
-    create = ("one.document.allocate", Given.parse("NAME=a\nB=1"), 7)
+    create = ("one.document.allocate", TemplateArgument.parse("NAME=a\nB=1"), 7)
     first, second = (decided(known, ALICE, *create) for _ in range(2))
     assert first == second
     assert first[0] == 0
@@ -17,7 +17,9 @@ def test_equal_facts_give_equal_decisions(known):
 
 
 def test_a_refused_call_changes_nothing(known):
-    _, changes = decided(known, ONEADMIN, "one.document.allocate", Given.parse("NAME=a"), 7)
+    _, changes = decided(
+        known, ONEADMIN, "one.document.allocate", TemplateArgument.parse("NAME=a"), 7
+    )
     known.write(changes)
     with pytest.raises(Failure) as refused:
         decided(known, ALICE, "one.document.delete", 0)
@@ -26,7 +28,7 @@ def test_a_refused_call_changes_nothing(known):
 
 
 def test_a_bad_template_is_told_after_what_matters_more(known):
-    bad = Given.parse("A=[")
+    bad = TemplateArgument.parse("A=[")
     with pytest.raises(Failure) as refused:
         decided(known, ONEADMIN, "one.document.update", 5, bad, 0)
     assert refused.value.code is Code.NO_EXISTS

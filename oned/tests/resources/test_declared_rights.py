@@ -6,7 +6,7 @@ from decisions import METHODS, ONEADMIN
 from oned.model.access.callers import Caller
 from oned.model.calls.failures import Code, Failure
 from oned.model.calls.registry import Type
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 
 STRANGER = Caller(50, 100, "stranger", "lab", frozenset({100}), umask=0o177)
 RESTRICTED = [
@@ -28,7 +28,7 @@ def arguments(method) -> list:
     found = []
     for parameter in method.parameters:
         if parameter.is_template:
-            found.append(Given.parse("NAME=a"))
+            found.append(TemplateArgument.parse("NAME=a"))
         elif parameter.type is Type.STRING:
             found.append(GIVEN.get(parameter.name, ""))
         elif parameter.type is Type.INT:
@@ -45,12 +45,12 @@ def filled(known):
     known(ONEADMIN, "one.user.allocate", "alice", "secret", "core", ())
     known(ONEADMIN, "one.host.allocate", "node-1", "kvm", "kvm", -1)
     known(ONEADMIN, "one.cluster.allocate", "rack")
-    known(ONEADMIN, "one.document.allocate", Given.parse("NAME=a"), 7)
-    known(ONEADMIN, "one.datastore.update", 1, Given.parse("DS_MAD=dummy"), 1)
-    known(ONEADMIN, "one.image.allocate", Given.parse("NAME=a\nSIZE=1"), 1, False)
-    known(ONEADMIN, "one.vn.allocate", Given.parse("NAME=a\nVN_MAD=bridge"), -1)
-    known(ONEADMIN, "one.template.allocate", Given.parse("NAME=a\nCPU=1\nMEMORY=1"))
-    known(ONEADMIN, "one.vm.allocate", Given.parse("CPU=1\nMEMORY=1"), False)
+    known(ONEADMIN, "one.document.allocate", TemplateArgument.parse("NAME=a"), 7)
+    known(ONEADMIN, "one.datastore.update", 1, TemplateArgument.parse("DS_MAD=dummy"), 1)
+    known(ONEADMIN, "one.image.allocate", TemplateArgument.parse("NAME=a\nSIZE=1"), 1, False)
+    known(ONEADMIN, "one.vn.allocate", TemplateArgument.parse("NAME=a\nVN_MAD=bridge"), -1)
+    known(ONEADMIN, "one.template.allocate", TemplateArgument.parse("NAME=a\nCPU=1\nMEMORY=1"))
+    known(ONEADMIN, "one.vm.allocate", TemplateArgument.parse("CPU=1\nMEMORY=1"), False)
     for rule in known.rules.rules:  # by which groups see zones, hosts, networks and datastores
         known(ONEADMIN, "one.acl.delrule", rule.oid)
     return known

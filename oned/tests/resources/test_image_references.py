@@ -9,7 +9,7 @@ from storage_zone import BOB, acquire, allocate, finish, open_order, prepared, r
 
 from oned.model.accounts.quotas import GROUPS
 from oned.model.calls.failures import Failure
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.datastores import Datastore
 from oned.resources.images import Image, State
 
@@ -75,7 +75,7 @@ def check(zone, images, held):
 def test_references_and_quotas_agree_after_every_step(known):
     zone, pick = prepared(known), random.Random(1).choice
     text = "NAME=second\nDS_MAD=fs\nTM_MAD=ssh\nBRIDGE_LIST=other"
-    zone(ONEADMIN, "one.datastore.allocate", Given.parse(text), -1)
+    zone(ONEADMIN, "one.datastore.allocate", TemplateArgument.parse(text), -1)
     images, held, seen = [], set(), set()
     for _ in range(STEPS):
         with suppress(Failure):

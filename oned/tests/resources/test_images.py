@@ -20,7 +20,7 @@ from storage_zone import (
 )
 
 from oned.model.calls.failures import Code, Failure
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.images import Image
 
 
@@ -87,7 +87,7 @@ def test_only_administrators_register_a_file_and_it_is_never_deleted(zone):
 
 def test_only_administrators_skip_the_capacity_check(zone):
     configure(zone, "LIMIT_MB=100")
-    large = Given.parse("NAME=large\nSIZE=101")
+    large = TemplateArgument.parse("NAME=large\nSIZE=101")
     with pytest.raises(Failure, match="Not enough space in datastore"):
         zone(ALICE, "one.image.allocate", large, 1, True)
     assert zone(ONEADMIN, "one.image.allocate", large, 1, True) == 0
@@ -141,7 +141,7 @@ def test_an_image_without_a_file_cannot_be_enabled(zone):
 
 def test_a_clone_is_pulled_by_its_storage_host_and_holds_its_original(zone):
     text = "NAME=second\nDS_MAD=fs\nTM_MAD=ssh\nBRIDGE_LIST=other"
-    second = zone(ONEADMIN, "one.datastore.allocate", Given.parse(text), -1)
+    second = zone(ONEADMIN, "one.datastore.allocate", TemplateArgument.parse(text), -1)
     oid = ready(zone, "SIZE=10\nPERSISTENT=YES\nFS=ext4")
     copy = zone(ALICE, "one.image.clone", oid, "copy", second)
     order = open_order(zone, copy)

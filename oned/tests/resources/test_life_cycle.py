@@ -9,7 +9,7 @@ from decisions import ALICE, ONEADMIN
 from lxml import etree
 
 from oned.model.calls.failures import Failure
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables import orders
 from oned.model.vm_states import State
 from oned.resources import results
@@ -43,7 +43,7 @@ class Cloud:
     def __init__(self, known) -> None:
         self.known = known
         self.admin("user.allocate", "alice", "secret", "core", ())
-        self.admin("datastore.update", 1, Given.parse("BRIDGE_LIST=store"), 1)
+        self.admin("datastore.update", 1, TemplateArgument.parse("BRIDGE_LIST=store"), 1)
         known.decide(results.measured, 1, SPACE)
         for name in ("node-0", "node-1"):
             known.decide(
@@ -71,7 +71,7 @@ class Cloud:
         self.known.decide(results.finish, row, {"outcome": outcome, **values})
 
     def create(self, text=SMALL) -> int:
-        return self.known(ALICE, "one.vm.allocate", Given.parse(text), False)
+        return self.known(ALICE, "one.vm.allocate", TemplateArgument.parse(text), False)
 
     def schedule(self, oid=0):
         offers = scheduling.Offers()
@@ -90,7 +90,7 @@ class Cloud:
 
     def create_image(self):
         text = "NAME=data\nTYPE=DATABLOCK\nSIZE=10\nPERSISTENT=YES"
-        self.known(ALICE, "one.image.allocate", Given.parse(text), 1, False)
+        self.known(ALICE, "one.image.allocate", TemplateArgument.parse(text), 1, False)
 
     def finish_image(self):
         self.answer("create", kind="IMAGE", format="raw", size_mb=10)
@@ -134,7 +134,7 @@ def test_the_result_of_a_replaced_order_changes_nothing(cloud):
     soft = cloud.order()
     cloud.act("poweroff-hard")
     cloud.known.decide(results.finish, soft, {"outcome": "cancelled"})
-    assert cloud.vm().phase is State.SHUTDOWN_POWEROFF
+    assert cloud.vm().lifecycle_state is State.SHUTDOWN_POWEROFF
     assert cloud.order().order["sequence"] > soft.order["sequence"]
 
 
@@ -160,7 +160,7 @@ def test_recover_believes_the_host_more_than_the_administrator(cloud):
     cloud.act("terminate")
     cloud.admin("vm.recover", 0, 1)
     cloud.answer("inspect", running=True)
-    assert cloud.vm().phase is State.RUNNING
+    assert cloud.vm().lifecycle_state is State.RUNNING
 
 
 def test_a_vm_is_recreated_only_after_its_host_has_confirmed(cloud):
@@ -179,20 +179,20 @@ def test_a_report_leads_to_an_inspection_which_decides(cloud, running, state):
     assert cloud.known.decide(monitoring.suspects, 0, REPORT) == [0]
     cloud.known.decide(monitoring.compare, 0, 0, REPORT)
     cloud.answer("inspect", running=running)
-    assert cloud.vm().phase is state
+    assert cloud.vm().lifecycle_state is state
 
 
 def test_a_vm_waits_for_its_image(cloud):
     cloud.create_image()
     cloud.schedule(cloud.create(SMALL + "DISK=[IMAGE_ID=0]"))
-    assert cloud.vm().phase is State.CLONING
+    assert cloud.vm().lifecycle_state is State.CLONING
     cloud.finish_image()
     cloud.schedule()
-    assert cloud.vm().phase is State.PENDING
+    assert cloud.vm().lifecycle_state is State.PENDING
 
 
 def test_resume_needs_running_quota(cloud):
-    cloud.admin("user.quota", 2, Given.parse("VM=[RUNNING_VMS=1]"))
+    cloud.admin("user.quota", 2, TemplateArgument.parse("VM=[RUNNING_VMS=1]"))
     cloud.start()
     cloud.act("poweroff-hard")
     cloud.answer("destroy", running=False)
@@ -203,7 +203,7 @@ def test_resume_needs_running_quota(cloud):
 
 @pytest.mark.parametrize("detour", [(), ("vm.action", "terminate", 0), ("vm.recover", 0, 3)])
 def test_recreating_needs_running_quota_but_terminating_does_not(cloud, detour):
-    cloud.admin("user.quota", 2, Given.parse("VM=[RUNNING_VMS=1]"))
+    cloud.admin("user.quota", 2, TemplateArgument.parse("VM=[RUNNING_VMS=1]"))
     cloud.start()
     cloud.act("poweroff-hard")
     cloud.answer("destroy", running=False)
@@ -212,7 +212,7 @@ def test_recreating_needs_running_quota_but_terminating_does_not(cloud, detour):
         cloud.admin(*detour)
     with pytest.raises(Failure, match="limit of 1 reached for RUNNING_VMS"):
         cloud.admin("vm.recover", 0, 4)
-    cloud.admin("user.quota", 2, Given.parse("VM=[RUNNING_VMS=2]"))
+    cloud.admin("user.quota", 2, TemplateArgument.parse("VM=[RUNNING_VMS=2]"))
     cloud.admin("vm.recover", 0, 4)
     assert cloud.used("RUNNING_VMS") == 2
 
@@ -234,7 +234,7 @@ def test_a_halt_is_logged_once_and_shown_while_it_lasts(cloud):
     cloud.answer("inspect", running=True)
     assert cloud.known.decide(halts.suspects, 0, running) == [0]
     cloud.known.decide(halts.compare, 0, 0, running)
-    assert (cloud.vm().phase, cloud.vm().template.get("ERROR")) == (State.RUNNING, "")
+    assert (cloud.vm().lifecycle_state, cloud.vm().template.get("ERROR")) == (State.RUNNING, "")
     assert cloud.xml("vm.log", 0).xpath("ENTRY/MESSAGE[contains(., 'MONITOR')]/text()") == [
         "MONITOR: The domain is paused (user)",
         "MONITOR: The domain is running again",
@@ -262,32 +262,32 @@ def test_the_right_of_an_operation_can_be_changed_for_a_user(cloud):
     cloud.create()
     with pytest.raises(Failure, match="ADMIN VM"):
         cloud.known(ALICE, "one.vm.recover", 0, 3)
-    cloud.admin("user.update", 2, Given.parse("VM_MANAGE_OPERATIONS=delete"), 1)
+    cloud.admin("user.update", 2, TemplateArgument.parse("VM_MANAGE_OPERATIONS=delete"), 1)
     cloud.known(ALICE, "one.vm.recover", 0, 3)
-    assert cloud.vm().phase is State.DONE
+    assert cloud.vm().lifecycle_state is State.DONE
 
 
 @pytest.mark.parametrize("verb", ["update", "rename"])
 def test_update_and_rename_can_be_reserved_for_administrators(cloud, verb):
     def change(text):
-        arguments = (Given.parse(f"A={text}"), 1) if verb == "update" else (text,)
+        arguments = (TemplateArgument.parse(f"A={text}"), 1) if verb == "update" else (text,)
         cloud.known(ALICE, f"one.vm.{verb}", 0, *arguments)
 
     cloud.create()
     change("first")
-    cloud.admin("user.update", 2, Given.parse(f"VM_ADMIN_OPERATIONS={verb}"), 1)
+    cloud.admin("user.update", 2, TemplateArgument.parse(f"VM_ADMIN_OPERATIONS={verb}"), 1)
     with pytest.raises(Failure, match="ADMIN VM"):
         change("second")
 
 
 def test_vms_are_spread_until_the_hosts_are_full(cloud):
     text = "CPU=1\nMEMORY=16"
-    assert [cloud.vm(cloud.start(text)).stay.hid for _ in range(4)] == [0, 1, 0, 1]
+    assert [cloud.vm(cloud.start(text)).current_history.hid for _ in range(4)] == [0, 1, 0, 1]
     with pytest.raises(Failure, match="Not enough CPU on hosts: 0,1"):
         cloud.start(text)
-    cloud.admin("cluster.update", 0, Given.parse("RESERVED_CPU=-50%"), 1)
+    cloud.admin("cluster.update", 0, TemplateArgument.parse("RESERVED_CPU=-50%"), 1)
     cloud.schedule(4)
-    assert cloud.vm(4).phase is State.PROLOG
+    assert cloud.vm(4).lifecycle_state is State.PROLOG
 
 
 @pytest.mark.parametrize(
@@ -299,7 +299,9 @@ def test_vms_are_spread_until_the_hosts_are_full(cloud):
     ],
 )
 def test_requirements_choose_the_host(cloud, requirement):
-    assert cloud.vm(cloud.start(f'{SMALL}SCHED_REQUIREMENTS="{requirement}"')).stay.hid == 1
+    assert (
+        cloud.vm(cloud.start(f'{SMALL}SCHED_REQUIREMENTS="{requirement}"')).current_history.hid == 1
+    )
 
 
 @pytest.mark.parametrize("requirement", ["ID >= 1", "(ID = 1", "ID = 1)", "ID", "(" * 2000])
@@ -312,7 +314,7 @@ def test_vms_follow_their_host(cloud):
     cloud.schedule(cloud.create())
     cloud.admin("host.rename", 0, "renamed")
     cloud.admin("cluster.addhost", cloud.admin("cluster.allocate", "rack"), 0)
-    assert (cloud.vm().stay.hostname, cloud.vm().stay.cid) == ("renamed", 100)
+    assert (cloud.vm().current_history.hostname, cloud.vm().current_history.cid) == ("renamed", 100)
     assert cloud.order().target.host == "renamed"
 
 
@@ -341,7 +343,7 @@ def _moves(cloud) -> list:
 
 
 def _explore(cloud, seen: set) -> None:
-    state, row = cloud.vm().phase, cloud.order()
+    state, row = cloud.vm().lifecycle_state, cloud.order()
     is_placed = state not in (State.PENDING, State.HOLD, State.DONE)
     if is_placed and state not in WATCHED and not state.name.endswith("FAILURE"):
         assert row, f"{state} waits for nothing"

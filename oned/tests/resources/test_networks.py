@@ -8,7 +8,7 @@ from inventory import LAN
 from pyone import bindings
 
 from oned.model.calls.failures import Failure
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.clusters import Cluster
 from oned.resources.networks import Network, ranges
 from oned.resources.networks.ranges import Range
@@ -21,7 +21,7 @@ def info(zone, caller=ONEADMIN, oid=0):
 
 
 def change(zone, verb, text, *more, caller=ONEADMIN):
-    return zone(caller, f"one.vn.{verb}", 0, Given.parse(text), *more)
+    return zone(caller, f"one.vn.{verb}", 0, TemplateArgument.parse(text), *more)
 
 
 def address(vm) -> str:
@@ -72,8 +72,8 @@ def test_held_addresses_are_skipped_and_freed_ones_come_last(inventory):
 def test_what_a_vm_has_leased_stays(inventory):
     vm = inventory.vm("NIC=[NETWORK_ID=0, IP=10.0.0.12]")
     for verb, arguments, reason in (
-        ("hold", [Given.parse("LEASES=[IP=10.0.0.12]")], "in use"),
-        ("update_ar", [Given.parse("AR=[AR_ID=0, SIZE=2]")], "used leases"),
+        ("hold", [TemplateArgument.parse("LEASES=[IP=10.0.0.12]")], "in use"),
+        ("update_ar", [TemplateArgument.parse("AR=[AR_ID=0, SIZE=2]")], "used leases"),
         ("rm_ar", [0, False], "leases in use"),
         ("free_ar", [0], "leases in use"),
         ("delete", [], "leases in use"),

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from oned.model.calls.failures import Failure
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.model.observed import Observed
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import MONITORED, Host
@@ -73,7 +73,7 @@ def offers(known):
     """Two hosts; the second one is less busy, and in a cluster of its own."""
     made, known.observed = scheduling.Offers(), Observed()
     cluster = known(ONEADMIN, "one.cluster.allocate", "east")
-    known(ONEADMIN, "one.cluster.update", cluster, Given.parse("HALL=east"), 1)
+    known(ONEADMIN, "one.cluster.update", cluster, TemplateArgument.parse("HALL=east"), 1)
     known(ONEADMIN, "one.cluster.adddatastore", cluster, 0)
     for cid, used in ((0, 700), (cluster, 100)):
         host = Host.load(known, known(ONEADMIN, "one.host.allocate", f"h{cid}", "kvm", "kvm", cid))
@@ -89,7 +89,9 @@ def offers(known):
 
 
 def create(known, text):
-    return known(ONEADMIN, "one.vm.allocate", Given.parse(f"CPU=0.01 MEMORY=16 {text}"), False)
+    return known(
+        ONEADMIN, "one.vm.allocate", TemplateArgument.parse(f"CPU=0.01 MEMORY=16 {text}"), False
+    )
 
 
 def place(known, offers, text):
@@ -116,12 +118,15 @@ def requires(expression, name="SCHED_REQUIREMENTS"):
     ],
 )
 def test_requirements_see_monitoring_and_the_cluster(known, offers, expression):
-    assert place(known, offers, requires(expression)).stay.hid == 1
+    assert place(known, offers, requires(expression)).current_history.hid == 1
 
 
 def test_datastore_requirements(known, offers):
     expression = '"CLUSTERS/ID" @> 100 & NAME = "s[xy]s*" & "/DATASTORE/TYPE" = 1'
-    assert place(known, offers, requires(expression, "SCHED_DS_REQUIREMENTS")).stay.ds_id == 0
+    assert (
+        place(known, offers, requires(expression, "SCHED_DS_REQUIREMENTS")).current_history.ds_id
+        == 0
+    )
     with pytest.raises(Failure, match="No system datastore meets"):
         place(known, offers, requires(f"!({expression})", "SCHED_DS_REQUIREMENTS"))
 
@@ -141,7 +146,7 @@ def test_the_search_for_a_port_passes_taken_and_reserved_ones(known, offers):
     ports = replace(known.config.vnc_ports, reserved=(range(5980, 9100),))
     known.config = replace(known.config, vnc_ports=ports)
     for port in range(5940, 5980):
-        assert place(known, offers, f"GRAPHICS=[TYPE=VNC,PORT={port}]").stay.hid == 0
+        assert place(known, offers, f"GRAPHICS=[TYPE=VNC,PORT={port}]").current_history.hid == 0
     assert vnc_ports.port_of(place(known, offers, "GRAPHICS=[TYPE=VNC]")) == 9101
     with pytest.raises(Failure, match="port 6000 is reserved"):
         place(known, offers, "GRAPHICS=[TYPE=VNC,PORT=6000]")
@@ -149,6 +154,6 @@ def test_the_search_for_a_port_passes_taken_and_reserved_ones(known, offers):
 
 def test_a_vm_with_a_fixed_port_goes_where_it_is_free(known, offers):
     text = "GRAPHICS=[TYPE=VNC,PORT=7000]"
-    assert [place(known, offers, text).stay.hid for _ in range(2)] == [0, 1]
+    assert [place(known, offers, text).current_history.hid for _ in range(2)] == [0, 1]
     with pytest.raises(Failure, match="already assigned"):
         place(known, offers, text)

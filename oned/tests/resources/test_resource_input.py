@@ -12,7 +12,7 @@ from oned.model.accounts.groups import Group
 from oned.model.accounts.quotas import USERS
 from oned.model.accounts.users import User, stored_password
 from oned.model.calls.failures import Failure
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import Host
@@ -38,7 +38,7 @@ def load(zone, noun):
 
 def send(zone, method, text, *more, caller=ONEADMIN):
     noun = method.partition(".")[0]
-    zone(caller, f"one.{method}", OBJECTS[noun][1], Given.parse(text), *more)
+    zone(caller, f"one.{method}", OBJECTS[noun][1], TemplateArgument.parse(text), *more)
     return load(zone, noun)
 
 
@@ -284,7 +284,7 @@ def test_a_user_with_an_unsupported_driver_is_marked(known):
 )
 def test_a_quota_that_would_not_hold_is_refused(known, text, reason):
     with pytest.raises(Failure, match=reason):
-        known(ONEADMIN, "one.group.quota", 1, Given.parse(text))
+        known(ONEADMIN, "one.group.quota", 1, TemplateArgument.parse(text))
 
 
 def test_quotas_are_exact_and_can_be_sent_back(inventory):
@@ -303,10 +303,15 @@ def test_quotas_are_exact_and_can_be_sent_back(inventory):
 
 def test_other_misshapen_input_is_refused(known):
     for method, *arguments, reason in (
-        ("group.vlan", 1, Given.parse("RULES=[ID=1, SCOPE=ANY]"), "Did you mean RULE"),
-        ("document.allocate", Given.parse("NAME=[A=1]"), 7, "not a vector"),
-        ("zone.update", 0, Given.parse("SERVER=[NAME=a]"), 1, "onezone server-add"),
-        ("zone.addserver", 0, Given.parse("SERVER=[NAME=a] SERVER=[NAME=b]"), "Only one SERVER"),
+        ("group.vlan", 1, TemplateArgument.parse("RULES=[ID=1, SCOPE=ANY]"), "Did you mean RULE"),
+        ("document.allocate", TemplateArgument.parse("NAME=[A=1]"), 7, "not a vector"),
+        ("zone.update", 0, TemplateArgument.parse("SERVER=[NAME=a]"), 1, "onezone server-add"),
+        (
+            "zone.addserver",
+            0,
+            TemplateArgument.parse("SERVER=[NAME=a] SERVER=[NAME=b]"),
+            "Only one SERVER",
+        ),
     ):
         with pytest.raises(Failure, match=reason):
             known(ONEADMIN, f"one.{method}", *arguments)

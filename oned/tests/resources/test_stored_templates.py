@@ -6,7 +6,7 @@ from inventory import CAPACITY
 from lxml import etree
 
 from oned.model.calls.failures import Failure
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.images import Image
 from oned.resources.templates import VmTemplate
 from oned.resources.vms.model import Vm
@@ -35,8 +35,8 @@ UNSUPPORTED = [
 ]
 
 
-def given(text) -> Given:
-    return Given.parse(f"{text} {CAPACITY}")
+def given(text) -> TemplateArgument:
+    return TemplateArgument.parse(f"{text} {CAPACITY}")
 
 
 def stored(zone, text) -> int:
@@ -48,7 +48,7 @@ def stored(zone, text) -> int:
 
 
 def instantiate(zone, oid, extra="", *, persistent=False) -> Vm:
-    arguments = (oid, "", False, Given.parse(extra), persistent)
+    arguments = (oid, "", False, TemplateArgument.parse(extra), persistent)
     return Vm.load(zone, zone(ALICE, "one.template.instantiate", *arguments))
 
 
@@ -98,7 +98,7 @@ def test_no_call_adds_a_malformed_value(inventory, text):
     ],
 )
 def test_templates_store_what_a_vm_cannot_have(inventory, text):
-    oid = inventory(ALICE, "one.template.allocate", Given.parse(f"NAME=new {text}"))
+    oid = inventory(ALICE, "one.template.allocate", TemplateArgument.parse(f"NAME=new {text}"))
     assert VmTemplate.load(inventory, oid).template == Template.parse(text)
 
 

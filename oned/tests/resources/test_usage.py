@@ -9,7 +9,7 @@ from storage_zone import BOB, allocate, prepared, used
 
 from oned.model.accounts.quotas import GROUPS
 from oned.model.calls.failures import Failure
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import usage
 
 
@@ -24,7 +24,7 @@ def charge(zone, cpu, cluster="", **options):
 
 
 def limit(zone, text, noun="user", oid=ALICE.uid):
-    zone(ONEADMIN, f"one.{noun}.quota", oid, Given.parse(text))
+    zone(ONEADMIN, f"one.{noun}.quota", oid, TemplateArgument.parse(text))
 
 
 def shown(zone):
@@ -52,7 +52,7 @@ def test_new_limits_keep_the_usage_and_never_refuse_giving_back(zone):
 
 
 def test_the_default_applies_unless_a_user_has_a_limit(zone):
-    zone(ONEADMIN, "one.userquota.update", Given.parse("DATASTORE=[ID=1,IMAGES=0]"))
+    zone(ONEADMIN, "one.userquota.update", TemplateArgument.parse("DATASTORE=[ID=1,IMAGES=0]"))
     with pytest.raises(
         Failure, match="limit of 0 reached for IMAGES quota in DATASTORE with ID: 1"
     ):

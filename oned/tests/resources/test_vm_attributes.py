@@ -8,7 +8,7 @@ from inventory import CAPACITY
 from lxml import etree
 
 from oned.model.calls.failures import Failure
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.model.vm_states import State
 from oned.resources.vms import holdings
 from oned.resources.vms.model import Vm
@@ -53,8 +53,10 @@ def shown(zone, vm) -> Template:
 
 @pytest.mark.parametrize("text", REFUSED, ids=lambda text: text[:40])
 def test_create_instantiate_and_update_refuse_alike(inventory, text):
-    vm, given = inventory.vm(), Given.parse(text)
-    template = inventory(ALICE, "one.template.allocate", Given.parse(f"NAME=t {CAPACITY}"))
+    vm, given = inventory.vm(), TemplateArgument.parse(text)
+    template = inventory(
+        ALICE, "one.template.allocate", TemplateArgument.parse(f"NAME=t {CAPACITY}")
+    )
     for attempt in (
         lambda: inventory.vm(text),
         lambda: inventory(ALICE, "one.template.instantiate", template, "", True, given, False),
@@ -86,8 +88,10 @@ def test_every_spelling_of_yes_counts(inventory, yes):
     text = f"""{CAPACITY} SUBMIT_ON_HOLD={yes} GRAPHICS=[TYPE=VNC, RANDOM_PASSWD={yes}]
         CONTEXT=[NETWORK={yes}] NIC=[NETWORK_ID=0] DISK=[IMAGE_ID=0, READONLY={yes}]
         FEATURES=[PAE={yes}, GUEST_AGENT=off]"""
-    vm = Vm.load(inventory, inventory(ALICE, "one.vm.allocate", Given.parse(text), False))
-    assert vm.phase is State.HOLD
+    vm = Vm.load(
+        inventory, inventory(ALICE, "one.vm.allocate", TemplateArgument.parse(text), False)
+    )
+    assert vm.lifecycle_state is State.HOLD
     assert vm.spec.vector("CONTEXT")["ETH0_IP"] == "10.0.0.10"
     xml = domain(inventory, vm)
     assert len(xml.xpath("string(//@passwd)")) == 8
@@ -123,7 +127,7 @@ def test_clients_get_back_what_they_sent(inventory, text):
         assert sent.items() <= (spec.vector(name) or vm.template.vector(name) or {}).items()
     assert "AS_WRITTEN" not in spec.to_xml()
     assert not domain(inventory, vm).xpath("//@*[. = '']")
-    assert inventory(ONEADMIN, "one.vm.update", vm.oid, Given(spec), 1) == vm.oid
+    assert inventory(ONEADMIN, "one.vm.update", vm.oid, TemplateArgument(spec), 1) == vm.oid
 
 
 def test_what_is_stored_is_canonical(inventory):
@@ -151,7 +155,13 @@ def test_the_cpu_model_comes_from_vm_host_cluster_or_zone(inventory):
     inventory.config = replace(inventory.config, default_cpu_model="Westmere")
     assert domain(inventory, vm).findtext("cpu/model") == "Westmere"
     for noun, model in (("cluster", "Haswell"), ("host", "EPYC-Rome")):
-        inventory(ONEADMIN, f"one.{noun}.update", 0, Given.parse(f"CPU_MODEL=[MODEL={model}]"), 1)
+        inventory(
+            ONEADMIN,
+            f"one.{noun}.update",
+            0,
+            TemplateArgument.parse(f"CPU_MODEL=[MODEL={model}]"),
+            1,
+        )
         assert domain(inventory, vm).findtext("cpu/model") == model
     own = inventory.vm("CPU_MODEL=[MODEL=ivybridge]")
     assert domain(inventory, own).findtext("cpu/model") == "IvyBridge"
@@ -165,7 +175,7 @@ def test_a_vm_of_release_0_2_keeps_its_hardware_and_odd_values(inventory, garbag
     odd = "\n".join([*REFUSED, "MEMORY=1 MEMORY=2"])
     vm.template = Template.parse(odd)
     inventory.write([vm.update()])
-    inventory(ALICE, "one.vm.update", vm.oid, Given.parse(f"{odd} LABELS=a"), 0)
+    inventory(ALICE, "one.vm.update", vm.oid, TemplateArgument.parse(f"{odd} LABELS=a"), 0)
     assert Vm.load(inventory, vm.oid).template == Template.parse(f"{odd} LABELS=a")
     assert shown(inventory, vm).vector("DISK")["SIZE"] == "256"
     found = domain(inventory, vm).xpath("cpu | //video | //panic | //readonly | //serial")

@@ -8,7 +8,7 @@ from decisions import ALICE, ONEADMIN
 from inventory import CAPACITY
 
 from oned.model.calls.failures import Failure
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 
 SECRET = "ONEAPP_ONEKS_CLUSTER_SPEC"
 
@@ -61,8 +61,14 @@ def test_refused_variables(inventory, items, reason):
 def test_no_variable_shows_a_secret(inventory):
     paths = {"VM": (SECRET, "CONTEXT/PASSWORD", "DB/KEY"), "VNET": ("KEY",), "IMAGE": ("KEY",)}
     inventory.config = replace(inventory.config, encrypted_attributes=paths)
-    inventory(ONEADMIN, "one.vn.update", 0, Given.parse("KEY=sesame"), 1)
-    inventory(ALICE, "one.image.update", 0, Given.parse("KEY=sesame URL=http://a:sesame@b/c"), 1)
+    inventory(ONEADMIN, "one.vn.update", 0, TemplateArgument.parse("KEY=sesame"), 1)
+    inventory(
+        ALICE,
+        "one.image.update",
+        0,
+        TemplateArgument.parse("KEY=sesame URL=http://a:sesame@b/c"),
+        1,
+    )
     found = context(
         inventory,
         f"""A="$DB[KEY]$DB[HOST, KEY=sesame]$NETWORK[KEY]$IMAGE[KEY]$CONTEXT[PASSWORD]",
@@ -76,9 +82,9 @@ def test_no_variable_shows_a_secret(inventory):
 
 
 def test_an_encrypted_value_cannot_move_to_another_attribute(inventory):
-    given = Given.parse(f"NAME=t {CAPACITY} CONTEXT=[PASSWORD=sesame]")
+    given = TemplateArgument.parse(f"NAME=t {CAPACITY} CONTEXT=[PASSWORD=sesame]")
     oid = inventory(ALICE, "one.template.allocate", given)
-    extra = Given.parse(f'{SECRET}="{inventory.cipher.seal("sesame")}"')
+    extra = TemplateArgument.parse(f'{SECRET}="{inventory.cipher.seal("sesame")}"')
     with pytest.raises(Failure, match=f"Give {SECRET} in clear text"):
         inventory(ALICE, "one.template.instantiate", oid, "", True, extra, False)
 

@@ -5,7 +5,7 @@ from decisions import ALICE, ONEADMIN, new_call
 from lxml import etree
 
 from oned.model.calls.failures import Code, Failure
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.images import Image
 from oned.resources.vms import spec, work
 
@@ -19,7 +19,7 @@ NIC=[NETWORK=lan, NETWORK_UNAME=oneadmin, SECURITY_GROUPS=0] SCHED_RANK=""
 
 
 def test_a_usual_template(inventory):
-    inventory(ALICE, "one.user.update", ALICE.uid, Given.parse("SSH_PUBLIC_KEY=key"), 1)
+    inventory(ALICE, "one.user.update", ALICE.uid, TemplateArgument.parse("SSH_PUBLIC_KEY=key"), 1)
     vm = inventory.vm(MARKETPLACE)
     assert sorted(vm.template.names()) == ["LOGO", "LXD_SECURITY_PRIVILEGED", "SCHED_RANK"]
     assert vm.spec.get("CPU") == "0.5"
@@ -65,7 +65,9 @@ def test_targets_go_to_the_system_then_cdroms_then_data(inventory, text, targets
     ],
 )
 def test_variables(inventory, text, value):
-    inventory(ALICE, "one.user.update", 2, Given.parse("SSH_PRIVATE_KEY=a TOKEN_PASSWORD=b"), 1)
+    inventory(
+        ALICE, "one.user.update", 2, TemplateArgument.parse("SSH_PRIVATE_KEY=a TOKEN_PASSWORD=b"), 1
+    )
     vm = inventory.vm(f'OWN="$NAME" CONTEXT=[A="{text}", PASSWORD=c]' + " NIC=[NETWORK_ID=0]" * 2)
     assert vm.spec.vector("CONTEXT")["A"] == value
 
@@ -140,7 +142,7 @@ def test_the_attributes_of_an_image_are_checked_too(inventory):
 @pytest.mark.parametrize("noun", ["image", "vn"])
 def test_what_a_new_vm_reads_is_small(inventory, noun):
     with pytest.raises(Failure, match="attributes at most"):
-        inventory(ONEADMIN, f"one.{noun}.update", 0, Given.parse("A=1 " * 1025), 1)
+        inventory(ONEADMIN, f"one.{noun}.update", 0, TemplateArgument.parse("A=1 " * 1025), 1)
 
 
 def test_a_network_needs_the_right_to_use_it(inventory):
@@ -195,7 +197,9 @@ def test_hosts_get_an_image_as_it_is_after_its_import(inventory):
 def test_a_domain_follows_its_host_and_escapes_text(inventory):
     vm = inventory.vm("""CPU=0.5 GRAPHICS=[TYPE=vnc, PASSWD="'/><a>&123"]""")
     assert not etree.fromstring(inventory.work(vm)["xml"]).xpath("//emulator | //shares")
-    inventory(ONEADMIN, "one.host.update", 0, Given.parse("CGROUPS_VERSION=2 EMULATOR=/q"), 1)
+    inventory(
+        ONEADMIN, "one.host.update", 0, TemplateArgument.parse("CGROUPS_VERSION=2 EMULATOR=/q"), 1
+    )
     domain = etree.fromstring(inventory.work(vm, vm_mad="kvm")["xml"])
     found = domain.xpath("@type | //shares/text() | //emulator/text() | //@passwd")
     assert found == ["kvm", "50", "/q", "'/><a>&1"]

@@ -9,7 +9,7 @@ from pyone import bindings
 
 from oned.config.settings import DocumentQuotaSettings
 from oned.model.calls.failures import Code, Failure
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.images import Image, State
 from oned.resources.vms.model import Vm
 
@@ -17,11 +17,13 @@ FOR_ALL = (-1, -1, -1, -1, -1, -1, 1, -1, -1)
 
 
 def create(zone, text="", caller=ALICE) -> int:
-    return zone(caller, "one.template.allocate", Given.parse(f"{text} NAME=web {CAPACITY}"))
+    return zone(
+        caller, "one.template.allocate", TemplateArgument.parse(f"{text} NAME=web {CAPACITY}")
+    )
 
 
 def instantiate(zone, oid, extra="", *, name="", persistent=False) -> Vm:
-    arguments = (oid, name, True, Given.parse(extra), persistent)
+    arguments = (oid, name, True, TemplateArgument.parse(extra), persistent)
     return Vm.load(zone, zone(ALICE, "one.template.instantiate", *arguments))
 
 
@@ -51,7 +53,9 @@ def test_users_get_restricted_attributes_only_from_oneadmins_templates(inventory
         lambda: instantiate(inventory, oid, "CPU_COST=[]"),
         lambda: create(inventory, "CPU_COST=0"),
         lambda: inventory(ALICE, "one.template.clone", oid, "mine", False),
-        lambda: inventory(ALICE, "one.template.update", own, Given.parse("CPU_COST=0"), 1),
+        lambda: inventory(
+            ALICE, "one.template.update", own, TemplateArgument.parse("CPU_COST=0"), 1
+        ),
     ):
         with pytest.raises(Failure, match="restricted attribute CPU_COST"):
             attempt()
@@ -60,14 +64,14 @@ def test_users_get_restricted_attributes_only_from_oneadmins_templates(inventory
 def test_an_encrypted_password_may_be_a_variable_and_may_be_sent_back(inventory):
     oid = create(inventory, 'CONTEXT=[PASSWORD="$INPUT_A"]')
     shown = f'CONTEXT=[PASSWORD="{info(inventory, oid).TEMPLATE["CONTEXT"]["PASSWORD"]}"]'
-    inventory(ALICE, "one.template.update", oid, Given.parse(shown), 1)
+    inventory(ALICE, "one.template.update", oid, TemplateArgument.parse(shown), 1)
     vm = instantiate(inventory, oid, f"INPUT_A=sesame {shown}")
     assert inventory.cipher.open(vm.spec.vector("CONTEXT")["PASSWORD"]) == "sesame"
     other = create(inventory, "NAME=other")
     for attempt in (
         lambda: create(inventory, shown),
         lambda: instantiate(inventory, other, shown),
-        lambda: inventory(ALICE, "one.template.update", other, Given.parse(shown), 1),
+        lambda: inventory(ALICE, "one.template.update", other, TemplateArgument.parse(shown), 1),
     ):
         with pytest.raises(Failure, match="in clear text"):
             attempt()
@@ -119,4 +123,4 @@ def test_users_cannot_fill_the_database(inventory):
     with pytest.raises(Failure, match="limit of 1 reached for TEMPLATES quota"):
         inventory(ALICE, "one.template.clone", oid, "second", False)
     with pytest.raises(Failure, match="256 KiB at most"):
-        inventory(ALICE, "one.template.update", oid, Given.parse(f"A={'a' * 2**18}"), 1)
+        inventory(ALICE, "one.template.update", oid, TemplateArgument.parse(f"A={'a' * 2**18}"), 1)

@@ -9,7 +9,7 @@ MUTANTS = (
     Mutant(
         "powered-off-vm-counts-as-running",
         "A VM that is off does not count in the running quotas.",
-        (Edit(HOLDINGS, "if vm.phase.counts_as_running:", "if True:"),),
+        (Edit(HOLDINGS, "if vm.lifecycle_state.counts_as_running:", "if True:"),),
         runs=CLOUD,
     ),
     Mutant(
@@ -94,7 +94,7 @@ MUTANTS = (
     Mutant(
         "pending-without-a-reason",
         "A VM that fits nowhere says why.",
-        (Edit(SCHEDULING, "if vm.phase is State.PENDING and not", "if False and not"),),
+        (Edit(SCHEDULING, "if vm.lifecycle_state is State.PENDING and not", "if False and not"),),
         runs="hold",
     ),
     Mutant(

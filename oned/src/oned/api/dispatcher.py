@@ -41,7 +41,7 @@ from oned.errors import (
 from oned.model.access.callers import Caller
 from oned.model.accounts import users
 from oned.model.calls import failures
-from oned.model.calls.failures import Code, Failure, from_proposal, internal, lost
+from oned.model.calls.failures import Code, Failure, from_proposal, internal_error, lost
 from oned.model.calls.registry import INTROSPECTION, Method, Registry, Where
 from oned.model.calls.values import Fault, FaultCode
 from oned.model.common.lists import Listing
@@ -124,7 +124,7 @@ class Dispatcher:
         except Failure as failure:
             answer, outcome = self._failed(method, failure)
         except StorageError:
-            answer, outcome = self._failed(method, internal(failures.NO_DATABASE))
+            answer, outcome = self._failed(method, internal_error(failures.NO_DATABASE))
         else:
             return None
         self._services.metrics.call(name, outcome, 0.0)
@@ -161,7 +161,7 @@ class Dispatcher:
         except ProposalError as error:
             return self._failed(method, from_proposal(error))
         except TemplateError as error:
-            return self._failed(method, internal(str(error)))
+            return self._failed(method, internal_error(str(error)))
         except Fault:
             raise
         except asyncio.CancelledError:
@@ -171,7 +171,9 @@ class Dispatcher:
             return self._failed(method, lost("this server stops", writes=method.writes))
         except Exception:  # noqa: BLE001  # the root of a call: it is answered whatever happens
             _log.exception("a call failed unexpectedly", method=method.name)
-            return self._failed(method, internal("Internal error, see the log of this server"))
+            return self._failed(
+                method, internal_error("Internal error, see the log of this server")
+            )
         return answer, "success"
 
     def _failed(self, method: Method, failure: Failure) -> tuple[bytes, str]:
@@ -188,9 +190,9 @@ class Dispatcher:
             tables = await self._catch_up(method, parsed, envelope)
             caller = self._authenticate(method, parsed, envelope.work)
         except StorageError as error:
-            raise internal(failures.NO_DATABASE) from error
+            raise internal_error(failures.NO_DATABASE) from error
         if self._in_progress[caller.uid] >= CALLS_EACH and not caller.is_admin:
-            raise internal(
+            raise internal_error(
                 f"Cannot process request, you have {CALLS_EACH} calls in progress, try again"
             )
         self._in_progress[caller.uid] += 1
@@ -223,7 +225,7 @@ class Dispatcher:
             # Certainly not done here, so that whoever leads now, or soon, may do it: but not what
             # kept this server from leading.
             if envelope.work.seconds > self._heavy_seconds:
-                raise internal(failures.TOO_HEAVY) from None
+                raise internal_error(failures.TOO_HEAVY) from None
             return await self._forward(method, envelope, wait=SUCCESSOR_TIMEOUT_SECONDS)
         except PassToNewLeader:
             return await self._forward(method, envelope, wait=SUCCESSOR_TIMEOUT_SECONDS)
@@ -277,7 +279,7 @@ class Dispatcher:
             raise Fault(FaultCode.TYPE, f"Parameter 0 of {method.name}, the session, is a string")
         services = self._services
         if services.database.is_removed:
-            raise internal(REMOVED)
+            raise internal_error(REMOVED)
         try:
             caller = services.authenticator.caller(
                 parsed.parameters[0],
@@ -286,7 +288,7 @@ class Dispatcher:
                 address=work.address,
             )
         except NoUsers as error:
-            raise internal(f"Cannot process request, {error}") from None
+            raise internal_error(f"Cannot process request, {error}") from None
         except TooManyGuesses as error:
             text = f"{failures.UNAUTHENTICATED} {error}"
             raise Failure(Code.AUTHENTICATION, text) from None
@@ -319,7 +321,7 @@ class Dispatcher:
                 lambda: self._authenticate(method, parsed, envelope.work),
             )
         if not method.when_disabled and services.zone_disabled:
-            raise internal(failures.ZONE_DISABLED)
+            raise internal_error(failures.ZONE_DISABLED)
         call = services.call(method.name, caller, Current(services))
 
         def read() -> Any:
@@ -339,10 +341,10 @@ class Dispatcher:
             Failure: there is no leader, or it does not answer.
         """
         if envelope.hops >= HOPS_MAX:
-            raise internal(failures.NO_LEADER)
+            raise internal_error(failures.NO_LEADER)
         endpoint = await self._leader_endpoint(wait)
         if endpoint is None:
-            raise internal(failures.NO_LEADER)
+            raise internal_error(failures.NO_LEADER)
         return await self._forwarder.forward(
             endpoint,
             envelope.body,
@@ -412,6 +414,8 @@ def _refuse_while_useless(status: RaftStatus) -> None:
         Failure: the caller may try again.
     """
     if status.role is Role.CANDIDATE:
-        raise internal(failures.IN_ELECTION)
+        raise internal_error(failures.IN_ELECTION)
     if not status.serving:
-        raise internal(failures.NO_LEADER if status.role is Role.FOLLOWER else failures.REPLICATING)
+        raise internal_error(
+            failures.NO_LEADER if status.role is Role.FOLLOWER else failures.REPLICATING
+        )

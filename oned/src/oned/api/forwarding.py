@@ -14,7 +14,7 @@ from weakref import WeakValueDictionary
 
 import aiohttp
 
-from oned.model.calls.failures import internal, lost
+from oned.model.calls.failures import internal_error, lost
 
 HOPS_HEADER = "X-One-Hops"
 """How often a call was sent on; a call that goes round in circles ends with an error."""
@@ -106,7 +106,7 @@ class Forwarder:
             async with asyncio.timeout(self._timeout.total):
                 await connections.acquire()
         except TimeoutError:
-            raise internal(
+            raise internal_error(
                 f"Cannot process request, {CONNECTIONS_EACH} of your calls wait for the leader,"
                 " try again"
             ) from None
@@ -154,13 +154,13 @@ class Forwarder:
                 if response.status == _OK:
                     return await response.read()
                 if NOT_RUN_HEADER in response.headers:
-                    raise internal(
+                    raise internal_error(
                         f"Cannot process request, the leader answered HTTP {response.status}"
                     )
                 raise lost(f"the leader answered HTTP {response.status}", writes=writes)
         except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError, aiohttp.InvalidURL):
             # No connection: the call cannot have reached the leader.
-            raise internal("Cannot process request, the leader cannot be reached") from None
+            raise internal_error("Cannot process request, the leader cannot be reached") from None
         except TimeoutError:
             raise lost("the leader did not answer in time", writes=writes) from None
         except aiohttp.ClientError:

@@ -6,7 +6,7 @@ from collections.abc import Generator, Iterator
 from contextlib import closing
 
 from oned.api.xmlrpc import PIECE
-from oned.model.calls.failures import internal
+from oned.model.calls.failures import internal_error
 from oned.model.common.lists import Listing
 from oned.model.tables.entry import Reader, Row
 
@@ -66,7 +66,7 @@ def read(listing: Listing, reader: Reader) -> str | LongList:
     if listing.has_parts:
         ((size,),) = reader.rows(*listing.chosen.size())
         if int(size or 0) > LIST_MAX:
-            raise internal(
+            raise internal_error(
                 f"The list has {int(size or 0) >> 20} MiB, and an answer {LIST_MAX >> 20} at most:"
                 " ask for a part of it, by its range of IDs or as a page"
             )

@@ -10,7 +10,7 @@ from oned.controller.drivers.interface import Unreachable
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
 from oned.model.access.callers import SERVER
-from oned.model.calls.failures import later
+from oned.model.calls.failures import not_supported
 from oned.model.tables.orders import Target
 from oned.resources import datastores, results
 from oned.resources.datastores import Datastore
@@ -81,7 +81,7 @@ class Monitor:
     async def _watch(self, host: Host) -> None:
         oid, target = host.oid, host.target
         if target is None:
-            reason = f"{later(f'VM_MAD {host.vm_mad}').text}: use kvm, qemu or dummy"
+            reason = f"{not_supported(f'VM_MAD {host.vm_mad}').text}: use kvm, qemu or dummy"
             await self._lose(oid, reason, 0)
             return
         while True:

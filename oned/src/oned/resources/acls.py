@@ -11,7 +11,7 @@ from oned.model.access.callers import USERS_GROUP
 from oned.model.access.permissions import Right
 from oned.model.calls.access import AccessCheck
 from oned.model.calls.call import Call
-from oned.model.calls.failures import internal
+from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, Where, integer, string
 from oned.model.tables.entry import Statement
 
@@ -99,14 +99,14 @@ def _add_rule(call: Call, user: str, resource: str, rights: str, zone: str) -> i
             continue
         number = acl.parse_hex(text)
         if number is None:
-            raise internal(f"Rule is malformed: [{name}] is not a hexadecimal number")
+            raise internal_error(f"Rule is malformed: [{name}] is not a hexadecimal number")
         numbers[name] = number
     rule = Rule(numbers["user"], numbers["resource"], numbers["rights"], numbers["zone"])
     faults = acl_validation.faults(rule)
     if faults:
-        raise internal(f"Rule {rule} is malformed: {'; '.join(faults)}")
+        raise internal_error(f"Rule {rule} is malformed: {'; '.join(faults)}")
     if call.rules.equal_to(rule):
-        raise internal(f"Rule {rule} already exists")
+        raise internal_error(f"Rule {rule} already exists")
     oid, counter = call.new_id(rules.TABLE)
     call.change(rules.insert(rule.with_id(oid)), counter)
     return oid
@@ -116,7 +116,7 @@ def _delete_rule(call: Call, oid: int) -> int:
     call.authorize(_MANAGE)
     rule = call.rules.numbered(oid)
     if rule is None:
-        raise internal(f"Rule {oid} does not exist")
+        raise internal_error(f"Rule {oid} does not exist")
     call.change(*rules.delete([rule]))
     return oid
 

@@ -10,7 +10,7 @@ from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
-from oned.model.calls.failures import internal, unauthorized
+from oned.model.calls.failures import internal_error, unauthorized
 from oned.model.calls.registry import Registry, integer
 from oned.resources import acls
 
@@ -63,9 +63,11 @@ def _obtain(call: Call, oid: int, uid: int) -> Group:
 def _add(call: Call, oid: int, uid: int) -> int:
     group = _obtain(call, oid, uid)
     if uid not in group.users:
-        raise internal(f"Cannot edit group. User {uid} is not part of Group {oid}.")
+        raise internal_error(f"Cannot edit group. User {uid} is not part of Group {oid}.")
     if uid in group.admins:
-        raise internal(f"Cannot edit group. User {uid} is already an administrator of Group {oid}.")
+        raise internal_error(
+            f"Cannot edit group. User {uid} is already an administrator of Group {oid}."
+        )
     given = rules_of(uid, oid)
     if not delegation.may_appoint(call.caller, given, call.rules):
         raise unauthorized(call.caller.uid, "Nobody gives rights that they do not have")
@@ -77,7 +79,9 @@ def _add(call: Call, oid: int, uid: int) -> int:
 def _delete(call: Call, oid: int, uid: int) -> int:
     group = _obtain(call, oid, uid)
     if uid not in group.admins:
-        raise internal(f"Cannot edit group. User {uid} is not an administrator of Group {oid}.")
+        raise internal_error(
+            f"Cannot edit group. User {uid} is not an administrator of Group {oid}."
+        )
     group.admins.discard(uid)
     call.change(group.update(), *rules.delete(lost(call, oid, uid)))
     return oid

@@ -10,9 +10,9 @@ from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.calls.access import Condition, create, needs
 from oned.model.calls.call import Call
-from oned.model.calls.failures import internal
+from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, integer, string, template
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, footprint, lists, ownership, sealing, verbs
 from oned.model.common.lists import Listing
 from oned.model.common.resource import Resource
@@ -75,7 +75,7 @@ def register(registry: Registry) -> None:
     ownership.register_lock(registry, RESOURCE)
 
 
-def _allocate(call: Call, given: Given, kind: int) -> int:
+def _allocate(call: Call, given: TemplateArgument, kind: int) -> int:
     template = given.accept()
     call.authorize(create(Document.KIND))
     checks.validate(Schema({"NAME": Repeated(types.TEXT)}), template)
@@ -96,7 +96,7 @@ def _insert(call: Call, name: str, kind: int, template: Template) -> int:
     check_quota = RESOURCE.quota(call, caller.uid, NO_OID)
     sealed = sealing.seal(call, Document.KIND, template, old=Template())
     if fault := names.check_length(name):
-        raise internal(fault)
+        raise internal_error(fault)
     oid, counter = call.new_id(Document.KIND.table)
     name = name or f"document-{oid}"
     document = call.own(Document(oid=oid, name=name, type=kind, template=template))

@@ -12,9 +12,9 @@ from oned.model.accounts import quotas as quota_state
 from oned.model.accounts.groups import Group
 from oned.model.calls.access import create
 from oned.model.calls.call import Call
-from oned.model.calls.failures import action
+from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer, string, template
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import quotas, verbs
 from oned.model.common.quotas import Limits
 from oned.model.common.resource import Resource, system_stays
@@ -60,7 +60,7 @@ RESOURCE: Resource[Group] = Resource(
     delete_right=Right.ADMIN,
     self_id=lambda call: call.caller.gid,
     delete_blocker=_delete_blocker,
-    beside=_LimitsAndVlans(quota_state.GROUPS),
+    side_table=_LimitsAndVlans(quota_state.GROUPS),
 )
 
 
@@ -100,12 +100,12 @@ def _allocate(call: Call, name: str) -> int:
     return oid
 
 
-def _set_vlans(call: Call, oid: int, given: Given) -> int:
+def _set_vlans(call: Call, oid: int, given: TemplateArgument) -> int:
     call.load_authorized(Group, oid, Right.ADMIN)
     try:
         rules = vlans.written(oid, given.read())
     except (TemplateError, vlans.VlanError) as error:
-        raise action(str(error)) from None
+        raise action_error(str(error)) from None
     exists = vlans.RULES.read(call.reader, oid) is not None
     call.change(vlans.RULES.write(oid, rules, exists=exists))
     return oid

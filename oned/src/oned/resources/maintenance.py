@@ -10,7 +10,7 @@ from oned.errors import NotLeader
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.effects import AllowRestart, TransferLeadership
-from oned.model.calls.failures import action
+from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, Where, boolean, integer
 from oned.model.tables import levels
 from oned.model.zones import Zone
@@ -66,7 +66,7 @@ def register(registry: Registry) -> None:
 def _hold_level(call: Call, oid: int, held: bool) -> int:
     """The zone's level."""
     if oid != call.zone_id:
-        raise action("The level has to be held through the target zone endpoints")
+        raise action_error("The level has to be held through the target zone endpoints")
     call.load_authorized(Zone, oid, Right.ADMIN)
     changes = levels.hold(call.reader, held=held)
     if changes:
@@ -77,7 +77,7 @@ def _hold_level(call: Call, oid: int, held: bool) -> int:
 def _restart_server(call: Call, oid: int, number: int) -> int:
     """The id of the server, whose turn it is."""
     if oid != call.zone_id:
-        raise action("Servers restart through the target zone endpoints")
+        raise action_error("Servers restart through the target zone endpoints")
     call.load_authorized(Zone, oid, Right.ADMIN)
     front, server = call.servers, ServerId(number)
     status, configuration = front.status(), front.configuration()
@@ -97,12 +97,12 @@ def _restart_server(call: Call, oid: int, number: int) -> int:
 def _transfer_leader(call: Call, oid: int, number: int) -> int:
     """The id of the server that leads afterwards."""
     if oid != call.zone_id:
-        raise action("Leadership has to be transferred through the target zone endpoints")
+        raise action_error("Leadership has to be transferred through the target zone endpoints")
     call.load_authorized(Zone, oid, Right.ADMIN)
     front = call.servers
     status = front.status()
     if status.role is Role.SOLO:
-        raise action("This server is alone in its zone: nobody else can lead")
+        raise action_error("This server is alone in its zone: nobody else can lead")
     if status.role is not Role.LEADER:
         raise NotLeader("leadership was lost while the call waited")
     if number == status.server_id:
@@ -115,7 +115,7 @@ def _transfer_leader(call: Call, oid: int, number: int) -> int:
         leader=status.server_id,
     )
     if fault or target is None:
-        raise action(fault)
+        raise action_error(fault)
     call.effect = TransferLeadership(target, any_will_do=number == BEST)
     return target
 

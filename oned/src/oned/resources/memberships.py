@@ -9,7 +9,7 @@ from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
-from oned.model.calls.failures import action, internal, wrong_parameter
+from oned.model.calls.failures import action_error, internal_error, wrong_parameter
 from oned.model.calls.registry import Registry, integer
 from oned.model.tables.entry import Statement
 from oned.resources import administrators
@@ -42,7 +42,7 @@ def _chgrp(call: Call, oid: int, gid: int) -> int:
         raise wrong_parameter(f"Groups cannot be manually managed for auth driver {user.driver}")
     group = call.load(Group, gid)
     if oid == ONEADMIN:
-        raise internal(
+        raise internal_error(
             f"user [{ONEADMIN}] {user.name} cannot be moved outside of the group"
             f" [{ONEADMIN}] oneadmin"
         )
@@ -75,7 +75,7 @@ def _leave(call: Call, user: User, gid: int) -> list[Statement]:
 def _for_membership(call: Call, oid: int, gid: int) -> tuple[User, Group]:
     user = call.load(User, oid)
     if user.driver in DRIVER_MANAGED:
-        raise action(f"Groups cannot be manually managed for auth driver {user.driver}")
+        raise action_error(f"Groups cannot be manually managed for auth driver {user.driver}")
     group = call.load(Group, gid)
     call.authorize(needs(Right.MANAGE, user, User.KIND), needs(Right.MANAGE, group, Group.KIND))
     return user, group
@@ -84,7 +84,7 @@ def _for_membership(call: Call, oid: int, gid: int) -> tuple[User, Group]:
 def _add_group(call: Call, oid: int, gid: int) -> int:
     user, group = _for_membership(call, oid, gid)
     if not user.add_group(gid):
-        raise action("User is already in this group")
+        raise action_error("User is already in this group")
     group.users.add(oid)
     call.change(user.update(), group.update())
     return oid
@@ -93,8 +93,8 @@ def _add_group(call: Call, oid: int, gid: int) -> int:
 def _delete_group(call: Call, oid: int, gid: int) -> int:
     user, _group = _for_membership(call, oid, gid)
     if gid not in user.groups:
-        raise action("User is not part of this group")
+        raise action_error("User is not part of this group")
     if gid == user.gid:
-        raise action("Cannot remove user from the primary group")
+        raise action_error("Cannot remove user from the primary group")
     call.change(*_leave(call, user, gid), user.update())
     return oid

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
-from oned.model.calls.failures import action, unauthorized
+from oned.model.calls.failures import action_error, unauthorized
 from oned.model.calls.registry import Registry, integer, long, string
 from oned.model.common import verbs
 from oned.model.pools import xml
@@ -50,7 +50,7 @@ def register(registry: Registry) -> None:
 
 
 def _refuse(call: Call, *_parameters: object) -> int:
-    raise action(
+    raise action_error(
         f"{call.method} is not taken on this port: servers replicate over their own, mutually"
         " authenticated one"
     )

@@ -12,9 +12,9 @@ from oned.model.access.permissions import Right
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import Code, Failure, action, internal
+from oned.model.calls.failures import Code, Failure, action_error, internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, footprint, ownership, sealing, verbs
 from oned.model.common.resource import Resource
 from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
@@ -53,9 +53,9 @@ class VmTemplate(PoolObject):
 
 def _check_limits(given: Template) -> None:
     if len(given.to_xml()) > spec.SIZE_MAX:
-        raise internal(f"A {KIND.word} has {spec.SIZE_MAX >> 10} KiB at most")
+        raise internal_error(f"A {KIND.word} has {spec.SIZE_MAX >> 10} KiB at most")
     if len(given.vectors("DISK")) > attributes.DISKS_MAX:
-        raise internal(f"Too many DISK attributes: a VM has {attributes.DISKS_MAX} at most")
+        raise internal_error(f"Too many DISK attributes: a VM has {attributes.DISKS_MAX} at most")
 
 
 def _updated(call: Call, found: VmTemplate, old: Template) -> None:
@@ -67,8 +67,8 @@ def _updated(call: Call, found: VmTemplate, old: Template) -> None:
 RESOURCE: Resource[VmTemplate] = Resource(
     noun="template",
     model=VmTemplate,
-    keep=lambda call, found, new: verbs.keep_restricted(call, KIND, new, found.template),
-    updated=_updated,
+    before_update=lambda call, found, new: verbs.keep_restricted(call, KIND, new, found.template),
+    after_update=_updated,
     quota=partial(footprint.limit, KIND),
 )
 
@@ -130,7 +130,7 @@ def register(registry: Registry) -> None:
     ownership.register_lock(registry, RESOURCE)
 
 
-def _allocate(call: Call, given: Given) -> int:
+def _allocate(call: Call, given: TemplateArgument) -> int:
     new = given.accept()
     sealing.check_own(call, KIND, new, old=Template())
     with Draft(call) as draft:
@@ -180,13 +180,13 @@ def _clone_images(draft: Draft, made: VmTemplate, uid: int, *, persistent: bool)
 
 
 def _instantiate(  # noqa: PLR0917  # the parameters of the API
-    call: Call, oid: int, name: str, hold: bool, given: Given, persistent: bool
+    call: Call, oid: int, name: str, hold: bool, given: TemplateArgument, persistent: bool
 ) -> int:
     source = call.load_authorized(VmTemplate, oid, Right.USE)
     new, extra = source.template, given.accept()
     origin = Origin(Template.stored(new))
     if new.get("VROUTER").upper() == "YES":
-        raise action("Virtual router templates cannot be instantiated")
+        raise action_error("Virtual router templates cannot be instantiated")
     if checks.is_yes(new, "VROUTER"):
         origin.warnings.append("VROUTER of the template is ignored: only YES marks a router")
     verbs.check_restricted_over(call, KIND, extra, new)

@@ -21,11 +21,11 @@ from oned.resources.vms.model import Vm
 
 def register(registry: Registry) -> None:
     """Declare them."""
-    cluster = replace(clusters.RESOURCE, changed=_update_hosts)
+    cluster = replace(clusters.RESOURCE, update_dependents=_update_hosts)
     with registry.since(Host.KIND.level):
         verbs.register_update(registry, cluster)
         verbs.register_rename(registry, cluster)
-        verbs.register_rename(registry, replace(hosts.RESOURCE, changed=_rename_in_vms))
+        verbs.register_rename(registry, replace(hosts.RESOURCE, update_dependents=_rename_in_vms))
         for name, handler, summary in (
             ("addhost", _add_host, "Move a host into a cluster"),
             ("delhost", _delete_host, "Move a host from a cluster to the default one"),
@@ -56,7 +56,7 @@ def _rename_in_vms(call: Call, host: Host) -> tuple[Statement, ...]:
             moved = row._replace(target=row.target._replace(host=host.name))
             statements += orders.delete(row.kind, row.oid), moved.insert()
     for vm in Vm.load_all(call.reader, host.vms):
-        vm.stay.hostname = host.name
+        vm.current_history.hostname = host.name
         statements.append(vm.update())
     return tuple(statements)
 
@@ -88,5 +88,5 @@ def _move(call: Call, host_id: int, cluster_id: int) -> None:
         host.follow(cluster)
         for vm in Vm.load_all(call.reader, host.vms):
             with holdings.recounted(draft, vm, check=False):
-                vm.stay.cid = cluster_id
+                vm.current_history.cid = cluster_id
             draft.add(vm.update())

@@ -10,7 +10,7 @@ from oned.model.accounts.groups import Group
 from oned.model.accounts.users import CORE_DRIVER, User, stored_password
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
-from oned.model.calls.failures import action, internal, unauthorized
+from oned.model.calls.failures import action_error, internal_error, unauthorized
 from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer, string
 from oned.model.common import quotas, verbs
 from oned.model.common.quotas import Limits
@@ -58,10 +58,10 @@ RESOURCE: Resource[User] = Resource(
     self_id=lambda call: call.caller.uid,
     delete_blocker=_delete_blocker,
     cascade=_leave_groups,
-    keep=_keep_hidden,
+    before_update=_keep_hidden,
     quota=at_most(BODY_MAX),
     show=_readable,
-    beside=Limits(quota_state.USERS),
+    side_table=Limits(quota_state.USERS),
 )
 
 
@@ -114,7 +114,7 @@ def _allocate(call: Call, name: str, password: str, driver: str, group_ids: tupl
     _check_driver(call, driver)
     fault = names.check_password(password) or names.check_name(name, also_forbidden=" ")
     if fault:
-        raise internal(f"{fault}.")
+        raise internal_error(f"{fault}.")
     verbs.check_free_name(call, RESOURCE, name)
     gids = group_ids or (USERS_GROUP if caller.gid == ONEADMIN else caller.gid,)
     members = [call.load(Group, gid) for gid in sorted(set(gids))]
@@ -161,7 +161,7 @@ def _note_login(user: User) -> None:
 def _passwd(call: Call, oid: int, password: str) -> int:
     user = call.load_authorized(User, oid, Right.MANAGE)
     if user.driver not in PASSWORD_CHANGE and not call.caller.is_admin:
-        raise action(f"Password for driver {user.driver} cannot be changed.")
+        raise action_error(f"Password for driver {user.driver} cannot be changed.")
     _set_password(user, password)
     call.change(user.update())
     return oid
@@ -170,7 +170,7 @@ def _passwd(call: Call, oid: int, password: str) -> int:
 def _set_password(user: User, password: str) -> None:
     fault = names.check_password(password)
     if fault:
-        raise action(fault)
+        raise action_error(fault)
     user.set_password(password)
 
 
@@ -188,7 +188,7 @@ def _chauth(call: Call, oid: int, driver: str, password: str) -> int:
 def _enable(call: Call, oid: int, enable: bool) -> int:
     user = call.load_authorized(User, oid, Right.ADMIN)
     if oid == ONEADMIN:
-        raise action("Cannot enable/disable oneadmin user")
+        raise action_error("Cannot enable/disable oneadmin user")
     if user.enabled != enable:
         user.enabled = enable
         call.change(user.update())

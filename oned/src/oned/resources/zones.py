@@ -12,9 +12,9 @@ from oned.model.access.permissions import Right
 from oned.model.calls.access import create
 from oned.model.calls.call import Call
 from oned.model.calls.effects import SendSnapshot, StepDown
-from oned.model.calls.failures import Code, Failure, action, internal
+from oned.model.calls.failures import Code, Failure, action_error, internal_error
 from oned.model.calls.registry import Registry, boolean, integer, template
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, verbs
 from oned.model.common.resource import Resource, system_stays
 from oned.model.tables import counters, recognition
@@ -34,17 +34,19 @@ def _check_servers(_call: Call, zone: Zone, new: Template) -> None:
         if isinstance(value, str) or not any(
             checks.given(value).items() <= server.items() for server in zone.servers.values()
         ):
-            raise internal("Change the servers of a zone with onezone server-add and server-del")
+            raise internal_error(
+                "Change the servers of a zone with onezone server-add and server-del"
+            )
 
 
 RESOURCE: Resource[Zone] = Resource(
     noun="zone",
     model=Zone,
     schema=Schema({"ENDPOINT": types.Pattern(r"\S+", "a URL")}),
-    keep=_check_servers,
+    before_update=_check_servers,
     delete_right=Right.ADMIN,
     delete_blocker=system_stays,
-    normalize=Zone.normalize_template,
+    normalize_template=Zone.normalize_template,
 )
 
 
@@ -87,7 +89,7 @@ def register(registry: Registry) -> None:
     verbs.register_delete(registry, RESOURCE)
 
 
-def _allocate(call: Call, given: Given) -> int:
+def _allocate(call: Call, given: TemplateArgument) -> int:
     if call.config.federation.mode != "MASTER":
         raise Failure(
             Code.ALLOCATE,
@@ -99,7 +101,7 @@ def _allocate(call: Call, given: Given) -> int:
     verbs.check_free_name(call, RESOURCE, name)
     checks.accept(RESOURCE.schema, template)
     if not template.get("ENDPOINT"):
-        raise internal("ENDPOINT not present in template.")
+        raise internal_error("ENDPOINT not present in template.")
     template.remove("NAME")
     oid, counter = call.new_id(Zone.KIND.table)
     zone = Zone(oid=oid, name=name, template=template)
@@ -111,7 +113,7 @@ def _allocate(call: Call, given: Given) -> int:
 
 def _require_own(call: Call, oid: int, text: str) -> None:
     if oid != call.zone_id:
-        raise action(text)
+        raise action_error(text)
 
 
 def _obtain(call: Call, oid: int) -> Zone:
@@ -128,7 +130,7 @@ def _enable(call: Call, oid: int, enable: bool) -> int:
     return oid
 
 
-def _add_server(call: Call, oid: int, given: Given) -> int:
+def _add_server(call: Call, oid: int, given: TemplateArgument) -> int:
     _require_own(call, oid, "Servers have to be added through the target zone endpoints")
     zone = _obtain(call, oid)
     try:
@@ -136,14 +138,14 @@ def _add_server(call: Call, oid: int, given: Given) -> int:
         Schema({"SERVER": _SERVER}).check(text)
         vector = text.vector("SERVER")
     except TemplateError as error:
-        raise action(str(error)) from None
+        raise action_error(str(error)) from None
     if vector is None:
-        raise action("SERVER not found in template")
+        raise action_error("SERVER not found in template")
     # The command line sends every attribute, those that were not given as empty ones.
     attributes = {name: value for name, value in vector.items() if value and name != "ID"}
     fault = zones.server_fault(attributes, zone)
     if fault:
-        raise action(fault)
+        raise action_error(fault)
     configuration = call.servers.configuration()
     server_id, counter = call.new_id(counters.ZONE_SERVER)
     first = call.servers.status().role is Role.SOLO and not configuration.members
@@ -158,7 +160,7 @@ def _delete_server(call: Call, oid: int, number: int) -> int:
     server_id = ServerId(number)
     zone = _obtain(call, oid)
     if server_id not in zone.servers:
-        raise action("SERVER not found in zone")
+        raise action_error("SERVER not found in zone")
     status = call.servers.status()
     configuration = call.servers.configuration()
     if not (status.role is Role.LEADER and status.server_id == server_id):
@@ -170,7 +172,7 @@ def _delete_server(call: Call, oid: int, number: int) -> int:
         )
         return oid
     if not configuration.voters - {server_id}:
-        raise action("The last server of a zone that votes cannot be deleted")
+        raise action_error("The last server of a zone that votes cannot be deleted")
     # A leader that removed itself would stop in the middle of its own change.
     call.effect = StepDown(
         "Server was not deleted: it leads the zone, and no other server could take over"
@@ -188,9 +190,9 @@ def _reset_server(call: Call, oid: int, number: int) -> int:
     zone = _obtain(call, oid)
     server_id = ServerId(number)
     if server_id not in zone.servers:
-        raise action("SERVER not found in zone")
+        raise action_error("SERVER not found in zone")
     if call.servers.status().server_id == server_id:
-        raise action(
+        raise action_error(
             f"Server {number} leads the zone: the other servers get its database, and it gets none"
         )
     if call.servers.configuration().get(server_id):

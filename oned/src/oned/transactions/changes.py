@@ -20,7 +20,7 @@ from oned.model import zones
 from oned.model.access.callers import SERVER, Caller
 from oned.model.accounts import users
 from oned.model.calls.call import Call
-from oned.model.calls.failures import ZONE_DISABLED, Failure, internal
+from oned.model.calls.failures import ZONE_DISABLED, Failure, internal_error
 from oned.model.calls.registry import Method
 from oned.model.tables import rows
 from oned.model.tables.entry import Change
@@ -29,8 +29,8 @@ from oned.model.tables.rows import Key
 from oned.raft.types import Role, Term
 from oned.transactions import templates
 from oned.transactions.effects import Effects
-from oned.transactions.facts import Bulky, Contended, Current, Gathered, Unasked
-from oned.transactions.holds import CHANGE_MAX, Hold, Room, change_limit
+from oned.transactions.facts import Bulky, Contended, Current, NeedsHostQuery, TrackedReader
+from oned.transactions.holds import CHANGE_MAX, Hold, WriteBudget, change_limit
 from oned.transactions.pending import Pending
 from oned.transactions.services import TransactionServices
 from oned.transactions.throttle import BULK, Throttle, characters
@@ -74,7 +74,7 @@ class Changes:
         self.ask: Callable[[Target, Query, int], Awaitable[Result]] = _no_hosts
         self._effects = Effects(services.database, services.sources.now)
         self._pending = Pending()
-        self._room = Room()
+        self._room = WriteBudget()
         rate = services.config.xmlrpc.bulk_write_rate * 1024
         self._throttle = Throttle(rate, services.sources.now, services.count_rejection)
         self._ids_valid_in = (Term(-1), 0)
@@ -127,7 +127,7 @@ class Changes:
                 decision = self._decide(method, arguments, caller, hold, replies)
                 if isinstance(decision, Key):
                     await hold.wait_for(decision)
-                elif isinstance(decision, Unasked):
+                elif isinstance(decision, NeedsHostQuery):
                     hold.release()
                     replies[decision.key] = await self.ask(
                         decision.target, decision.query, caller.uid
@@ -159,7 +159,7 @@ class Changes:
         caller: Caller,
         hold: Hold,
         replies: dict[str, Result],
-    ) -> Decision | Key | Unasked | Bulky:
+    ) -> Decision | Key | NeedsHostQuery | Bulky:
         """What a call comes to by what is true now, or what it has to wait for."""
         services = self.services
         status = services.database.status()
@@ -173,23 +173,25 @@ class Changes:
             # What was given before is in the tables, or never will be. A new level gives ids too.
             self._ids_valid_in, self._ids = current, {}
         changing = partial(self._pending.first, mine=hold.row)
-        facts = Gathered(services, self._ids, changing, replies, is_throttled=hold.is_throttled)
+        facts = TrackedReader(
+            services, self._ids, changing, replies, is_throttled=hold.is_throttled
+        )
         call = services.call(method.name, caller, facts)
         try:
             facts.rest_on(Key(users.KIND.table, "oid", caller.uid), zone)
             if services.zone_disabled and not method.when_disabled:
-                raise internal(ZONE_DISABLED)
+                raise internal_error(ZONE_DISABLED)
             answer = services.encode(method.handler(call, *arguments))
             size = sum([characters(each.parameters) for each in call.changes])
             if size > CHANGE_MAX and size > (limit := change_limit(facts.sizes())):
-                raise internal(
+                raise internal_error(
                     f"Nothing was changed: a change has {limit >> 20} MiB at most. Replace the"
                     " object's template with a shorter one"
                 )
         except Contended as contended:
             return contended.key
-        except Unasked as unasked:
-            return unasked
+        except NeedsHostQuery as needed:
+            return needed
         except Bulky as bulky:
             return bulky.with_traceback(None)  # which would keep the object while the call waits
         except (Failure, TemplateError, ProposalError) as error:

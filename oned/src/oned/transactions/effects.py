@@ -12,7 +12,7 @@ from oned.model.calls.effects import (
     StepDown,
     TransferLeadership,
 )
-from oned.model.calls.failures import action, internal, lost
+from oned.model.calls.failures import action_error, internal_error, lost
 from oned.raft.types import NO_SERVER, ServerId
 from oned.transactions.database import ReplicatedDatabase
 from oned.transactions.restarts import Restarts
@@ -49,7 +49,7 @@ class Effects:
                 return await self._new_leader(to, any_will_do=any_will_do)
             case StepDown(otherwise):
                 if not await self._database.transfer_leadership():
-                    raise internal(otherwise)
+                    raise internal_error(otherwise)
                 raise PassToNewLeader
             case SendSnapshot(to):
                 await self._database.reset_server(to)
@@ -57,7 +57,7 @@ class Effects:
                 term = self._database.status().term
                 reason = self._restarts.refusal(server, unwell, term, self._now())
                 if reason:
-                    raise action(f"Server {server} has to wait with its restart: {reason}")
+                    raise action_error(f"Server {server} has to wait with its restart: {reason}")
         return None
 
     async def _new_leader(self, target: ServerId, *, any_will_do: bool) -> int:
@@ -70,5 +70,7 @@ class Effects:
             # The database has no event for this; it happens once in a transfer.
             await asyncio.sleep(_POLL_SECONDS)
         if leader != target and not any_will_do:
-            raise action(f"Server {leader} leads now: it was elected before server {target} was")
+            raise action_error(
+                f"Server {leader} leads now: it was elected before server {target} was"
+            )
         return leader

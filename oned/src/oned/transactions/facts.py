@@ -58,7 +58,7 @@ class Contended(Exception):
         self.key = key
 
 
-class Unasked(Exception):
+class NeedsHostQuery(Exception):
     """A decision needs the answer of a host: wait for it, then read and decide again."""
 
     def __init__(self, target: Target, query: Query) -> None:
@@ -75,14 +75,14 @@ class Bulky(Exception):
         self.size = size
 
 
-class Gathered:
+class TrackedReader:
     """The tables for one decision, which ends with ``Contended`` at a row that is about to change.
 
     Args:
         services: where it is read.
         ids: the last ones that this leader gave, by table.
         changing: finds among rows one that is about to change.
-        replies: what hosts have answered to this call, by ``Unasked.key``.
+        replies: what hosts have answered to this call, by ``NeedsHostQuery.key``.
         is_throttled: the decision ends with ``Bulky`` before it parses a very large object.
     """
 
@@ -138,10 +138,10 @@ class Gathered:
         return self._services.vault.cipher()
 
     def ask(self, target: Target, query: Query) -> Result:
-        unasked = Unasked(target, query)
-        if unasked.key not in self._replies:
-            raise unasked
-        return self._replies[unasked.key]
+        needed = NeedsHostQuery(target, query)
+        if needed.key not in self._replies:
+            raise needed
+        return self._replies[needed.key]
 
     def last_id(self, table: str) -> int | None:
         return self._ids.get(table)

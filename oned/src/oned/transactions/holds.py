@@ -45,7 +45,7 @@ def change_limit(stored: Iterable[int]) -> int:
     return min(room, OVERSIZED_CHANGE_MAX) or CHANGE_MAX
 
 
-class Room:
+class WriteBudget:
     """What large changes may use of memory and disks: few are in flight, and not too many wait."""
 
     def __init__(self) -> None:
@@ -89,7 +89,9 @@ class Hold:
         is_throttled: it must be admitted before it makes a bulk write.
     """
 
-    def __init__(self, pending: Pending, room: Room, throttle: Throttle, caller: Caller) -> None:
+    def __init__(
+        self, pending: Pending, room: WriteBudget, throttle: Throttle, caller: Caller
+    ) -> None:
         self.is_throttled = not caller.is_admin
         self.row: Key | None = None
         self.size = LARGE_CHANGE

@@ -12,7 +12,7 @@ from oned.model.access import rules
 from oned.model.access.callers import Caller
 from oned.model.access.rules import Rules
 from oned.model.calls.call import Call, Facts
-from oned.model.calls.failures import action
+from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Method
 from oned.model.calls.values import Answer
 from oned.model.observed import Observed
@@ -112,7 +112,7 @@ class TransactionServices:
             if lagging
             else "the zone's level is held, see 'onezone level --help'"
         )
-        raise action(f"{method.name} works once all servers of the zone know it: {reason}")
+        raise action_error(f"{method.name} works once all servers of the zone know it: {reason}")
 
     def now(self) -> int:
         """Seconds since the epoch."""

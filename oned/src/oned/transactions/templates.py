@@ -10,7 +10,7 @@ from typing import Any
 
 from oned.errors import TemplateError
 from oned.model.calls.registry import Method
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.template import Template
 from oned.transactions.turns import pause
 
@@ -31,12 +31,12 @@ async def read(method: Method, arguments: list[Any]) -> bool:
         if parameter.is_template:
             text = arguments[position]
             is_long = len(text) > LONG
-            arguments[position] = await _in_turns(text) if is_long else Given.parse(text)
+            arguments[position] = await _in_turns(text) if is_long else TemplateArgument.parse(text)
             has_paused |= is_long
     return has_paused
 
 
-async def _in_turns(text: str) -> Given:
+async def _in_turns(text: str) -> TemplateArgument:
     template = Template()
     await pause()
     try:
@@ -44,6 +44,6 @@ async def _in_turns(text: str) -> Given:
             if number % ATTRIBUTES_IN_TURN == 0:
                 await pause()
     except TemplateError as error:
-        return Given(error)
+        return TemplateArgument(error)
     await pause()
-    return Given(template)
+    return TemplateArgument(template)

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable
 from weakref import WeakValueDictionary
 
 from oned.model.access.callers import Caller
-from oned.model.calls.failures import internal
+from oned.model.calls.failures import internal_error
 
 BULK = 128 * 1024
 """Characters of a change that are free. A VM with its quotas, image and network has a tenth."""
@@ -88,7 +88,7 @@ class Throttle:
                 self.record(caller, size)
         except TimeoutError:
             self._rejected("bulk_write_rate")
-            raise internal(
+            raise internal_error(
                 f"Cannot process request, changes of more than {BULK >> 10} KiB are limited by"
                 " BULK_WRITE_RATE while other users write, try again"
             ) from None

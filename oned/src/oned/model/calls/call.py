@@ -16,7 +16,7 @@ from oned.model.access.rules import Rules
 from oned.model.calls import access
 from oned.model.calls.access import AccessCheck, needs
 from oned.model.calls.effects import Effect
-from oned.model.calls.failures import internal, not_found, unauthorized
+from oned.model.calls.failures import internal_error, not_found, unauthorized
 from oned.model.observed import Observed
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.pools.objects import PoolObject
@@ -194,7 +194,7 @@ class Call:
         if last is None:
             last = counters.last_oid(self.reader, table)
         if last >= counters.OID_MAX:
-            raise internal("No id is left for a new object")
+            raise internal_error("No id is left for a new object")
         self.ids[table] = oid = last + 1
         return oid, counters.raise_to(table, oid)
 

@@ -54,24 +54,24 @@ UNKNOWN = (
 )
 
 
-def internal(text: str) -> Failure:
+def internal_error(text: str) -> Failure:
     return Failure(Code.INTERNAL, text)
 
 
 def lost(reason: str, *, writes: bool) -> Failure:
     """The answer is lost: what became of a call that writes is not known."""
     if writes:
-        return internal(UNKNOWN.format(reason=reason))
-    return internal(f"Cannot process request, {reason}")
+        return internal_error(UNKNOWN.format(reason=reason))
+    return internal_error(f"Cannot process request, {reason}")
 
 
-def action(text: str, object_id: int = -1) -> Failure:
+def action_error(text: str, object_id: int = -1) -> Failure:
     return Failure(Code.ACTION, text, object_id)
 
 
-def later(what: str) -> Failure:
+def not_supported(what: str) -> Failure:
     """OpenNebula has it, and this release does not."""
-    return action(f"{what} is not supported yet")
+    return action_error(f"{what} is not supported yet")
 
 
 def dated(message: str, now: int) -> str:
@@ -101,15 +101,17 @@ def from_proposal(error: _ProposalError) -> Failure:
     match error:
         case OutcomeUnknown():
             reason = "leadership was lost while the change was being replicated"
-            return internal(UNKNOWN.format(reason=reason))
+            return internal_error(UNKNOWN.format(reason=reason))
         case NotLeader():
-            return internal(NO_LEADER)
+            return internal_error(NO_LEADER)
         case Busy():
-            return internal(BUSY)
+            return internal_error(BUSY)
         case MembershipPending():
             reason = str(error) or "another change of the zone's servers is under way, try again"
-            return internal(f"Cannot process request, {reason}")
+            return internal_error(f"Cannot process request, {reason}")
         case Rejected():
-            return internal("Nothing was changed: the change contradicts what the database holds")
+            return internal_error(
+                "Nothing was changed: the change contradicts what the database holds"
+            )
         case _:
-            return internal("Nothing was changed")
+            return internal_error("Nothing was changed")

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from enum import Enum
 from typing import Any, Final, TypeAlias
 
-from oned.model.calls.failures import later
+from oned.model.calls.failures import not_supported
 from oned.model.calls.values import Answer, Fault, FaultCode, Int64, Unsupported, Value
 
 Handler: TypeAlias = Callable[..., Any]
@@ -290,7 +290,7 @@ class Registry:
         """Declare a method that only says that it is missing; its last part may be ``*``."""
 
         def refuse(_call: object) -> None:
-            raise later("This method")
+            raise not_supported("This method")
 
         method = Method.internal(name, refuse)
         self._unsupported[name] = replace(method, where=Where.ANYWHERE, writes=False)

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from oned.errors import TemplateError
-from oned.model.calls.failures import internal
+from oned.model.calls.failures import internal_error
 from oned.template import Template
 
 
-class Given:
+class TemplateArgument:
     """What was found in a parameter: a template, or what is wrong with it.
 
     The error is reported only when the template is needed: first comes whether the object exists,
@@ -20,7 +20,7 @@ class Given:
         self._found = found
 
     @classmethod
-    def parse(cls, text: str) -> Given:
+    def parse(cls, text: str) -> TemplateArgument:
         try:
             return cls(Template.parse(text))
         except TemplateError as error:
@@ -41,4 +41,4 @@ class Given:
         try:
             return self.read()
         except TemplateError as error:
-            raise internal(f"{prefix}{error}") from None
+            raise internal_error(f"{prefix}{error}") from None

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import TypeVar
 
-from oned.model.calls.failures import Code, Failure, action, internal
+from oned.model.calls.failures import Code, Failure, action_error, internal_error
 from oned.template import Template, types
 from oned.template.schema import InvalidAttribute, Schema, UnsupportedAttribute, refusal
 
@@ -44,7 +44,11 @@ def optional(values: Values, key: str, kind: types.Type[T], default: D) -> T | D
 
 
 def _failure(error: InvalidAttribute) -> Failure:
-    return action(str(error)) if isinstance(error, UnsupportedAttribute) else internal(str(error))
+    return (
+        action_error(str(error))
+        if isinstance(error, UnsupportedAttribute)
+        else internal_error(str(error))
+    )
 
 
 def given(vector: Mapping[str, str] | None, *, without: Iterable[str] = ()) -> dict[str, str]:

@@ -11,7 +11,7 @@ from oned.model.accounts.users import User
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import Code, Failure, action, internal
+from oned.model.calls.failures import Code, Failure, action_error, internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer
 from oned.model.common import usage
 from oned.model.common.resource import Resource
@@ -48,7 +48,7 @@ def set_permissions(call: Call, found: PoolObject, given: Sequence[int]) -> None
     try:
         found.permissions = old.changed(bits)
     except ValueError as error:
-        raise internal(str(error)) from None
+        raise internal_error(str(error)) from None
 
 
 def register_chmod(registry: Registry, resource: Resource[T]) -> None:
@@ -87,7 +87,7 @@ def register_chown(registry: Registry, resource: Resource[T]) -> None:
         if user:
             taken = objects.named(call.reader, kind, found.name, uid) if kind.per_owner else None
             if taken not in (None, oid):
-                raise internal(
+                raise internal_error(
                     f"USER [{uid}] already owns {kind.type.name} [{taken}] with NAME {found.name}"
                 )
             if uid != found.uid:
@@ -119,11 +119,11 @@ def register_lock(registry: Registry, resource: Resource[T]) -> None:
         found = call.load_authorized(resource.model, oid, Right.MANAGE, lock=False)
         stored = LOCK_LEVELS.get(level)
         if stored is None:
-            raise action("Wrong lock level specified")
+            raise action_error("Wrong lock level specified")
         if found.lock and test:
-            raise action("The resource is already locked")
+            raise action_error("The resource is already locked")
         if found.lock and found.lock.owner != call.caller.uid and not call.caller.is_admin:
-            raise action("Error trying to lock the resource.")
+            raise action_error("Error trying to lock the resource.")
         found.lock = Lock(stored, call.caller.uid, call.now)
         call.change(found.update())
         return oid
@@ -133,7 +133,7 @@ def register_lock(registry: Registry, resource: Resource[T]) -> None:
         if found.lock is None:
             return oid
         if found.lock.owner != call.caller.uid and not call.caller.is_admin:
-            raise action("Cannot unlock: Lock is owned by another user")
+            raise action_error("Cannot unlock: Lock is owned by another user")
         found.lock = None
         call.change(found.update())
         return oid

@@ -14,9 +14,9 @@ from oned.model.accounts import delegation, quotas
 from oned.model.accounts.quotas import Holder, QuotaError, Quotas
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
-from oned.model.calls.failures import Code, Failure, action, unauthorized
+from oned.model.calls.failures import Code, Failure, action_error, unauthorized
 from oned.model.calls.registry import Registry, Where, integer, template
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common.resource import Resource
 from oned.model.pools import objects
 from oned.model.pools.objects import MODELS, PoolObject
@@ -55,10 +55,10 @@ def register(registry: Registry, resource: Resource[T], holder: Holder) -> None:
     """Declare ``quota`` and the two methods of the defaults."""
     noun = resource.noun
 
-    def set_quota(call: Call, oid: int, given: Given) -> int:
+    def set_quota(call: Call, oid: int, given: TemplateArgument) -> int:
         call.load_authorized(resource.model, oid, Right.ADMIN)
         if oid == ONEADMIN:
-            raise action(f"Cannot set quotas for oneadmin {noun}")
+            raise action_error(f"Cannot set quotas for oneadmin {noun}")
         if resource.kind is User.KIND and not delegation.may_limit(call.caller, oid, call.rules):
             raise unauthorized(
                 call.caller.uid,
@@ -73,7 +73,7 @@ def register(registry: Registry, resource: Resource[T], holder: Holder) -> None:
     def defaults_info(call: Call) -> str:
         return holder.defaults_xml(holder.load_defaults(call.reader))
 
-    def update_defaults(call: Call, given: Given) -> str:
+    def update_defaults(call: Call, given: TemplateArgument) -> str:
         if call.caller.gid != ONEADMIN:
             raise Failure(
                 Code.AUTHORIZATION,
@@ -109,7 +109,7 @@ def register(registry: Registry, resource: Resource[T], holder: Holder) -> None:
     )
 
 
-def _take_over(call: Call, limits: Quotas, given: Given, *, default: bool) -> None:
+def _take_over(call: Call, limits: Quotas, given: TemplateArgument, *, default: bool) -> None:
     """Put the limits of a quota template into ``limits``, or fail with OpenNebula's text."""
 
     def is_cluster(oid: int) -> bool:
@@ -120,9 +120,9 @@ def _take_over(call: Call, limits: Quotas, given: Given, *, default: bool) -> No
         if default:
             vectors = template.vectors("VM")
             if len(vectors) > 1:
-                raise action("Only one default VM quota can be defined")
+                raise action_error("Only one default VM quota can be defined")
             if vectors and vectors[0].get("CLUSTER_IDS"):
-                raise action("CLUSTER_IDS attribute is not allowed for default VM quota")
+                raise action_error("CLUSTER_IDS attribute is not allowed for default VM quota")
         limits.set(template, default=default, is_cluster=is_cluster)
     except (TemplateError, QuotaError) as error:
-        raise action(str(error)) from None
+        raise action_error(str(error)) from None

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
-from oned.model.calls.failures import internal
+from oned.model.calls.failures import internal_error
 from oned.model.pools import objects
 from oned.model.pools.names import NAME_LENGTH_MAX
 from oned.model.pools.objects import Kind
@@ -25,12 +25,12 @@ def find_id(call: Call, kind: Kind, device: Mapping[str, str], uid: int) -> int:
     elif device.get(f"{key}_UNAME"):
         owner = objects.named(call.reader, User.KIND, device[f"{key}_UNAME"])
         if owner is None:
-            raise internal(f"User set in {key}_UNAME does not exist")
+            raise internal_error(f"User set in {key}_UNAME does not exist")
         uid = owner
     name = device.get(key, "")
     oid = objects.named(call.reader, kind, name, uid)
     if oid is None:
-        raise internal(
+        raise internal_error(
             f"User {uid} does not own {called} with name: {name[:NAME_LENGTH_MAX]} ."
             f" Set {key}_UNAME or {key}_UID of owner in {vector}."
         )
@@ -39,5 +39,5 @@ def find_id(call: Call, kind: Kind, device: Mapping[str, str], uid: int) -> int:
 
 def _id(device: Mapping[str, str], key: str) -> int:
     if not device[key].isdecimal() or len(device[key]) > _ID_DIGITS_MAX:
-        raise internal(f"Wrong ID set in {key}")
+        raise internal_error(f"Wrong ID set in {key}")
     return int(device[key])

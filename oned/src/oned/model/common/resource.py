@@ -10,7 +10,7 @@ from typing import Generic, Protocol, TypeVar
 from oned.model.access.permissions import Right
 from oned.model.accounts.quotas import Usage
 from oned.model.calls.call import Call
-from oned.model.calls.failures import internal
+from oned.model.calls.failures import internal_error
 from oned.model.pools import names
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.tables import levels
@@ -63,7 +63,7 @@ def system_stays(_call: Call, found: PoolObject) -> str | None:
     return f"System {found.KIND.word.title()}s (ID < {SYSTEM_IDS}) cannot be deleted."
 
 
-class Beside(Protocol):
+class SideTable(Protocol):
     """What is kept of objects beside their rows, and shown with them."""
 
     def in_info(self, call: Call, oid: int) -> str:
@@ -95,7 +95,9 @@ def at_most(most: int) -> Callable[[Call, int, int], Callable[[PoolObject], None
             has_room = found.KIND.level == levels.FIRST and size <= ceiling(before, most)
             if has_room or len(found.template.to_xml()) <= before:
                 return
-        raise internal(f"A {found.KIND.word} has {most >> 10} KiB at most: shorten its template")
+        raise internal_error(
+            f"A {found.KIND.word} has {most >> 10} KiB at most: shorten its template"
+        )
 
     return lambda call, _uid, oid: partial(check, call, oid)
 
@@ -116,15 +118,15 @@ class Resource(Generic[T]):
         self_id: of the caller's own object, that the id -1 means; None where it means nothing.
         delete_blocker: why an object cannot be deleted now; None when it can.
         cascade: what else changes when an object is deleted. What names it goes in any case.
-        changed: what else changes with an object's name or template.
-        keep: puts into a new template what the caller does not see of the old one.
-        normalize: puts a model in order after its template was changed.
-        updated: the same where that depends on the call or on the former template; it may refuse.
+        update_dependents: what else changes with an object's name or template.
+        before_update: puts into a new template what the caller does not see of the old one.
+        normalize_template: puts a model in order after its template was changed.
+        after_update: the same where that depends on the call or on the former template; it may refuse.
         quota: from owner and id, what refuses an object that its owner has no room for, as it is
             to be written. It reads first, and looks at the object later.
         usage: what an object counts for in the quotas of its user and group; chown moves it.
         show: what the caller may read of an object, from id and stored body.
-        beside: what is shown with it.
+        side_table: what is shown with it.
     """
 
     noun: str
@@ -138,14 +140,14 @@ class Resource(Generic[T]):
     self_id: Callable[[Call], int] | None = None
     delete_blocker: Callable[[Call, T], str | None] = _no_delete_blocker
     cascade: Callable[[Call, T], tuple[Statement, ...]] = _nothing_else
-    changed: Callable[[Call, T], tuple[Statement, ...]] = _nothing_else
-    keep: Callable[[Call, T, Template], None] = _no_action
-    normalize: Callable[[T], None] = _unchanged
-    updated: Callable[[Call, T, Template], None] = _no_action
+    update_dependents: Callable[[Call, T], tuple[Statement, ...]] = _nothing_else
+    before_update: Callable[[Call, T, Template], None] = _no_action
+    normalize_template: Callable[[T], None] = _unchanged
+    after_update: Callable[[Call, T, Template], None] = _no_action
     quota: Callable[[Call, int, int], Callable[[T], None]] = _no_quota
     usage: Callable[[T], Usage] = _no_usage
     show: Callable[[Call, int, str], str] = _as_stored
-    beside: Beside | None = None
+    side_table: SideTable | None = None
 
     @property
     def kind(self) -> Kind:

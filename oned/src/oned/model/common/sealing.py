@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TypeVar
 
 from oned.model.calls.call import Call
-from oned.model.calls.failures import internal
+from oned.model.calls.failures import internal_error
 from oned.model.pools import encryption
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.pools.objects import MODELS, Kind, PoolObject
@@ -39,7 +39,7 @@ def check_own(call: Call, kind: Kind, new: Template, *, old: Template) -> None:
         added = set(encryption.values(new, [path])) - set(encryption.values(old, [path]))
         cipher = call.reader.cipher if added else None
         if cipher and any(cipher.open(value) is not None for value in added):
-            raise internal(f"Give {path} in clear text, not encrypted")
+            raise internal_error(f"Give {path} in clear text, not encrypted")
 
 
 def redacted(call: Call, kind: Kind, template: Template) -> Template:
@@ -69,11 +69,11 @@ def seal(call: Call, kind: Kind, new: Template, *, old: Template) -> tuple[State
     if not is_right and given == encryption.values(old, paths):
         return ()
     if cipher is None:
-        raise internal(
+        raise internal_error(
             f"Cannot encrypt {', '.join(paths)}: the file one_key is missing on this server"
         )
     if not is_right and not (call.caller.is_admin and _is_unused(call)):
-        raise internal(
+        raise internal_error(
             f"Cannot encrypt {', '.join(paths)}: the file one_key of this server is not the one"
             " that this zone's attributes were encrypted with"
         )
@@ -111,7 +111,7 @@ def unseal(call: Call, kind: Kind, template: Template) -> None:
     if encryption.values(template, paths):
         cipher = call.reader.cipher
         if cipher is None or not _fits(cipher, attributes.read(call.reader, _MARK)):
-            raise internal(
+            raise internal_error(
                 "The leader lacks the zone's file one_key: run 'onezone serversync' there"
             )
         encryption.unseal(template, paths, cipher)

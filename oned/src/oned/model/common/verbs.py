@@ -19,14 +19,14 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import (
     Code,
     Failure,
-    action,
-    internal,
+    action_error,
+    internal_error,
     not_found,
     unauthorized,
     wrong_parameter,
 )
 from oned.model.calls.registry import Parameter, Registry, Type, Where, integer, string, template
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, lists, sealing
 from oned.model.common.lists import Listing
 from oned.model.common.resource import Resource
@@ -52,11 +52,11 @@ def check_free_name(
     """Let a creation go on only with a proper name that nothing else has."""
     fault = names.check_name(name, also_forbidden=also_forbidden)
     if fault:
-        raise internal(fault)
+        raise internal_error(fault)
     if resource.kind.taken_by:
         taken = objects.named(call.reader, resource.kind, name, call.caller.uid)
         if taken is not None:
-            raise internal(f"NAME is already taken by {resource.kind.taken_by} {taken}.")
+            raise internal_error(f"NAME is already taken by {resource.kind.taken_by} {taken}.")
 
 
 @contextmanager
@@ -87,10 +87,10 @@ def register_info(
             header.cluster_ids = resource.model.parse(body).cluster_ids
         call.authorize(needs(Right.USE, header, resource.kind, lock=False))
         body = resource.show(call, oid, sealing.shown(call, resource.model, body, clear=decrypt))
-        if resource.beside is None:
+        if resource.side_table is None:
             return body
         end = body.rindex("</")
-        return "".join((body[:end], resource.beside.in_info(call, oid), body[end:]))
+        return "".join((body[:end], resource.side_table.in_info(call, oid), body[end:]))
 
     registry.read(
         f"one.{resource.noun}.info",
@@ -110,8 +110,8 @@ def show_pool(call: Call, resource: Resource[T], found: list[Row]) -> str:
         resource.show(call, oid, sealing.shown(call, resource.model, str(row[1])))
         for oid, row in zip(oids, found, strict=True)
     ]
-    if resource.beside is not None:
-        behind = resource.beside.in_list(call, oids)
+    if resource.side_table is not None:
+        behind = resource.side_table.in_list(call, oids)
         shown = [part for pair in zip(shown, behind, strict=True) for part in pair]
     return "".join(shown)
 
@@ -121,7 +121,7 @@ def register_pool_info(registry: Registry, resource: Resource[T]) -> None:
 
     def pool_info(call: Call) -> Listing:
         show = partial(show_pool, call, resource)
-        ending = resource.beside.at_end(call) if resource.beside else ""
+        ending = resource.side_table.at_end(call) if resource.side_table else ""
         return Listing(lists.choose(call, resource.kind), show, ending)
 
     registry.read(
@@ -151,7 +151,7 @@ def register_update(
 ) -> None:
     """``update(id, template, append=0)``; ``right`` overrides the right that it needs."""
 
-    def update(call: Call, oid: int, given: Given, how: int) -> int:
+    def update(call: Call, oid: int, given: TemplateArgument, how: int) -> int:
         required = right(call, "update") if right else resource.update_right
         found = call.load_authorized(resource.model, oid, required)
         check_quota = resource.quota(call, found.uid, oid)
@@ -164,19 +164,21 @@ def register_update(
             added, new = new, Template.stored(found.template)
             new.merge(added)
         resource.schema.tidy(new, found.template)
-        resource.keep(call, found, new)
+        resource.before_update(call, found, new)
         path = _changed_restricted(call, resource, found.template, new)
         if path:
             wrong = "User Template includes a" if how == APPEND else "Tried to change"
             colon = "" if how == APPEND else ":"
-            raise internal(f"Cannot update template. {wrong} restricted attribute{colon} {path}")
+            raise internal_error(
+                f"Cannot update template. {wrong} restricted attribute{colon} {path}"
+            )
         checks.validate(resource.schema, new, found.template)
         old, found.template = found.template, new
-        resource.normalize(found)
-        resource.updated(call, found, old)
+        resource.normalize_template(found)
+        resource.after_update(call, found, old)
         sealed = sealing.seal(call, resource.kind, new, old=old)
         check_quota(found)
-        call.change(*sealed, *resource.changed(call, found), found.update())
+        call.change(*sealed, *resource.update_dependents(call, found), found.update())
         return oid
 
     registry.write(
@@ -265,14 +267,14 @@ def register_rename(
         kind, word = resource.kind, resource.kind.word
         taken = objects.named(call.reader, kind, name, found.uid) if kind.taken_by else None
         if taken is not None:
-            raise action(
+            raise action_error(
                 f"{word} cannot be renamed to {name} because it collides with {word} {taken}"
             )
         fault = resource.name_fault(name)
         if fault:
-            raise action(fault)
+            raise action_error(fault)
         found.name = name
-        call.change(*resource.changed(call, found), found.update())
+        call.change(*resource.update_dependents(call, found), found.update())
         return oid
 
     registry.write(
@@ -292,7 +294,7 @@ def register_delete(registry: Registry, resource: Resource[T]) -> None:
         found = call.load_authorized(resource.model, oid, resource.delete_right)
         reason = resource.delete_blocker(call, found)
         if reason:
-            raise action(f"Cannot delete {resource.kind.word}. {reason}")
+            raise action_error(f"Cannot delete {resource.kind.word}. {reason}")
         call.change(*removal(call, resource, found))
         return oid
 
@@ -308,5 +310,5 @@ def register_delete(registry: Registry, resource: Resource[T]) -> None:
 def removal(call: Call, resource: Resource[T], found: T) -> tuple[Statement, ...]:
     """The statements that remove an object and everything that names it."""
     rules = [rule for rule in call.rules.rules if rule.names(resource.kind.type, found.oid)]
-    beside = resource.beside.cascade(call, found.oid) if resource.beside else ()
+    beside = resource.side_table.cascade(call, found.oid) if resource.side_table else ()
     return (found.delete(), *access_rules.delete(rules), *resource.cascade(call, found), *beside)

@@ -9,7 +9,7 @@ from ipaddress import ip_network
 from oned.config import Config
 from oned.config.kinds import is_host
 from oned.model.access.permissions import MEMBERS_USE
-from oned.model.calls.failures import internal, later
+from oned.model.calls.failures import internal_error, not_supported
 from oned.model.common import checks
 from oned.model.tables.orders import DUMMY
 from oned.resources.clusters import DEFAULT
@@ -123,7 +123,7 @@ def apply_template(datastore: Datastore) -> None:
     datastore.type = kind = _type(types.bare(template.get("TYPE")) or Type(datastore.type).name)
     if datastore.is_system:
         if template.get("DS_MAD") not in ("", NO_DRIVER):
-            raise internal("SYSTEM datastores cannot have DS_MAD defined.")
+            raise internal_error("SYSTEM datastores cannot have DS_MAD defined.")
         datastore.ds_mad = NO_DRIVER
         datastore.tm_mad = _driver(datastore, "TM_MAD", datastore.tm_mad, _COPYING)
         derived = _OF_SYSTEM
@@ -148,21 +148,21 @@ def _type(text: str) -> Type:
     with suppress(KeyError):
         return Type[text.upper()]
     if text.upper() == "BACKUP_DS":
-        raise later("A backup datastore")
-    raise internal(f"TYPE must be one of {', '.join(Type.__members__)}.")
+        raise not_supported("A backup datastore")
+    raise internal_error(f"TYPE must be one of {', '.join(Type.__members__)}.")
 
 
 def _driver(datastore: Datastore, attribute: str, current: str, supported: tuple[str, ...]) -> str:
     name = types.bare(datastore.template.get(attribute)).lower() or current
     if name in ("", NO_DRIVER):
-        raise internal(f"No {attribute} in template.")
+        raise internal_error(f"No {attribute} in template.")
     if name in supported:
         datastore.template.set(attribute, name)
         return name
     if name in _OTHER_DRIVERS:
         choices = f"{Type(datastore.type).name} takes {', '.join(supported)}"
-        raise later(f"{choices}: {attribute} {name}")
-    raise internal(f'{attribute} named "{name[:64]}" is not defined in oned.conf')
+        raise not_supported(f"{choices}: {attribute} {name}")
+    raise internal_error(f'{attribute} named "{name[:64]}" is not defined in oned.conf')
 
 
 def _check_base_path(datastore: Datastore) -> None:
@@ -170,7 +170,7 @@ def _check_base_path(datastore: Datastore) -> None:
     location = datastore.base_path.rpartition("/")[0]
     given = types.bare(datastore.template.get("BASE_PATH"))
     if given and not re.fullmatch(rf"{re.escape(location)}(/+[0-9]*)?/?", given):
-        raise internal(
+        raise internal_error(
             f"BASE_PATH cannot be set: a datastore is in {location}/ID. Mount or link the storage"
             " there"
         )

@@ -7,9 +7,9 @@ from dataclasses import replace
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import internal
+from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer, template
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, ownership, sealing, verbs
 from oned.model.common.resource import Resource, at_most
 from oned.model.tables import orders, rows
@@ -46,11 +46,11 @@ def _updated(call: Call, datastore: Datastore, former: Template) -> None:
     datastore.template.remove(MOVED)
     attributes.apply_template(datastore)
     if datastore.oid == 0 and not datastore.is_system:
-        raise internal("Cannot update template. Datastore 0 must be a SYSTEM_DS.")
+        raise internal_error("Cannot update template. Datastore 0 must be a SYSTEM_DS.")
     is_replaced = (datastore.type, datastore.is_dummy) != (old.type, old.is_dummy)
     is_moved = datastore.storage_host != old.storage_host or datastore.is_mounted != old.is_mounted
     if is_replaced and (reason := _in_use(call, old)):
-        raise internal(f"Cannot update template. TYPE and drivers must stay: {reason}")
+        raise internal_error(f"Cannot update template. TYPE and drivers must stay: {reason}")
     if is_moved and datastore.images:
         _check_move(call, datastore, is_confirmed=is_confirmed)
     if is_replaced or is_moved:
@@ -60,14 +60,16 @@ def _updated(call: Call, datastore: Datastore, former: Template) -> None:
 def _check_move(call: Call, datastore: Datastore, *, is_confirmed: bool) -> None:
     path = datastore.base_path
     if not (datastore.bridge or datastore.is_mounted):
-        raise internal("Cannot update template. A datastore with images needs its BRIDGE_LIST.")
+        raise internal_error(
+            "Cannot update template. A datastore with images needs its BRIDGE_LIST."
+        )
     if not is_confirmed:
-        raise internal(
+        raise internal_error(
             f"Cannot update template. The images of datastore {datastore.oid} would stay behind."
             f" Copy {path} to the new storage, then repeat the update as oneadmin with {MOVED}=YES"
         )
     for (name,) in call.reader.rows(*_ORDER_LIKE(f'%"{path}/%', f'%"{path}"%')):
-        raise internal(
+        raise internal_error(
             f"Cannot update template. An open order of {name} uses the former storage."
             " Wait for it, and copy the files again"
         )
@@ -79,7 +81,7 @@ RESOURCE: Resource[Datastore] = Resource(
     schema=attributes.SCHEMA,
     delete_blocker=_in_use,
     cascade=clusters.leave_all,
-    updated=_updated,
+    after_update=_updated,
     quota=at_most(4 << 20),
 )
 
@@ -109,7 +111,7 @@ def register(registry: Registry) -> None:
     clusters.register_membership(registry, Datastore)
 
 
-def _allocate(call: Call, given: Given, cluster_id: int) -> int:
+def _allocate(call: Call, given: TemplateArgument, cluster_id: int) -> int:
     template = given.accept()
     cluster_id = clusters.authorize_creation(call, Datastore.KIND, cluster_id)
     verbs.check_restricted(call, RESOURCE, template)
@@ -126,7 +128,7 @@ def _allocate(call: Call, given: Given, cluster_id: int) -> int:
 def _enable(call: Call, oid: int, enable: bool) -> int:
     datastore = call.load_authorized(Datastore, oid, Right.MANAGE)
     if not datastore.is_system:
-        raise internal("Only SYSTEM_DS can be disabled or enabled")
+        raise internal_error("Only SYSTEM_DS can be disabled or enabled")
     datastore.state = READY if enable else DISABLED
     call.change(datastore.update())
     return oid

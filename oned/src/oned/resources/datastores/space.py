@@ -7,7 +7,7 @@ from dataclasses import replace
 from oned.agent.protocol import Measure, Space
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action
+from oned.model.calls.failures import action_error
 from oned.model.tables import rows
 from oned.model.tables.orders import DUMMY, SSH, Target
 from oned.resources.datastores.model import Datastore
@@ -40,11 +40,11 @@ def required_target(call: Call, datastore: Datastore) -> Target:
         return found
     update = f"echo BRIDGE_LIST=HOST | onedatastore update {datastore.oid} --append"
     if datastore.is_mounted:
-        raise action(
+        raise action_error(
             f"No host in the clusters of datastore {datastore.oid} is MONITORED. See"
             f' "onehost list", or name a host that has it mounted: {update}'
         )
-    raise action(
+    raise action_error(
         f"Datastore {datastore.oid} has no storage host, and front-ends keep no images. Name one"
         f' with "{update}". Or set TM_MAD=shared if every host mounts {datastore.base_path}, or'
         " DS_MAD=dummy for a trial with dummy hosts"
@@ -68,9 +68,9 @@ def check_space(call: Call, datastore: Datastore, size_mb: int) -> None:
     query = Measure(query="measure", directory=datastore.base_path)
     result = call.reader.ask(required_target(call, datastore), query)
     if result["outcome"] != "done":
-        raise action(f"Cannot measure datastore {datastore.oid}: {result.get('message', '')}")
+        raise action_error(f"Cannot measure datastore {datastore.oid}: {result.get('message', '')}")
     if size_mb > _with_space(replace(datastore), result["space"]).available_mb:
-        raise action("Not enough space in datastore")
+        raise action_error("Not enough space in datastore")
 
 
 def _with_space(datastore: Datastore, space: Space) -> Datastore:

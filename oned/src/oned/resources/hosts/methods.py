@@ -8,7 +8,7 @@ from dataclasses import replace
 from oned.model.access.permissions import Right
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
-from oned.model.calls.failures import internal
+from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, integer, string
 from oned.model.common import verbs
 from oned.model.common.resource import Resource
@@ -66,9 +66,9 @@ RESOURCE: Resource[Host] = Resource(
     delete_right=Right.ADMIN,
     delete_blocker=_delete_blocker,
     cascade=_cascade,
-    updated=_reserve,
+    after_update=_reserve,
     show=reports.with_sample,
-    normalize=Host.normalize_template,
+    normalize_template=Host.normalize_template,
 )
 
 
@@ -121,16 +121,16 @@ def _allocate(call: Call, name: str, im_mad: str, vm_mad: str, cluster_id: int) 
 
 def _check(name: str, im_mad: str, vm_mad: str) -> None:
     if fault := _name_fault(name):
-        raise internal(fault)
+        raise internal_error(fault)
     for driver, value in (("IM_MAD_NAME", im_mad), ("VMM_MAD_NAME", vm_mad)):
         if not types.bare(value):
-            raise internal(f"{driver} cannot be empty.")
+            raise internal_error(f"{driver} cannot be empty.")
 
 
 def _status(call: Call, oid: int, status: int) -> int:
     host = call.load_authorized(Host, oid, Right.ADMIN)
     if status != 0 and status not in _STATUS:
-        raise internal("Wrong status code")
+        raise internal_error("Wrong status code")
     was_measured = host.state == DISABLED and host.share["TOTAL_CPU"] > 0
     host.state = _STATUS.get(status, MONITORED if was_measured else INIT)
     if host.state == OFFLINE:

@@ -14,7 +14,7 @@ from oned.model.accounts.users import User
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action, internal, later, unauthorized
+from oned.model.calls.failures import action_error, internal_error, not_supported, unauthorized
 from oned.model.common import checks, sealing, usage, verbs
 from oned.resources import datastores
 from oned.resources.datastores import Datastore
@@ -47,10 +47,10 @@ def allocate(draft: Draft, template: Template, datastore_id: int, *, check_space
         result = call.reader.ask(target, Stat(query="stat", origin=origin))
         if result["outcome"] != "done":
             reason = result.get("message", "")
-            raise internal(f"Cannot determine Image SIZE on host {target.host}: {reason}")
+            raise internal_error(f"Cannot determine Image SIZE on host {target.host}: {reason}")
         image.size = max(result["size_mb"], 1)
         if image.size > attributes.SIZE.most:
-            raise internal(f"An image has {attributes.SIZE.most} MB at most")
+            raise internal_error(f"An image has {attributes.SIZE.most} MB at most")
         _check_quotas(call, datastore, image.size)
     if warning := " ".join(_without_effect(image, given)):
         template.set("WARNING", warning)
@@ -83,12 +83,12 @@ def clone(
         needs(Right.USE, datastore, Datastore.KIND),
     )
     if datastore.type != datastores.Type.IMAGE_DS:
-        raise action("Clone only supported for IMAGE_DS Datastores")
+        raise action_error("Clone only supported for IMAGE_DS Datastores")
     if datastore.is_dummy != home.is_dummy:
-        raise action("Clone only supported to same DS_MAD Datastores")
+        raise action_error("Clone only supported to same DS_MAD Datastores")
     with verbs.creating(Image.KIND):
         if original.state not in (State.READY, State.USED, State.CLONE):
-            raise internal(f"Cannot clone image in state: {original.state_name}")
+            raise internal_error(f"Cannot clone image in state: {original.state_name}")
         verbs.check_free_name(call, RESOURCE, name)
         target = datastores.required_target(call, datastore)
         holder = datastores.required_target(call, home)
@@ -135,7 +135,7 @@ def _without_effect(image: Image, given: Template) -> Iterator[str]:
 def _from_template(call: Call, template: Template, datastore: Datastore) -> Image:
     settings = call.config.images
     if datastore.is_system:
-        raise internal("New images can only be allocated in a files or image datastore.")
+        raise internal_error("New images can only be allocated in a files or image datastore.")
     check_count(template)
     checks.accept(attributes.TEMPLATE, template)
     persistent = template.get("PERSISTENT") or _default(call, "DEFAULT_IMAGE_PERSISTENT_NEW")
@@ -148,7 +148,7 @@ def _from_template(call: Call, template: Template, datastore: Datastore) -> Imag
         template=template,
     )
     if datastore.type == datastores.Type.FILE_DS:
-        raise internal(
+        raise internal_error(
             "Only IMAGES of type KERNEL, RAMDISK and CONTEXT can be registered in a FILE_DS"
             " datastore"
         )
@@ -168,12 +168,12 @@ def _from_template(call: Call, template: Template, datastore: Datastore) -> Imag
 def _check_import(image: Image) -> None:
     """Only the host can resolve links, so it is the one that checks SAFE_DIRS."""
     if image.source:
-        raise internal("PATH and SOURCE cannot be both set.")
+        raise internal_error("PATH and SOURCE cannot be both set.")
     scheme = _SCHEME.match(image.path)
     if scheme and scheme[1] not in ("http", "https"):
-        raise later(f"A PATH that begins with {scheme[0]}")
+        raise not_supported(f"A PATH that begins with {scheme[0]}")
     if not (_is_line(image.path) and (scheme or image.path.startswith("/"))):
-        raise internal("PATH must be an HTTP URL, or an absolute path on the storage host.")
+        raise internal_error("PATH must be an HTTP URL, or an absolute path on the storage host.")
 
 
 def _describe_file(image: Image, datastore: Datastore) -> None:
@@ -182,17 +182,17 @@ def _describe_file(image: Image, datastore: Datastore) -> None:
     given = template.get("FORMAT") or template.get("DRIVER")
     if image.source:
         if not given:
-            raise internal("SOURCE needs FORMAT to be set.")
+            raise internal_error("SOURCE needs FORMAT to be set.")
         if not (_is_line(image.source) and image.source.startswith("/")):
-            raise internal("SOURCE must be an absolute path on the storage host.")
+            raise internal_error("SOURCE must be an absolute path on the storage host.")
         image.state = State.READY
     elif image.type == Type.CDROM:
-        raise internal("No PATH nor SOURCE in template.")
+        raise internal_error("No PATH nor SOURCE in template.")
     image.size = checks.required(template, "SIZE", attributes.SIZE)
     image.fs = checks.optional(template, "FS", attributes.FILE_SYSTEM, "")
     image.format = attributes.FORMAT.read(given or datastore.template.get("DRIVER") or "raw", "")
     if not image.format:
-        raise internal("FORMAT must be raw or qcow2.")
+        raise internal_error("FORMAT must be raw or qcow2.")
 
 
 def _is_line(path: str) -> bool:

@@ -9,7 +9,7 @@ from oned.model.access.permissions import Right
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import internal
+from oned.model.calls.failures import internal_error
 from oned.model.common import checks, references
 from oned.model.pools.objects import PoolObject
 from oned.resources.datastores import Datastore
@@ -36,9 +36,13 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
     image = draft.edit(Image, references.find_id(call, Image.KIND, disk, vm.uid))
     call.authorize(needs(Right.USE, image, Image.KIND))
     if image.state in (State.USED_PERS, State.LOCKED_USED_PERS):
-        raise internal(f"Cannot acquire image {image.oid}, it is persistent and already in use")
+        raise internal_error(
+            f"Cannot acquire image {image.oid}, it is persistent and already in use"
+        )
     if not (image.is_locked or image.state in (State.READY, State.USED)):
-        raise internal(f"Cannot acquire image {image.oid}, it is in state: {image.state_name}")
+        raise internal_error(
+            f"Cannot acquire image {image.oid}, it is in state: {image.state_name}"
+        )
     size = checks.optional(disk, "SIZE", attributes.SIZE, image.size)
     _check_size(image, size)
     inherited = {name: image.template.get(name) for name in attributes.OF_DISKS.fields}
@@ -57,9 +61,9 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
 def _check_size(image: Image, size: int) -> None:
     if size != image.size and (image.persistent or image.type == Type.CDROM):
         kind = "persistent" if image.persistent else "CDROM"
-        raise internal(f"SIZE attribute is not supported for {kind} image [{image.oid}].")
+        raise internal_error(f"SIZE attribute is not supported for {kind} image [{image.oid}].")
     if size < image.size:
-        raise internal(
+        raise internal_error(
             f"SIZE of {size}MB is less than the image [{image.oid}] size of {image.size}MB."
         )
 

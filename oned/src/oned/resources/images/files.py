@@ -8,7 +8,7 @@ from oned.agent.protocol import Remove, Result, Work
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action, internal
+from oned.model.calls.failures import action_error, internal_error
 from oned.model.common import usage, verbs
 from oned.model.pools.objects import NO_OID
 from oned.model.tables import orders
@@ -68,11 +68,13 @@ def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
 
 def _check_unused(image: Image, *, force: bool) -> None:
     if image.vms:
-        raise action(f"Cannot delete image. There are {len(image.vms)} VMs using it.")
+        raise action_error(f"Cannot delete image. There are {len(image.vms)} VMs using it.")
     if image.clones:
-        raise action(f"Cannot delete image. There are {len(image.clones)} active clone operations.")
+        raise action_error(
+            f"Cannot delete image. There are {len(image.clones)} active clone operations."
+        )
     if image.is_locked and not force:
-        raise internal("Image locked, use --force flag to remove the image.")
+        raise internal_error("Image locked, use --force flag to remove the image.")
 
 
 def finish(draft: Draft, open_order: OpenOrder, result: Result) -> None:

@@ -7,9 +7,9 @@ from dataclasses import replace
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import internal
+from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, boolean, integer, string, template
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import ownership, verbs
 from oned.model.tables.entry import Statement
 from oned.resources import datastores
@@ -53,7 +53,9 @@ def register(registry: Registry) -> None:
     verbs.register_filtered_pool_info(registry, RESOURCE)
     verbs.register_update(registry, RESOURCE)
     verbs.register_rename(registry, RESOURCE)
-    verbs.register_rename(registry, replace(datastores.RESOURCE, changed=_rename_in_images))
+    verbs.register_rename(
+        registry, replace(datastores.RESOURCE, update_dependents=_rename_in_images)
+    )
     ownership.register_chmod(registry, RESOURCE)
     ownership.register_chown(registry, RESOURCE)
     ownership.register_lock(registry, RESOURCE)
@@ -64,7 +66,7 @@ def _rename_in_images(call: Call, datastore: Datastore) -> tuple[Statement, ...]
     return tuple(replace(image, datastore=datastore.name).update() for image in images)
 
 
-def _allocate(call: Call, given: Given, datastore_id: int, unchecked: bool) -> int:
+def _allocate(call: Call, given: TemplateArgument, datastore_id: int, unchecked: bool) -> int:
     with Draft(call) as draft:
         return creation.allocate(draft, given.accept(), datastore_id, check_space=not unchecked).oid
 
@@ -84,9 +86,9 @@ def _enable(call: Call, oid: int, enable: bool) -> int:
     image = call.load_authorized(Image, oid, Right.MANAGE)
     refused = f"Could not {'enable' if enable else 'disable'} image"
     if image.state not in (State.READY, State.DISABLED, State.ERROR):
-        raise internal(f"{refused}: Image cannot be in state {image.state_name}.")
+        raise internal_error(f"{refused}: Image cannot be in state {image.state_name}.")
     if not image.format:
-        raise internal(f"{refused}: its file was not created. Run: oneimage delete {oid}")
+        raise internal_error(f"{refused}: its file was not created. Run: oneimage delete {oid}")
     if enable:
         image.make_ready()
     else:
@@ -99,9 +101,9 @@ def _persistent(call: Call, oid: int, persistent: bool) -> int:
     image = call.load_authorized(Image, oid, Right.MANAGE)
     refused = f"Could not make image {'persistent' if persistent else 'non-persistent'}"
     if image.vms or image.clones:
-        raise internal(f"{refused}: Image cannot be in state {image.state_name}.")
+        raise internal_error(f"{refused}: Image cannot be in state {image.state_name}.")
     if persistent and image.type == Type.CDROM:
-        raise internal(f"{refused}: a CDROM is read-only.")
+        raise internal_error(f"{refused}: a CDROM is read-only.")
     image.persistent = persistent
     call.change(image.update())
     return oid
@@ -111,6 +113,8 @@ def _change_type(call: Call, oid: int, name: str) -> int:
     image = call.load_authorized(Image, oid, Right.MANAGE)
     image.type = parse_type(name)
     if image.persistent and image.type == Type.CDROM:
-        raise internal(f"A CDROM cannot be persistent. First run: oneimage nonpersistent {oid}")
+        raise internal_error(
+            f"A CDROM cannot be persistent. First run: oneimage nonpersistent {oid}"
+        )
     call.change(image.update())
     return oid

@@ -11,7 +11,7 @@ from typing import ClassVar, TypeVar
 from oned.model.access.acl import ObjectType
 from oned.model.accounts.quotas import Usage
 from oned.model.calls.call import Call
-from oned.model.calls.failures import dated, internal, later
+from oned.model.calls.failures import dated, internal_error, not_supported
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools.elements import (
     ID,
@@ -181,13 +181,13 @@ def parse_type(name: str) -> Type:
     with suppress(KeyError):
         return Type[name.upper()]
     if name.upper() in ("KERNEL", "RAMDISK", "CONTEXT", "BACKUP", "FILESYSTEM"):
-        raise later(f"An image of type {name.upper()}")
-    raise internal(f"Unknown type {name[:64]}. Use one of {', '.join(Type.__members__)}.")
+        raise not_supported(f"An image of type {name.upper()}")
+    raise internal_error(f"Unknown type {name[:64]}. Use one of {', '.join(Type.__members__)}.")
 
 
 def check_count(template: Template, stored: int = 0) -> None:
     if template.count() > max(ATTRIBUTES_MAX, stored):
-        raise internal(f"An image has {ATTRIBUTES_MAX} attributes at most")
+        raise internal_error(f"An image has {ATTRIBUTES_MAX} attributes at most")
 
 
 def _updated(_call: Call, image: Image, former: Template) -> None:
@@ -200,12 +200,16 @@ def _updated(_call: Call, image: Image, former: Template) -> None:
 
     if image.type != Type.CDROM and differs("PERSISTENT", types.BOOLEAN, image.persistent):
         verb = "nonpersistent" if image.persistent else "persistent"
-        raise internal(f"An update cannot change PERSISTENT. Run: oneimage {verb} {image.oid}")
+        raise internal_error(
+            f"An update cannot change PERSISTENT. Run: oneimage {verb} {image.oid}"
+        )
     if differs("TYPE", types.Choice(*Type.__members__), Type(image.type).name):
-        raise internal(f"An update cannot change TYPE. Run: oneimage chtype {image.oid} TYPE")
+        raise internal_error(f"An update cannot change TYPE. Run: oneimage chtype {image.oid} TYPE")
     # An import takes both from its file, whatever its template has said.
     if not image.path and differs("SIZE", attributes.SIZE, image.size):
-        raise internal("An update cannot change SIZE. For a larger disk, set SIZE in the VM's DISK")
+        raise internal_error(
+            "An update cannot change SIZE. For a larger disk, set SIZE in the VM's DISK"
+        )
     if not image.path and differs("FORMAT", attributes.FORMAT, image.format):
         # Not refused: Terraform sends the format of a new image only in an update.
         image.template.set(
@@ -227,8 +231,8 @@ RESOURCE: Resource[Image] = Resource(
     noun="image",
     model=Image,
     schema=attributes.TEMPLATE,
-    normalize=Image.clean_template,
-    updated=_updated,
+    normalize_template=Image.clean_template,
+    after_update=_updated,
     handed_over=Image.hide_url_secrets,
     show=_shown,
     quota=at_most(64 << 10),

@@ -7,9 +7,9 @@ from hashlib import sha256
 
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
-from oned.model.calls.failures import internal, later
+from oned.model.calls.failures import internal_error, not_supported
 from oned.model.calls.registry import Parameter, Registry, Type, integer, template
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, verbs
 from oned.resources.networks import attributes, overlaps, ranges
 from oned.resources.networks.model import SIZE_MAX, Network, check_size
@@ -59,14 +59,16 @@ def register(registry: Registry) -> None:
 def add_range(call: Call, network: Network, vector: Vector) -> None:
     """Add the range that an AR attribute describes."""
     if len(network.ranges) >= RANGES_MAX:
-        raise internal(f"A virtual network has {RANGES_MAX} address ranges at most")
+        raise internal_error(f"A virtual network has {RANGES_MAX} address ranges at most")
     kind = types.bare(vector.get("TYPE", "")).upper()
     if kind in attributes.RANGE_TYPE.later:
-        raise later(f"An address range of TYPE {kind}")
+        raise not_supported(f"An address range of TYPE {kind}")
     if kind not in attributes.RANGE_TYPE.words:
-        raise internal("Unknown or missing address range TYPE.")
+        raise internal_error("Unknown or missing address range TYPE.")
     if kind == "ETHER" and vector.get("IP"):
-        raise internal("An address range of TYPE ETHER has no IP. Remove it, or set TYPE = IP4")
+        raise internal_error(
+            "An address range of TYPE ETHER has no IP. Remove it, or set TYPE = IP4"
+        )
     range_id = network.ranges[-1].id + 1 if network.ranges else 0
     ip = ranges.parse_ip(vector.get("IP", "")) if kind == "IP4" else None
     if vector.get("MAC"):
@@ -93,7 +95,7 @@ def check_repeated(network: Network, template: Template) -> None:
         given = checks.given(vector, without=("NEXT_INDEX", "ALLOCATED", *ranges.COMPUTED))
         wanted = _DEFINITION.canonical(given).items()
         if not any(wanted <= each.items() for each in present):
-            raise internal(
+            raise internal_error(
                 f"AR {number} differs from the ranges of this network. Change address ranges with"
                 " onevnet addar, updatear and rmar"
             )
@@ -103,10 +105,12 @@ def vectors_of(template: Template) -> list[Vector]:
     """The AR attributes that are not empty, within the limits of a network."""
     vectors = [vector for vector in template.vectors("AR") if any(vector.values())]
     if len(vectors) > RANGES_MAX:
-        raise internal(f"A virtual network has {RANGES_MAX} address ranges at most")
+        raise internal_error(f"A virtual network has {RANGES_MAX} address ranges at most")
     # Before any address is parsed, which bounds that work.
     if sum(len(text) for vector in vectors for text in vector.values()) > 2 * SIZE_MAX:
-        raise internal(f"The attributes of a virtual network have {SIZE_MAX >> 10} KiB at most")
+        raise internal_error(
+            f"The attributes of a virtual network have {SIZE_MAX >> 10} KiB at most"
+        )
     checks.validate(attributes.RANGES, template)
     return vectors
 
@@ -127,31 +131,35 @@ def _resize(changed: Range, vector: Vector) -> None:
         most = min(types.INT_MAX, 2**32 - (changed.ip or 0))
         size = checks.required(vector, "SIZE", types.Integer(1, most))
     if size <= max(changed.leases, default=0):
-        raise internal(
+        raise internal_error(
             "New SIZE cannot be applied. There are used leases that would fall outside the range."
         )
     if (changed.mac | changed.mac + size - 1) & _MULTICAST:
-        raise internal("The range has multicast MAC addresses: the first byte of MAC must be even")
+        raise internal_error(
+            "The range has multicast MAC addresses: the first byte of MAC must be even"
+        )
     changed.size = size
     if changed.next_index >= size:
         changed.next_index = 0
 
 
-def _vectors(network: Network, given: Given) -> list[Vector]:
+def _vectors(network: Network, given: TemplateArgument) -> list[Vector]:
     text = given.accept()
     vectors = vectors_of(text)
     if not vectors:
-        raise internal("Wrong AR definition. AR vector attribute is missing.")
+        raise internal_error("Wrong AR definition. AR vector attribute is missing.")
     for name in text.names():
         if name not in {"AR", "NAME"} and text.values(name) != network.template.values(name):
-            raise internal(f"{name} is outside AR = [ ... ]. Move it there, or use onevnet update")
+            raise internal_error(
+                f"{name} is outside AR = [ ... ]. Move it there, or use onevnet update"
+            )
     return vectors
 
 
 def _find(network: Network, range_id: int) -> Range:
-    found = network.range(range_id)
+    found = network.find_range(range_id)
     if found is None:
-        raise internal("Address Range does not exist")
+        raise internal_error("Address Range does not exist")
     return found
 
 
@@ -159,18 +167,18 @@ def _as_template(values: Mapping[str, str]) -> Template:
     return Template([Attribute("AR", Vector(values))])
 
 
-def _add(call: Call, network: Network, given: Given) -> None:
+def _add(call: Call, network: Network, given: TemplateArgument) -> None:
     for vector in _vectors(network, given):
         verbs.check_restricted_over(call, Network.KIND, _as_template(vector), Template())
         add_range(call, network, vector)
 
 
-def _update(call: Call, network: Network, given: Given) -> None:
+def _update(call: Call, network: Network, given: TemplateArgument) -> None:
     changed: set[int] = set()
     for vector in _vectors(network, given):
         found = _find(network, checks.required(vector, "AR_ID", attributes.RANGE_ID))
         if found.id in changed:
-            raise internal(f"Address range {found.id} is given twice")
+            raise internal_error(f"Address range {found.id} is given twice")
         changed.add(found.id)
         _update_range(call, found, vector)
 
@@ -179,7 +187,9 @@ def _update_range(call: Call, found: Range, vector: Vector) -> None:
     wanted, present = _FIXED.canonical(vector), found.values()
     for key in _FIXED.fields:
         if wanted.get(key) and wanted[key] != present.get(key):
-            raise internal(f"{key} of an address range cannot change. Use onevnet rmar and addar")
+            raise internal_error(
+                f"{key} of an address range cannot change. Use onevnet rmar and addar"
+            )
     old, new = found.attributes, _attributes(vector, found.attributes)
     verbs.check_restricted_over(call, Network.KIND, _as_template(new), _as_template(old))
     restricted = verbs.restricted(call, Network.KIND)
@@ -191,31 +201,31 @@ def _update_range(call: Call, found: Range, vector: Vector) -> None:
 def _remove(_call: Call, network: Network, range_id: int, force: bool = False) -> None:
     found = _find(network, range_id)
     if found.leases and not force:
-        raise internal("Address Range has leases in use")
+        raise internal_error("Address Range has leases in use")
     network.ranges.remove(found)
 
 
-def _named(network: Network, given: Given) -> list[Lease]:
+def _named(network: Network, given: TemplateArgument) -> list[Lease]:
     """The addresses that a LEASES attribute means."""
     text = given.accept()
     wanted = checks.given(text.vector("LEASES"))
     if not wanted:
-        raise internal("Empty lease description.")
+        raise internal_error("Empty lease description.")
     checks.validate(attributes.LEASES, text)
     if "IP" not in wanted and "MAC" not in wanted:
-        raise internal("Missing MAC, IP or IP6.")
+        raise internal_error("Missing MAC, IP or IP6.")
     if "AR_ID" in wanted:
         found = _find(network, checks.required(wanted, "AR_ID", attributes.RANGE_ID))
         return ranges.matching([found], wanted)
     return ranges.matching(network.ranges, wanted)
 
 
-def _hold(_call: Call, network: Network, given: Given) -> None:
+def _hold(_call: Call, network: Network, given: TemplateArgument) -> None:
     if ranges.take(network.ranges, HELD, _named(network, given)) is None:
-        raise internal("Address is not part of the address range or in use.")
+        raise internal_error("Address is not part of the address range or in use.")
 
 
-def _release(_call: Call, network: Network, given: Given) -> None:
+def _release(_call: Call, network: Network, given: TemplateArgument) -> None:
     """A VM keeps its lease, and that is no error: Cluster API releases addresses blindly."""
     for each, index in _named(network, given):
         if each.leases.get(index) == HELD:

@@ -9,9 +9,9 @@ from oned.model.access.permissions import Right
 from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action, internal
+from oned.model.calls.failures import action_error, internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, template
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, ownership, sealing, verbs
 from oned.model.common.resource import Resource
 from oned.model.pools.objects import MODELS
@@ -29,10 +29,10 @@ def _normalize(network: Network) -> None:
     link = attributes.LINK.canonical({key: given.get(key) for key in attributes.LINK.rewritten})
     network.vn_mad, network.phydev = link["VN_MAD"], link["PHYDEV"]
     if not network.vn_mad:
-        raise internal("No VN_MAD in template for Virtual Network.")
+        raise internal_error("No VN_MAD in template for Virtual Network.")
     bridge = link["BRIDGE"] or network.bridge
     if not bridge and network.vn_mad == "dummy":
-        raise internal("BRIDGE is mandatory for driver dummy")
+        raise internal_error("BRIDGE is mandatory for driver dummy")
     network.bridge = bridge or f"onebr{network.oid}"
     given.set("BRIDGE", network.bridge)
     given.set("BRIDGE_TYPE", "linux")
@@ -77,9 +77,9 @@ RESOURCE: Resource[Network] = Resource(
     delete_blocker=_delete_blocker,
     cascade=clusters.leave_all,
     schema=attributes.NETWORK,
-    keep=_complete,
-    updated=_check_bridge,
-    normalize=_normalize,
+    before_update=_complete,
+    after_update=_check_bridge,
+    normalize_template=_normalize,
     show=lambda _call, _oid, body: Network.parse(body).shown(None),
 )
 
@@ -112,13 +112,13 @@ def register(registry: Registry) -> None:
     addresses.register(registry)
 
 
-def _allocate(call: Call, given: Given, cluster_id: int) -> int:
+def _allocate(call: Call, given: TemplateArgument, cluster_id: int) -> int:
     new = given.accept()
     cluster_id = clusters.authorize_creation(call, Network.KIND, cluster_id)
     verbs.check_restricted(call, RESOURCE, new)
     name, ranges = new.get("NAME"), addresses.vectors_of(new)
     if not name:
-        raise internal("No NAME in template for Virtual Network.")
+        raise internal_error("No NAME in template for Virtual Network.")
     verbs.check_free_name(call, RESOURCE, name)
     new.remove("NAME")
     new.remove("AR")
@@ -138,7 +138,7 @@ def _allocate(call: Call, given: Given, cluster_id: int) -> int:
 def _recover(call: Call, oid: int, operation: int) -> int:
     call.load_authorized(Network, oid, Right.MANAGE)
     if operation not in range(len(_RECOVERIES)):
-        raise action("Wrong recovery operation code")
-    raise internal(
+        raise action_error("Wrong recovery operation code")
+    raise internal_error(
         f"Could not perform 'recover {_RECOVERIES[operation]}' on VN {oid}, wrong state READY."
     )

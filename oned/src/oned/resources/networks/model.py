@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import ClassVar
 
 from oned.model.access.acl import ObjectType
-from oned.model.calls.failures import internal
+from oned.model.calls.failures import internal_error
 from oned.model.pools import xml
 from oned.model.pools.elements import (
     ID,
@@ -79,7 +79,7 @@ class Network(Member):
         """Those that have a lease."""
         return {vm for each in self.ranges for vm in each.leases.values()} - {HELD}
 
-    def range(self, range_id: int) -> Range | None:
+    def find_range(self, range_id: int) -> Range | None:
         return next((each for each in self.ranges if each.id == range_id), None)
 
     def attribute(self, range_id: int, name: str) -> str:
@@ -92,7 +92,7 @@ class Network(Member):
         return LINK.canonical({name: text})[name]
 
     def _given(self, range_id: int, name: str) -> str:
-        found = self.range(range_id)
+        found = self.find_range(range_id)
         return (found.values().get(name) if found else "") or self.template.get(name)
 
     def shown(self, is_visible: Callable[[int], bool] | None) -> str:
@@ -116,6 +116,8 @@ def check_size(network: Network) -> None:
     """Limit what users write into a network. Leases do not count: they have their own limit."""
     texts = [key + value for each in network.ranges for key, value in each.attributes.items()]
     if network.template.count() + len(texts) > ATTRIBUTES_MAX:
-        raise internal(f"A virtual network has {ATTRIBUTES_MAX} attributes at most")
+        raise internal_error(f"A virtual network has {ATTRIBUTES_MAX} attributes at most")
     if len(network.template.to_xml()) + sum(map(len, texts)) > SIZE_MAX:
-        raise internal(f"The attributes of a virtual network have {SIZE_MAX >> 10} KiB at most")
+        raise internal_error(
+            f"The attributes of a virtual network have {SIZE_MAX >> 10} KiB at most"
+        )

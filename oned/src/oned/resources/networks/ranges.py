@@ -12,7 +12,7 @@ from ipaddress import IPv4Address
 from itertools import chain
 from typing import NamedTuple, Self
 
-from oned.model.calls.failures import internal
+from oned.model.calls.failures import internal_error
 from oned.model.pools import xml
 from oned.template import Vector, types
 from oned.template.xml import element
@@ -31,14 +31,16 @@ def parse_ip(text: str) -> int:
     try:
         return int(types.IP4.parse(text))
     except ValueError:
-        raise internal("Wrong or empty IP attribute, it must look like 192.168.0.10") from None
+        raise internal_error(
+            "Wrong or empty IP attribute, it must look like 192.168.0.10"
+        ) from None
 
 
 def parse_mac(text: str) -> int:
     try:
         return types.MAC.parse(text)
     except ValueError:
-        raise internal(
+        raise internal_error(
             "Wrong format for MAC attribute, it must look like 02:00:c0:a8:00:0a"
         ) from None
 
@@ -125,7 +127,7 @@ def matching(ranges: Iterable[Range], wanted: Mapping[str, str]) -> list[Lease]:
     """Where the IP or the MAC in ``wanted`` is, whether it is free or not."""
     by_ip = "IP" in wanted
     if by_ip and "MAC" in wanted:
-        raise internal("Only one attribute MAC, IP or IP6 can be set.")
+        raise internal_error("Only one attribute MAC, IP or IP6 can be set.")
     address = parse_ip(wanted["IP"]) if by_ip else parse_mac(wanted["MAC"])
     return [
         Lease(each, address - first)
@@ -140,7 +142,7 @@ def take(ranges: list[Range], vm: int, among: Iterable[Lease]) -> Lease | None:
     macs = {each.mac + index for each in ranges for index in each.leases}
     ips = {each.ip + index for each in ranges if each.ip is not None for index in each.leases}
     if len(macs) >= LEASES_MAX:
-        raise internal(f"A virtual network has {LEASES_MAX} leases at most")
+        raise internal_error(f"A virtual network has {LEASES_MAX} leases at most")
     for each, index in among:
         if each.mac + index not in macs and (each.ip is None or each.ip + index not in ips):
             each.leases[index] = vm

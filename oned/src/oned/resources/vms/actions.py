@@ -8,9 +8,9 @@ from oned.model.accounts.users import User
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action, later
+from oned.model.calls.failures import action_error, not_supported
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
-from oned.model.calls.template_argument import Given
+from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import ownership, sealing, verbs
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
@@ -78,7 +78,7 @@ def register(registry: Registry) -> None:
     ownership.register_lock(registry, RESOURCE)
 
 
-def _allocate(call: Call, given: Given, hold: bool) -> int:
+def _allocate(call: Call, given: TemplateArgument, hold: bool) -> int:
     new = given.accept()
     verbs.check_restricted(call, RESOURCE, new, called="VM Template")
     sealing.check_own(call, Vm.KIND, new, old=Template())
@@ -91,28 +91,28 @@ def _action(call: Call, name: str, oid: int) -> int:
     operation = name.removesuffix("-hard")
     vm = call.load_authorized(Vm, oid, _right(call, operation))
     if name in _LATER:
-        raise later(f'Action "{name}"')
+        raise not_supported(f'Action "{name}"')
     if name not in _ACTIONS:
-        raise action(f'Action "{name}" is not supported')
-    if (vm.phase, operation) != (State.DONE, "terminate"):
+        raise action_error(f'Action "{name}" is not supported')
+    if (vm.lifecycle_state, operation) != (State.DONE, "terminate"):
         _fire(call, vm, Event(name))
     return oid
 
 
 def _recover(call: Call, oid: int, code: int) -> int:
     if code not in _RECOVERIES:
-        raise action("Wrong recovery operation code")
+        raise action_error("Wrong recovery operation code")
     event, operation = _RECOVERIES[code]
     _fire(call, call.load_authorized(Vm, oid, _right(call, operation)), event)
     return oid
 
 
 def _fire(call: Call, vm: Vm, event: Event) -> None:
-    is_awake = vm.phase is State.RUNNING and not halts.shown(vm)
+    is_awake = vm.lifecycle_state is State.RUNNING and not halts.shown(vm)
     if not transitions.accepts(vm, event) or (event is Event.RESUME and is_awake):
-        raise action(
+        raise action_error(
             f'Error performing action "{event.value}": This action is not available for state'
-            f" {vm.phase.name}"
+            f" {vm.lifecycle_state.name}"
         )
     with Draft(call) as draft:
         cause = f"{event.value} by {call.caller.uname}"
@@ -126,7 +126,7 @@ def _deploy(call: Call, oid: int, host_id: int, enforce: bool, ds_id: int, extra
             needs(_right(call, "deploy"), vm, Vm.KIND), needs(Right.MANAGE, host, Host.KIND)
         )
         if extra.strip():
-            raise later("A template for NICs with NETWORK_MODE = auto")
+            raise not_supported("A template for NICs with NETWORK_MODE = auto")
         if ds_id < 0:
             datastore = deployment.default_datastore(call, host)
         else:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from oned.model.calls.access import create
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import internal
+from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools import names
@@ -17,7 +17,11 @@ from oned.resources.vms.origin import Origin
 from oned.template import Template
 
 RESOURCE: Resource[Vm] = Resource(
-    noun="vm", model=Vm, usage=holdings.usage, quota=at_most(spec.SIZE_MAX), updated=spec.updated
+    noun="vm",
+    model=Vm,
+    usage=holdings.usage,
+    quota=at_most(spec.SIZE_MAX),
+    after_update=spec.updated,
 )
 
 
@@ -31,7 +35,7 @@ def allocate(draft: Draft, template: Template, *, hold: bool, origin: Origin | N
     vm = draft.insert(call.own(Vm(name="", stime=call.now, template=template)))
     vm.name = template.get("NAME") or f"{template.get('TEMPLATE_NAME')[:100] or 'one'}-{vm.oid}"
     if fault := names.check_name(vm.name):
-        raise internal(fault)
+        raise internal_error(fault)
     spec.validate(call, vm, origin)
     hold = hold or call.config.vm_submit_on_hold or checks.is_yes(template, "SUBMIT_ON_HOLD")
     for name in ("NAME", "TEMPLATE_NAME", "SUBMIT_ON_HOLD"):

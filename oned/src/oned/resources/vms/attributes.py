@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from oned.config import restricted
-from oned.model.calls.failures import internal
+from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.resources.networks.attributes import LINK
 from oned.resources.vms.model import Vm
@@ -256,7 +256,7 @@ def validate(vm: Vm, old: Template) -> None:
     names = {name for name in new.names() if new.values(name) != old.values(name)}
     for name in sorted(names & VECTORS.keys()):
         if len(new.values(name)) > REPEATS_MAX:
-            raise internal(f"Too many {name} attributes: more than {REPEATS_MAX}")
+            raise internal_error(f"Too many {name} attributes: more than {REPEATS_MAX}")
     changed = Template.stored(attribute for attribute in new if attribute.name in names)
     owner = Schema({"AS_UID": Unsupported(str(vm.uid)), "AS_GID": Unsupported(str(vm.gid))})
     for schema in (VM, owner):

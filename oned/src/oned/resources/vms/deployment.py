@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action, later
+from oned.model.calls.failures import action_error, not_supported
 from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import OFFLINE, Host
 from oned.resources.vms import holdings, transitions
 from oned.resources.vms.lifecycle import Event
-from oned.resources.vms.model import Record, Vm
+from oned.resources.vms.model import HistoryRecord, Vm
 
 
 def default_datastore(call: Call, host: Host) -> Datastore:
@@ -19,7 +19,7 @@ def default_datastore(call: Call, host: Host) -> Datastore:
     for datastore in Datastore.load_all(call.reader, cluster.datastores):
         if datastore.is_system:
             return datastore
-    raise action(
+    raise action_error(
         f"cluster [{cluster.oid}] does not have any datastore of type SYSTEM_DS. Add one with"
         f" 'onecluster adddatastore {cluster.oid} 0'"
     )
@@ -29,7 +29,7 @@ def check_capacity(vm: Vm, host: Host) -> None:
     needs, free = holdings.capacity(vm), host.free
     for name, needed, left in zip(("CPU", "memory"), needs, free, strict=False):
         if needed > left:
-            raise action(
+            raise action_error(
                 f"virtual machine [{vm.oid}] does not fit in host [{host.oid}]."
                 f" Not enough {name}: {needed}/{left}"
             )
@@ -38,19 +38,19 @@ def check_capacity(vm: Vm, host: Host) -> None:
 def deploy(draft: Draft, vm: Vm, host: Host, datastore: Datastore, *, by: str) -> None:
     """Open the VM's history record on a host, and order its disks there."""
     if not transitions.accepts(vm, Event.DEPLOY):
-        raise action(f"Deploy action is not available for state {vm.phase.name}")
+        raise action_error(f"Deploy action is not available for state {vm.lifecycle_state.name}")
     if host.state == OFFLINE:
-        raise action("Host is offline, cannot use it to deploy VM")
+        raise action_error("Host is offline, cannot use it to deploy VM")
     if host.target is None:
-        raise later(f"VM_MAD {host.vm_mad}")
+        raise not_supported(f"VM_MAD {host.vm_mad}")
     if not datastore.is_system:
-        raise action(f"datastore [{datastore.oid}] is not a system datastore.")
+        raise action_error(f"datastore [{datastore.oid}] is not a system datastore.")
     if host.cluster_id not in datastore.clusters:
-        raise action(
+        raise action_error(
             f"datastore [{datastore.oid}] and host [{host.oid}] are not in the same cluster"
             f" [{host.cluster_id}]."
         )
-    record = Record(
+    record = HistoryRecord(
         oid=vm.oid,
         hostname=host.name,
         hid=host.oid,

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from string import ascii_lowercase
 
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import internal
+from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.resources import images
 from oned.resources.images import Image
@@ -43,7 +43,7 @@ def resolve(
     _assign_targets(vm, [*system, *cdroms, *others])
     for disk in cdroms:
         if disk["TARGET"].startswith("vd"):
-            raise internal(f"A CD-ROM cannot be {disk['TARGET']}: use a TARGET with hd or sd")
+            raise internal_error(f"A CD-ROM cannot be {disk['TARGET']}: use a TARGET with hd or sd")
     for disk in (*system, *others):
         spelling = _stored_read_only(draft, disk, written[int(disk["DISK_ID"])], origin)
         if bare(spelling) and BOOLEAN.read(spelling, None) is None:
@@ -53,7 +53,7 @@ def resolve(
         if is_read_only(disk) and bus(vm, disk) in {"ide", "sata"}:
             fault = f"The read-only disk {disk['TARGET']} needs virtio: set DEV_PREFIX=vd"
             if spelling.upper() in {"", "YES"}:
-                raise internal(fault)
+                raise internal_error(fault)
             disk["READONLY"] = "NO"  # as release 0.2 read every other spelling
             origin.warnings.append(f"READONLY is ignored: {fault}")
     return disks
@@ -118,7 +118,7 @@ def _disk(draft: Draft, vm: Vm, number: int, disk: dict[str, str]) -> dict[str, 
         "none",
         "directsync",
     }:
-        raise internal("IO=native needs CACHE=none or CACHE=directsync")
+        raise internal_error("IO=native needs CACHE=none or CACHE=directsync")
     if disk.get("SERIAL", "").lower() == "auto":
         disk["SERIAL"] = f"{vm.oid}-{number}"
     return disk
@@ -127,9 +127,11 @@ def _disk(draft: Draft, vm: Vm, number: int, disk: dict[str, str]) -> dict[str, 
 def _volatile(disk: dict[str, str]) -> None:
     kind = disk["TYPE"] = bare(disk.get("TYPE", ""))
     if kind.lower() not in {"fs", "swap"}:
-        raise internal(f"Unknown disk type {kind[:20]}. Set IMAGE, IMAGE_ID, TYPE=fs or TYPE=swap")
+        raise internal_error(
+            f"Unknown disk type {kind[:20]}. Set IMAGE, IMAGE_ID, TYPE=fs or TYPE=swap"
+        )
     if "SIZE" not in disk:
-        raise internal("A volatile disk needs a SIZE in MB")
+        raise internal_error("A volatile disk needs a SIZE in MB")
     disk["FORMAT"] = (
         "raw" if kind.lower() == "swap" else disk.get("FORMAT", disk.get("DRIVER", "raw"))
     )
@@ -146,7 +148,9 @@ def _assign_targets(vm: Vm, disks: list[dict[str, str]]) -> None:
         free = (prefix + letter for letter in ascii_lowercase if prefix + letter not in taken)
         target = disk["TARGET"] = disk.get("TARGET") or next(free)
         if target in taken:
-            raise internal(f"Two disks have defined the same target {target}")
+            raise internal_error(f"Two disks have defined the same target {target}")
         if bus(vm, disk) == "ide" and target[2] not in _IDE_LETTERS:
-            raise internal(f"IDE has only hda to hdd, not {target}: set DEV_PREFIX to sd or vd")
+            raise internal_error(
+                f"IDE has only hda to hdd, not {target}: set DEV_PREFIX to sd or vd"
+            )
         taken.add(target)

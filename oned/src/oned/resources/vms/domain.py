@@ -37,7 +37,7 @@ class Drive(NamedTuple):
 
 def build_xml(vm: Vm, machine: Machine, drives: list[Drive], host: Template, cpu_model: str) -> str:
     """The domain on the host of the VM's record, whose template is ``host``."""
-    root = etree.Element("domain", type="kvm" if vm.stay.vm_mad == "kvm" else "qemu")
+    root = etree.Element("domain", type="kvm" if vm.current_history.vm_mad == "kvm" else "qemu")
     _add(root, "name", machine["domain"])
     _add(root, "uuid", machine["uuid"])
     _add(root, "title", " ".join(vm.name.split()))

@@ -31,12 +31,12 @@ def suspects(call: Call, host_id: int, report: Report) -> list[int]:
 def compare(call: Call, oid: int, host_id: int, report: Report) -> None:
     """Record that a domain has halted, or that it no longer is."""
     vm = call.load(Vm, oid)
-    if not vm.phase.is_on_host or vm.stay.hid != host_id:
+    if not vm.lifecycle_state.is_on_host or vm.current_history.hid != host_id:
         return
     machine = work.machine(call, vm)
     exists = (report["domains"] or {}).get(machine["domain"]) == machine["uuid"]
     reason = xml.printable(report["halted"].get(machine["domain"], "")) if exists else ""
-    if reason == shown(vm) or (reason and vm.phase is not State.RUNNING):
+    if reason == shown(vm) or (reason and vm.lifecycle_state is not State.RUNNING):
         return
     with Draft(call) as draft:
         vm = draft.edit(Vm, oid)

@@ -12,7 +12,7 @@ from hashlib import sha256
 from math import prod
 from uuid import UUID
 
-from oned.model.calls.failures import internal
+from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.resources.vms import attributes
 from oned.resources.vms.model import Vm
@@ -37,7 +37,7 @@ def check_capacity(given: Template) -> None:
         try:
             attributes.SINGLES[name].parse(given.get(name))
         except BadValue as error:
-            raise internal(
+            raise internal_error(
                 f"{name} attribute must be a positive {expected} value. Give {error}"
             ) from None
 
@@ -64,7 +64,7 @@ def resolve(vm: Vm, fresh: str) -> None:
             vm.spec.set(name, Vector(values))
     for device in attributes.take(vm, "INPUT"):
         if device.get("BUS") == "ps2" and device.setdefault("TYPE", "mouse") == "tablet":
-            raise internal("INPUT: a tablet needs BUS=usb or BUS=virtio")
+            raise internal_error("INPUT: a tablet needs BUS=usb or BUS=virtio")
         vm.spec.add("INPUT", Vector(device))
 
 
@@ -98,7 +98,7 @@ def _topology(values: dict[str, str], count: int) -> None:
     numbers = {key: it for key in attributes.TOPOLOGY if (it := int(values.get(key, 0)))}
     numbers = numbers or {"CORES": count}
     if prod(numbers.values()) != count:
-        raise internal("Total threads per core and socket needs to match VCPU")
+        raise internal_error("Total threads per core and socket needs to match VCPU")
     values |= {key: str(numbers.get(key, 1)) for key in attributes.TOPOLOGY}
 
 
@@ -117,14 +117,16 @@ def complete_graphics(values: dict[str, str], random_password: str) -> None:
     if "PASSWD" not in values:
         # The console would be open to everybody, against the author's intent.
         if slips := password_slips(values):
-            raise internal(f"Unknown attribute {slips[0]}. Did you mean PASSWD or RANDOM_PASSWD?")
+            raise internal_error(
+                f"Unknown attribute {slips[0]}. Did you mean PASSWD or RANDOM_PASSWD?"
+            )
     elif values["TYPE"] == "SPICE":
         checks.required(values, "PASSWD", Text(most=PASSWORD_BYTES["SPICE"]))
     else:
         try:
             values["PASSWD"] = values["PASSWD"].encode()[:VNC_PASSWORD_BYTES].decode()
         except UnicodeDecodeError:
-            raise internal(
+            raise internal_error(
                 f"VNC uses the first {VNC_PASSWORD_BYTES} bytes of PASSWD, which must not end in"
                 " the middle of a character"
             ) from None

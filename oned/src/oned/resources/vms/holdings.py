@@ -26,7 +26,7 @@ def capacity(vm: Vm) -> Capacity:
 
 def usage(vm: Vm) -> Usage:
     """What it counts for in the quotas of its user and its group."""
-    if not vm.phase.exists:
+    if not vm.lifecycle_state.exists:
         return {}
     needs = capacity(vm)
     amounts: dict[str, Decimal | int] = {
@@ -34,10 +34,10 @@ def usage(vm: Vm) -> Usage:
         "CPU": Decimal(needs.cpu) / 100,
         "MEMORY": needs.memory_kb // 1024,
     }
-    if vm.phase.counts_as_running:
+    if vm.lifecycle_state.counts_as_running:
         amounts |= {f"RUNNING_{name}": amount for name, amount in amounts.items()}
     amounts["SYSTEM_DISK_SIZE"] = needs.disk_mb
-    clusters = ("", str(vm.stay.cid)) if vm.phase.is_on_host else ("",)
+    clusters = ("", str(vm.current_history.cid)) if vm.lifecycle_state.is_on_host else ("",)
     references = Counter(
         (section, vector[f"{section}_ID"], metric)
         for device, section, metric in (("DISK", "IMAGE", "RVMS"), ("NIC", "NETWORK", "LEASES"))
@@ -60,13 +60,13 @@ def recounted(draft: Draft, vm: Vm, *, check: bool) -> Iterator[None]:
 
 def arrive(draft: Draft, vm: Vm) -> None:
     """Take capacity and a port on the host of its history record."""
-    draft.edit(Host, vm.stay.hid).book(vm.oid, capacity(vm), arrives=True)
+    draft.edit(Host, vm.current_history.hid).book(vm.oid, capacity(vm), arrives=True)
     vnc_ports.assign(draft, vm)
 
 
 def leave(draft: Draft, vm: Vm) -> None:
     """Give back what ``arrive`` took."""
-    draft.edit(Host, vm.stay.hid).book(vm.oid, capacity(vm), arrives=False)
+    draft.edit(Host, vm.current_history.hid).book(vm.oid, capacity(vm), arrives=False)
     vnc_ports.release(draft, vm)
 
 

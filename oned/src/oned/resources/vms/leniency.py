@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from oned.model.calls.failures import Code, Failure, internal
+from oned.model.calls.failures import Code, Failure, internal_error
 from oned.model.common import checks
 from oned.resources.networks.attributes import GUEST
 from oned.resources.vms import attributes, context, disks, hardware
@@ -174,7 +174,9 @@ def check_template(new: Template, old: Template) -> None:
     if sum(map(_stays_writable, new.vectors("DISK"))) > sum(
         map(_stays_writable, old.vectors("DISK"))
     ):
-        raise internal("A read-only DISK needs DEV_PREFIX=vd. For a CD-ROM, write READONLY=YES")
+        raise internal_error(
+            "A read-only DISK needs DEV_PREFIX=vd. For a CD-ROM, write READONLY=YES"
+        )
     if "$" not in (switch := context.network_switch(new))["NETWORK"]:
         with checks.within("CONTEXT"):
             checks.validate(attributes.EXPANDED_CONTEXT, switch, context.network_switch(old))

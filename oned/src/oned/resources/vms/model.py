@@ -26,7 +26,7 @@ from oned.template import Template
 
 
 @dataclass(slots=True, kw_only=True)
-class Record:
+class HistoryRecord:
     """A history record: one stay on a host. Its attributes are OpenNebula's elements, in order.
 
     Times that begin with p, r and e are those of prolog, running and epilog; ``action`` says why
@@ -62,26 +62,26 @@ class Record:
             if getattr(self, f"{phase}stime") and not getattr(self, f"{phase}etime"):
                 setattr(self, f"{phase}etime", now)
 
-    def continued(self, now: int) -> Record:
+    def continued(self, now: int) -> HistoryRecord:
         """A new record in the same place."""
         place = ("oid", "hostname", "hid", "cid", "vm_mad", "tm_mad", "ds_id")
-        return Record(stime=now, **{name: getattr(self, name) for name in place})
+        return HistoryRecord(stime=now, **{name: getattr(self, name) for name in place})
 
     def to_xml(self) -> str:
         return xml.record("HISTORY", asdict(self))
 
 
-def _write_record(record: Record | None) -> str:
+def _write_record(record: HistoryRecord | None) -> str:
     return f"<HISTORY_RECORDS>{record.to_xml() if record else ''}</HISTORY_RECORDS>"
 
 
-def _read_record(body: Body) -> Record | None:
+def _read_record(body: Body) -> HistoryRecord | None:
     for found in body.nested("HISTORY_RECORDS"):
         values: dict[str, Any] = {
             each.name: (int if each.type == "int" else str)(found[each.name.upper()])
-            for each in fields(Record)
+            for each in fields(HistoryRecord)
         }
-        return Record(**values)
+        return HistoryRecord(**values)
     return None
 
 
@@ -122,15 +122,15 @@ class Vm(PoolObject):
     etime: int = 0
     deploy_id: str = ""
     spec: Template = field(default_factory=Template)
-    record: Record | None = None
+    record: HistoryRecord | None = None
 
     @property
-    def phase(self) -> State:
+    def lifecycle_state(self) -> State:
         """STATE and LCM_STATE as one."""
         return State((self.state, self.lcm_state))
 
     @property
-    def stay(self) -> Record:
+    def current_history(self) -> HistoryRecord:
         """The history record of a VM that is on a host."""
         assert self.record is not None, f"VM {self.oid} was never deployed"
         return self.record

@@ -33,10 +33,10 @@ def suspects(call: Call, host_id: int, report: Report | None) -> list[int]:
 def compare(call: Call, oid: int, host_id: int, report: Report | None) -> None:
     """Mark a VM as unknown, or have its host inspect it."""
     vm = call.load(Vm, oid)
-    if not vm.phase.is_on_host or vm.stay.hid != host_id:
+    if not vm.lifecycle_state.is_on_host or vm.current_history.hid != host_id:
         return
     machine = work.machine(call, vm)
-    event = _event(vm.phase, report, machine["domain"], machine["uuid"])
+    event = _event(vm.lifecycle_state, report, machine["domain"], machine["uuid"])
     if event is Event.REPORT_DIFFERS and orders.load(call.reader, Vm.KIND.root, oid):
         return  # an inspection would cancel it
     if event:

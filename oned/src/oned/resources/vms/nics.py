@@ -8,7 +8,7 @@ from oned.model.access.permissions import Right
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import internal, later
+from oned.model.calls.failures import internal_error, not_supported
 from oned.model.common import checks, references
 from oned.resources.networks import ranges
 from oned.resources.networks.model import Network
@@ -26,7 +26,7 @@ def resolve(draft: Draft, vm: Vm) -> list[dict[str, str]]:
     defaults = next(iter(attributes.take(vm, "NIC_DEFAULT")), {})
     for key in _NAMING:
         if key in defaults:
-            raise internal(f"Attribute {key} is not allowed inside NIC_DEFAULT.")
+            raise internal_error(f"Attribute {key} is not allowed inside NIC_DEFAULT.")
     if defaults:
         vm.spec.set("NIC_DEFAULT", Vector(defaults))
     nics = []
@@ -55,7 +55,7 @@ def networks(call: Call, vm: Vm) -> list[Network]:
 
 def _network(draft: Draft, vm: Vm, nic: dict[str, str]) -> Network:
     if "NETWORK" not in nic and "NETWORK_ID" not in nic:
-        raise later("A NIC without NETWORK or NETWORK_ID")
+        raise not_supported("A NIC without NETWORK or NETWORK_ID")
     network = draft.edit(Network, references.find_id(draft.call, Network.KIND, nic, vm.uid))
     draft.call.authorize(needs(Right.USE, network, Network.KIND))
     return network
@@ -67,7 +67,7 @@ def _leased(network: Network, vm: Vm, nic: dict[str, str]) -> dict[str, str]:
     else:
         lease = ranges.take_next(network.ranges, vm.oid)
     if lease is None:
-        raise internal(f"Cannot get IP/MAC lease from virtual network {network.oid}.")
+        raise internal_error(f"Cannot get IP/MAC lease from virtual network {network.oid}.")
     inherited = {key: network.attribute(lease.range.id, key) for key in (*OF_HOST, *_INHERITED)}
     return {
         **checks.given(inherited),

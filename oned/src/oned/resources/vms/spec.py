@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import internal
+from oned.model.calls.failures import internal_error
 from oned.model.common import sealing
 from oned.resources import images
 from oned.resources.datastores import Datastore
@@ -118,7 +118,7 @@ def _ids(vm: Vm, key: str) -> list[int]:
 
 def _check_size(vm: Vm) -> None:
     if len(vm.body()) > SIZE_MAX:
-        raise internal(f"The template of a new VM has {SIZE_MAX >> 10} KiB at most")
+        raise internal_error(f"The template of a new VM has {SIZE_MAX >> 10} KiB at most")
 
 
 def _set_boot_order(vm: Vm, devices: dict[str, list[dict[str, str]]]) -> None:
@@ -126,10 +126,10 @@ def _set_boot_order(vm: Vm, devices: dict[str, list[dict[str, str]]]) -> None:
     for order, name in enumerate(dict.fromkeys(names), 1):
         found = re.fullmatch(r"(DISK|NIC)([0-9]{1,4})", name)
         if not found:
-            raise internal("Wrong OS/BOOT value. It must be a list such as disk0,nic0")
+            raise internal_error("Wrong OS/BOOT value. It must be a list such as disk0,nic0")
         kind, number = found[1], int(found[2])
         if number >= len(devices[kind]):
-            raise internal(f"Wrong OS/BOOT value. Device with {kind}_ID {number} not found")
+            raise internal_error(f"Wrong OS/BOOT value. Device with {kind}_ID {number} not found")
         devices[kind][number]["ORDER"] = str(order)
 
 
@@ -143,9 +143,9 @@ def _common_clusters(vm: Vm) -> list[int]:
             own = {int(oid) for oid in device.get("CLUSTER_ID", "").split(",") if oid}
             subject = f"{holder} for {name} {number}"
             if not own:
-                raise internal(f"Missing clusters. {subject} is not in any cluster")
+                raise internal_error(f"Missing clusters. {subject} is not in any cluster")
             if common and common.isdisjoint(own):
-                raise internal(
+                raise internal_error(
                     f"Incompatible clusters in {name}. {subject} is not in the same cluster as the"
                     f" one used by other VM elements (cluster {','.join(map(str, sorted(common)))})"
                 )

@@ -15,7 +15,7 @@ from oned.model.vm_states import State
 from oned.resources.hosts.model import DRIVERS
 from oned.resources.vms import holdings, spec, work
 from oned.resources.vms.lifecycle import TRANSITIONS, Action, Event, Transition, event_of, revives
-from oned.resources.vms.model import Record, Vm
+from oned.resources.vms.model import HistoryRecord, Vm
 from oned.template import Vector
 
 COPY_SECONDS = 6 * 3600
@@ -32,7 +32,7 @@ _PORT_IN_USE = re.compile(
 
 
 def accepts(vm: Vm, event: Event | None) -> bool:
-    return (vm.phase, event) in TRANSITIONS
+    return (vm.lifecycle_state, event) in TRANSITIONS
 
 
 def fire(draft: Draft, vm: Vm, event: Event, *, cause: str = "") -> None:
@@ -41,7 +41,7 @@ def fire(draft: Draft, vm: Vm, event: Event, *, cause: str = "") -> None:
     Raises:
         Failure: a quota does not allow it.
     """
-    before = vm.phase
+    before = vm.lifecycle_state
     step = TRANSITIONS[before, event]
     if revives(before, event):
         # Terminating is never refused, so it may have taken the RUNNING_* quotas unchecked.
@@ -55,21 +55,21 @@ def fire(draft: Draft, vm: Vm, event: Event, *, cause: str = "") -> None:
         holdings.arrive(draft, vm)
     if before.is_on_host and not step.to.is_on_host:
         holdings.leave(draft, vm)
-        vm.stay.close(draft.call.now)
+        vm.current_history.close(draft.call.now)
         draft.add(orders.delete(Vm.KIND.root, vm.oid))
     _enter(draft, vm, before)
     text = cause or event.value
     if step.to is not before:
         text += f"; new state is {step.to.name}"
     if step.order:
-        text += f"; order {_order(draft, vm, step.order, event)} for {vm.stay.hostname}"
+        text += f"; order {_order(draft, vm, step.order, event)} for {vm.current_history.hostname}"
     log(draft, vm, "I", text)
 
 
 def finish(draft: Draft, row: OpenOrder, result: Result) -> None:
     """Go on with the result of a VM's open order."""
     vm, action = draft.edit(Vm, row.oid), row.order["work"]["action"]
-    event = event_of(vm.phase, action, Event[row.purpose], result)
+    event = event_of(vm.lifecycle_state, action, Event[row.purpose], result)
     if event is Event.FAILED and result["outcome"] != "done":
         message = f"{action.upper()}: {result['message']}"
         if action == "boot" and _PORT_IN_USE.search(message):
@@ -87,7 +87,7 @@ def finish(draft: Draft, row: OpenOrder, result: Result) -> None:
         log(draft, vm, "I", cause)
 
 
-def open_record(draft: Draft, vm: Vm, record: Record) -> None:
+def open_record(draft: Draft, vm: Vm, record: HistoryRecord) -> None:
     """Close the VM's history record, if it has one, and go on with this one."""
     if former := vm.record:
         former.close(draft.call.now)
@@ -111,8 +111,8 @@ def explain(draft: Draft, vm: Vm, attribute: str, message: str) -> None:
 def _record(draft: Draft, vm: Vm, step: Transition) -> None:
     call = draft.call
     if step.new_record:
-        open_record(draft, vm, vm.stay.continued(call.now))
-    record = vm.stay
+        open_record(draft, vm, vm.current_history.continued(call.now))
+    record = vm.current_history
     for stamp in step.stamps:
         setattr(record, stamp, call.now)
     if step.reason is not None:
@@ -122,7 +122,7 @@ def _record(draft: Draft, vm: Vm, step: Transition) -> None:
 
 
 def _enter(draft: Draft, vm: Vm, before: State) -> None:
-    match vm.phase:
+    match vm.lifecycle_state:
         case State.RUNNING:
             vm.deploy_id = work.machine(draft.call, vm)["uuid"]
         case State.PROLOG:
@@ -157,7 +157,7 @@ def _order(draft: Draft, vm: Vm, action: Action, event: Event) -> str:
         "save": COPY_SECONDS,
         "shutdown": draft.call.config.shutdown_timeout_seconds,
     }.get(wanted["action"], COMMAND_SECONDS)
-    target = Target(DRIVERS[vm.stay.vm_mad], vm.stay.hostname)
+    target = Target(DRIVERS[vm.current_history.vm_mad], vm.current_history.hostname)
     draft.order(vm, target, wanted, created=vm.stime, timeout_seconds=seconds, purpose=event.name)
     return wanted["action"]
 
@@ -170,7 +170,7 @@ def _work(call: Call, vm: Vm, action: Action) -> Work:
             return work.boot(call, vm)
         case "save":
             # A VM that was never booted here has written nothing, and may lack its disks.
-            save = work.save(call, vm) if vm.stay.rstime else None
+            save = work.save(call, vm) if vm.current_history.rstime else None
             return save or _work(call, vm, "cleanup")
         case _:
             return Control(action=action, machine=work.machine(call, vm))

@@ -15,7 +15,7 @@ from functools import cached_property, partial
 from oned.model.accounts.disclosure import TOKEN_PASSWORD
 from oned.model.accounts.users import User
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import internal, later
+from oned.model.calls.failures import internal_error, not_supported
 from oned.model.common import sealing
 from oned.model.pools.objects import Kind
 from oned.resources.images import Image
@@ -75,7 +75,7 @@ class Variables:
         """An item of the context, with its variables replaced."""
         if key not in self._expanded:
             if self._depth > _DEPTH_MAX:
-                raise internal(
+                raise internal_error(
                     f"$CONTEXT[{key}] refers to itself, or is nested more than {_DEPTH_MAX} deep"
                 )
             self._depth += 1
@@ -93,7 +93,7 @@ class Variables:
         self._count += 1
         self._size += len(value or "")
         if self._count > COUNT_MAX or self._size > SIZE_MAX:
-            raise internal(
+            raise internal_error(
                 f"A VM's template has {COUNT_MAX} variables at most, with {SIZE_MAX >> 10} KiB of"
                 " values. Put scripts into START_SCRIPT_BASE64"
             )
@@ -109,7 +109,7 @@ class Variables:
             return self._item(name, parts["key"].upper(), parts["by"], parts["wanted"].strip('"'))
         value = self._single(name)
         if value and not is_encrypted and self._is_secret(Vm.KIND, name):
-            raise internal(
+            raise internal_error(
                 f"${name} is encrypted, so only an item that VM_ENCRYPTED_ATTR names can use it"
             )
         is_whole_value = found.string == f"${parts['name']}"
@@ -135,7 +135,7 @@ class Variables:
 
     def _item(self, name: str, key: str, by: str, wanted: str) -> str:
         if key == "TEMPLATE" and name in {"USER", "NETWORK", "IMAGE"}:
-            raise later(f"${name}[TEMPLATE]")
+            raise not_supported(f"${name}[TEMPLATE]")
         if name == "USER":
             is_secret = key == TOKEN_PASSWORD or self._is_secret(User.KIND, key)
             return "" if is_secret else self._owner.get(key)

@@ -10,7 +10,7 @@ from oned.model.access.permissions import Right
 from oned.model.calls import access
 from oned.model.calls.access import Condition
 from oned.model.calls.call import Call
-from oned.model.calls.failures import later, wrong_parameter
+from oned.model.calls.failures import not_supported, wrong_parameter
 from oned.model.calls.registry import Parameter, Registry, Type, Where, boolean, integer, string
 from oned.model.common import lists, verbs
 from oned.model.common.lists import Listing
@@ -92,7 +92,7 @@ def _pool(  # noqa: PLR0917
     if not _ANY <= state <= _LAST_STATE:
         raise wrong_parameter(f"Incorrect state filter {state}")
     if query:
-        raise later("JSON query search")
+        raise not_supported("JSON query search")
     special = {_ANY: Condition(), _NOT_DONE: Condition("state != ?", State.DONE.value[:1])}
     where = special.get(state, Condition("state = ?", (state,)))
     chosen = lists.choose(call, Vm.KIND, filter_flag=flag, start=start, end=end, where=where)
@@ -150,7 +150,7 @@ def _orders(call: Call, oid: int) -> str:
     progress = call.reader.observed.orders.get(row.order["id"], Progress())
     action = row.order["work"]["action"]
     if progress.is_unreachable:
-        advice = f"onehost show {vm.stay.hid}"
+        advice = f"onehost show {vm.current_history.hid}"
     elif action == "shutdown":
         advice = f"onevm {row.purpose.lower()} --hard {oid}"
     else:

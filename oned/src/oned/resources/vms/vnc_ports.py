@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action
+from oned.model.calls.failures import action_error
 from oned.model.tables import attributes, rows
 from oned.resources.vms.model import Vm
 from oned.template import Vector
@@ -44,22 +44,24 @@ def assign(draft: Draft, vm: Vm) -> None:
         return
     if (port := port_of(vm)) is not None:
         if _is_reserved(call, port):
-            raise action(f"Requested VNC port {port} is reserved by VNC_PORTS in oned.conf")
-        if not is_free(call, vm.stay.hid, port):
-            raise action("Requested VNC port already assigned to a VM")
+            raise action_error(f"Requested VNC port {port} is reserved by VNC_PORTS in oned.conf")
+        if not is_free(call, vm.current_history.hid, port):
+            raise action_error("Requested VNC port already assigned to a VM")
         _take(draft, vm, port, _REQUESTED)
-    elif port := _search(call, vm.stay.hid, call.config.vnc_ports.start + vm.oid):
+    elif port := _search(call, vm.current_history.hid, call.config.vnc_ports.start + vm.oid):
         _take(draft, vm, port)
     else:
-        raise action("No free VNC ports")
+        raise action_error("No free VNC ports")
 
 
 def change(draft: Draft, vm: Vm) -> str | None:
     """Move a VM on a host to the next free port; None if it asked for its own, or none is free."""
     if (old := port_of(vm)) is None:
         return None
-    holder = attributes.read(draft.call.reader, _row(vm.stay.hid, old)) or ""
-    if holder.endswith(_REQUESTED) or not (new := _search(draft.call, vm.stay.hid, old + 1)):
+    holder = attributes.read(draft.call.reader, _row(vm.current_history.hid, old)) or ""
+    if holder.endswith(_REQUESTED) or not (
+        new := _search(draft.call, vm.current_history.hid, old + 1)
+    ):
         return None
     release(draft, vm)
     _take(draft, vm, new)
@@ -68,12 +70,12 @@ def change(draft: Draft, vm: Vm) -> str | None:
 
 def release(draft: Draft, vm: Vm) -> None:
     if graphics := dict(vm.spec.vector("GRAPHICS") or {}):
-        draft.add(attributes.delete(_row(vm.stay.hid, graphics.pop("PORT"))))
+        draft.add(attributes.delete(_row(vm.current_history.hid, graphics.pop("PORT"))))
         vm.spec.set("GRAPHICS", Vector(graphics))
 
 
 def _take(draft: Draft, vm: Vm, port: int, note: str = "") -> None:
-    draft.add(*attributes.put(_row(vm.stay.hid, port), f"{vm.oid}{note}"))
+    draft.add(*attributes.put(_row(vm.current_history.hid, port), f"{vm.oid}{note}"))
     vm.spec.set("GRAPHICS", Vector({**(vm.spec.vector("GRAPHICS") or {}), "PORT": str(port)}))
 
 

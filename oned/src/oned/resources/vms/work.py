@@ -17,7 +17,7 @@ from oned.template import Vector
 
 def machine(call: Call, vm: Vm) -> Machine:
     return Machine(
-        directory=f"{call.load(Datastore, vm.stay.ds_id).base_path}/{vm.oid}",
+        directory=f"{call.load(Datastore, vm.current_history.ds_id).base_path}/{vm.oid}",
         domain=f"one-{vm.oid}",
         uuid=hardware.section(vm, "OS")["UUID"],
     )
@@ -37,7 +37,7 @@ def boot(call: Call, vm: Vm) -> Boot:
         if nic["VN_MAD"] == "bridge"
     }
     drives = [_drive(call, disk) for disk in vm.spec.vectors("DISK")]
-    host = call.load(Host, vm.stay.hid)
+    host = call.load(Host, vm.current_history.hid)
     return Boot(
         action="boot",
         machine=where,

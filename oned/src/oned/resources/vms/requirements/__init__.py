@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from oned.model.calls.failures import internal
+from oned.model.calls.failures import internal_error
 from oned.resources.vms.requirements.expressions import ExpressionError, parse
 from oned.template import Template
 
@@ -24,4 +24,4 @@ def resolve(new: Template, old: Template, expand: Callable[[str], str] = str) ->
             try:
                 parse(new.get(name))
             except ExpressionError as error:
-                raise internal(f"Error in {name}: {error}") from None
+                raise internal_error(f"Error in {name}: {error}") from None

@@ -16,7 +16,7 @@ from oned.model.accounts.users import User
 from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action
+from oned.model.calls.failures import action_error
 from oned.model.pools import xml
 from oned.model.pools.objects import PoolObject
 from oned.model.tables.entry import Reader
@@ -99,9 +99,9 @@ class Screening:
                 if _is_placeable(self.vm) and self.vm.template.get(name):
                     yield from self._evaluate(name, candidates)
             except expressions.ExpressionError as error:
-                raise action(f"Error in {name}: {error}") from None
+                raise action_error(f"Error in {name}: {error}") from None
             except TooExpensive:
-                raise action(
+                raise action_error(
                     f"Error in {name}: it takes more than {STEPS_EACH} steps for one candidate or"
                     f" {STEPS_MAX} for all. Use fewer comparisons or simpler patterns"
                 ) from None
@@ -162,14 +162,14 @@ def plan(
     try:
         return choose(request, hosts, datastores)
     except NoPlacement as reason:
-        raise action(str(reason)) from None
+        raise action_error(str(reason)) from None
 
 
 def carry_out(call: Call, oid: int, placement: Placement | None) -> None:
     """Deploy a VM as planned, or submit one whose images have become ready."""
     vm = call.load(Vm, oid)
     with Draft(call) as draft:
-        if vm.phase is State.CLONING:
+        if vm.lifecycle_state is State.CLONING:
             if transitions.accepts(vm, event := allocation.readiness(call, vm)):
                 transitions.fire(draft, draft.edit(Vm, oid), event)
         elif placement and _is_placeable(vm):
@@ -182,13 +182,15 @@ def carry_out(call: Call, oid: int, placement: Placement | None) -> None:
 def explain(call: Call, oid: int, reason: str) -> None:
     """Show on a VM why it stays pending, unless it says so already."""
     vm, message = call.load(Vm, oid), xml.printable(f"Cannot dispatch VM: {reason}")
-    if vm.phase is State.PENDING and not vm.template.get("SCHED_MESSAGE").endswith(message):
+    if vm.lifecycle_state is State.PENDING and not vm.template.get("SCHED_MESSAGE").endswith(
+        message
+    ):
         with Draft(call) as draft:
             transitions.explain(draft, draft.edit(Vm, oid), "SCHED_MESSAGE", message)
 
 
 def _is_placeable(vm: Vm) -> bool:
-    return vm.phase is State.PENDING and vm.lock is None
+    return vm.lifecycle_state is State.PENDING and vm.lock is None
 
 
 def _rights_of_owner(call: Call, vm: Vm) -> Callable[[Right, PoolObject], bool]:

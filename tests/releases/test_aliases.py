@@ -1,0 +1,90 @@
+"""The Python names of earlier releases still work."""
+
+from __future__ import annotations
+
+import pkgutil
+import subprocess
+import sys
+from importlib import import_module
+
+import pytest
+
+from lab import aliases as lab_aliases
+from lab import history
+from oned.aliases import ALIASES
+from oned.model.vm_states import State
+from oned.resources.vms.model import Vm
+from onezone_operator import aliases as operator_aliases
+
+
+def python(*arguments: str) -> str:
+    done = subprocess.run(
+        [sys.executable, *arguments], cwd=history.ROOT, capture_output=True, text=True, check=False
+    )
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+@pytest.mark.parametrize("commit", ["451b6f1", "e20b589"])
+@pytest.mark.parametrize("source", ["oned/src", "operator/src"])
+def test_every_module_of_a_release_imports_and_is_loaded_once(commit, source, tmp_path):
+    try:
+        history.extract(commit, tmp_path, source)
+    except history.UnknownCommit as error:
+        pytest.skip(str(error))
+    by_file = {}
+    for path in (tmp_path / source).rglob("*.py"):
+        name = ".".join(path.relative_to(tmp_path / source).with_suffix("").parts)
+        module = import_module(name.removesuffix(".__init__"))
+        if hasattr(module, "__file__"):
+            by_file[module.__file__] = module
+    assert by_file
+    for file, module in by_file.items():
+        assert (
+            file.removesuffix(".py")
+            .removesuffix("/__init__")
+            .endswith(module.__name__.replace(".", "/"))
+        )
+
+
+def test_each_alias_is_the_current_object():
+    for former, current in (ALIASES | lab_aliases.ALIASES | operator_aliases.ALIASES).items():
+        module, _, name = former.partition(":")
+        if "." in name:
+            owner = pkgutil.resolve_name(former.rpartition(".")[0])
+            assert hasattr(owner, current), former
+        elif current:
+            found = pkgutil.resolve_name(former) if name else import_module(module)
+            assert found is pkgutil.resolve_name(current), former
+
+
+def test_renamed_attribute_has_the_same_value():
+    assert Vm(oid=1, name="vm", stime=0, state=3, lcm_state=3).phase is State.RUNNING
+
+
+def test_former_names_load_only_what_is_used():
+    code = """
+import sys, oned
+print(*sorted(name for name in sys.modules if name.startswith("oned.")))
+from oned.state import history
+from oned.hooks import cards
+from oned.methods.failures import later
+print(history.__name__, cards.__name__, later.__name__, oned.lifecycle.states.__name__)
+print("oned.resources" in sys.modules)
+"""
+    assert python("-c", code).splitlines() == [
+        "oned.alias_finder oned.aliases",
+        "oned.model.tables.zone_history oned.failover.interfaces not_supported oned.model.vm_states",
+        "False",
+    ]
+
+
+def test_former_module_runs_as_a_program():
+    assert python("-m", "proof.hostlab", "--help").startswith("usage: python -m lab.hostlab")
+
+
+@pytest.mark.parametrize("package", ["oned", "oned.state", "oned.hooks"])
+def test_unknown_names_still_fail(package):
+    assert not hasattr(import_module(package), "missing")
+    with pytest.raises(ModuleNotFoundError, match=f"{package}.missing"):
+        import_module(f"{package}.missing")
