@@ -1,7 +1,6 @@
-"""Answers that are too long to be made and sent at once.
+"""Streams answers that are too long to build in memory.
 
-They are made while they are sent, as fast as the client takes them, and what is held meanwhile is
-bounded for all clients together and for each user.
+They are generated as fast as the client reads them. Their memory is limited in total and per user.
 """
 
 from __future__ import annotations
@@ -15,48 +14,48 @@ from oned.api.xmlrpc import PIECE, write_success_in_pieces
 from oned.transactions.budget import Budget
 
 TOTAL = 64 * 2**20
-"""Characters of long answers that are on their way to clients at a time."""
+"""Memory budget of all answers being streamed, in characters."""
 
 EACH = 16 * 2**20
 """The same for one user."""
 
 LISTING = 5 * 2**20
-"""What a list counts for, however long it is: the longest object that it holds at a time."""
+"""Memory charged for a streamed list: the maximum size of one object."""
 
 
 class LongAnswer:
-    """An answer in pieces. Close it at its end."""
+    """A streamed answer. The caller must close it."""
 
     def __init__(self, text: Iterable[str], done: Callable[[], None]) -> None:
         self.pieces: Generator[bytes, None, None] = write_success_in_pieces(text)
         self._done = done
 
     def close(self) -> None:
-        """Let go of what it reads, and of its memory."""
+        """Release the database cursor and the memory budget."""
         self.pieces.close()
         self._done()
 
 
 def is_short(answer: Any) -> bool:
-    """Whether it can be written at once."""
+    """Whether the answer is small enough to send without streaming."""
     return not isinstance(answer, LongList) and not (
         isinstance(answer, str) and len(answer) > PIECE
     )
 
 
 class LongAnswers:
-    """Gives long answers their turn."""
+    """Admits long answers within the memory budget."""
 
     def __init__(self) -> None:
         self._budget = Budget(TOTAL, EACH)
 
     async def take(self, uid: int, answer: Any, again: Callable[[], Any]) -> LongAnswer:
-        """The answer of a read, once there is memory for it until its client has taken it.
+        """Reserve memory for an answer, waiting if necessary, and return it as a stream.
 
         Args:
-            uid: whose call it is.
+            uid: the calling user.
             answer: a long string, or a list.
-            again: reads it again; whoever waits holds nothing.
+            again: repeats the read; the answer is dropped while the call waits.
         """
         size = len(answer) if isinstance(answer, str) else LISTING
         if not self._budget.try_take(uid, size):

@@ -1,4 +1,4 @@
-"""Who a session string stands for: passwords, login tokens, services that act for users.
+"""Authenticates session strings: passwords, login tokens, and services that act for users.
 
 A session is ``user:secret``. The driver of the *first* name decides what the secret is:
 ``core`` compares SHA-256 sums (SHA-1 as old databases hold it), a ``server_cipher`` user sends
@@ -37,10 +37,10 @@ SERVER_CIPHER = "server_cipher"
 _log = structlog.get_logger()
 
 SESSIONS_MAX = 4096
-"""Sessions remembered at a time."""
+"""Size of the session cache."""
 
 USERS_MAX = 4096
-"""Parsed users remembered at a time."""
+"""Size of the cache of parsed users."""
 
 _SESSION_LENGTH_MAX = 4096
 _SHA1_LENGTH = 40
@@ -50,7 +50,7 @@ _EGID = re.compile("-1|[0-9]{1,10}")
 
 @dataclass(slots=True)
 class _Session:
-    """A session that is good as long as ``users`` look like this; so they did at ``version``."""
+    """A cached session, valid while ``users`` are unchanged; last checked at table ``version``."""
 
     caller: Caller
     users: tuple[User, ...]
@@ -61,7 +61,7 @@ class _Session:
 
 @dataclass(frozen=True, slots=True)
 class Accepted:
-    """A good secret: for whom, with which single group, until when, and by which login token."""
+    """An accepted secret, with its user, effective group, expiry and login token."""
 
     user: User
     egid: int
@@ -75,7 +75,7 @@ class NoUsers(StorageError):
 
 
 class TooManyGuesses(Exception):
-    """The password was not looked at: too many wrong ones came before it from the same address."""
+    """The password was not checked, because too many wrong ones came from the same address."""
 
     def __init__(self, seconds: float) -> None:
         self.seconds = math.ceil(seconds)
@@ -90,9 +90,9 @@ class Authenticator:
 
     Args:
         default_umask: for users whose template has none.
-        expiration: seconds that a session is remembered for; 0 remembers none.
+        expiration: seconds for which a session is cached; 0 disables the cache.
         sources: the time of day, and the key of the session cache.
-        refused: called with a reason when a password is not looked at.
+        refused: called with a reason when a login is rate-limited.
     """
 
     def __init__(
@@ -115,23 +115,23 @@ class Authenticator:
     def caller(
         self, session: str, *, reader: Reader, version: int, address: str = ""
     ) -> Caller | None:
-        """Who the session stands for, None when it is not good.
+        """Return the session's caller, or None if the session is invalid.
 
         Args:
             session: parameter 0 of a call.
             reader: the tables.
-            version: of the table of users, so that what is remembered is checked against it.
-            address: where the session comes from.
+            version: the user table's version, which validates the cache.
+            address: the client's address.
 
         Raises:
-            TooManyGuesses: it may be good, and is not looked at now.
-            NoUsers: it may be good, and does not count as a guess.
+            TooManyGuesses: the session was not checked.
+            NoUsers: the session cannot be checked; this does not count as a guess.
         """
         if len(session) > _SESSION_LENGTH_MAX:
             return None
         key, now = self._hash(session), self._clock()
         if self._guesses:
-            # Before what is remembered: to find a session there is to find out that it is right.
+            # Before the cache lookup, since a hit would reveal that the guess is right.
             self._refuse_guess(session, address, now)
         known = self._sessions.get(key)
         if known is not None:
@@ -170,7 +170,7 @@ class Authenticator:
         return hashlib.blake2b(text.encode(), digest_size=32, key=self._key).digest()
 
     def _pairs(self, session: str, address: str) -> tuple[bytes, bytes]:
-        """What stands for the user's name and the whole session, from this address."""
+        """Return keyed hashes of the user name and of the session, each with the address."""
         name = session.partition(":")[0]
         return self._hash(f"{name}:{address}"), self._hash(f"{session}:{address}")
 
@@ -182,7 +182,7 @@ class Authenticator:
             raise TooManyGuesses(pause)
 
     def _count_guess(self, session: str, address: str, reader: Reader, now: float) -> None:
-        """Count a wrong password, but not what nobody guesses: keys of services, expired tokens."""
+        """Count a wrong password. Service keys and expired tokens are not guesses."""
         name, _, secret = session.partition(":")
         user = self._user(name, reader)
         if user is not None and (
@@ -191,7 +191,7 @@ class Authenticator:
             return
         count = self._guesses.wrong(self._pairs(session, address)[0], now)
         if count == FREE or (count > FREE and count.bit_count() == 1):
-            # A name that nobody has may be a password that was typed too early.
+            # Do not log an unknown name: it may be a password typed into the wrong field.
             _log.warning(
                 "wrong passwords are slowed down",
                 user=name if user is not None else "(unknown)",
@@ -200,9 +200,9 @@ class Authenticator:
             )
 
     def _unchanged(self, session: _Session, reader: Reader, version: int) -> bool:
-        """Whether the users behind a session are as they were.
+        """Whether a session's users are unchanged.
 
-        The version tells it for all users at once; when it moved, their rows do.
+        Their rows are compared only if the table's version has changed.
         """
         if version != session.version:
             if any(self._user(user.name, reader) is not user for user in session.users):
@@ -251,7 +251,7 @@ class Authenticator:
     def _accept_service(
         self, service: User, secret: str, reader: Reader, now: float
     ) -> Accepted | None:
-        """``target:token`` or ``target:egid:token`` of a service that acts for ``target``."""
+        """Check the ``target:token`` or ``target:egid:token`` that a service sends."""
         whom, _, token = secret.rpartition(":")
         target_name, _, group = whom.partition(":")
         if group and not _EGID.fullmatch(group):

@@ -1,8 +1,7 @@
-"""``GET /backup``: this server's content as a file, for oneadmin and whoever may do all.
+"""``GET /backup``: serves a backup of this server's applied state to administrators.
 
-Any server answers, a follower best: a backup holds what is applied here. It is written by a
-process of its own, one at a time, and streamed with its length and checksum, so that a stream
-that was cut is seen to be.
+Any server can answer, preferably a follower. A subprocess writes one backup at a time. The response
+carries its length and checksum, so that clients can detect truncation.
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ CHECKSUM_HEADER = "X-One-Checksum"
 """SHA-256 of the whole file, in hexadecimal."""
 
 INDEX_HEADER = "X-One-Index"
-"""The log entry up to which the file holds everything."""
+"""Index of the last log entry in the backup."""
 
 SERVER_HEADER = "X-One-Server"
 
@@ -37,7 +36,7 @@ BLOCK = 256 * 1024
 """Bytes that are read and sent at a time."""
 
 STALL_SECONDS = 60.0
-"""How long a client may take nothing before it is given up: the next one waits for it."""
+"""A client that reads nothing for this long is dropped, since it blocks the next backup."""
 
 _CHALLENGE = {"WWW-Authenticate": 'Basic realm="OpenNebula"'}
 _log = structlog.get_logger()
@@ -55,7 +54,7 @@ class Backups:
         self._under_way = asyncio.Lock()
 
     async def answer(self, request: web.BaseRequest) -> web.StreamResponse:
-        """A stream, or why there is none."""
+        """Stream a backup, or return an HTTP error."""
         if request.method != "GET":
             return _refusal(405, "A backup is asked for with GET", {"Allow": "GET"})
         # Without a leader, a backup of what this server has is better than none.
@@ -78,7 +77,7 @@ class Backups:
             return await self._make(request)
 
     def _refusal_to(self, credentials: str, address: str) -> web.Response | None:
-        """Why somebody gets no backup: it holds everything, so that only who may do all has it."""
+        """Return an HTTP error unless the credentials are an unrestricted administrator's."""
         session = _session(credentials)
         caller = None
         if session:
@@ -129,7 +128,7 @@ async def _send(
         await response.prepare(request)
         await _write(response, file, export.size)
     except (OSError, TimeoutError) as error:
-        # The headers are out: all that can be told is that the stream ends too early.
+        # The headers are already sent, so aborting is the only way to report the error.
         _log.warning("a backup was not sent to its end", error=str(error))
         response.force_close()
         with suppress(OSError):
@@ -160,7 +159,7 @@ async def _write(response: web.StreamResponse, file: BinaryIO, size: int) -> Non
 
 
 def _session(authorization: str) -> str:
-    """``user:password`` of HTTP Basic; empty when it is none."""
+    """Return ``user:password`` from an HTTP Basic header, or "" if the header is invalid."""
     scheme, _, token = authorization.partition(" ")
     if scheme.lower() != "basic":
         return ""

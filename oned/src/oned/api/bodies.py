@@ -1,4 +1,4 @@
-"""Reads the bodies of requests: a small one from anybody, a long one from who may call.
+"""Reads request bodies. Long ones are accepted only from authenticated callers.
 
 Long ones share a budget, since each is held several times over while its call runs: as bytes, as
 text, parsed, and as an entry of the log.
@@ -16,10 +16,10 @@ from oned.transactions.budget import Budget
 from oned.transactions.turns import Work
 
 SMALL = 64 * 1024
-"""Bytes that are read before it is known who sends them; hardly any call has more."""
+"""Bytes read before authentication. Almost every call is smaller."""
 
 TOTAL = 32 * 2**20
-"""Bytes of longer bodies under way at a time."""
+"""Memory budget of all long bodies in progress, in bytes."""
 
 EACH = 8 * 2**20
 """The same for one user."""
@@ -34,12 +34,12 @@ class Refused(Exception):
 
 
 class Bodies:
-    """Reads bodies, one for each server.
+    """Reads the request bodies of one server.
 
     Args:
-        most: bytes of one.
-        seconds: in which one must arrive.
-        refusal: from the start of a long call, why the rest is not read; None when it is.
+        most: maximum size of a body, in bytes.
+        seconds: timeout for receiving a body.
+        refusal: checks the start of a long call, and returns an error response or None.
     """
 
     def __init__(
@@ -57,10 +57,10 @@ class Bodies:
     async def long(
         self, request: web.BaseRequest, start: bytes, work: Work
     ) -> AsyncIterator[bytes]:
-        """All of a body that begins with ``start``, and memory for its call until this ends.
+        """Read the rest of a body, and reserve its memory until the block ends.
 
         Raises:
-            Refused: it is too long, comes from nobody who may call, or there is no memory.
+            Refused: the caller could not be authenticated.
             TimeoutError: it did not arrive in time.
         """
         refusal = await self._refusal(start[:SMALL], work)
@@ -78,7 +78,7 @@ class Bodies:
             self._budget.give(payer, size)
 
     async def start(self, request: web.BaseRequest) -> tuple[bytes, bool]:
-        """What came at once, or else up to ``SMALL`` bytes and a little; and whether that is all.
+        """Read a body until it ends or exceeds ``SMALL``; also return whether it is complete.
 
         Raises:
             TimeoutError: it did not arrive in time.

@@ -1,8 +1,7 @@
-"""How a call runs, from bytes to bytes, the same for every method.
+"""Handles a call from request bytes to response bytes.
 
-Parse, authenticate here, log, find out who executes it, run it or send it on, answer. The order
-and the texts are OpenNebula's; what a caller is told about a change whose fate is not known is
-ours: it is never called a failure.
+The steps are: parse, authenticate, log, execute or forward, answer. Their order and the messages
+are OpenNebula's, except that a change with an unknown outcome is never reported as failed.
 """
 
 from __future__ import annotations
@@ -52,14 +51,13 @@ from oned.transactions.facts import Current
 from oned.transactions.turns import Work, pause
 
 UNKNOWN_METHOD = "unknown"
-"""Method in metrics for calls of methods that do not exist: callers must not make up labels."""
+"""Metric label for methods that do not exist, so that callers cannot create labels."""
 
 SUCCESSOR_TIMEOUT_SECONDS = 3.0
-"""How long a call waits to learn who leads after this server gave the lead away or lost it."""
+"""How long a call waits for a new leader after this server has stepped down."""
 
 LEADERLESS_SECONDS = 0.5
-"""How long a server lets a call wait while it does not lead yet, or knows no leader: to transfer
-leadership takes less."""
+"""How long a call waits while no leader is ready. A leadership transfer takes less."""
 
 CALLS_EACH = 1024
 """Calls in progress for one user who is no administrator: a quarter of each shared queue.
@@ -74,14 +72,14 @@ _log = structlog.get_logger()
 
 
 class Envelope(Struct, frozen=True):
-    """What came beside the call.
+    """A request body with its metadata.
 
     Attributes:
-        body: the call as it came.
-        hops: how often it was sent on.
+        body: the raw request.
+        hops: how often it was forwarded.
         linearizable: a read fails unless a leader confirms that it is up to date.
         stale: a read does not wait for that confirmation.
-        work: what the call has cost, and who pays for it.
+        work: the call's CPU time, and the account that is charged.
     """
 
     body: bytes
@@ -95,7 +93,7 @@ class Dispatcher:
     """Answers calls. One for each server.
 
     Attributes:
-        is_stopping: a call that is cancelled from now on is answered all the same.
+        is_stopping: if set, cancelled calls still get an answer.
     """
 
     def __init__(self, services: Services, registry: Registry, forwarder: Forwarder) -> None:
@@ -111,7 +109,7 @@ class Dispatcher:
         self._logs_calls = services.config.log.debug_level >= _DEBUG_LEVEL
 
     async def refusal(self, start: bytes, work: Work) -> bytes | None:
-        """Why the rest of a long call is not read: nobody who may call sent it. None when it is."""
+        """Authenticate a long call from its first bytes. Return an error response, or None."""
         name = UNKNOWN_METHOD
         try:
             parsed = parse_start(start)
@@ -131,7 +129,7 @@ class Dispatcher:
         return answer
 
     async def answer(self, envelope: Envelope) -> bytes | LongAnswer:
-        """The answer to one call; whatever happens, there is one."""
+        """Answer one call. Errors become responses too."""
         started = self._now()
         name, outcome = UNKNOWN_METHOD, "fault"
         answer: bytes | LongAnswer
@@ -153,7 +151,7 @@ class Dispatcher:
     async def _answer(
         self, method: Method, parsed: MethodCall, envelope: Envelope
     ) -> tuple[bytes | LongAnswer, str]:
-        """Answer and outcome of a call that takes a session."""
+        """Run a call that takes a session. Return its answer, and its outcome for metrics."""
         try:
             answer = await self._run(method, parsed, envelope)
         except Failure as failure:
@@ -222,8 +220,8 @@ class Dispatcher:
         try:
             return await self._execute(method, parsed, envelope, caller)
         except NotLeader:
-            # Certainly not done here, so that whoever leads now, or soon, may do it: but not what
-            # kept this server from leading.
+            # Nothing was changed, so the next leader may run the call, unless it is so expensive
+            # that it may have cost this server its leadership.
             if envelope.work.seconds > self._heavy_seconds:
                 raise internal_error(failures.TOO_HEAVY) from None
             return await self._forward(method, envelope, wait=SUCCESSOR_TIMEOUT_SECONDS)
@@ -231,7 +229,7 @@ class Dispatcher:
             return await self._forward(method, envelope, wait=SUCCESSOR_TIMEOUT_SECONDS)
 
     async def _until_decided(self) -> None:
-        """Wait a moment while this server is about to lead, or to learn who does."""
+        """Wait briefly while an election is in progress or a new leader is not ready."""
         database = self._services.database
         deadline = self._now() + LEADERLESS_SECONDS
         while (  # noqa: ASYNC110 - the database has no event for this
@@ -269,11 +267,11 @@ class Dispatcher:
             await services.freshness.confirm()
 
     def _authenticate(self, method: Method, parsed: MethodCall, work: Work) -> Caller:
-        """The caller, who pays for the call from now on.
+        """Authenticate the caller, and charge the rest of the call to their account.
 
         Raises:
             Fault: there is no session.
-            Failure: it is not good, or this server was removed from its zone.
+            Failure: the session is invalid, or this server was removed from its zone.
         """
         if not parsed.parameters or not isinstance(parsed.parameters[0], str):
             raise Fault(FaultCode.TYPE, f"Parameter 0 of {method.name}, the session, is a string")
@@ -335,7 +333,7 @@ class Dispatcher:
         return await self._long_answers.take(caller.uid, answer, read)
 
     async def _forward(self, method: Method, envelope: Envelope, *, wait: float) -> bytes:
-        """The leader's answer, unchanged.
+        """Forward the call, and return the leader's answer unchanged.
 
         Raises:
             Failure: there is no leader, or it does not answer.
@@ -355,7 +353,7 @@ class Dispatcher:
         )
 
     async def _leader_endpoint(self, wait: float) -> str | None:
-        """Where the leader is, when it is another server; it is waited for that long."""
+        """Wait up to ``wait`` seconds for another server to lead, and return its endpoint."""
         database = self._services.database
         deadline = self._now() + wait
         while True:
@@ -372,10 +370,10 @@ class Dispatcher:
 
 
 async def _parse(body: bytes) -> MethodCall:
-    """The call in a body, with pauses in a long one.
+    """Parse a call, yielding to the event loop if the body is long.
 
     Raises:
-        Fault: there is none.
+        Fault: the body is not a valid call.
     """
     if len(body) <= PIECE:
         return parse_call(body)
@@ -390,14 +388,14 @@ async def _parse(body: bytes) -> MethodCall:
 
 
 def _let_go_on() -> None:
-    """This task was cancelled, and has something to say before it ends."""
+    """Withdraw the current task's cancellation, so that it can still send an answer."""
     task = asyncio.current_task()
     assert task is not None
     task.uncancel()
 
 
 def _must_be_true_now(method: Method, envelope: Envelope) -> bool:
-    """Whether an answer that is a little old would be a wrong one."""
+    """Whether the call requires a linearizable read."""
     return method.linearizable and (envelope.linearizable or method.where is Where.LEADER)
 
 
@@ -408,7 +406,7 @@ def _is_undecided(status: RaftStatus) -> bool:
 
 
 def _refuse_while_useless(status: RaftStatus) -> None:
-    """Refuse what needs a leader, or a follower that has one, where there is none.
+    """Refuse a call that needs a leader while none is ready.
 
     Raises:
         Failure: the caller may try again.

@@ -1,7 +1,7 @@
-"""Calls that the leader must answer, sent on with the caller's own session.
+"""Forwards calls to the leader, with the caller's own session.
 
-A call is sent on once. When its answer is lost it may have been carried out, so that it is
-never sent again from here: the caller is told, and decides.
+A forwarded call is never retried, since it may have run even if its answer is lost. The caller is
+told that the outcome is unknown.
 """
 
 from __future__ import annotations
@@ -17,17 +17,17 @@ import aiohttp
 from oned.model.calls.failures import internal_error, lost
 
 HOPS_HEADER = "X-One-Hops"
-"""How often a call was sent on; a call that goes round in circles ends with an error."""
+"""Counts how often a call was forwarded, to stop loops."""
 
 CONSISTENCY_HEADER = "X-One-Consistency"
 LINEARIZABLE = "linearizable"
-"""What a caller wants of a read; a server that a call is sent on to must know it too."""
+"""The caller requires a linearizable read. The header is forwarded with the call."""
 
 STALE = "stale"
 """The caller accepts this server's tables as they are, without waiting for a leader."""
 
 NOT_RUN_HEADER = "X-One-Not-Run"
-"""On an HTTP error of ours: the call was not run. An error of a proxy proves nothing."""
+"""Marks our own HTTP errors: the call did not run. A proxy's error gives no such guarantee."""
 
 HOPS_MAX = 2
 """Follower to leader, and to the successor of a leader that hands over meanwhile."""
@@ -45,7 +45,7 @@ CONNECTIONS_EACH = 64
 CONNECT_TIMEOUT_SECONDS = 3.0
 CONNECTIONS_MAX = 256
 IDLE_SECONDS = 5.0
-"""Shorter than what the other side allows, so that a reused connection is an open one."""
+"""Shorter than the server's keep-alive timeout, so that a reused connection is still open."""
 
 _OK = 200
 
@@ -55,8 +55,7 @@ class Forwarder:
 
     Args:
         timeout_seconds: for the whole exchange.
-        context: what certificates of https endpoints are held against; the system's authorities
-            when None.
+        context: verifies HTTPS endpoints; None uses the system's CAs.
     """
 
     def __init__(
@@ -125,14 +124,14 @@ class Forwarder:
         linearizable: bool = False,
         is_slow: bool = False,
     ) -> bytes:
-        """The answer of the server at ``endpoint``, byte by byte.
+        """Send a call to ``endpoint``, and return the response unchanged.
 
         Args:
             endpoint: its XML-RPC URL.
             body: the call as it came in.
-            hops: how often it was sent on before.
+            hops: how often it was forwarded before.
             writes: whether it can change anything.
-            linearizable: whether the caller wants to read what is true now.
+            linearizable: whether the caller requires a linearizable read.
             is_slow: whether it is one of ``SLOW_METHODS``.
 
         Raises:
@@ -142,8 +141,7 @@ class Forwarder:
         if linearizable:
             headers[CONSISTENCY_HEADER] = LINEARIZABLE
         try:
-            # aiohttp repeats a request by itself only for methods that HTTP calls idempotent,
-            # of which POST is none.
+            # aiohttp retries only idempotent HTTP methods, so it never repeats a POST.
             async with self._client().post(
                 endpoint,
                 data=body,

@@ -11,11 +11,11 @@ from oned.model.common.lists import Listing
 from oned.model.tables.entry import Reader, Row
 
 LIST_MAX = 256 * 2**20
-"""Characters of the longest list that can be had at once, where it can be had in parts."""
+"""Maximum characters of a list, for methods that support ranges or pages."""
 
 
 class LongList:
-    """A list that is read again, at one point of the log, by each iteration."""
+    """A streamed list. Each iteration reads it again, from one consistent snapshot."""
 
     def __init__(self, listing: Listing, reader: Reader) -> None:
         self._listing = listing
@@ -25,7 +25,7 @@ class LongList:
         return self.parts()
 
     def parts(self) -> Generator[str, None, None]:
-        """The list from its beginning; close it when you do not want the rest."""
+        """Yield the list in chunks. Close the generator to stop early."""
         listing = self._listing
         root = listing.chosen.kind.pool_root
         yield f"<{root}>"
@@ -41,7 +41,7 @@ class LongList:
         yield f"{listing.show(found)}{listing.ending}</{root}>"
 
     def short(self) -> str | None:
-        """All of it, unless that is longer than what can be read and written at once."""
+        """Return the whole list, or None if it is longer than one chunk."""
         parts = []
         size = 0
         with closing(self.parts()) as reading:
@@ -54,10 +54,10 @@ class LongList:
 
 
 def read(listing: Listing, reader: Reader) -> str | LongList:
-    """The list as one string where it is short.
+    """Return a short list as a string, and a long one as a stream.
 
     Raises:
-        Failure: it is too long, and can be had in parts.
+        Failure: the list is too long, and the caller can request it in pages.
     """
     found = LongList(listing, reader)
     short = found.short()

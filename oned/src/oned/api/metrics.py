@@ -1,4 +1,4 @@
-"""What is measured of the API. The names are an interface: see ``docs/reference/metrics.md``."""
+"""Metrics of the API. Their names are stable: see ``docs/reference/metrics.md``."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class Metrics:
     """Calls, limits and backups of one server.
 
     Args:
-        registry: of the server; without one they are counted and shown nowhere.
+        registry: the server's registry; without one the metrics are not exported.
     """
 
     def __init__(self, registry: CollectorRegistry | None = None) -> None:
@@ -61,7 +61,7 @@ class Metrics:
         self._series: dict[tuple[str, str], tuple[Counter, Histogram]] = {}
 
     def call(self, method: str, outcome: str, seconds: float) -> None:
-        """A call was answered. ``method`` is from the registry: a caller must not add series."""
+        """Record a call. ``method`` must be a registered name, to bound the number of series."""
         series = self._series.get((method, outcome))
         if series is None:
             series = self._calls.labels(method, outcome), self._call_seconds.labels(method)
@@ -71,11 +71,11 @@ class Metrics:
         histogram.observe(seconds)
 
     def reject(self, reason: str) -> None:
-        """A limit of the API's port turned something away."""
+        """Count a connection or request that a limit rejected."""
         self._rejected.labels(reason).inc()
 
     def backup(self, result: str, seconds: float, size: int) -> None:
-        """A backup was a ``success`` or ``failed`` after so long; its size counts in the former."""
+        """Record a backup as ``success`` or ``failed``. Duration and size count only on success."""
         self._backups.labels(result).inc()
         if result == "success":
             self._backup_seconds.observe(seconds)

@@ -44,31 +44,31 @@ PATH = "/RPC2"
 BODY_MAX = 2 * 2**20
 """Bytes of a request, whatever MESSAGE_SIZE allows.
 
-A change goes through the log in one entry. Each server is busy with a megabyte for some 20 ms, and
-a slow disk for longer than a leader may be silent. For the same reason etcd allows 1.5 MiB.
+A change is one log entry. A megabyte takes each server about 20 ms, and on a slow disk longer than
+the election timeout. etcd allows 1.5 MiB for the same reason.
 """
 
 ANSWER_SECONDS = 60.0
-"""In which a client must have taken a long answer.
+"""Deadline for a client to read a long answer.
 
-It shows the database as it was, so that the write-ahead log cannot begin again meanwhile.
+The answer holds a read snapshot, which keeps the write-ahead log from being reset.
 """
 
 STALL_SECONDS = 15.0
-"""How long a client may take nothing of a long answer."""
+"""How long a client may stall while it reads a long answer."""
 
 STOP_SECONDS = 2.0
-"""How long a stop waits for calls under way; who is not answered by then is told so."""
+"""How long shutdown waits for calls in progress before it answers them with an error."""
 
 _POLL_SECONDS = 0.01
 _LINGER_POLLS = 30
-"""How long a stop goes on answering on open connections, each for the last time.
+"""Polls during which shutdown still answers one last call on each open connection.
 
 A connection that is closed as its client sends the next call leaves it without an answer.
 """
 
 _GRACE_SECONDS = 0.5
-"""How long it waits then for the last answers to be written."""
+"""How long shutdown then waits for the last answers to be sent."""
 
 _NOT_RUN = {NOT_RUN_HEADER: "1"}
 
@@ -149,7 +149,7 @@ class ApiServer:
             self._config.port,
             shared_port=self._config.shared_port,
             backlog=limits.max_conn_backlog,
-            # The others are for peers, the database, probes and hooks.
+            # Leave half of the descriptors for peers, the database, probes and hooks.
             most=min(limits.max_conn, descriptors // 2),
             most_by_address=limits.max_conn_per_address,
             context=None if self._certificates is None else self._certificates.server,
@@ -177,7 +177,7 @@ class ApiServer:
                     _log.error("cannot listen on SHARED_PORT until a restart", error=str(error))
 
     async def stop(self) -> None:
-        """Stop listening, and wait a little for calls under way; the others are told so."""
+        """Stop listening, and give calls in progress a short time to finish."""
         if self._runner is not None:
             if self._listener is not None:
                 async with self._sharing:
@@ -190,14 +190,14 @@ class ApiServer:
             await self._certificates.stop()
 
     async def _settle_calls(self) -> None:
-        """Every call under way has an answer: its own, or that nobody knows it."""
+        """Wait for calls in progress, then cancel the rest, which report a lost answer."""
         assert self._runner is not None
         self._stopping = True
         server = self._runner.server
         with suppress(TimeoutError):
             async with asyncio.timeout(STOP_SECONDS):
-                # The HTTP server has no event for this. Polls are counted, and not seconds: each
-                # takes in what has arrived, however late the loop is.
+                # The HTTP server has no event for this. Count polls rather than seconds, so that
+                # requests are still read when the loop is slow.
                 for _ in range(_LINGER_POLLS):
                     if server is None or not server.connections:
                         break
@@ -235,7 +235,7 @@ class ApiServer:
                 headers={"Allow": "POST", **_NOT_RUN},
             )
         task = request.task
-        # It goes on when its client hangs up: half a call is never done.
+        # It keeps running if the client disconnects.
         self._under_way.add(task)
         work = Work(self._turns.account(request.remote), address=request.remote or "")
         try:
@@ -291,7 +291,7 @@ class ApiServer:
 
     @contextmanager
     def _at_work(self, request: web.BaseRequest) -> Iterator[None]:
-        """Keep the connection of a request that has arrived, whoever else wants one."""
+        """Protect a connection from eviction while its request is handled."""
         assert self._listener is not None
         self._listener.is_at_work(request.protocol, at_work=True)
         try:
@@ -300,7 +300,7 @@ class ApiServer:
             self._listener.is_at_work(request.protocol, at_work=False)
 
     async def _send(self, request: web.BaseRequest, answer: LongAnswer) -> web.StreamResponse:
-        """Send a long answer as fast as its client takes it, and make it no faster."""
+        """Stream a long answer, generating it only as fast as the client reads."""
         response = web.StreamResponse()
         response.content_type = _CONTENT_TYPE
         try:
@@ -312,7 +312,7 @@ class ApiServer:
                     await pause()
                 await response.write_eof()
         except (OSError, TimeoutError, StorageError) as error:
-            # The headers are out: all that can be told is that the answer ends too early.
+            # The headers are already sent, so aborting is the only way to report the error.
             self._rejected("answer_not_taken")
             _log.debug("a long answer was not sent to its end", error=str(error) or "too slow")
             response.force_close()
@@ -340,7 +340,7 @@ class ApiServer:
 
 
 def _hops(text: str | None) -> int:
-    """How often a call was sent on; what cannot be understood counts as too often."""
+    """Parse the hop count. An invalid value counts as the maximum."""
     if text is None:
         return 0
     return int(text) if text in ("1", "2") else HOPS_MAX

@@ -24,12 +24,12 @@ class Limits:
     """Bounds on one body.
 
     Attributes:
-        parameters: how many, where ``one.*`` methods have 10 at most.
+        parameters: number of parameters; ``one.*`` methods have at most 10.
         items: elements of an array, which in OpenNebula is a list of group ids.
         string: characters of one string; templates and sessions.
         name: characters of a method's name.
-        tags: of XML, so that nothing is built of a million elements. Parameters and items of one
-            array need half of them.
+        tags: number of XML tags, which bounds the tree. A call with the most parameters and one
+            full array needs half as many.
     """
 
     parameters: int = 64
@@ -102,10 +102,10 @@ def parse_in_pieces(body: bytes, limits: Limits = LIMITS) -> Generator[None, Non
 
 
 def parse_start(start: bytes, limits: Limits = LIMITS) -> MethodCall:
-    """Method and first parameter, the session, of a call whose rest has not arrived.
+    """Parse the method name and the session from the first bytes of a call.
 
     Raises:
-        Fault: it is no call, or the first parameter is not whole.
+        Fault: the bytes are not a call, or the session is incomplete.
     """
     _check(start, limits)
     parser = etree.XMLPullParser(("end",), tag=("methodName", "param"), **_OPTIONS)
@@ -132,7 +132,7 @@ _NOT_XML = (etree.XMLSyntaxError, ValueError, LookupError)
 
 
 def _fault(error: Exception) -> Fault:
-    """What the XML parser finds wrong."""
+    """Translate a parser error into a fault."""
     if not isinstance(error, etree.XMLSyntaxError):
         return Fault(FaultCode.PARSE, "Call is not valid XML")
     if getattr(error, "code", 0) == etree.ErrorTypes.ERR_RESOURCE_LIMIT:
@@ -141,7 +141,7 @@ def _fault(error: Exception) -> Fault:
 
 
 def _check(body: bytes, limits: Limits) -> None:
-    """Refuse what would cost much before anything is built of it."""
+    """Reject expensive documents before parsing them."""
     if b"<!DOCTYPE" in body and _DOCTYPE.match(body):
         raise Fault(FaultCode.PARSE, "A document type is not allowed")
     if has_more_tags(body, limits.tags):
@@ -250,7 +250,7 @@ _SUCCESS_END = f"<value><i4>0</i4></value>{_ARRAY_END}{_PARAM_END}"
 
 
 def _escape(text: str) -> str:
-    """``text`` such that a parser gives it back as it is, carriage returns included."""
+    """Escape text for XML, preserving carriage returns."""
     text = text.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")
     return text.replace("\r", "&#13;") if "\r" in text else text
 

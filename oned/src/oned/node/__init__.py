@@ -1,4 +1,4 @@
-"""The only driver of ``raft``: one event loop, one writing thread, one write at a time."""
+"""Runs the Raft core with its database and peers: one event loop, and one write at a time."""
 
 from oned.node.metrics import Metrics
 from oned.node.node import Node

@@ -1,8 +1,8 @@
-"""Who may use the peers' port: the zone's members, and who else it is that shows to be one.
+"""Admits only members of the zone to the peer port.
 
-The certificate tells a peer's name. A name in the member set is enough, and one that is not there
-needs proof: see ``oned.model.tables.recognition``. An empty server knows no member yet, and takes its
-content from the first server of its CA that offers it.
+A peer's certificate gives its name. A name in the Raft configuration is admitted; any other needs a
+proof of membership: see ``oned.model.tables.recognition``. An empty server knows no members yet,
+and accepts data from the first server with a certificate from its CA.
 """
 
 from __future__ import annotations
@@ -30,11 +30,11 @@ def not_a_member(name: str) -> str:
 
 
 class Admission:
-    """What one server knows of the others' right to speak.
+    """Checks the membership of peers, and proves this server's.
 
     Args:
         name: of this server.
-        token: makes a key that nobody can guess.
+        token: generates a random key.
     """
 
     def __init__(
@@ -53,13 +53,13 @@ class Admission:
         """The keys in this server's tables; read again when those change."""
         version = self._replica.store.table_versions["system_attributes"]
         if version != self._version:
-            # If it cannot be read, what was read before still holds; the store has told of it.
+            # On a read error, keep the cached keys. The store has reported the error.
             with suppress(StorageError):
                 self._keys, self._version = recognition.read(self._replica.store), version
         return self._keys
 
     def prove(self, name: str) -> tuple[bytes, ...]:
-        """What shows the server ``name`` that this one is a member."""
+        """Return this server's proofs of membership for the peer ``name``."""
         return recognition.prove(self.keys, sender=self._name, receiver=name)
 
     def is_listed(self, name: str) -> bool:
@@ -68,7 +68,7 @@ class Admission:
         return not configuration.members or configuration.named(name) is not None
 
     def admits(self, link: Link) -> bool:
-        """Whether the peer at ``link`` is a member, for all that is known here."""
+        """Whether the peer at ``link`` is a listed member or has proved its membership."""
         if self.is_listed(link.name):
             return True
         proofs = () if link.hello is None else link.hello.proofs
@@ -76,10 +76,10 @@ class Admission:
         return recognition.is_member(self.keys, proofs, sender=link.name, receiver=receiver)
 
     def check(self, link: Link | None) -> Hello:
-        """What a member said in its greeting.
+        """Return the handshake of an admitted peer.
 
         Raises:
-            PeerError: it is none, or has not greeted.
+            PeerError: the peer is not a member, or has sent no handshake.
         """
         if link is None or link.hello is None:
             raise PeerError("it has not greeted")
@@ -88,7 +88,7 @@ class Admission:
         return link.hello
 
     def reconcile(self) -> None:
-        """As the leader: see to it that there is a key. A former release made none."""
+        """On the leader, create a member key if there is none, as in zones of older releases."""
         if not self.keys and (self._renewal is None or self._renewal.done()):
             self._renewal = asyncio.create_task(self._begin())
 
@@ -97,4 +97,4 @@ class Admission:
             first = recognition.renewed((), self._token(recognition.KEY_BYTES))
             await self._propose(Change(first), term=self._replica.core.term)
         except ProposalError as error:
-            _log.info("the zone has no member key yet", error=str(error))  # the next look retries
+            _log.info("the zone has no member key yet", error=str(error))  # the next step retries

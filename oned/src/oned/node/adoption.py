@@ -1,4 +1,4 @@
-"""A server learns from the zone's leader who it is, or that its data is not the zone's."""
+"""Applies the leader's instruction to take a server id or to discard foreign data."""
 
 from __future__ import annotations
 
@@ -20,12 +20,12 @@ _log = structlog.get_logger()
 
 
 class Adoption:
-    """What a server does when a leader sends ``Adopt``: see ``membership``.
+    """Handles the leader's ``Adopt`` frame: see ``membership``.
 
     Args:
-        fixed_id: the id that oned.conf insists on.
-        restart: begins again from what the database says.
-        replace: puts the database aside, for an empty one.
+        fixed_id: the SERVER_ID set in oned.conf, if any.
+        restart: rebuilds the Raft core from the database.
+        replace: moves the database aside and creates an empty one.
     """
 
     def __init__(
@@ -49,7 +49,7 @@ class Adoption:
         self._declined: Link | None = None
 
     async def received(self, link: Link, adopt: Adopt) -> None:
-        """The leader says who this server is."""
+        """Validate an ``Adopt`` frame and apply it."""
         state, fixed = self._replica.store.state, self._fixed_id
         if link.hello is None or link.hello.server_id != adopt.leader:
             return
@@ -96,9 +96,9 @@ class Adoption:
             self._restart()
 
     def _discard(self, link: Link, adopt: Adopt) -> None:
-        """The leader says that this server's data is not the zone's: begin with an empty disk.
+        """Replace the database with an empty one, because the leader rejects its data.
 
-        The leader counts on nothing that is here, so that the zone loses nothing by it.
+        The leader counts none of this server's acknowledgements, so the zone loses nothing.
         """
         own = self._lineage.history
         if adopt.discard != self._replica.store.state.disk:
@@ -117,7 +117,7 @@ class Adoption:
         self._replace(ForeignDatabase(f"the data is not that of the zone which {link.name} leads"))
 
     def _may_join(self, link: Link, own: str, others: str) -> bool:
-        """Whether nobody misses this server's history when it takes that of a leader."""
+        """Whether this server can safely give up its history for the leader's."""
         if zone_history.is_older(own, than=others):
             return True
         core = self._replica.core

@@ -10,10 +10,10 @@ from oned.raft.types import Member
 
 
 class Connections:
-    """Who is connected.
+    """Looks up connected peers.
 
     Attributes:
-        peers: the peers' port; None before this server takes part, and where it is alone.
+        peers: the peer port; None before startup and in solo mode.
     """
 
     def __init__(self) -> None:
@@ -24,12 +24,12 @@ class Connections:
         return None if self.peers is None else self.peers.link(name)
 
     def greeted(self) -> Sequence[Link]:
-        """All connections on which a peer has said who it is."""
+        """Return all connections that have completed the handshake."""
         return () if self.peers is None else self.peers.greeted()
 
 
 def is_bound(link: Link, member: Member) -> bool:
-    """Whether the peer at ``link`` is this member with the disk that it must have."""
+    """Whether the peer at ``link`` is this member, with its registered disk."""
     hello = link.hello
     if hello is None or hello.server_id != member.server_id or link.refused:
         return False

@@ -1,10 +1,9 @@
-"""Finds silent corruption: the servers compare what their disks hold, range by range.
+"""Detects silent corruption by comparing the servers' tables, range by range.
 
-The leader asks every voter for the digest of a range at one log index, itself among them. Each
-holds its tables at exactly that index for a moment, and reads the rows back while writes go on.
-Who differs from a majority of the voters steps down, keeps its database under another name and gets
-a copy from the leader, as after any other damage (``recovery``): one server at a time. Where no
-majority holds the same, nobody stops, and every server reports it.
+The leader asks every voter, including itself, for the digest of a range at one log index. Each
+opens a read snapshot at exactly that index while writes continue. A server that differs from the
+majority steps down, moves its database aside and gets a copy from the leader (see ``recovery``),
+one server at a time. If no majority agrees, all servers keep running and report the mismatch.
 
 Only peers whose greeting says ``digests`` are asked: a release without them would close the
 connection.
@@ -35,17 +34,16 @@ from oned.storage.applying import Applied
 from oned.storage.digests import Range, ReadBack
 
 SHARE = 0.02
-"""Of a core, at most, for reading back; the time that a busy machine takes for it counts, too."""
+"""Maximum share of one core spent on digests, measured in wall time."""
 
 ANSWER_SECONDS = 2.0
 """How long the leader waits for digests, and a server for the index that it was asked for."""
 
 MARGINS = (0, 16, 128, 1024)
-"""How many entries ahead of the log the index is: none while nobody writes, and the more the
-faster the log grows while the question is under way."""
+"""How far ahead of the log to set the index, in successive attempts. A busy log needs more."""
 
 AWAITED_MAX = 8
-"""Questions that may wait for their index; a leader has one at a time."""
+"""Maximum requests waiting for their index. A leader sends one at a time."""
 
 Found = TypeVar("Found")
 
@@ -54,7 +52,7 @@ _log = structlog.get_logger()
 
 @dataclass(slots=True)
 class _Round:
-    """One question of the leader, and the answers to it."""
+    """One digest request of the leader, with its replies."""
 
     number: int
     asked: frozenset[ServerId]
@@ -70,7 +68,7 @@ class _Round:
 
 @dataclass(frozen=True, slots=True)
 class _Awaited:
-    """A question whose index is still to come. ``link`` is None for this server's own."""
+    """A request whose index is not applied yet. ``link`` is None for a local request."""
 
     request: DigestRequest
     link: Link | None
@@ -85,7 +83,7 @@ class CorruptionCheck:
         database_failed: called for a database that cannot be read, or that is to be replaced.
 
     Attributes:
-        disagreement: what no majority agrees on, or who waits to be replaced; mostly empty.
+        disagreement: describes the current mismatch; empty if there is none.
     """
 
     def __init__(
@@ -116,7 +114,7 @@ class CorruptionCheck:
     # --- as any server ---------------------------------------------------------------------
 
     def write(self, write: Write) -> Applied:
-        """Make a write, with a stop at each index that somebody waits for."""
+        """Apply a write, stopping at each index for which a digest was requested."""
         store, applied = self._replica.store, Applied()
         for index in sorted({each.request.index for each in self._awaited}):
             if store.state.applied < index < write.apply_to:
@@ -128,7 +126,7 @@ class CorruptionCheck:
         return applied
 
     def received(self, link: Link, frame: DigestRequest | DigestReply | DigestVerdict) -> None:
-        """A peer asks, answers, or says what came of it. Only the leader may do the first."""
+        """Handle a digest frame. Requests and verdicts are accepted only from the leader."""
         core = self._replica.core
         member = core.configuration.named(link.name)
         if member is None or link.refused:
@@ -151,7 +149,7 @@ class CorruptionCheck:
             self._reached()
 
     def _reached(self) -> None:
-        """Answer those whose index this is, and those whose index has gone by."""
+        """Answer the requests whose index has been reached or passed."""
         if not self._awaited:
             return
         now, applied = self._now(), self._replica.store.state.applied
@@ -168,14 +166,14 @@ class CorruptionCheck:
     async def _answer(self, awaited: _Awaited, back: ReadBack) -> None:
         request = awaited.request
         which = Range(request.table, request.after, request.until)
-        with suppress(StorageError):  # the recovery is at work on it
+        with suppress(StorageError):  # recovery handles it
             self._reply(awaited, await self._read(back, lambda: back.digest(which)))
 
     async def _read(self, back: ReadBack, work: Callable[[], Found]) -> Found:
-        """Run ``work`` on ``back`` in a thread, close that, and remember what it cost.
+        """Run ``work`` in a thread, close ``back``, and record the time taken.
 
         Raises:
-            StorageError: the database failed, which the recovery knows by then.
+            StorageError: the database failed; recovery has been notified.
         """
 
         def timed() -> Found:
@@ -229,7 +227,7 @@ class CorruptionCheck:
                 self._proceed(which)
                 pause = max(pause, self._cost / SHARE)
         except StorageError:
-            pass  # the recovery is at work on it
+            pass  # recovery handles it
         finally:
             self._next = started + pause
             self._is_comparing = False
@@ -239,7 +237,7 @@ class CorruptionCheck:
         return self._replica.core.is_leading and self._replica.core.serving
 
     def _proceed(self, which: Range) -> None:
-        """The next range; after the last one, say what all of them came to."""
+        """Advance to the next range. After a full pass without mismatches, clear the report."""
         self._range, self._ranges = which, self._ranges + 1
         if which.is_last:
             self._ranges_before, self._ranges = self._ranges, 0
@@ -248,10 +246,10 @@ class CorruptionCheck:
             self._found_some = False
 
     async def _compare(self, which: Range) -> bool:
-        """Whether enough servers answered."""
+        """Compare one range, and return whether enough servers answered."""
         found = await self._ask(which)
         if found is not None and found[1].differing:
-            again = await self._ask(which)  # a disk may read wrong for once
+            again = await self._ask(which)  # rule out a transient read error
             if again is not None and again[1] == found[1] and self._leads():
                 self._found_some = True
                 self._conclude(which, *again)
@@ -289,7 +287,7 @@ class CorruptionCheck:
         return None
 
     def _conclude(self, which: Range, index: Index, judgement: Judgement) -> None:
-        """Have one server replaced that differs, the leader first; or only say so."""
+        """Replace one differing database, the leader's first. Without a majority, only report."""
         core = self._replica.core
         where = f"table {which.table} at log entry {index}"
         names = {member.server_id: member.name for member in core.configuration.members}
@@ -307,7 +305,7 @@ class CorruptionCheck:
             self._send(DigestVerdict(core.term, min(judgement.differing), text))
 
     def _tell(self, text: str) -> None:
-        """All servers report the same."""
+        """Set the mismatch report on all servers."""
         self._note(text)
         self._send(DigestVerdict(self._replica.core.term, NO_SERVER, text))
 

@@ -1,4 +1,4 @@
-"""Work with the database that would hold the event loop up, and the wait until none is left."""
+"""Runs blocking database work in threads."""
 
 from __future__ import annotations
 
@@ -33,11 +33,11 @@ class DatabaseJobs:
         return job
 
     async def ended(self) -> None:
-        """Wait until nothing of ours uses the database; nothing new may begin meanwhile."""
+        """Wait for all jobs to finish. The caller must not start new ones meanwhile."""
         while self._jobs:
             await asyncio.wait(self._jobs)
 
     async def close(self) -> None:
-        """Wait for what is under way, and end the thread."""
+        """Wait for running jobs, and stop the writer thread."""
         await self.ended()
         self._writer.shutdown()

@@ -1,4 +1,4 @@
-"""Whose database differs, decided from the digests of one range at one log index."""
+"""Decides which databases differ, from the digests of one range at one log index."""
 
 from __future__ import annotations
 
@@ -12,12 +12,11 @@ __all__ = ["Judgement", "judge"]
 
 
 class Judgement(NamedTuple):
-    """What a comparison came to.
+    """The result of a comparison.
 
     Attributes:
-        differing: servers that hold something else than a majority of the voters; where no
-            majority holds the same, all that answered.
-        has_majority: whether a majority of the voters holds the same.
+        differing: servers that disagree with the majority; without one, all that answered.
+        has_majority: whether a majority of the voters agrees.
     """
 
     differing: frozenset[ServerId]

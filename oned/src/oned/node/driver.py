@@ -24,7 +24,7 @@ from oned.storage.applying import Applied
 
 
 class Driver:
-    """In which order the parts of a node act in a step, and when a write has ended."""
+    """Runs the parts of a node in order, in each step and after each write."""
 
     def __init__(
         self,
@@ -67,16 +67,16 @@ class Driver:
         self._next_purge = steps.now() + purge_interval
 
     def step(self, now: float) -> None:
-        """Take in what has come, decide, tell the others, and begin to write."""
+        """Process input, advance the core, send its messages, and start the next write."""
         core = self._replica.core
         if self._status.is_stuck(now):
-            # What comes in waits, bounded as ever, and nobody is stood for or voted for.
+            # Input stays in its bounded queues. This server neither campaigns nor votes.
             self._roles.resign()
             return
         self._mailbox.deliver(now)
         if not self._commits.is_writing:
-            # Group commit: what waits for the disk here goes to the others together, in one frame
-            # and one transaction of theirs. It costs a sync at most, and only under load.
+            # Group commit: proposals that queued during a write go to followers in one frame and
+            # one transaction. That adds at most one sync of latency, and only under load.
             self._proposals.append_to(core)
         if now >= core.deadline():
             core.tick(now)
@@ -86,7 +86,7 @@ class Driver:
                 self._admission.reconcile()
                 self._levels.reconcile()
                 self._corruption.reconcile(now)
-            # Not only when it serves: its no-op may wait for the very server that needs one.
+            # Also before it serves: committing its no-op may need the server that lacks a snapshot.
             self._snapshots.reconcile()
         self._roles.note()
         self._removal.reconcile()
@@ -95,13 +95,13 @@ class Driver:
         messages = core.take_messages()
         self._mailbox.send(messages)
         if messages:
-            # They leave before this server writes what they carry, so that all write at once.
+            # Send before writing locally, so that all servers write in parallel.
             self._steps.soon(self._write)
         else:
             self._write(now)
 
     def _write(self, now: float) -> None:
-        """The rest of a step: the database, and who waited for what it holds now."""
+        """Finish a step: start a write, and release the reads that are ready."""
         core = self._replica.core
         self._commits.begin()
         self._mailbox.send(core.take_messages())

@@ -1,4 +1,4 @@
-"""The snapshot file that a leader streams from: made once, shared, kept for a broken stream."""
+"""The snapshot file that a leader sends. Streams share it, and can resume from it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from oned.raft.types import Index
 from oned.storage.export import Export
 
 KEEP_SECONDS = 300.0
-"""How long a file waits for a stream that broke to go on."""
+"""How long the file is kept for an interrupted stream to resume."""
 
 
 @dataclass(slots=True)
@@ -26,10 +26,10 @@ class Exports:
     """At most one file; streams that begin while others run use the same one.
 
     Args:
-        database: of this server.
-        directory: where the file stands.
-        export: makes it.
-        kind: how its name begins; other files of the directory are left alone.
+        database: path of this server's database.
+        directory: where the file is written.
+        export: writes the file.
+        kind: prefix of its name; other files in the directory are left alone.
     """
 
     def __init__(
@@ -45,7 +45,7 @@ class Exports:
             left_over.unlink()
 
     async def take(self, oldest: Index) -> tuple[Path, Export]:
-        """A file to stream, that ends at ``oldest`` or later; give it back when done with it.
+        """Return a snapshot at index ``oldest`` or later. Release it with ``give_back``.
 
         Raises:
             StorageError: it could not be made.
@@ -58,14 +58,14 @@ class Exports:
             file.forget = None
         file.streams += 1
         try:
-            await asyncio.wait([file.made])  # which goes on for other streams if this one ends
+            await asyncio.wait([file.made])  # cancelling this stream must not cancel the export
             return file.path, file.made.result()
         except BaseException:
             self.give_back(file.path, whole=True)
             raise
 
     def give_back(self, path: Path, *, whole: bool) -> None:
-        """A stream ended; one that broke may want to go on later."""
+        """Release the file. After an incomplete stream, keep it for a while."""
         file = self._file
         if file is None or file.path != path:
             path.unlink(missing_ok=True)  # a newer one has taken its place

@@ -26,16 +26,16 @@ from oned.raft.writes import Write
 from oned.storage.applying import Applied
 
 STUCK_SECONDS = 0.8
-"""A sync that takes longer is stuck: a leader gives way to a server whose disk answers.
+"""A sync that takes longer counts as stuck, and a leader then steps down.
 
-With what a loop may take to notice it is less than a second.
+Including the loop's delay, this is detected within a second.
 """
 
 CHECKPOINT_SECONDS = 5.0
 """The same for a checkpoint that writes wait for: a slow disk takes its time for megabytes."""
 
 PURGE_RECORDS = 5_000
-"""Log records that are deleted at a time: writes wait for no more, some 20 ms."""
+"""Log records deleted per batch. A batch blocks writes for about 20 ms."""
 
 Found = TypeVar("Found")
 
@@ -43,12 +43,12 @@ _log = structlog.get_logger()
 
 
 class GroupCommit:
-    """The one that writes a server's database, while it works.
+    """The only writer of a healthy database.
 
     Args:
         apply: makes a write in the database; it need not be durable then.
         written: called for each completed write, with what it applied and how long it took.
-        database_failed: called for what the disk refused.
+        database_failed: called on a storage error.
     """
 
     def __init__(
@@ -110,15 +110,15 @@ class GroupCommit:
         self._under_way.add_done_callback(lambda done: self._ended(write, applied, started, done))
 
     def _sync(self) -> None:
-        """In the database's thread: the write that was just made becomes durable."""
+        """Make the last write durable. Runs in the writer thread."""
         store, started = self._replica.store, self._now()
         store.sync()
         self._metrics.sync(self._now() - started)
         if self._rest_to_checkpoint:
-            # Nobody writes now, so that this one leaves no rest.
+            # No write is running, so this checkpoint can complete.
             self._status.stuck_at = self._now() + CHECKPOINT_SECONDS
             self._rest_to_checkpoint = not store.checkpoint()
-        # Here and not by the loop, whose own delay says nothing about the disk.
+        # Reset in this thread, so that a slow loop is not mistaken for a slow disk.
         self._status.stuck_at = NEVER
 
     def _ended(
@@ -146,7 +146,7 @@ class GroupCommit:
         self._steps.schedule()
 
     async def _checkpoint(self) -> None:
-        """Copy what was written ahead, beside the writes; the rest is left to one of them."""
+        """Checkpoint the write-ahead log alongside writes. The next sync finishes any remainder."""
         self._checkpointing, self._rest_to_checkpoint = True, False
         try:
             self._rest_to_checkpoint = not await self._jobs.beside(self._replica.store.checkpoint)
@@ -159,7 +159,7 @@ class GroupCommit:
 
     @contextmanager
     def pause(self) -> Iterator[None]:
-        """Begin no write meanwhile."""
+        """Keep new writes from starting inside the block."""
         self._paused += 1
         try:
             yield
@@ -184,7 +184,7 @@ class GroupCommit:
                 return work()
             finally:
                 if seconds != NEVER:
-                    # Here and not by the loop, whose own delay says nothing about the disk.
+                    # Reset in this thread, so that a slow loop is not mistaken for a slow disk.
                     status.stuck_at = NEVER
 
         with self.pause():
@@ -202,10 +202,10 @@ class GroupCommit:
     async def purge(self) -> None:
         """Delete old log records, if there are any, and with pauses for the writes that wait."""
         if self._purging:
-            return  # behind a disk that is stuck they would pile up
+            return  # purges would pile up behind a stuck disk
         self._purging = True
         try:
-            with suppress(StorageError):  # the recovery is at work on it
+            with suppress(StorageError):  # recovery handles it
                 await self._purge(self._settings.limit_purge)
         finally:
             self._purging = False

@@ -1,4 +1,4 @@
-"""A zone without a leader takes no change: the log says so, as an error, and why."""
+"""Logs an error, with the likely cause, while the zone has no leader."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from oned.node.replica import Replica
 from oned.raft.types import NO_SERVER
 
 PATIENCE = 3
-"""Election timeouts without a leader that are no error: an election takes one or two."""
+"""Election timeouts to wait before the first error. An election takes one or two."""
 
 AGAIN_SECONDS = 60.0
 """Time between two errors while there is still no leader."""
@@ -45,7 +45,7 @@ class Reach(NamedTuple):
 
 
 class Leaderless:
-    """How long this server has known no leader, and what was said of it."""
+    """Tracks how long this server has had no leader, and when it last logged that."""
 
     def __init__(self, replica: Replica, connections: Connections, name: str) -> None:
         self._replica = replica
@@ -56,7 +56,7 @@ class Leaderless:
         self._told = False
 
     def note(self, now: float) -> None:
-        """Look whether there is a leader; called in each step."""
+        """Log a missing leader, or its return. Called in each step."""
         core = self._replica.core
         if core.leader_id != NO_SERVER:
             if self._told and self._since is not None:

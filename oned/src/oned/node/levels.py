@@ -1,4 +1,4 @@
-"""Raises the zone's level when all members know the next one: see ``oned.model.tables.levels``."""
+"""Raises the zone's level once all members support it: see ``oned.model.tables.levels``."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from oned.raft.types import Term
 from oned.storage.bootstrap import raised
 
 _RETRY_SECONDS = 1.0
-"""Writes wait during an attempt: attempts that fail must leave them time."""
+"""Pause after a failed attempt, since each attempt blocks writes."""
 
 _log = structlog.get_logger()
 
 
 class Levels:
-    """What one server knows of its own level and the others'."""
+    """Tracks the levels that members support, and raises the zone's."""
 
     def __init__(
         self,
@@ -95,7 +95,8 @@ class Levels:
             return
         before = core.configuration
         change = raised(self._replica.store, latest, self._settings.config)
-        # With the members, so that a leader knows whom it may send its log before it is applied.
+        # The configuration carries the level too, so that a leader knows which peers may receive
+        # its log even before the entry is applied.
         configuration = replace(before, level=latest) if before.members else None
         try:
             await self._propose(change, term=term, configuration=configuration)

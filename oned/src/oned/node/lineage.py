@@ -1,13 +1,13 @@
-"""Whose word counts: does a peer's disk hold this zone's history, and all that it ever promised?
+"""Verifies that a peer's disk has this zone's history and everything that it acknowledged.
 
-In its greeting each server says what its disk holds, and what it remembers of the receiver's. Both
-ends judge by that, before any vote or append counts. A peer is refused whose content
+In the handshake, each server reports its own disk's state and the last state it saw of the peer's.
+Both sides check these before any vote or append counts. A peer is refused if its data
 
 - is of another *history*: its zone was rebuilt without it, or it never was of this zone;
 - has *diverged*: it has applied an entry that the zone does not have;
 - was *rolled back*: it holds less than it did, so that it has lost votes and acknowledgements.
 
-What to do about a refused peer is the leader's affair: see ``membership``.
+The leader repairs refused peers: see ``membership``.
 """
 
 from __future__ import annotations
@@ -28,13 +28,13 @@ from oned.raft.messages import AppendReply, AppendRequest, Message
 from oned.raft.types import Index, Term
 
 GREETING_SECONDS = 1.0
-"""How often peers are told what this disk holds, while it changes."""
+"""Interval at which peers are sent this disk's state, while it changes."""
 
 _log = structlog.get_logger()
 
 
 class Refusal(StrEnum):
-    """Why a peer's word does not count."""
+    """The reason for refusing a peer."""
 
     NONE = ""
     HISTORY = "history"
@@ -43,19 +43,19 @@ class Refusal(StrEnum):
 
 
 def is_rolled_back(disk: str, held: Position, remembered: Remembered | None) -> bool:
-    """Whether a disk holds less than it is remembered to have promised."""
+    """Whether a disk is behind a position that it acknowledged earlier."""
     return remembered is not None and remembered.disk == disk and held < remembered.promised
 
 
 def _greater(known: Remembered | None, new: Remembered) -> Remembered:
-    """The greater promise; what another disk promised is forgotten."""
+    """Return the later position, or the new one if the disk has changed."""
     if known is None or known.disk != new.disk or known.promised < new.promised:
         return new
     return known
 
 
 def has_diverged(core: Raft, holds: Holdings) -> bool:
-    """Whether a server has applied an entry that this one knows not to be the zone's."""
+    """Whether a peer has applied an entry that conflicts with this server's log."""
     applied = holds.applied
     term = core.log.term_at(applied.index)
     if term == applied.term:
@@ -75,11 +75,11 @@ def data_checksum(core: Raft, index: Index) -> int | None:
 
 
 class Lineage:
-    """What one server says of its own disk, and remembers of those of its peers.
+    """Reports this server's disk state, and tracks that of its peers.
 
     Attributes:
-        run: a random name for the time since the core began with this disk.
-        history: of the content, see ``oned.model.tables.zone_history``; empty while there is none.
+        run: a random id that changes whenever the Raft core restarts.
+        history: see ``oned.model.tables.zone_history``; empty for an empty database.
     """
 
     def __init__(self, replica: Replica, token: Callable[[int], str]) -> None:
@@ -95,13 +95,13 @@ class Lineage:
     # --- this server's disk ----------------------------------------------------------
 
     def begin(self) -> None:
-        """The core begins with what the disk holds."""
+        """Start a new run from the state on disk."""
         self.run = self._token(4)
         self._opened = self._held
         self.read_history()
 
     def read_history(self) -> None:
-        """The content may be another one."""
+        """Reload the history after the database may have been replaced."""
         self.history = (
             zone_history.read(self._replica.store) if self._replica.core.initialised else ""
         )
@@ -114,12 +114,12 @@ class Lineage:
 
     @property
     def _promised(self) -> Position:
-        # What is not committed may be cut off in the same term.
+        # Uncommitted entries may be truncated within the same term.
         term, last = self._held
         return term, min(last, self._replica.core.commit)
 
     def holdings(self) -> Holdings:
-        """What this server's disk holds."""
+        """Return this disk's state for the handshake."""
         return Holdings(self.run, self._opened, self._promised, self._last_applied())
 
     def _last_applied(self) -> AppliedEntry:
@@ -128,7 +128,7 @@ class Lineage:
             try:
                 checksum = data_checksum(core, core.applied)
                 term = core.log.term_at(core.applied) or Term(0)
-            except StorageError:  # the store has told of it
+            except StorageError:  # the store has reported it
                 return AppliedEntry(Index(0), Term(0), None)
             self._applied = AppliedEntry(core.applied, term, checksum)
         return self._applied
@@ -146,10 +146,10 @@ class Lineage:
         return self._remembered.get(name)
 
     def greeted(self, link: Link) -> None:
-        """A peer has said what it holds: judge it, and this server by what the peer remembers.
+        """Check a peer's handshake, and check this server's disk against the peer's record of it.
 
-        A greeting is judged again when this server's content has changed. One that arrived while
-        the database did not work is then judged for the first time.
+        This is repeated when the local database is replaced, which also covers handshakes that
+        arrived while it was unusable.
         """
         hello = link.hello
         assert hello is not None
@@ -199,7 +199,7 @@ class Lineage:
                     " its database is kept"
                 )
             return False
-        # A former release does not say. Its disk may be known as one that got its content here.
+        # Older releases send no history. Accept a disk known to have got its data from this zone.
         members = self._replica.core.configuration.members
         return (
             not zone_history.was_rebuilt(self.history)
@@ -211,7 +211,7 @@ class Lineage:
         return self._replica.core.configuration.named(name) is not None
 
     def heard(self, link: Link, message: Message) -> None:
-        """A peer has said something that is true of its disk."""
+        """Record the durable position that a peer's message implies."""
         if getattr(message, "pre", False):
             return
         index = Index(0)

@@ -1,4 +1,4 @@
-"""Raft's messages on their way: to the core, a batch a step, and to the other servers."""
+"""Queues incoming Raft messages for the core, and routes outgoing ones."""
 
 from __future__ import annotations
 
@@ -30,26 +30,26 @@ class Mailbox:
         return len(self._inbox) >= MAX_INBOX
 
     def put(self, link: Link, message: Message) -> None:
-        """A message has come; an answer may go back the same way."""
+        """Queue a message, and remember its connection for replies."""
         self._routes[message.sender] = link
         self._inbox.append(message)
 
     def deliver(self, now: float) -> None:
-        """Give the core all that has come."""
+        """Pass all queued messages to the core."""
         while self._inbox:
             self._replica.core.receive(now, self._inbox.popleft())
 
     def clear(self) -> None:
-        """There is another core, which has heard nothing."""
+        """Drop queued messages after the Raft core is replaced."""
         self._inbox.clear()
 
     def forget(self, link: Link) -> None:
-        """A connection is closed."""
+        """Drop the routes over a closed connection."""
         for server_id in [s for s, route in self._routes.items() if route is link]:
             del self._routes[server_id]
 
     def send(self, messages: Sequence[Message]) -> None:
-        """Send each message to its server, if there is a way there."""
+        """Send messages, dropping those that have no route."""
         if self._connections.peers is None:
             return
         for message in messages:
@@ -58,10 +58,10 @@ class Mailbox:
                 link.send(message)
 
     def route(self, server_id: ServerId, *, counts: bool = True) -> Link | None:
-        """The connection to a server: its name's, or where it was last heard.
+        """Return a server's connection: by member name, or else the one that it last used.
 
-        With ``counts`` there is none to a server whose answer would not count, for it has
-        another disk than the log knows, or a release that the zone has left behind.
+        With ``counts``, return None if the server has an unregistered disk or is too old for the
+        zone's level, since its replies would not count.
         """
         member = self._replica.core.configuration.get(server_id)
         peers, link = self._connections.peers, None
@@ -72,7 +72,7 @@ class Mailbox:
         return link or self._routes.get(server_id)
 
     def _may_follow(self, link: Link, member: Member) -> bool:
-        """Whether the peer's answers count, and it knows all that entries may be about."""
+        """Whether the peer has its registered disk and supports the zone's level."""
         hello, level = link.hello, self._replica.core.configuration.level
         is_current = level == levels.FIRST or (
             hello is not None and levels.supported(hello.supports) >= level

@@ -1,4 +1,4 @@
-"""Who belongs to the zone, and with which disk: what a leader does about it.
+"""The leader's management of members and their disks.
 
 A voter's membership is bound to the disk that it was granted to. A server that shows
 another disk has forgotten its votes and its log, so the leader
@@ -9,8 +9,8 @@ another disk has forgotten its votes and its log, so the leader
 3. sends it the log or a snapshot, and
 4. makes it a voter again when it has caught up.
 
-A server that was just added begins at 2. Nothing here is kept: each look starts from the
-configuration and from what the peers say of themselves.
+A newly added server starts at step 2. No progress is stored: each pass starts from the
+configuration and the peers' handshakes.
 """
 
 from __future__ import annotations
@@ -33,16 +33,16 @@ from oned.raft.messages import COUNTED, Message
 from oned.raft.types import NO_SERVER, Configuration, Member, ServerId
 
 CAUGHT_UP_ENTRIES = 64
-"""A learner that is no further behind is made a voter: less than what a moment writes."""
+"""A learner is promoted once it is at most this many entries behind."""
 
 ADOPT_SECONDS = 0.5
-"""Pause before a server that does not answer to its new identity is told again."""
+"""Interval at which ``Adopt`` is resent until the server uses its new id."""
 
 _log = structlog.get_logger()
 
 
 class Membership:
-    """A leader's care for the members, and who may speak for one."""
+    """Adopts, promotes and demotes members, and validates the senders of messages."""
 
     def __init__(
         self,
@@ -64,13 +64,11 @@ class Membership:
     # --- as any server -------------------------------------------------------------
 
     def may_speak(self, link: Link, message: Message) -> bool:
-        """Whether to hear a peer that speaks in the name of the message's sender.
+        """Whether to accept a message from this connection.
 
-        A sender that is not in our log yet may be a member that we have not heard of, if it has
-        shown so: see ``oned.node.admission``. One with another disk than
-        our log knows may have been given its vote back while we were away, and lead by now: it is
-        heard, but nothing that it grants or acknowledges is counted here. One whose data is not the
-        zone's is not heard at all.
+        A sender missing from our log is accepted if it proved its membership: see ``admission``.
+        One with an unregistered disk may have been promoted and elected while we were away, so its
+        requests are accepted, but not its votes or acknowledgements. Refused peers are ignored.
         """
         if link.refused:
             return False
@@ -87,10 +85,10 @@ class Membership:
     # --- as the leader -------------------------------------------------------------
 
     def greeted(self, link: Link) -> None:
-        """A peer has said who it is. With another disk it holds nothing of what it acknowledged.
+        """Reset a member's progress if its handshake shows a different disk.
 
-        That is void at once, not only when the log makes it a learner: until then a commit would
-        count on it, and a learner would be promoted for it.
+        This cannot wait for its demotion: until then, lost acknowledgements would count towards
+        commits and promotions.
         """
         member = self._replica.core.configuration.named(link.name)
         if member is not None and not is_bound(link, member):
@@ -120,9 +118,9 @@ class Membership:
                 )
 
     def _adopt(self, link: Link, member: Member, now: float) -> None:
-        """Tell a learner who it is; not before its being a learner is committed.
+        """Send a learner its id, once the configuration that makes it a learner is committed.
 
-        One whose data is not the zone's has to begin with an empty disk first.
+        A server with foreign data is first told to discard it.
         """
         core, hello = self._replica.core, link.hello
         assert hello is not None
@@ -154,7 +152,7 @@ class Membership:
             term = self._replica.core.term
             await self._replicate(Change(), term=term, configuration=configuration)
         except ProposalError as error:
-            # The next look starts from the facts again, whatever became of this one.
+            # The next pass starts from the current state, whatever the outcome.
             _log.info("member change not confirmed", error=str(error))
 
     def report(self, now: float) -> list[dict[str, Any]]:
@@ -174,7 +172,7 @@ class Membership:
         ]
 
     def refused(self, member: Member) -> str | None:
-        """Why the member's data does not count here."""
+        """Return the reason why the member's data is refused, if it is."""
         link = self._connections.link(member.name)
         return None if link is None else link.refused or None
 

@@ -1,4 +1,4 @@
-"""What is measured of a node. The names are an interface: see ``docs/reference/metrics.md``."""
+"""Metrics of a node. Their names are stable: see ``docs/reference/metrics.md``."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ class Metrics:
     """Writes, elections and snapshots of one server.
 
     Args:
-        registry: of the server; without one they are counted and shown nowhere.
+        registry: the server's registry; without one the metrics are not exported.
     """
 
     def __init__(self, registry: CollectorRegistry | None = None) -> None:
@@ -64,16 +64,16 @@ class Metrics:
         )
 
     def batch(self, entries: int, seconds: float) -> None:
-        """One write of the database with so many log entries took so long."""
+        """Record the size and duration of a database write."""
         self._batch.observe(entries)
         self._write_seconds.observe(seconds)
 
     def sync(self, seconds: float) -> None:
-        """The disk took so long to make one write durable. May be called in any thread."""
+        """Record the duration of a sync. Thread-safe."""
         self._fsync_seconds.observe(seconds)
 
     def commit(self, seconds: float) -> None:
-        """One proposal was applied so long after it was made."""
+        """Record the time from proposing a change to applying it."""
         self._commit_seconds.observe(seconds)
 
     def election(self, outcome: str, seconds: float | None = None) -> None:
@@ -83,5 +83,5 @@ class Metrics:
             self._election_seconds.observe(seconds)
 
     def snapshot(self, direction: str, outcome: str) -> None:
-        """A snapshot was ``sent`` or ``received``, and that was a ``success`` or ``failed``."""
+        """Count a snapshot: ``sent`` or ``received``, and ``success`` or ``failed``."""
         self._snapshots.labels(direction, outcome).inc()

@@ -1,4 +1,4 @@
-"""One server: makes its parts, gives each what it needs, and answers for them.
+"""Creates and wires the parts of a node, and provides their public interface.
 
 Everything here runs on the event loop.
 """
@@ -84,13 +84,13 @@ class Node:
         self._make_trust(runtime)
         self._make_database(runtime, snapshot_directory)
         self._make_driver()
-        # A read may come upon it in any thread.
+        # A read in any thread may hit a storage error.
         loop = asyncio.get_running_loop()
         store.trouble = lambda error: loop.call_soon_threadsafe(self._database_failed, error)
         store.followed = self.observers.followed
 
     def _make_roles(self) -> None:
-        """What depends on leadership: pending proposals and reads, and notifications of changes."""
+        """Create the parts that depend on leadership: proposals, reads and notifications."""
         self._proposals = PendingProposals(self._now)
         self._reads = PendingReads()
         self.roles = RoleChanges(
@@ -105,7 +105,7 @@ class Node:
         )
 
     def _make_trust(self, runtime: Runtime) -> None:
-        """Whose word counts here, and what this server does for the others when it leads."""
+        """Create the parts that verify peers and manage membership."""
         replica, connections, settings = self._replica, self._connections, self.settings
         self.lineage = Lineage(replica, runtime.token)
         self._admission = Admission(replica, self.propose, settings.name, runtime.token)
@@ -120,7 +120,7 @@ class Node:
         )
 
     def _make_database(self, runtime: Runtime, snapshot_directory: Path) -> None:
-        """Who writes the database, compares it, replaces it, and brings it back."""
+        """Create the parts that write, check, replace and recover the database."""
         self._jobs = DatabaseJobs()
         self.corruption = CorruptionCheck(
             self._replica,
@@ -165,7 +165,7 @@ class Node:
         )
 
     def _make_driver(self) -> None:
-        """What acts when a peer, the clock or the API does."""
+        """Create the parts that react to peers, timers and API calls."""
         adoption = Adoption(
             self._replica,
             self._status,
@@ -223,15 +223,15 @@ class Node:
             now=self._now,
         )
 
-    # --- life ----------------------------------------------------------------------
+    # --- start and stop -----------------------------------------------------------
 
     @property
     def peer_events(self) -> PeerEvents:
-        """For the peers' port that ``start`` is given."""
+        """The event handler for the ``Peers`` that are passed to ``start``."""
         return self._peer_handler
 
     async def start(self, peers: Peers | None) -> None:
-        """Begin to take part. A solo server has no peers."""
+        """Start the node. A solo server has no peers."""
         self._connections.peers = peers
         self._recovery.recall()
         if peers is not None:
@@ -239,7 +239,7 @@ class Node:
         self._steps.schedule()
 
     def restart(self) -> None:
-        """Begin again from what the database says; nobody else may use it now."""
+        """Rebuild the Raft core from the database, which must be idle."""
         self._replica.restart()
         self._reads.fail()
         self.lineage.begin()
@@ -264,14 +264,14 @@ class Node:
 
     @property
     def failed(self) -> asyncio.Future[None]:
-        """Has an error once nothing can bring this server back but somebody from outside."""
+        """A future that fails when the server hits an error that it cannot recover from."""
         return self._status.failed
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> None:
-        """Run something beside the steps; ``stop`` waits for it."""
+        """Start a background task; ``stop`` waits for it."""
         self._steps.spawn(work)
 
-    # --- what the API asks (oned.transactions.database.ReplicatedDatabase) ------------------------------------
+    # --- ReplicatedDatabase -------------------------------------------------------
 
     @property
     def store(self) -> Store:
@@ -279,7 +279,7 @@ class Node:
 
     @property
     def core(self) -> Raft:
-        """The one of this moment: see ``Replica``."""
+        """The current Raft core, which ``restart`` replaces."""
         return self._replica.core
 
     @property
@@ -327,7 +327,7 @@ class Node:
         now, core = self._now(), self._replica.core
         if core.lease_read(now):
             if core.leadership is not None and core.applied < core.commit:
-                # A follower may have shown already what is committed and not applied here yet.
+                # A follower may already have served entries that are not yet applied here.
                 done = self._reads.add(0, core.commit)
                 self._steps.schedule()
                 await done
@@ -390,7 +390,7 @@ class Node:
         """What ``/status`` shows: see docs/reference/admin-api.md."""
         return self._report.of_all()
 
-    # --- what the parts tell ---------------------------------------------------------
+    # --- callbacks of the parts ---------------------------------------------------
 
     def _step(self, now: float) -> None:
         self._driver.step(now)

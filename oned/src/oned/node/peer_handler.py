@@ -1,4 +1,4 @@
-"""What a server does about what happens at its peers' port."""
+"""Handles the events of the peer port."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ _NOBODY = (None, ())
 
 
 class PeerHandler:
-    """Greets the peers, and gives what they say to whom it concerns.
+    """Exchanges handshakes, and dispatches frames to the parts of the node.
 
     It is the ``PeerEvents`` of ``oned.node.transport.peers``.
     """
@@ -76,7 +76,7 @@ class PeerHandler:
         self._database_failed = database_failed
         self._reached: tuple[Configuration | None, tuple[bytes, ...]] = _NOBODY
 
-    # --- what the peers' port tells ------------------------------------------------
+    # --- incoming events ----------------------------------------------------------
 
     def hello(self, name: str) -> Hello:
         state, lineage = self._replica.store.state, self._lineage
@@ -115,14 +115,14 @@ class PeerHandler:
         self._steps.schedule()
 
     def _judge(self, link: Link) -> None:
-        """Decide whether the peer's word counts, and whether this server's own does."""
+        """Check the lineage of the peer and of this server."""
         try:
             self._lineage.greeted(link)
         except StorageError as error:
             self._database_failed(error)
             return
         if link.refused == Refusal.ROLLED_BACK:
-            link.send(self.hello(link.name))  # it may not have heard yet what is remembered of it
+            link.send(self.hello(link.name))  # lets the peer detect its own rollback
 
     def link_closed(self, link: Link) -> None:
         self._removal.link_closed(link)
@@ -171,10 +171,10 @@ class PeerHandler:
         return await self._snapshots.receive(name, headers, offset, blocks)
 
     def _check_sender(self, name: str) -> ServerId:
-        """The id of a peer that sends a snapshot, by the connection that it has here.
+        """Return the server id of a snapshot's sender, from its handshake.
 
         Raises:
-            PeerError: there is none, or its word does not count.
+            PeerError: the peer is not connected, not a member, or refused.
         """
         link = self._connections.link(name)
         hello = self._admission.check(link)
@@ -182,16 +182,16 @@ class PeerHandler:
             raise PeerError(f"the data of {name} is not the zone's: {link.refused}")
         return hello.server_id
 
-    # --- what this server tells them -------------------------------------------------
+    # --- outgoing handshakes ------------------------------------------------------
 
     def begin_anew(self) -> None:
-        """There is another core: it has heard nothing, and everybody is to be greeted again."""
+        """Drop queued messages and repeat all handshakes after the Raft core is replaced."""
         self._mailbox.clear()
         self._reached = _NOBODY
         self.meet_again()
 
     def meet_again(self) -> None:
-        """There is another content: judge all peers by it, and be judged."""
+        """Repeat all handshakes and their checks after the database is replaced."""
         peers = self._connections.peers
         if peers is not None:
             peers.greet_again()
@@ -200,13 +200,13 @@ class PeerHandler:
                     self._meet(link)
 
     def tell_news(self, now: float) -> None:
-        """Have the peers remember what this server holds."""
+        """Send peers this disk's state, if an update is due."""
         peers = self._connections.peers
         if peers is not None and self._lineage.has_news(now):
             peers.greet_again()
 
     def reach_members(self) -> None:
-        """Keep connections to exactly the members there are."""
+        """Connect to all members, and disconnect non-members."""
         peers = self._connections.peers
         known = (self._replica.core.configuration, self._admission.keys)
         if peers is None or all(a is b for a, b in zip(known, self._reached, strict=True)):

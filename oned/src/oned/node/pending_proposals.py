@@ -1,8 +1,7 @@
-"""Who waits for the outcome of a change, and how each is told.
+"""Tracks proposals until their outcome is known.
 
-A change that stands in the log of a leadership that was lost is not decided yet. The zone
-decides it before long, and this server sees how: its entry is applied after all, or another
-one has its place in the log, and then it never will be.
+An entry that is in the log when leadership is lost is undecided. It succeeds if it is applied after
+all, and fails if another entry is applied at its index.
 """
 
 from __future__ import annotations
@@ -30,14 +29,14 @@ MAX_PROPOSALS = 4096
 """Proposals that may wait, queued or in flight; further ones are refused as busy."""
 
 FATE_SECONDS = 3.0
-"""How long a caller waits to see what becomes of a change after leadership was lost.
+"""How long a caller waits for the outcome of a change after leadership is lost.
 
 An election takes less, and clients wait longer; beyond that the outcome is unknown.
 """
 
 
 class Propose(Protocol):
-    """Has a change replicated: see ``oned.transactions.database.ReplicatedDatabase.propose``."""
+    """The signature of ``oned.transactions.database.ReplicatedDatabase.propose``."""
 
     def __call__(
         self, change: Change, *, term: Term, configuration: Configuration | None = None
@@ -46,7 +45,7 @@ class Propose(Protocol):
 
 @dataclass(slots=True)
 class Proposal:
-    """A change that somebody waits for; refused when another term than ``term`` has begun."""
+    """A change with a waiting caller. It is valid only in ``term``."""
 
     data: bytes
     configuration: Configuration | None
@@ -59,7 +58,7 @@ class Proposal:
             self.done.set_exception(error)
 
     def tell(self, refusal: Rejected | None) -> None:
-        """It is applied, unless the tables refused it."""
+        """Report that the entry was applied, or that the database rejected it."""
         if refusal is not None:
             self.refuse(refusal)
         elif not self.done.done():
@@ -116,7 +115,7 @@ class PendingProposals:
                 proposal.refuse(error)
 
     def _batches(self, term: Term) -> list[list[Proposal]]:
-        """All that queued up; a change of membership stands alone, so that it fails alone."""
+        """Drain the queue into batches. A membership change gets its own, to fail alone."""
         batches: list[list[Proposal]] = []
         open_batch = False
         while self._queue:
@@ -138,7 +137,7 @@ class PendingProposals:
         commit: Callable[[float], None],
         term_at: Callable[[Index], Term | None],
     ) -> None:
-        """Entries have been applied here; ``commit`` is told how long each of ours took.
+        """Resolve the proposals of applied entries, and pass each one's latency to ``commit``.
 
         ``term_at`` tells the term of an applied entry, while it is in the log.
         """
@@ -159,10 +158,9 @@ class PendingProposals:
         rejected: dict[Index, Rejected],
         term_at: Callable[[Index], Term | None],
     ) -> None:
-        """See what became of changes in the log of a leadership that was lost.
+        """Resolve proposals that were in the log when leadership was lost.
 
-        An entry is what its index and its term say. One of another term at its index that is
-        applied was committed, so that ours never will be.
+        Index and term identify an entry. If the applied one has another term, ours cannot commit.
         """
         for index in [i for i in self._undecided if first <= i <= last]:
             term = term_at(index)
@@ -175,9 +173,9 @@ class PendingProposals:
                     proposal.refuse(NotLeader("leadership was lost before this was made"))
 
     def fail(self, in_flight: ProposalError) -> None:
-        """Leadership was lost: what is not in the log was not made, the rest is undecided.
+        """After losing leadership, refuse queued proposals and mark those in the log undecided.
 
-        Who does not see in time what becomes of it gets the error ``in_flight``.
+        Any that are still undecided after ``FATE_SECONDS`` fail with ``in_flight``.
         """
         undecided, self._in_flight = self._in_flight, {}
         for index, proposal in undecided.items():
@@ -188,7 +186,7 @@ class PendingProposals:
             self._queue.popleft().refuse(NotLeader("this server does not lead"))
 
     def give_up(self, in_flight: ProposalError) -> None:
-        """Nothing will be seen from here any more: an end, or a database that failed."""
+        """Fail all proposals at once, on shutdown or after a database failure."""
         self.fail(in_flight)
         self._expire([p for waiting in self._undecided.values() for p in waiting], in_flight)
 

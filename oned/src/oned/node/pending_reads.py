@@ -1,4 +1,4 @@
-"""Who waits for the right to read what is true now, and how each is told."""
+"""Tracks linearizable reads until they can be served."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from oned.raft.reads import Reads
 from oned.raft.types import Index
 
 MAX_READS = 4096
-"""Reads that may wait for a proof; further ones are refused as busy."""
+"""Maximum number of waiting reads; further ones are refused as busy."""
 
 
 @dataclass(slots=True)
@@ -25,14 +25,14 @@ class _Read:
 
 @dataclass(slots=True)
 class _IndexRead:
-    """A read on a follower, with the ticket of its question (``oned.raft.reads``)."""
+    """A read on a follower, with the ticket of its read index request (``oned.raft.reads``)."""
 
     ticket: int
     done: asyncio.Future[None]
 
 
 class PendingReads:
-    """Reads on a leader, which wait for a round of heartbeats, and on a follower, which asks."""
+    """Reads that wait for a heartbeat round on a leader, or for the read index on a follower."""
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
@@ -65,7 +65,7 @@ class PendingReads:
         return self._loop.create_future()
 
     def release(self, leadership: Leadership | None, applied: Index) -> None:
-        """Let go of the reads that may be answered now, and of those that never will."""
+        """Release the reads that are ready, or fail all if leadership was lost."""
         if not self._reads:
             return
         waiting, self._reads = self._reads, []
@@ -96,7 +96,7 @@ class PendingReads:
                     self._index_reads.append(read)
 
     def fail(self) -> None:
-        """What the reads waited for is no more."""
+        """Fail all waiting reads after a role change or restart."""
         reads: list[_Read | _IndexRead] = [*self._reads, *self._index_reads]
         self._reads, self._index_reads = [], []
         for read in reads:

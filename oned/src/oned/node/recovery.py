@@ -1,19 +1,16 @@
-"""A database that failed is reopened until it works, and replaced when it cannot be believed.
+"""Reopens a failed database until it works, or replaces it if it cannot be trusted.
 
-From the first error on this server takes no part: it resigns, hears nothing and says nothing,
-above all no vote and no acknowledgement. The core has handed out what the database may not
-hold, so that it is thrown away, and a new one begins from what the disk says, as it does when
-the process starts:
+After the first error the server steps down and ignores its peers; above all, it sends no votes or
+acknowledgements. The Raft core may be ahead of the database, so it is rebuilt from disk, as at
+startup.
 
-- *the disk is full, refuses or has lost a write*: everything is closed, so that no page is
-  believed because it was in somebody's memory, and opened again. What is read then is on the
-  disk: see ``oned.storage.engine``. Whatever of the last writes is missing, nobody was told
-  of it.
-- *the database is damaged, or has diverged*: it is put aside, and a new, empty one takes its
-  place. That has another disk identity, so that the leader takes this server's vote away,
-  and gives it back with a copy of the zone. Where nobody else has a copy, the process ends.
-- *the data is not the zone's*, as a peer has shown: the same, and the database that was put aside
-  is never deleted. While the zone does not have this server as a member, nothing is replaced.
+- *The disk is full, fails or lost a write*: all connections are closed to drop cached pages, then
+  reopened: see ``oned.storage.engine``. Any missing write was never acknowledged.
+- *The database is damaged or has diverged*: it is moved aside for an empty one with a new disk id.
+  The leader demotes this server, sends a snapshot and promotes it again. If no other server has a
+  copy, the process exits.
+- *A peer shows that the data is not the zone's*: the same, but the old database is never deleted.
+  Nothing is replaced until the zone lists this server as a member.
 """
 
 from __future__ import annotations
@@ -47,12 +44,12 @@ _log = structlog.get_logger()
 
 
 class Recovery:
-    """Brings the database of one server back.
+    """Recovers the database of one server.
 
     Args:
         resign: stops leading at once.
-        release: ends what reads the database for long.
-        restart: begins again from what the database says.
+        release: stops long-running readers.
+        restart: rebuilds the Raft core from the database.
     """
 
     def __init__(
@@ -78,7 +75,7 @@ class Recovery:
         self._closing = asyncio.Event()
 
     def begin(self, error: StorageError) -> None:
-        """The database failed: stop at once, and bring it back."""
+        """Step down after a database failure, and start recovery."""
         status = self._status
         if status.trouble is not None or status.failed.done():
             return
@@ -86,15 +83,15 @@ class Recovery:
         _log.error("the database failed", database=status.database, error=str(error))
         self._resign()
         if isinstance(error, NewerRelease):
-            status.fail(error)  # its database is good, and not for this program
+            status.fail(error)  # the database is intact, but needs a newer release
         elif isinstance(error, Superseded):
             self._note(error)
-            self._steps.spawn(self._let_go())  # nobody reads what the zone does not have
+            self._steps.spawn(self._let_go())  # do not serve superseded data
         elif not self._is_hopeless(error):
             self._steps.spawn(self._bring_back())
 
     def recall(self) -> None:
-        """A server that has learned that its history has ended knows it when it starts again."""
+        """At startup, restore a recorded finding that the zone was rebuilt without this server."""
         with suppress(OSError, UnicodeError):
             history, _, text = self._superseded.read_text().partition("\n")
             if history == self._lineage.history:
@@ -111,19 +108,19 @@ class Recovery:
             backup.write_whole(self._superseded, text.encode())
 
     def replace(self, error: ForeignDatabase) -> None:
-        """Another database is to take the place of this one, which may have been silent before."""
+        """Replace the database, even if it was already closed as superseded."""
         if isinstance(self._status.trouble, Superseded):
             self._status.database_works()
         self.begin(error)
 
     def close(self) -> None:
-        """Try no more."""
+        """Stop retrying."""
         self._closing.set()
 
     def _is_hopeless(self, error: StorageError) -> bool:
-        """Whether nobody else has what this database held; then the process ends."""
+        """Fail the server and return True if its data is lost and no other server has a copy."""
         core = self._replica.core
-        is_with_others = isinstance(error, ForeignDatabase)  # one of them has told
+        is_with_others = isinstance(error, ForeignDatabase)  # a peer reported it
         if not _is_lost(error) or is_with_others or core.voters - {core.server_id}:
             return False
         self._status.fail(error)
@@ -131,7 +128,7 @@ class Recovery:
 
     async def _let_go(self) -> None:
         """Close the database."""
-        # Whoever still reads would keep alive what is in memory, and be the last to close.
+        # An open reader would keep cached pages alive, and be the last connection to close.
         await self._release()
         await self._jobs.ended()
         self._replica.store.abandon()
@@ -157,7 +154,7 @@ class Recovery:
         return True
 
     async def _is_open(self) -> bool:
-        """Try once."""
+        """Try once to reopen the database. Return whether to stop retrying."""
         status, trouble = self._status, self._status.trouble
         assert trouble is not None
         try:
@@ -179,5 +176,5 @@ class Recovery:
 
 
 def _is_lost(error: StorageError) -> bool:
-    """Whether what this database says is not to be believed, however often it is opened."""
+    """Whether the error means that the data cannot be trusted, even after reopening."""
     return isinstance(error, DatabaseDamaged | ForeignDatabase | Nondeterminism)

@@ -1,4 +1,4 @@
-"""A server's copy of the zone: its database, and the core that begins from what that says."""
+"""A server's copy of the zone: its database, and the Raft core built from it."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from oned.storage.store import Store
 
 
 class Replica:
-    """What most parts of a node look at.
+    """The state that most parts of a node share.
 
     Attributes:
         store: the database.
-        core: another one after each ``restart``: not to be kept across an await.
+        core: replaced by each ``restart``, so do not keep it across an await.
     """
 
     def __init__(self, store: Store, settings: Settings, runtime: Runtime) -> None:
@@ -25,7 +25,7 @@ class Replica:
         self.restart()
 
     def restart(self) -> None:
-        """Begin with a core that knows what the disk does, and nothing else."""
+        """Build a new Raft core from the state on disk."""
         store, state = self.store, self.store.state
         last_index, last_term = store.last()
         log = Log(

@@ -1,4 +1,4 @@
-"""What a node says of itself, in the words of the API and of ``/status``."""
+"""Reports a node's state to the API and to ``/status``."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from oned.raft.types import Follower, RaftStatus, ServerId
 
 
 class Report:
-    """Looks at the parts of one server, and changes nothing."""
+    """A read-only view of the parts of a node."""
 
     def __init__(
         self,

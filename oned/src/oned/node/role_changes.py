@@ -23,7 +23,7 @@ _log = structlog.get_logger()
 
 
 class RoleChanges:
-    """What is known outside of a server's role.
+    """Announces changes of this server's role.
 
     Attributes:
         changed: set whenever this server has begun or ceased to lead.
@@ -80,7 +80,7 @@ class RoleChanges:
             self._observers.following(core.term)
 
     def _note_election(self, *, won: bool) -> None:
-        """This server stands for election, or is done with it: it serves, or follows."""
+        """Record the start or the end of this server's candidacy."""
         now, since = self._now(), self._standing_since
         if since is None:
             self._standing_since = now
@@ -113,9 +113,9 @@ class RoleChanges:
             _log.info("leadership transferred" if taken else "nobody took over leadership")
 
     def resign(self) -> None:
-        """Stop leading at once, since the database cannot be written; somebody else is to lead.
+        """Step down because the database cannot be written, and ask a successor to campaign.
 
-        What it says claims nothing of this server's disk.
+        The message promises nothing about this server's disk, so it is safe to send.
         """
         core = self._replica.core
         if core.leadership is not None:
@@ -127,6 +127,6 @@ class RoleChanges:
         self.give_up(OutcomeUnknown("the database failed: the change may be made, or not"))
 
     def give_up(self, in_flight: OutcomeUnknown) -> None:
-        """Nobody will see from here what becomes of changes that are in the log."""
+        """Fail all pending reads and proposals without waiting for their outcome."""
         self._reads.fail()
         self._proposals.give_up(in_flight)

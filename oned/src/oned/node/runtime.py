@@ -1,4 +1,4 @@
-"""What a server takes from the machine that it runs on; a simulated machine gives its own."""
+"""A node's dependencies on its machine, which the simulator replaces."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whether a server takes part in its zone, and why not: the one place that says so."""
+"""The health of a server, which decides whether it takes part in its zone."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class State(Enum):
     RECOVERING = auto()
     """Its database cannot be used: see ``oned.node.recovery``."""
     FAILED = auto()
-    """Nothing can bring it back but somebody from outside."""
+    """It cannot recover without outside help."""
     STOPPED = auto()
 
 
@@ -27,7 +27,7 @@ class ServerStatus:
     Attributes:
         state: changed by the methods here alone.
         trouble: what is wrong with the database; None while it works.
-        stuck_at: when what the database does now has taken too long. Set in any thread.
+        stuck_at: deadline of the current database operation. Set from any thread.
         failed: has the error with which the server has failed.
     """
 
@@ -54,11 +54,11 @@ class ServerStatus:
                 return "damaged"
 
     def is_stuck(self, now: float) -> bool:
-        """Whether something is under way in the database that should have ended."""
+        """Whether a database operation has missed its deadline."""
         return now >= self.stuck_at
 
     def database_failed(self, trouble: StorageError) -> None:
-        """The database cannot be used from now on, for this reason or for another one."""
+        """Mark the database as unusable, or update the reason."""
         self.trouble = trouble
         if self.state is State.RUNNING:
             self.state = State.RECOVERING
@@ -69,7 +69,7 @@ class ServerStatus:
             self.state = State.RUNNING
 
     def fail(self, error: BaseException) -> None:
-        """This server cannot go on."""
+        """Record a fatal error."""
         if not self.failed.done():
             self.failed.set_exception(error)
             if self.state is not State.STOPPED:

@@ -14,7 +14,7 @@ from oned.resources.catalogue import LATEST
 
 @dataclass(slots=True)
 class Settings:
-    """What the node needs of oned.conf, in seconds."""
+    """The node's settings from oned.conf. Times are in seconds."""
 
     options: Options
     log_retention: int
@@ -33,12 +33,11 @@ class Settings:
 
 @dataclass(slots=True)
 class Observers:
-    """Who wants to know of role changes and of new content, and who knows of more trouble.
+    """Callbacks through which a node notifies the rest of the server.
 
-    ``installed`` is called when a snapshot has replaced this server's tables. ``troubles`` is asked
-    for what is wrong beside the node. ``changed`` gets what became of the rows of the tables that
-    are ``followed``, in the order of the log, on each server that applies it.
-    ``membership`` is called when this server was removed from its zone, or is back in it.
+    ``installed`` is called after a snapshot has replaced the tables. ``troubles`` returns problems
+    outside the node. ``changed`` receives the row changes of the ``followed`` tables, in log order,
+    on every server. ``membership`` is called when this server is removed or added again.
     """
 
     leading: Callable[[Term], None] = lambda _term: None

@@ -1,4 +1,4 @@
-"""Snapshots on their way: streamed by a leader, stored and installed by the one that needs it."""
+"""Sends snapshots from the leader, and receives and installs them on followers."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ class Snapshots:
         self._database_failed = database_failed
         path = replica.store.path
         self._exports = Exports(path, directory, runtime.export)
-        # Of its own: whoever waits for the file of a stream that broke must find it again.
+        # Separate, so that a backup does not remove the file of an interrupted stream.
         self._backups = Exports(path, directory, runtime.export, kind="backup")
         self._streams: dict[ServerId, asyncio.Task[None]] = {}
         self._retry_at: dict[ServerId, float] = {}
@@ -98,7 +98,7 @@ class Snapshots:
             self._backups.give_back(path, whole=True)
 
     def report(self, now: float) -> dict[str, Any]:
-        """What is under way, for ``/status``: seconds by member, and what has arrived here."""
+        """Report transfers for ``/status``: seconds spent per member, and bytes received."""
         return {
             "sending": {name: round(now - at, 3) for name, at in self._sending_since.items()},
             "receiving": self._receiving.locked(),
@@ -108,7 +108,7 @@ class Snapshots:
     # --- as the leader -------------------------------------------------------------
 
     def reconcile(self) -> None:
-        """Start a stream to each server that needs one and is there to take it."""
+        """Start a stream to each connected server that needs a snapshot."""
         core = self._replica.core
         for server_id in core.snapshots_wanted():
             running = self._streams.get(server_id)
@@ -140,7 +140,7 @@ class Snapshots:
             self._replica.core.snapshot_ended(member.server_id, index)
 
     async def _send(self, member: Member, term: Term) -> Index:
-        """Stream a snapshot that the log goes on from; the index that the member holds then."""
+        """Send a snapshot from which the log continues, and return the member's new index."""
         path, export = await self._exports.take(self._replica.core.log.base_index)
         index: Index | None = None
         try:
@@ -162,13 +162,13 @@ class Snapshots:
             self._exports.give_back(path, whole=index is not None)
         return index
 
-    # --- as the one that needs it --------------------------------------------------
+    # --- as the receiver ----------------------------------------------------------
 
     def _incoming(self, checksum: str) -> Path:
         return self._directory / f"incoming-{checksum}.gz"
 
     def offset(self, name: str, checksum: str) -> int:
-        """How much of this snapshot an earlier, broken stream has left here."""
+        """Return the bytes already received of this snapshot, for resuming."""
         size = _size(self._incoming(checksum))
         _log.debug("snapshot offered", leader=name, have_bytes=size)
         return size
@@ -210,7 +210,7 @@ class Snapshots:
             path.unlink(missing_ok=True)
 
     def _offer(self, headers: Mapping[str, str]) -> SnapshotOffer:
-        """Whose snapshot this is; refused unless it is for us, from the leader of our term."""
+        """Parse a snapshot's headers. Refuse one for another server or from an earlier term."""
         try:
             term, leader, to, index = (int(headers[name]) for name in HEADERS)
         except (KeyError, ValueError) as error:

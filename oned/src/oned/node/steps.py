@@ -1,4 +1,4 @@
-"""When a server's steps run on the event loop, and what runs beside them."""
+"""Schedules a node's steps and background tasks on the event loop."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ class Steps:
     Args:
         status: of the server.
         now: see the attribute.
-        step: is given the time.
-        database_failed: called for what a step could not write.
+        step: runs one step, given the current time.
+        database_failed: called when a step raises a storage error.
 
     Attributes:
         now: the server's clock.
@@ -51,7 +51,7 @@ class Steps:
             self._loop.call_soon(self._begin)
 
     def schedule_at(self, deadline: float, now: float) -> None:
-        """Run a step then, if none runs before; instead of what was said so before."""
+        """Set the timer for the next step, replacing the previous one."""
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
@@ -59,7 +59,7 @@ class Steps:
             self._timer = self._loop.call_later(max(0.0, deadline - now), self.schedule)
 
     def soon(self, work: Callable[[float], None]) -> None:
-        """Run the rest of a step when the loop has sent what it was given."""
+        """Run the rest of a step after the loop has sent the queued messages."""
         self._loop.call_soon(self._run, work)
 
     def _begin(self) -> None:
@@ -78,16 +78,16 @@ class Steps:
             self._status.fail(error)
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> None:
-        """Run something beside the steps, and hold on to it while it runs."""
+        """Start a background task, and keep a reference until it ends."""
         task = self._loop.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
     def stop(self) -> None:
-        """No step runs any more; the status says so."""
+        """Cancel the timer. The STOPPED status prevents further steps."""
         if self._timer is not None:
             self._timer.cancel()
 
     async def ended(self) -> None:
-        """Wait for what runs beside the steps."""
+        """Wait for all background tasks."""
         await asyncio.gather(*self._tasks, return_exceptions=True)

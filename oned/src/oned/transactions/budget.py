@@ -1,4 +1,4 @@
-"""Memory that calls may use together, and each caller of it: what does not fit waits."""
+"""A memory budget with a total and a per-caller limit. Requests that do not fit wait."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ class _Waiting(NamedTuple):
 
 
 class Budget:
-    """Bytes that are given out, to whoever waits longest among those who may have more.
+    """Grants bytes in order of arrival, skipping requests that do not fit.
 
     Args:
-        total: for all together.
-        each: for one caller; a larger wish counts as this much.
+        total: limit for all callers together.
+        each: limit for one caller; larger requests are capped to it.
     """
 
     def __init__(self, total: int, each: int) -> None:
@@ -40,7 +40,7 @@ class Budget:
         return True
 
     async def take(self, caller: Hashable, size: int) -> None:
-        """Return once ``size`` bytes are this caller's; give them back with ``give``."""
+        """Wait until ``size`` bytes are reserved. Release them with ``give``."""
         if not self._waiting and self.try_take(caller, size):
             return
         waiting = _Waiting(caller, size, asyncio.get_running_loop().create_future())
@@ -57,7 +57,7 @@ class Budget:
             raise
 
     def give(self, caller: Hashable, size: int) -> None:
-        """Give back what was taken."""
+        """Release a reservation."""
         size = min(size, self._each)
         self._free += size
         self._used[caller] -= size

@@ -1,8 +1,8 @@
-"""How a call changes something: read, decide, replicate, answer.
+"""The write path: read, decide, replicate, answer.
 
-A decision counts only if nothing that it read is about to change; otherwise the call waits for that
-and is decided again. Nothing is awaited between the last read and the moment when the change is
-queued, so that what was read is still true when the change is made.
+A decision is valid only if no row that it read has a pending change. Otherwise the call waits for
+that change and is decided again. Nothing is awaited between the last read and queueing the change,
+so the reads are still current when it is applied.
 """
 
 from __future__ import annotations
@@ -43,12 +43,12 @@ ROUNDS_MAX = 100
 
 
 class Decision(Struct, frozen=True):
-    """What a call comes to.
+    """The result of running a method's handler.
 
     Attributes:
-        term: in which everything was read.
+        term: the Raft term of its reads.
         size: characters of its change.
-        error: for the caller, instead of an answer.
+        error: raised to the caller instead of the answer.
     """
 
     call: Call
@@ -66,7 +66,7 @@ class Changes:
     """Carries out the calls that change something, and the leader's own decisions.
 
     Attributes:
-        ask: gets the answer of a host that a decision needs, for the user with this id.
+        ask: sends a decision's query to a host, on behalf of the user with this id.
     """
 
     def __init__(self, services: TransactionServices) -> None:
@@ -81,14 +81,14 @@ class Changes:
         self._ids: dict[str, int] = {}
 
     def read(self, look: Callable[Concatenate[Call, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """What a function finds in the tables as they are."""
+        """Run a read-only function on the current tables."""
         call = self.services.call(look.__name__, SERVER, Current(self.services))
         return look(call, *args, **kwargs)
 
     async def decide(
         self, decision: Callable[Concatenate[Call, P], None], *args: P.args, **kwargs: P.kwargs
     ) -> None:
-        """Carry out a decision of the server itself, as a call is: see ``carry_out``."""
+        """Run one of the server's own decisions like an API call: see ``carry_out``."""
 
         def handler(call: Call) -> str:
             decision(call, *args, **kwargs)
@@ -105,13 +105,13 @@ class Changes:
         caller: Caller,
         authenticate: Callable[[], Caller],
     ) -> bytes:
-        """The answer of a call, once its change is applied here.
+        """Run a write method, and return its answer once the change is applied locally.
 
         Args:
-            method: what is called.
+            method: the method to run.
             arguments: its parameters.
-            caller: who asks.
-            authenticate: says it again, after the call has waited.
+            caller: the authenticated user.
+            authenticate: checks the session again after each wait.
 
         Raises:
             Failure, TemplateError, ProposalError: nothing was changed, unless they say otherwise.
@@ -135,7 +135,7 @@ class Changes:
                 elif isinstance(decision, Bulky):
                     await hold.admit(decision.size)
                 elif not hold.try_room(size := decision.size):
-                    del decision  # who waits holds no more than the call itself
+                    del decision  # free its memory during the wait
                     await hold.make_room(size)
                 else:
                     break
@@ -160,7 +160,7 @@ class Changes:
         hold: Hold,
         replies: dict[str, Result],
     ) -> Decision | Key | NeedsHostQuery | Bulky:
-        """What a call comes to by what is true now, or what it has to wait for."""
+        """Run the handler once. Return its decision, or the reason to wait and retry."""
         services = self.services
         status = services.database.status()
         if not status.serving or status.role not in (Role.LEADER, Role.SOLO):
@@ -170,7 +170,7 @@ class Changes:
             self._pending.touch([zone], level_change)  # every decision rests on this row
             return zone
         if (current := (status.term, services.level)) != self._ids_valid_in:
-            # What was given before is in the tables, or never will be. A new level gives ids too.
+            # Earlier ids are either applied or lost by now. Raising the level also allocates ids.
             self._ids_valid_in, self._ids = current, {}
         changing = partial(self._pending.first, mine=hold.row)
         facts = TrackedReader(
@@ -193,7 +193,7 @@ class Changes:
         except NeedsHostQuery as needed:
             return needed
         except Bulky as bulky:
-            return bulky.with_traceback(None)  # which would keep the object while the call waits
+            return bulky.with_traceback(None)  # the traceback would keep the object alive
         except (Failure, TemplateError, ProposalError) as error:
             return Decision(call.again(), status.term, error=error)
         if hold.is_throttled and size > BULK:
@@ -204,7 +204,7 @@ class Changes:
         """Queue the change of a decision, if it has one.
 
         Raises:
-            Failure, TemplateError, ProposalError: there is none, or it cannot be made now.
+            Failure, TemplateError, ProposalError: the decision failed, or cannot be proposed now.
         """
         if decision.error is not None:
             raise decision.error
@@ -216,7 +216,7 @@ class Changes:
         )
         self._ids |= call.ids
         self._throttle.record(call.caller, decision.size)
-        # Not a set: its order would decide who goes on first, and differ between processes.
+        # Not a set: waiters wake in this order, which must be deterministic.
         touched = dict.fromkeys(key for each in call.changes for key in rows.written(each))
         self._pending.touch(touched, change)
         return change

@@ -1,4 +1,4 @@
-"""What the API needs from the server below it; ``oned.node.Node`` provides it."""
+"""The interface of the replicated database, which ``oned.node.Node`` implements."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class ReplicatedDatabase(Protocol):
         ...
 
     def table_version(self, table: str) -> int:
-        """Grows whenever an applied change or a snapshot touches the table: a cache's stamp."""
+        """Return a counter that grows whenever the table changes, for cache validation."""
         ...
 
     def propose(
@@ -42,8 +42,7 @@ class ReplicatedDatabase(Protocol):
 
         Args:
             change: the statements, built from what was read in ``term``.
-            term: the term in which the caller read; refused when another one has begun, so
-                that a change never rests on what a former term showed.
+            term: the term of the caller's reads. The change is refused in any other term.
             configuration: the new member set when the change is one of membership.
 
         Raises:
@@ -55,11 +54,11 @@ class ReplicatedDatabase(Protocol):
     async def read_barrier(self) -> None:
         """Return once ``reader`` shows every change acknowledged anywhere before this call.
 
-        A leader makes sure that it still leads; a follower asks its leader how far it must be.
+        A leader confirms that it still leads; a follower asks the leader for the read index.
 
         Raises:
-            NotLeader: nobody confirms it; another server may be able to.
-            Busy: too many wait for the same, or this follower is too far behind its leader.
+            NotLeader: no leader confirmed the read; another server may succeed.
+            Busy: too many reads are waiting, or this follower is too far behind.
         """
         ...
 
@@ -68,7 +67,7 @@ class ReplicatedDatabase(Protocol):
         ...
 
     def backup(self) -> AbstractAsyncContextManager[tuple[Path, Export]]:
-        """A file with all that is applied here, as ``oned.storage.backup`` restores it.
+        """Provide a backup file of the applied state, which ``oned.storage.backup`` can restore.
 
         Raises:
             StorageError: this server has no content, or it cannot be written to a file now.
@@ -76,23 +75,23 @@ class ReplicatedDatabase(Protocol):
         ...
 
     def successor(self) -> ServerId | None:
-        """Who would take over soonest; None when nobody can, or this server does not lead."""
+        """Return the best transfer target; None if there is none or this server does not lead."""
         ...
 
     def follower(self, server_id: ServerId) -> Follower | None:
-        """What this leader knows of another server; None when it does not lead, or know it."""
+        """Return a follower's progress; None if it is unknown or this server does not lead."""
         ...
 
     def lagging(self, level: int) -> tuple[str, ...]:
-        """The servers, by name, that keep the zone from this level: see ``oned.model.tables.levels``."""
+        """Return the names of the servers that keep the zone from reaching this level."""
         ...
 
     def level_change(self) -> asyncio.Future[None] | None:
-        """While this leader raises the zone's level: what to wait for before deciding a change."""
+        """Return the level change in progress, if any. Writes must wait for it."""
         ...
 
     def troubles(self) -> list[str]:
-        """What keeps this server or a member out of the zone; each goes on from a server's name."""
+        """Describe problems of this server or its peers, as phrases to follow the server's name."""
         ...
 
     async def reset_server(self, server_id: ServerId) -> None:

@@ -1,4 +1,4 @@
-"""Does what calls effect beside the tables: leadership is transferred, a server restarts."""
+"""Runs the side effects of calls, such as leadership transfers and restart permits."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from oned.transactions.database import ReplicatedDatabase
 from oned.transactions.restarts import Restarts
 
 LEADER_KNOWN_SECONDS = 3.0
-"""How long to wait for the word of the new leader after this server has stepped down."""
+"""How long to wait to hear from the new leader after stepping down."""
 
 _POLL_SECONDS = 0.01
 
 
 class PassToNewLeader(Exception):
-    """This server gave the lead away for the call's sake: nothing is done yet, the next one can."""
+    """This server stepped down without running the call. Forward it to the next leader."""
 
 
 class Effects:
@@ -36,10 +36,10 @@ class Effects:
         self._restarts = Restarts()
 
     async def carry_out(self, effect: Effect) -> int | None:
-        """Do it, and return the call's answer if it is another one than was decided.
+        """Run an effect. Return a value that replaces the call's answer, or None.
 
         Raises:
-            Failure: it cannot be done, or nobody knows whether it was.
+            Failure: the effect failed, or its outcome is unknown.
             PassToNewLeader: the next leader answers the call.
         """
         match effect:
@@ -61,7 +61,7 @@ class Effects:
         return None
 
     async def _new_leader(self, target: ServerId, *, any_will_do: bool) -> int:
-        """Who leads now that this server does not any more."""
+        """Wait for the new leader after a transfer, and return its id."""
         deadline = self._now() + LEADER_KNOWN_SECONDS
         while (leader := self._database.status().leader_id) == NO_SERVER:
             if self._now() >= deadline:

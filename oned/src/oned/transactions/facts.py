@@ -1,8 +1,7 @@
-"""What calls know of the zone: the tables as they are, or what was read for a decision.
+"""The views through which calls read the zone: direct for reads, tracked for writes.
 
-A decision reads as it goes, from the server's own SQLite file with either backend. Fetching each
-row outside and starting the decision again was tried: its cost grows with the square of the rows,
-to 70 ms for a usual VM and to seconds for a hostile one.
+A decision reads on demand from the local SQLite file, with either backend. Restarting it for each
+missing row would take quadratic time: 70 ms for a typical VM, and seconds for a hostile one.
 """
 
 from __future__ import annotations
@@ -76,12 +75,12 @@ class Bulky(Exception):
 
 
 class TrackedReader:
-    """The tables for one decision, which ends with ``Contended`` at a row that is about to change.
+    """Reads for one decision, and raises ``Contended`` at a row with a pending change.
 
     Args:
-        services: where it is read.
-        ids: the last ones that this leader gave, by table.
-        changing: finds among rows one that is about to change.
+        services: provides the database.
+        ids: the last id that this leader allocated, by table.
+        changing: returns one of the given rows that has a pending change, if any.
         replies: what hosts have answered to this call, by ``NeedsHostQuery.key``.
         is_throttled: the decision ends with ``Bulky`` before it parses a very large object.
     """
@@ -105,7 +104,7 @@ class TrackedReader:
         self._answers: dict[Statement, list[Row]] = {}
 
     def rest_on(self, *keys: Key) -> None:
-        """Let the decision go on only if none of these rows is about to change."""
+        """Raise ``Contended`` if any of these rows has a pending change."""
         if (key := self._changing(keys)) is not None:
             raise Contended(key)
 

@@ -1,4 +1,4 @@
-"""What a call has to itself until its change is queued: a row, and room for a large change."""
+"""Row locks and size reservations, held until a call's change is queued."""
 
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ from oned.transactions.pending import Pending
 from oned.transactions.throttle import Throttle
 
 CHANGE_MAX = 2 * 2**20
-"""Characters of one change: a whole request's template, and what an object has beside it.
+"""Maximum characters of one change: a full-size template plus the rest of its object.
 
-An entry of the log is sent to other servers in one frame, and a frame has a limit, too.
+A log entry must fit into one frame of the peer protocol.
 """
 
 OVERSIZED_CHANGE_MAX = 15 * 2**20
 """The same for objects that release 0.1 stored: at four bytes a character it fits in a frame."""
 
 LARGE_CHANGE = 4 * 1024
-"""From here on a change counts as large: even a small request can write a large object again."""
+"""Larger changes need a reservation. Even a small request can rewrite a large object."""
 
 LARGE_CHANGES = 24 * 2**20
 """Characters of large changes that wait or are in flight."""
@@ -33,7 +33,7 @@ LARGE_CHANGES_EACH = 12 * 2**20
 """The same for one user."""
 
 IN_FLIGHT = CHANGE_MAX
-"""Characters of large changes in flight: servers and their disks take them all at once."""
+"""Maximum characters of large changes in flight, which servers write in one batch."""
 
 
 def change_limit(stored: Iterable[int]) -> int:
@@ -46,14 +46,14 @@ def change_limit(stored: Iterable[int]) -> int:
 
 
 class WriteBudget:
-    """What large changes may use of memory and disks: few are in flight, and not too many wait."""
+    """Limits the total size of large changes that are in flight or waiting."""
 
     def __init__(self) -> None:
         self._all = Budget(LARGE_CHANGES, LARGE_CHANGES_EACH)
         self._in_flight = Budget(IN_FLIGHT, IN_FLIGHT)
 
     def try_take(self, uid: int, size: int) -> bool:
-        """Take room if it is free now."""
+        """Try to reserve ``size`` without waiting."""
         if not self._all.try_take(uid, size):
             return False
         if not (is_free := self._in_flight.try_take(uid, size)):
@@ -61,10 +61,10 @@ class WriteBudget:
         return is_free
 
     async def take(self, uid: int, size: int) -> None:
-        """Wait for room; give it back with ``give``.
+        """Wait until ``size`` is reserved. Release it with ``give``.
 
         Raises:
-            Busy: too many wait, each of which holds all of its call.
+            Busy: too many large changes are already waiting in memory.
         """
         if not self._all.try_take(uid, size):
             raise Busy("too many large changes wait already, try again")
@@ -75,17 +75,17 @@ class WriteBudget:
             raise
 
     def give(self, uid: int, size: int) -> None:
-        """It is used no longer."""
+        """Release a reservation."""
         self._in_flight.give(uid, size)
         self._all.give(uid, size)
 
 
 class Hold:
-    """One call's, for ``with``.
+    """Context manager for the row lock and write budget of one call.
 
     Attributes:
-        row: that only this call decides on.
-        size: characters that its change may have.
+        row: the row that this call has locked.
+        size: characters reserved for its change.
         is_throttled: it must be admitted before it makes a bulk write.
     """
 
@@ -102,7 +102,7 @@ class Hold:
         self._uid = caller.uid
 
     async def admit(self, size: int) -> None:
-        """Return once a bulk write may be decided. Nothing is held meanwhile.
+        """Release everything, and wait until the throttle admits a bulk write.
 
         Raises:
             Failure: it has waited too long.
@@ -112,7 +112,7 @@ class Hold:
         self.is_throttled = False
 
     async def wait_for(self, row: Key) -> None:
-        """Return once a change of ``row`` is applied, and it is this call's turn to decide on it.
+        """Wait for the pending change of ``row``, then lock the row.
 
         Raises:
             Busy: too many calls wait.
@@ -122,7 +122,7 @@ class Hold:
         self.row = row
 
     def try_room(self, size: int) -> bool:
-        """Whether a change may have so many characters without waiting, and being decided again."""
+        """Try to reserve ``size`` without waiting. On failure, wait and repeat the decision."""
         if size > self.size:
             self._give_room()
             if self._room.try_take(self._uid, size):
@@ -130,7 +130,7 @@ class Hold:
         return size <= self.size
 
     async def make_room(self, size: int) -> None:
-        """Return once a change may have so many characters. The row is not held meanwhile.
+        """Release the row lock, and wait until ``size`` is reserved.
 
         Raises:
             Busy: too many calls wait.
@@ -140,13 +140,13 @@ class Hold:
         self.size = size
 
     def keep_room(self, change: asyncio.Future[None]) -> None:
-        """Keep the room until ``change`` has an outcome, even if the call is cancelled."""
+        """Keep the reservation until ``change`` has an outcome, even if the call is cancelled."""
         uid, size, self.size = self._uid, self.size, LARGE_CHANGE
         if size > LARGE_CHANGE:
             change.add_done_callback(lambda _: self._room.give(uid, size))
 
     def release(self) -> None:
-        """Hold nothing any more."""
+        """Release the row lock and the reservation."""
         self._leave_row()
         self._give_room()
 

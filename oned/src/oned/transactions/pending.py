@@ -1,8 +1,7 @@
-"""What changes in flight touch, so that no decision rests on what is about to change.
+"""Tracks the rows that changes in flight touch, so that no decision uses outdated data.
 
-A call that read such a row waits until it has changed, and is decided again. Those that wait for
-one row take turns, in the order in which they came: each has the row to itself while it decides,
-which takes no await, and leaves it to the next unless it changes the row, too.
+A call that reads such a row waits for the change and is decided again. Waiters lock the row in
+order of arrival. Each decides without awaiting, then passes the lock on unless it changed the row.
 """
 
 from __future__ import annotations
@@ -21,11 +20,11 @@ WAITING_MAX = 4096
 
 @dataclass(slots=True)
 class _Touched:
-    """A row or a table that is about to change, or that belongs to a call which decides.
+    """A row or table that has a pending change or is locked by a call.
 
     Attributes:
-        count: by how many.
-        waiting: whose turn it is then.
+        count: number of changes and calls that hold it.
+        waiting: the calls queued for it.
     """
 
     count: int = 0
@@ -41,7 +40,7 @@ class Pending:
         self._waiting = 0
 
     def first(self, keys: Collection[Key], *, mine: Key | None) -> Key | None:
-        """One of ``keys`` that is about to change; ``mine`` belongs to who asks."""
+        """Return the first busy key, ignoring the caller's own lock on ``mine``."""
         if self._touched:
             for key in keys:
                 touched = self._touched.get(key)
@@ -64,7 +63,7 @@ class Pending:
             self.leave(key)
 
     async def turn(self, key: Key) -> None:
-        """Wait until ``key`` has changed and belongs to the caller, who gives it back by ``leave``.
+        """Wait until ``key`` is free, and lock it. Release it with ``leave``.
 
         Raises:
             Busy: too many calls wait.
@@ -79,7 +78,7 @@ class Pending:
             await turn
         except asyncio.CancelledError:
             if turn.done() and not turn.cancelled():
-                self.leave(key)  # it was given to us in the very moment
+                self.leave(key)  # granted just before the cancellation
             elif turn in waiting:  # unless `leave` has skipped it already
                 waiting.remove(turn)
             raise
@@ -87,7 +86,7 @@ class Pending:
             self._waiting -= 1
 
     def leave(self, key: Key) -> None:
-        """It has changed, or belongs to nobody any more: the next may decide."""
+        """Release one hold on ``key``. After the last one, wake the next waiter."""
         touched = self._touched[key]
         touched.count -= 1
         if touched.count:

@@ -1,7 +1,7 @@
-"""One server of a zone restarts at a time: upgrades reach all of them in the same minute.
+"""Lets one server restart at a time, since package upgrades can reach all at once.
 
-A leader remembers whom it let go. That is no promise that outlives it: a new leader waits until it
-would see that a server is away.
+Permits are kept only in the leader's memory. A new leader therefore waits long enough to notice a
+server that is already restarting.
 """
 
 from __future__ import annotations
@@ -11,14 +11,14 @@ from collections.abc import Mapping
 from oned.raft.types import ServerId, Term
 
 AWAY_SECONDS = 30.0
-"""A server that was let go and was not seen away has been back for long, or never went."""
+"""A permit expires after this time if its server was never seen to be down."""
 
 SETTLE_SECONDS = 5.0
-"""How soon a server stops once it was let go."""
+"""Time within which a server stops after it gets a permit."""
 
 
 class Restarts:
-    """What a leader remembers."""
+    """The restart permit that this leader last granted."""
 
     def __init__(self) -> None:
         self._term: Term | None = None
@@ -30,13 +30,13 @@ class Restarts:
     def refusal(
         self, server: ServerId, unwell: Mapping[ServerId, str], term: Term, now: float
     ) -> str:
-        """Why a server must not restart yet; empty when it is let go.
+        """Grant a restart and return "", or return the reason why the server must wait.
 
         Args:
-            server: that asks.
-            unwell: the other voters without which the zone would have to do, and why.
-            term: of this leader.
-            now: seconds on a clock that only moves on.
+            server: the server that wants to restart.
+            unwell: other voters that are unavailable, with the reason for each.
+            term: this leader's term.
+            now: monotonic time in seconds.
         """
         if term != self._term:
             self._term, self._since, self._gone = term, now, None

@@ -27,7 +27,7 @@ T = TypeVar("T")
 
 
 class Followed(Generic[T]):
-    """What is read from one table, again only after that has changed."""
+    """A cached value that is read again when its table changes."""
 
     def __init__(
         self, database: ReplicatedDatabase, table: str, read: Callable[[Reader], T]
@@ -102,7 +102,7 @@ class TransactionServices:
         """Refuse a call that not all servers of the zone could carry out yet.
 
         Raises:
-            Failure: it names those that have to be upgraded.
+            Failure: its text names the servers to upgrade.
         """
         if method.level <= self.level:
             return
@@ -119,7 +119,7 @@ class TransactionServices:
         return int(self.sources.wall())
 
     def call(self, method: str, caller: Caller, facts: Facts) -> Call:
-        """A call that begins now."""
+        """Create a call with the current time and a new random token."""
         return Call(
             method=method,
             caller=caller,

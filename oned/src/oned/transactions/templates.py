@@ -1,7 +1,6 @@
-"""Reads the templates in a call, before it is decided.
+"""Parses a call's template arguments before the call is decided.
 
-Thousands of attributes take tens of milliseconds: while they are read, Raft and other calls have
-their turns.
+Thousands of attributes take tens of milliseconds, so parsing yields to Raft and other calls.
 """
 
 from __future__ import annotations
@@ -15,16 +14,16 @@ from oned.template import Template
 from oned.transactions.turns import pause
 
 LONG = 4096
-"""Characters of a template that may take milliseconds."""
+"""Longer templates are parsed in steps, since they may take milliseconds."""
 
 ATTRIBUTES_IN_TURN = 256
 
 
 async def read(method: Method, arguments: list[Any]) -> bool:
-    """Put what was read in the place of each template.
+    """Replace each template argument with its parsed form.
 
     Returns:
-        Whether others had their turn meanwhile.
+        Whether it yielded to the event loop.
     """
     has_paused = False
     for position, parameter in enumerate(method.parameters):

@@ -16,7 +16,7 @@ from oned.model.access.callers import Caller
 from oned.model.calls.failures import internal_error
 
 BULK = 128 * 1024
-"""Characters of a change that are free. A VM with its quotas, image and network has a tenth."""
+"""Changes up to this size are not throttled. A VM with its quotas, image and network is a tenth."""
 
 ACTIVE_SECONDS = 2.0
 """How long a user counts as writing after an ordinary change."""
@@ -40,7 +40,7 @@ class Schedule:
     def __init__(self, rate: int) -> None:
         self._rate = rate or math.inf
         self._free_at = -math.inf
-        # The last two users with an ordinary change, and when: one of them is not who asks.
+        # The last two users with an ordinary change, and when. At least one is not the caller.
         self._last = self._other = (-1, -math.inf)
 
     def record(self, caller: Caller, size: int, now: float) -> None:

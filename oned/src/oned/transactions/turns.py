@@ -1,14 +1,13 @@
-"""Shares the event loop among calls: neither Raft nor a modest caller waits for a greedy one.
+"""Schedules calls fairly on the event loop, so that heavy callers delay neither Raft nor others.
 
-Everything that a server does runs on one event loop: whoever computes keeps all others waiting,
-heartbeats included. So calls compute in turns. A turn is what a call does between two awaits. In
-one round of the loop calls get ``ROUND_SECONDS``; those that are left over wait, and the one whose
-caller has used the least comes first. What takes longer than a few milliseconds must await in
-between (``pause``), or be bounded so that it does not.
+A server has one event loop, so any computation blocks everything else, including heartbeats. A turn
+is the work that a call does between two awaits. Calls get ``ROUND_SECONDS`` in each iteration of
+the loop; the rest wait, and the caller with the least recent usage goes first. Work that takes more
+than a few milliseconds must call ``pause``.
 
-Coming first is not enough for a write. It needs a dozen rounds, for peers and the disk, and would
-wait for a greedy caller's turn in each. So while a modest user calls, greedy callers get a part of
-the loop and rest in between. FQ-CoDel favours sparse flows for the same reason.
+Priority alone is not enough for a write, which needs a dozen iterations for peers and disk, and
+would wait for a heavy turn in each. So while a light ("modest") user is active, heavy ("greedy")
+callers get only a share of the loop. FQ-CoDel favours sparse flows for the same reason.
 """
 
 from __future__ import annotations
@@ -24,44 +23,44 @@ from typing import Any, TypeAlias, TypeVar
 T = TypeVar("T")
 
 ROUND_SECONDS = 0.003
-"""What calls may use before timers, peers and the disk have their say again."""
+"""Time that calls may use before the loop serves timers, peers and the disk again."""
 
 BATCH_SECONDS = 0.02
 """The same while no modest user calls: the writes of a round share a frame and an fsync."""
 
 HALF_LIFE_SECONDS = 2.0
-"""After this time half of what a caller has used is forgotten."""
+"""Half-life of a caller's recorded usage."""
 
 CALLERS_MAX = 4096
-"""Callers remembered at a time; those beyond are forgotten, the most modest first."""
+"""Maximum number of accounts. Those with the least usage are evicted first."""
 
 BACKLOG = 3
 LONG_CALL_SECONDS = 0.025
 """A caller is greedy with so many turns waiting, or with a call that has computed so long."""
 
 GREEDY_SECONDS = 2.0
-"""How long it stays greedy: its next burst is not to be taken for a modest caller's."""
+"""How long a caller stays marked as greedy, so that the mark covers its next burst."""
 
 GREEDY_SHARE = 1 / 6
 FAVOUR_SECONDS = 0.1
-"""What greedy callers get of the loop together, for so long after a modest user's turn."""
+"""Greedy callers' total share of the loop, and how long it applies after a modest user's turn."""
 
 ANONYMOUS_WEIGHT = 4
 """How many times a turn without a login counts. Most of what a flood costs is outside of turns:
 accepting, parsing HTTP, and discarding the rest of each rejected request."""
 
 _SHORTEST = 0.00005
-"""What a turn counts for at least when turns are given out."""
+"""Minimum estimated duration of a turn."""
 
 
 @dataclass(slots=True, eq=False)
 class Account:
-    """What one caller has used of the loop lately, in seconds."""
+    """One caller's recent use of the loop, in seconds."""
 
     used: float = 0.0
     at: float = 0.0
     turn: float = 0.0
-    """An average one of its turns."""
+    """Moving average of the duration of its turns."""
     waiting: int = 0
     greedy_until: float = -math.inf
 
@@ -79,7 +78,7 @@ class Account:
 
 @dataclass(slots=True)
 class Work:
-    """One call under way: who pays for it, what it has used itself, and where it comes from."""
+    """A call in progress: the account to charge, its own usage, and the client's address."""
 
     account: Account
     seconds: float = 0.0
@@ -88,7 +87,7 @@ class Work:
 
 
 _Waiting: TypeAlias = tuple[float, int, asyncio.Future[None], Account]
-"""Rank, number of arrival, what wakes the call, and who pays."""
+"""Rank, arrival number, the future that wakes the call, and its account."""
 
 
 class _Queue:
@@ -103,7 +102,7 @@ class _Queue:
         self.left = 0.0
 
     def wake(self, seconds: float) -> float:
-        """Wake as many as will probably fill this time; returns the rest of it."""
+        """Wake as many calls as are expected to fit into ``seconds``; return the time left."""
         self.left = seconds
         while self.waiting and seconds > 0:
             _, _, turn, account = heapq.heappop(self.waiting)
@@ -128,7 +127,7 @@ class Turns:
         self._round_ends = False
 
     def account(self, caller: Hashable) -> Account:
-        """The account of a caller: an address until it is known who it is, then a user."""
+        """Return a caller's account: by address before authentication, by user afterwards."""
         found = self._accounts.get(caller)
         if found is None:
             if len(self._accounts) >= CALLERS_MAX:
@@ -143,7 +142,7 @@ class Turns:
 
     @types.coroutine
     def run(self, work: Work, call: Coroutine[Any, Any, T]) -> Generator[Any, Any, T]:
-        """Await ``call``, each of whose turns waits until it is due and is paid by ``work``."""
+        """Await ``call``, scheduling each of its turns and charging it to ``work``."""
         error: BaseException | None = None
         while True:
             account, started, queue = work.account, self._clock(), None
@@ -210,7 +209,7 @@ class Turns:
         self._number = number = self._number + 1
         if account.waiting + 1 >= BACKLOG:
             account.greedy_until = now + GREEDY_SECONDS
-        # All that was used fades at the same pace, so that this order holds while they wait.
+        # All usage decays at the same rate, so ranks stay valid while calls wait.
         rank = math.log2(max(account.used_at(now), _SHORTEST)) + now / HALF_LIFE_SECONDS
         queue = self._greedy if account.is_greedy(now) else self._modest
         while True:
@@ -219,12 +218,12 @@ class Turns:
             heapq.heappush(queue.waiting, (rank, number, turn, account))
             self._end_round()
             yield from turn
-            # A caller can make long turns follow short ones: then too many were woken.
+            # If turns took longer than estimated, too many calls were woken: queue again.
             if queue.left > 0:
                 return queue
 
     def _next_round(self) -> None:
-        """Runs once in a round of the loop, after the turns that the last one gave out."""
+        """Wake the next calls. Runs once per loop iteration, after the turns granted before."""
         self._round_ends = False
         self._spent = 0.0
         left = self._modest.wake(ROUND_SECONDS)
@@ -248,5 +247,5 @@ class Turns:
 
 
 async def pause() -> None:
-    """End this turn of a long piece of work."""
+    """Yield to the event loop during long work."""
     await asyncio.sleep(0)

@@ -34,7 +34,7 @@ class Vault:
         self._is_missed = False
 
     def cipher(self) -> AttributeCipher | None:
-        """The key, read when it is needed first: it may come while the server runs."""
+        """Return the cipher. The key is loaded on demand, since it may appear after startup."""
         if self._cipher is None:
             for place in self._places:
                 try:

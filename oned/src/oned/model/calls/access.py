@@ -1,7 +1,7 @@
-"""Who may do what: on one object, on a whole type, and in lists.
+"""Authorization for single objects, whole types and lists.
 
-Permissions and access rules give rights; ``oned.model.accounts.delegation`` limits what they give on users
-and groups. Group oneadmin has all of them, and is stopped by locks alone.
+Permissions and ACL rules grant rights; ``oned.model.accounts.delegation`` limits those on users and
+groups. The oneadmin group has every right, and only locks restrict it.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ class AccessCheck(Struct, frozen=True):
 def needs(
     right: Right, target: PoolObject | Header, kind: Kind, *, lock: bool = True
 ) -> AccessCheck:
-    """The right on one object; ``lock`` is False where a lock does not hinder."""
+    """Build the check of a right on one object. ``lock=False`` ignores the object's lock."""
     return AccessCheck(
         right,
         kind.type,
@@ -78,7 +78,7 @@ def refusal(caller: Caller, check: AccessCheck, rules: Rules) -> str:
 def _permitted(caller: Caller, check: AccessCheck, rules: Rules) -> bool:
     permissions = check.permissions
     if check.oid >= 0:
-        # A session for one group has no part in what its user owns in others.
+        # A session restricted to one group has no owner rights in other groups.
         is_user = check.type is ObjectType.USER
         is_open = not caller.restricted or check.gid in caller.groups or is_user
         if check.uid == caller.uid and is_open and permissions.owner(check.right):
@@ -101,10 +101,10 @@ class Condition(NamedTuple):
 def visible(
     caller: Caller, kind: Kind, rules: Rules, reader: Reader, *, only_own: bool = False
 ) -> Condition:
-    """Which objects of a kind a caller may use: the same rights as for a single one, as SQL."""
+    """Build the SQL condition for the objects on which the caller has the USE right."""
     if caller.is_admin:
         return Condition()
-    # A session for one group has no part in what its user owns in others.
+    # A session restricted to one group has no owner rights in other groups.
     is_limited = caller.restricted and kind.type is not ObjectType.USER
     mine = f"uid = ? AND gid IN ({numbers(caller.groups)})" if is_limited else "uid = ?"
     if only_own:
@@ -126,5 +126,5 @@ def _members(reader: Reader, kind: Kind, cluster_id: int) -> set[int]:
 
 
 def numbers(ids: frozenset[int]) -> str:
-    """Ids as a list in a statement: they are integers, and too many for parameters."""
+    """Format ids as an SQL list. There may be too many to pass as parameters."""
     return ", ".join([str(int(number)) for number in sorted(ids)[:_IDS_IN_STATEMENT_MAX]])

@@ -1,7 +1,7 @@
-"""One call while it is decided: who asks, what is known, and what is to change.
+"""The context of a decision: the caller, the data it may read, and the resulting change.
 
-Nothing here waits, opens a file or looks at a clock: equal facts give equal decisions. So a call
-can be decided again when what it read has changed, and a rule can be tested without a server.
+Decisions use no I/O or clock, so they are deterministic. They can be repeated after a conflict, and
+tested without a server.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ T = TypeVar("T", bound=PoolObject)
 
 
 class Servers(Protocol):
-    """What this server knows of its zone's servers."""
+    """This server's view of the zone's members."""
 
     def status(self) -> RaftStatus: ...
 
@@ -38,11 +38,11 @@ class Servers(Protocol):
         ...
 
     def successor(self) -> ServerId | None:
-        """Who would take over soonest; None when nobody can, or this server does not lead."""
+        """Return the best transfer target; None if there is none or this server does not lead."""
         ...
 
     def follower(self, server_id: ServerId) -> Follower | None:
-        """What this leader knows of another server; None when it does not lead, or know it."""
+        """Return a follower's progress; None if it is unknown or this server does not lead."""
         ...
 
     def lagging(self, level: int) -> tuple[str, ...]:
@@ -50,12 +50,12 @@ class Servers(Protocol):
         ...
 
     def troubles(self) -> list[str]:
-        """What keeps this server or a member out of the zone; each goes on from a server's name."""
+        """Describe problems of this server or its peers, as phrases to follow the server's name."""
         ...
 
 
 class Facts(Reader, Protocol):
-    """What a call may know. For one that writes, no row in it has a pending change."""
+    """The data that a call may read. A write never sees a row with a pending change."""
 
     @property
     def rules(self) -> Rules:
@@ -64,12 +64,12 @@ class Facts(Reader, Protocol):
 
     @property
     def cipher(self) -> AttributeCipher | None:
-        """Of encrypted attributes; None while this server has no key."""
+        """The cipher of encrypted attributes; None while this server has no key."""
         ...
 
     @property
     def observed(self) -> Observed:
-        """What this server sees of hosts while it leads; to show, not to decide by."""
+        """The leader's unreplicated monitoring data. For display only, not for decisions."""
         ...
 
     def ask(self, target: Target, query: Query) -> Result:
@@ -77,7 +77,7 @@ class Facts(Reader, Protocol):
         ...
 
     def last_id(self, table: str) -> int | None:
-        """The last id that this leader gave for a table; None when it has given none yet."""
+        """Return the last id that this leader allocated for a table, if any."""
         ...
 
 
@@ -86,7 +86,7 @@ class Call:
 
     Args:
         method: its name.
-        caller: who asks.
+        caller: the authenticated user.
         facts: the zone's tables and keys.
         servers: its servers.
         config: oned.conf.
@@ -96,8 +96,8 @@ class Call:
     Attributes:
         changes: the statements of its change.
         configuration: the member set after it, if it changes.
-        ids: those that it gives to new objects, the last one by table.
-        effect: what is to be done beside the tables.
+        ids: the last id that it allocated, by table.
+        effect: a side effect to run after the change.
     """
 
     __slots__ = (
@@ -129,7 +129,7 @@ class Call:
         self.effect: Effect | None = None
 
     def again(self) -> Call:
-        """The same call, before anything was decided."""
+        """Return a copy of the call without its changes."""
         return Call(
             method=self.method,
             caller=self.caller,
@@ -161,11 +161,11 @@ class Call:
         return found
 
     def load_authorized(self, model: type[T], oid: int, right: Right, *, lock: bool = True) -> T:
-        """The object with this id, for a caller with ``right`` on it.
+        """Load an object, and check that the caller has ``right`` on it.
 
         Raises:
-            Failure: NO_EXISTS or AUTHORIZATION. A negative id stands for the whole type: only
-                who has the right on all of it learns that there is no such object.
+            Failure: NO_EXISTS or AUTHORIZATION. A negative id is checked against the whole type
+                before it is reported as missing.
         """
         if oid < 0:
             self.authorize(AccessCheck(right, model.KIND.type))
@@ -174,7 +174,7 @@ class Call:
         return found
 
     def authorize(self, *wanted: AccessCheck) -> None:
-        """Let the call go on only with all rights in ``wanted``.
+        """Require all rights in ``wanted``.
 
         Raises:
             Failure: AUTHORIZATION, naming each right that is missing.
@@ -210,7 +210,7 @@ class Call:
         return new
 
     def change(self, *statements: Statement, configuration: Configuration | None = None) -> None:
-        """Say what the call changes, once: all of it happens, or nothing."""
+        """Set the call's atomic change. May be called only once."""
         assert not self.changes, f"{self.method} makes a second change"
         self.changes = statements
         self.configuration = configuration

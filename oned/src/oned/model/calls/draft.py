@@ -78,9 +78,9 @@ class Draft:
         timeout_seconds: int,
         purpose: str = "",
     ) -> None:
-        """Have a host do something once this change is applied, instead of an order that is open.
+        """Order work from a host once this change is applied, replacing any open order.
 
-        ``created`` is when the object was: a restored database gives ids a second time.
+        ``created`` is the object's creation time, needed because a restored database reuses ids.
         """
         kind, sequence = subject.KIND.root, self.new_id(orders.TABLE)
         order = Order(

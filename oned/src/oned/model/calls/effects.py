@@ -1,4 +1,4 @@
-"""What a call wants done beside the tables; ``oned.transactions.effects`` does it."""
+"""Side effects that a call can request. ``oned.transactions.effects`` runs them."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from oned.raft.types import ServerId
 
 @dataclass(frozen=True, slots=True)
 class TransferLeadership:
-    """Let ``to`` lead; the call's answer is who leads then.
+    """Transfer leadership to ``to``. The call answers with the new leader's id.
 
     Attributes:
-        any_will_do: nobody in particular was asked for.
+        any_will_do: the caller named no target, so any new leader is a success.
     """
 
     to: ServerId
@@ -41,7 +41,7 @@ class AllowRestart:
     """Let a server stop, unless another one is about to; the call's answer is its id.
 
     Attributes:
-        unwell: the other voters without which the zone would have to do, and why.
+        unwell: other voters that are unavailable, with the reason for each.
     """
 
     server: ServerId

@@ -25,7 +25,7 @@ class Code(IntEnum):
 
 
 class Failure(Exception):
-    """A call ends without success; ``text`` has no ``[method]`` before it yet.
+    """A failed call. The dispatcher adds the ``[method]`` prefix to ``text``.
 
     Raising it means that nothing was changed, unless the text says that this is unknown.
     """
@@ -59,7 +59,7 @@ def internal_error(text: str) -> Failure:
 
 
 def lost(reason: str, *, writes: bool) -> Failure:
-    """The answer is lost: what became of a call that writes is not known."""
+    """Build the failure for a lost answer. For a write, the outcome is unknown."""
     if writes:
         return internal_error(UNKNOWN.format(reason=reason))
     return internal_error(f"Cannot process request, {reason}")
@@ -70,12 +70,12 @@ def action_error(text: str, object_id: int = -1) -> Failure:
 
 
 def not_supported(what: str) -> Failure:
-    """OpenNebula has it, and this release does not."""
+    """Build the failure for an OpenNebula feature that this release lacks."""
     return action_error(f"{what} is not supported yet")
 
 
 def dated(message: str, now: int) -> str:
-    """A failure after the call, as the attribute ERROR of an object shows it; in UTC."""
+    """Prefix a message with the UTC time, for an object's ERROR attribute."""
     return f"{datetime.fromtimestamp(now, UTC).ctime()}: {message}"
 
 
@@ -90,14 +90,14 @@ def not_found(word: str, oid: int) -> Failure:
 
 
 def unauthorized(uid: int, message: str = "", *, word: str = "-") -> Failure:
-    """``User [uid] : <message>.``, or what is said when there is no message."""
+    """Build an AUTHORIZATION failure, with a default text if there is no message."""
     if message:
         return Failure(Code.AUTHORIZATION, f"User [{uid}] : {message}.")
     return Failure(Code.AUTHORIZATION, f"User [{uid}] not authorized to perform action on {word}.")
 
 
 def from_proposal(error: _ProposalError) -> Failure:
-    """What a caller is told about a change that was not, or perhaps not, made."""
+    """Translate a failed or uncertain proposal into the failure that the caller sees."""
     match error:
         case OutcomeUnknown():
             reason = "leadership was lost while the change was being replicated"

@@ -18,7 +18,7 @@ from oned.model.calls.values import Answer, Fault, FaultCode, Int64, Unsupported
 Handler: TypeAlias = Callable[..., Any]
 """``def handler(call, *parameters)``; parameters come typed and complete.
 
-It returns an ``Answer``, or of a read a ``lists.Listing``, which is read as it is sent.
+It returns an ``Answer``. A read may instead return a ``lists.Listing``, which is streamed.
 """
 
 
@@ -44,7 +44,7 @@ class Parameter:
     """One parameter after the session; only trailing ones have a default.
 
     Attributes:
-        is_template: the handler gets a ``given.Given``. Only for methods that write.
+        is_template: the handler gets a ``TemplateArgument``. Only for methods that write.
     """
 
     name: str
@@ -90,17 +90,17 @@ class Method:
     """One method.
 
     Attributes:
-        handler: what answers it.
+        handler: the function that implements it.
         parameters: those after the session.
-        where: who executes it.
+        where: which server executes it.
         writes: whether it can change anything; a forwarded write whose answer is lost has an
             unknown outcome.
         linearizable: whether a leader makes sure that it still leads before it reads.
             ``raftstatus`` does not: it must answer when there is no quorum.
         when_disabled: allowed while the zone is disabled.
-        rights: what the caller needs, as a refusal names it. Calls check it themselves; a test
-            sees that both say the same.
-        level: that the zone must have reached, see ``oned.model.tables.levels``.
+        rights: the required rights, as a refusal names them. Handlers do the checking; a test
+            verifies that both agree.
+        level: the minimum zone level, see ``oned.model.tables.levels``.
         help: one sentence.
     """
 
@@ -117,7 +117,7 @@ class Method:
 
     @classmethod
     def internal(cls, name: str, handler: Handler) -> Method:
-        """One that writes for the server itself, and is in no registry."""
+        """Create an unregistered write method for one of the server's own decisions."""
         return cls(
             name,
             handler,
@@ -134,7 +134,7 @@ class Method:
     def bind(self, values: Sequence[Value]) -> list[Any]:
         """Typed and complete arguments from the parameters after the session.
 
-        Parameters too many are ignored, as OpenNebula does.
+        Extra parameters are ignored, as in OpenNebula.
 
         Raises:
             Fault: TYPE, when one is missing or of the wrong type.
@@ -200,7 +200,7 @@ _SUPPOSED = {
     Type.BOOLEAN: "boolean",
     Type.INTEGERS: "an array",
 }
-"""As OpenNebula's XML-RPC library says it."""
+"""Type names in the messages of OpenNebula's XML-RPC library."""
 
 
 def _kind(value: Value) -> str:
@@ -229,7 +229,7 @@ class Registry:
 
     @contextmanager
     def since(self, level: int) -> Iterator[None]:
-        """What is declared inside needs a zone of this level."""
+        """Require this zone level for the methods declared inside the block."""
         self._level, before = max(level, self._level), self._level
         yield
         self._level = before

@@ -1,4 +1,4 @@
-"""A template in a call, which is read once, however often the call is decided."""
+"""A template argument, parsed once even if the call is decided several times."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from oned.template import Template
 
 
 class TemplateArgument:
-    """What was found in a parameter: a template, or what is wrong with it.
+    """A parsed template, or its parse error.
 
-    The error is reported only when the template is needed: first comes whether the object exists,
-    and who may change it.
+    The error is raised only when the template is used, so that a missing object or right is
+    reported first.
     """
 
     __slots__ = ("_found",)

@@ -1,4 +1,4 @@
-"""What calls carry: the types of parameters and answers, and the error for a call that is none."""
+"""The types of parameters and answers, and the fault for a malformed call."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import TypeAlias
 
 
 class FaultCode(IntEnum):
-    """Numbers of xmlrpc-c, which OpenNebula's own server is made with."""
+    """Fault codes of xmlrpc-c, the library that OpenNebula uses."""
 
     INTERNAL = -500
     TYPE = -501
@@ -40,7 +40,7 @@ class Int64(int):
 
 @dataclass(frozen=True, slots=True)
 class Unsupported:
-    """A value of a type that no method takes. It is harmless as a parameter too many."""
+    """A value of a type that no method accepts. It is ignored as an extra parameter."""
 
     type: str
 

@@ -19,7 +19,7 @@ _USAGE = (
 
 
 def _usage(reader: Reader, table: str, uid: int, but: int) -> tuple[int, int, int | None]:
-    """Number and bytes of a user's objects without ``but``; and of ``but``, if it is one."""
+    """Return count and bytes of the user's other objects, and the bytes of ``but`` if owned."""
     ((count, size, own),) = reader.rows(*rows.loose(table, _USAGE.format(table=table))(but, uid))
     if own is None:
         return int(count or 0), int(size or 0), None
@@ -27,9 +27,9 @@ def _usage(reader: Reader, table: str, uid: int, but: int) -> tuple[int, int, in
 
 
 def limit(kind: Kind, call: Call, uid: int, oid: int) -> Callable[[PoolObject], None]:
-    """Refuses what exceeds DOCUMENT_QUOTA of an object's owner, by number or by size.
+    """Return a check of an object against its owner's DOCUMENT_QUOTA, by count and size.
 
-    Calls in flight do not see each other, so that as many as are answered at a time may exceed it.
+    Concurrent calls are checked independently, so together they can exceed the quota.
     """
     quota = call.config.document_quota
     is_limited = quota.documents >= 0 or quota.size_mb >= 0

@@ -20,7 +20,7 @@ FROM_START = TO_END = -1
 
 
 class Chosen(NamedTuple):
-    """Which objects of a table a list has: a subquery on the index, and its parameters."""
+    """The selection of a list: a subquery on the index, with its parameters."""
 
     kind: Kind
     condition: str
@@ -29,7 +29,7 @@ class Chosen(NamedTuple):
     parameters: tuple[Value, ...]
 
     def objects(self) -> Statement:
-        """Reads ids and bodies, one after the other: nothing is sorted or gathered first."""
+        """Build the query for ids and bodies. It streams rows without sorting or buffering."""
         table = self.kind.table
         order = "" if self.page else f" ORDER BY id {self.order}"
         return Statement(
@@ -40,7 +40,7 @@ class Chosen(NamedTuple):
         )
 
     def size(self) -> Statement:
-        """Reads how many bytes that are."""
+        """Build the query for the total size of the bodies, in bytes."""
         table = self.kind.table
         return Statement(
             f"SELECT sum(size) FROM (SELECT length(CAST(body AS BLOB)) AS size FROM {table} "  # noqa: S608
@@ -58,9 +58,9 @@ class Listing:
     """A list as a method answers it; ``oned.api.listings`` reads it while it is sent.
 
     Attributes:
-        chosen: what it has.
-        show: objects, by id and stored body, as they stand in the list.
-        ending: what follows the last object.
+        chosen: selects the objects.
+        show: renders rows of id and stored body.
+        ending: text after the last object.
         has_parts: its caller can ask for a range or a page of it instead.
     """
 
@@ -79,18 +79,18 @@ def choose(
     end: int = TO_END,
     where: Condition = Condition(),  # noqa: B008  # immutable
 ) -> Chosen:
-    """What of a table the caller may see and wants, in the order that it wants.
+    """Select the objects that match the filter and that the caller may see.
 
     Args:
-        call: who asks.
-        kind: of which table.
-        filter_flag: whose objects.
+        call: provides the caller and their sort order.
+        kind: the type of the objects.
+        filter_flag: filters by owner or group.
         start: lowest id, or the offset of a page.
         end: highest id; below -1 it is the length of a page, negated.
         where: a further condition.
 
     Raises:
-        Failure: the filter is none.
+        Failure: the filter is invalid.
     """
     conditions, parameters = [], list[Value]()
     may_see = access.visible(

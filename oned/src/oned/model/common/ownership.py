@@ -1,4 +1,4 @@
-"""The verbs of resources that belong to somebody: permissions, owner, locks."""
+"""The methods of resources that have an owner: chmod, chown, lock and unlock."""
 
 from __future__ import annotations
 

@@ -16,7 +16,7 @@ _NAMING = {"IMAGE": ("IMAGE", "an image", "DISK"), "VNET": ("NETWORK", "a networ
 
 
 def find_id(call: Call, kind: Kind, device: Mapping[str, str], uid: int) -> int:
-    """The id that a device means; a name is by default one of user ``uid``. No right is checked."""
+    """Resolve a device's reference. A name's default owner is ``uid``. No right is checked."""
     key, called, vector = _NAMING[kind.root]
     if device.get(f"{key}_ID"):
         return _id(device, f"{key}_ID")

@@ -1,4 +1,4 @@
-"""What a resource says about itself, so that the common verbs can be made from it."""
+"""The description of a resource, from which its common methods are built."""
 
 from __future__ import annotations
 
@@ -53,33 +53,33 @@ def _as_stored(_call: Call, _oid: int, body: str) -> str:
 _FREE_FORM = Schema({})
 
 SYSTEM_IDS = 100
-"""Groups, zones and clusters with a lower id are OpenNebula's own and stay."""
+"""Groups, zones and clusters with a lower id are built in, and cannot be deleted."""
 
 
 def system_stays(_call: Call, found: PoolObject) -> str | None:
-    """What blocks deleting what is OpenNebula's own."""
+    """Return the reason why a built-in object cannot be deleted; None for other objects."""
     if found.oid >= SYSTEM_IDS:
         return None
     return f"System {found.KIND.word.title()}s (ID < {SYSTEM_IDS}) cannot be deleted."
 
 
 class SideTable(Protocol):
-    """What is kept of objects beside their rows, and shown with them."""
+    """Data that is stored outside an object's row and shown with it, such as quotas."""
 
     def in_info(self, call: Call, oid: int) -> str:
-        """Elements at the end of one object."""
+        """Return the XML to insert at the end of one object."""
         ...
 
     def in_list(self, call: Call, oids: Sequence[int]) -> list[str]:
-        """Elements behind each object of a list."""
+        """Return the XML that follows each object in a list."""
         ...
 
     def at_end(self, call: Call) -> str:
-        """Elements behind the last one."""
+        """Return the XML that follows the last object in a list."""
         ...
 
     def cascade(self, call: Call, oid: int) -> tuple[Statement, ...]:
-        """What goes when an object is deleted."""
+        """Return the statements that delete an object's data."""
         ...
 
 
@@ -108,25 +108,24 @@ class Resource(Generic[T]):
 
     Attributes:
         noun: in the methods' names: ``one.<noun>.info`` and ``one.<noun>pool.info``.
-        model: its objects.
+        model: the class of its objects.
         schema: the attributes that ``update`` checks, if it adds or changes them.
         name_fault: why ``rename`` refuses a name; None when it does not.
         handed_over: removes the former owner's secrets when ``chown`` changes the owner.
         update_right: needed for ``update``.
         rename_right: needed for ``rename``.
         delete_right: needed for ``delete``.
-        self_id: of the caller's own object, that the id -1 means; None where it means nothing.
+        self_id: resolves the id -1 to the caller's own object; None if -1 has no meaning.
         delete_blocker: why an object cannot be deleted now; None when it can.
-        cascade: what else changes when an object is deleted. What names it goes in any case.
-        update_dependents: what else changes with an object's name or template.
-        before_update: puts into a new template what the caller does not see of the old one.
-        normalize_template: puts a model in order after its template was changed.
-        after_update: the same where that depends on the call or on the former template; it may refuse.
-        quota: from owner and id, what refuses an object that its owner has no room for, as it is
-            to be written. It reads first, and looks at the object later.
-        usage: what an object counts for in the quotas of its user and group; chown moves it.
-        show: what the caller may read of an object, from id and stored body.
-        side_table: what is shown with it.
+        cascade: further statements for ``delete``. The object's ACL rules are always removed.
+        update_dependents: statements for other objects after ``update`` or ``rename``.
+        before_update: checks or completes the new template, for example with hidden attributes.
+        normalize_template: normalizes the object once it has the new template.
+        after_update: runs next, with the call and the former template; it may refuse the update.
+        quota: reads the usage for an owner and object id, and returns a check of the final object.
+        usage: the object's usage in the quotas of its user and group; ``chown`` moves it.
+        show: renders the part of a stored body that the caller may read.
+        side_table: data from other tables that is shown with the object.
     """
 
     noun: str

@@ -1,7 +1,7 @@
 """Attributes that are stored encrypted, with a key that every server of a zone has a copy of.
 
-The key is never in the database. What is there is a constant that was encrypted with it, so that a
-server with another key changes nothing instead of writing what no other can read.
+The database never holds the key, only a constant encrypted with it. A server with the wrong key
+detects that, and refuses to write values that no other server could read.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ def redacted(call: Call, kind: Kind, template: Template) -> Template:
 
 
 def seal(call: Call, kind: Kind, new: Template, *, old: Template) -> tuple[Statement, ...]:
-    """Encrypt attributes of a new template; what the change must contain beside it.
+    """Encrypt a new template's secrets in place, and return statements to add to the change.
 
     Raises:
         Failure: there is something new to encrypt, and this server cannot do it.
@@ -123,7 +123,7 @@ def _fits(cipher: AttributeCipher, mark: str | None) -> bool:
 
 
 def _is_unused(call: Call) -> bool:
-    """Whether no object has an encrypted attribute: then another key takes nothing away."""
+    """Whether no object has an encrypted attribute, so that the key can safely change."""
     for model in MODELS.values():
         kind = model.KIND
         for path in encrypted_paths(call, kind):

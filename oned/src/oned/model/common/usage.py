@@ -41,7 +41,7 @@ def refund(draft: Draft, uid: int, gid: int, usage: Usage) -> None:
 
 
 def move(draft: Draft, usage: Usage, *, old: tuple[int, int], new: tuple[int, int]) -> None:
-    """Charge another user or group instead; the one that stays may be over its limit."""
+    """Move usage to another user or group. An unchanged owner's limit is not checked."""
     (old_uid, new_uid), (old_gid, new_gid) = (
         (NO_OID, NO_OID) if before == after else (before, after)
         for before, after in zip(old, new, strict=True)

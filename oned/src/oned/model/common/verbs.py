@@ -42,14 +42,14 @@ DECRYPT = Parameter("decrypt", Type.BOOLEAN, default=False)
 
 
 def needed(right: Right, kind: Kind) -> tuple[str]:
-    """A right as it is declared."""
+    """Format a right for a method's declaration."""
     return (f"{right.name} {kind.type.name}",)
 
 
 def check_free_name(
     call: Call, resource: Resource[T], name: str, *, also_forbidden: str = ""
 ) -> None:
-    """Let a creation go on only with a proper name that nothing else has."""
+    """Refuse a new object's name if it is invalid or already taken."""
     fault = names.check_name(name, also_forbidden=also_forbidden)
     if fault:
         raise internal_error(fault)
@@ -61,7 +61,7 @@ def check_free_name(
 
 @contextmanager
 def creating(kind: Kind) -> Iterator[None]:
-    """For the kinds whose failed creation is an ALLOCATE failure, with a text before its reason."""
+    """Report failures inside the block as ALLOCATE failures, with OpenNebula's prefix."""
     try:
         yield
     except Failure as failure:
@@ -104,7 +104,7 @@ def register_info(
 
 
 def show_pool(call: Call, resource: Resource[T], found: list[Row]) -> str:
-    """Objects as they stand in a list."""
+    """Render objects for a list."""
     oids = [int(oid or 0) for oid, _ in found]
     shown = [
         resource.show(call, oid, sealing.shown(call, resource.model, str(row[1])))
@@ -209,7 +209,7 @@ def check_restricted(
 def _changed_restricted(
     call: Call, resource: Resource[T], old: Template, new: Template
 ) -> str | None:
-    """What differs between two templates that the caller may not change; None if nothing does."""
+    """Return the first restricted attribute that differs between the templates, if any."""
     for path in restricted(call, resource.kind):
         name, _, item = path.partition("/")
         if _part(new, name, item) != _part(old, name, item):
