@@ -69,12 +69,14 @@ print(*sorted(name for name in sys.modules if name.startswith("oned.")))
 from oned.state import history
 from oned.hooks import cards
 from oned.methods.failures import later
-print(history.__name__, cards.__name__, later.__name__, oned.lifecycle.states.__name__)
+print(history.__name__, cards.__name__, later.__name__)
+print(oned.lifecycle.states.__name__)
 print("oned.resources" in sys.modules)
 """
     assert python("-c", code).splitlines() == [
         "oned.alias_finder oned.aliases",
-        "oned.model.tables.zone_history oned.failover.interfaces not_supported oned.model.vm_states",
+        "oned.model.tables.zone_history oned.failover.interfaces not_supported",
+        "oned.model.vm_states",
         "False",
     ]
 
