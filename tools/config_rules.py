@@ -76,6 +76,8 @@ def _declared(group: type[Any], prefix: str = "") -> Iterator[tuple[str, Rule]]:
                 yield name, Rule(items=dict(_declared(inner, f"{name}/")))
             case settings.Group(inner):
                 yield from _declared(inner)
+            case _:
+                pass
 
 
 def _rule(name: str, kind: kinds.Kind) -> Rule:
@@ -90,6 +92,8 @@ def _rule(name: str, kind: kinds.Kind) -> Rule:
             return Rule(expected=f"one of {', '.join(words)}", pattern=pattern)
         case types.Pattern(expression, meaning):
             return Rule(expected=meaning, pattern=expression)
+        case _:
+            pass
     if kind not in _FIXED:
         commands.fail(
             f"tools/config_rules.py has no rule for the type of {name}. If servers connect to what"

@@ -133,7 +133,7 @@ def _sources() -> Groups:
             parent, _, last = f"{package}.{path.stem}".removesuffix(".__init__").rpartition(".")
             yield f"import {parent}".strip(), [last]
             texts = _strings(path)
-            yield "environment", filter(re.compile(r"ONED?_[A-Z_]+").fullmatch, texts)
+            yield "environment", [text for text in texts if re.fullmatch(r"ONED?_[A-Z_]+", text)]
             if f"{package}.".startswith(_SERVING):
                 routes = filter(re.compile(r"/[\w.]+").fullmatch, texts)
                 yield f"routes {package.rpartition('.')[2]}", routes
@@ -185,6 +185,7 @@ def _kubernetes() -> Groups:
 
 
 def _subclasses(base: type) -> Iterator[str]:
+    each: type
     for each in base.__subclasses__():
         if each.__module__ == base.__module__:
             yield each.__name__
