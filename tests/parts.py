@@ -109,7 +109,7 @@ SLOW = (
             "oned/tests/processes/test_zone_with_mysql.py",
             "oned/tests/storage/test_mysql.py",
             "tests/alerts/test_scraped.py",
-            "tests/docs/test_commands_run.py",
+            *_files("tests/docs", "commands_run demo_pages"),
             "tests/routing/",
             "tests/s3/",
         ),
