@@ -12,11 +12,12 @@ from __future__ import annotations
 import asyncio
 import os
 import ssl
+import tempfile
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 import structlog
 from cryptography import x509
@@ -265,14 +266,20 @@ def load_issuer(directory: Path) -> Material:
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.verify_mode = ssl.CERT_OPTIONAL
     context.num_tickets = 0
-    # OpenSSL takes files alone. This one is in memory, and nobody else's.
-    with open(os.memfd_create("ca"), "wb") as file:  # noqa: PTH123 (a descriptor)
+    with _anonymous_file(directory) as file:  # OpenSSL loads keys only from files
         file.write(text + key_pem(key))
         file.flush()
         context.load_cert_chain(f"/proc/self/fd/{file.fileno()}")
     certificate = x509.load_pem_x509_certificate(text)
     authorities = tuple(map(pki.fingerprint, authority.trusted))
     return _material(context, context, certificate, authorities)
+
+
+def _anonymous_file(directory: Path) -> IO[bytes]:
+    """A file in memory, or without a name in ``directory`` if this build of Python has none."""
+    if hasattr(os, "memfd_create"):
+        return os.fdopen(os.memfd_create("ca"), "wb")
+    return tempfile.TemporaryFile(dir=directory)
 
 
 def _material(
