@@ -18,7 +18,10 @@ RANGES = st.lists(
 
 @given(RANGES, RANGES)
 def test_the_search_for_overlaps_agrees_with_comparing_every_pair(parts, taken):
-    expected = [part for part in parts if any(map(part.overlaps, taken))]
+    def addresses(*ranges):
+        return {it for each in ranges for at in range(each.size) for it in each.address(at).items()}
+
+    expected = [part for part in parts if addresses(part) & addresses(*taken)]
     assert _overlapping(parts, taken) in (expected or [None])
 
 

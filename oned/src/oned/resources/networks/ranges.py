@@ -69,13 +69,6 @@ class Range:
         mac = {"MAC": (self.mac + index).to_bytes(6).hex(":")}
         return mac if self.ip is None else {"IP": str(IPv4Address(self.ip + index)), **mac}
 
-    def overlaps(self, other: Range) -> bool:
-        """Whether the two have an IP or a MAC address in common."""
-        return any(
-            own is not None and theirs is not None and -other.size < theirs - own < self.size
-            for own, theirs in ((self.mac, other.mac), (self.ip, other.ip))
-        )
-
     def values(self) -> dict[str, str]:
         return {
             **self.attributes,
@@ -137,11 +130,26 @@ def matching(ranges: Iterable[Range], wanted: Mapping[str, str]) -> list[Lease]:
     ]
 
 
+class _Leased:
+    """The leased addresses of ranges, each given as its first address and its leases.
+
+    The fullest range is not copied, since this is built for every new lease.
+    """
+
+    def __init__(self, ranges: Iterable[tuple[int, Mapping[int, int]]]) -> None:
+        others = sorted(ranges, key=lambda each: len(each[1]))
+        self._first, self._leases = others.pop() if others else (0, {})
+        self._others = {first + index for first, leases in others for index in leases}
+
+    def __contains__(self, address: int) -> bool:
+        return address - self._first in self._leases or address in self._others
+
+
 def take(ranges: list[Range], vm: int, among: Iterable[Lease]) -> Lease | None:
     """Lease the first of these addresses that is free; None when all are in use."""
-    macs = {each.mac + index for each in ranges for index in each.leases}
-    ips = {each.ip + index for each in ranges if each.ip is not None for index in each.leases}
-    if len(macs) >= LEASES_MAX:
+    macs = _Leased((each.mac, each.leases) for each in ranges)
+    ips = _Leased((each.ip, each.leases) for each in ranges if each.ip is not None)
+    if sum(len(each.leases) for each in ranges) >= LEASES_MAX:
         raise internal_error(f"A virtual network has {LEASES_MAX} leases at most")
     for each, index in among:
         if each.mac + index not in macs and (each.ip is None or each.ip + index not in ips):
