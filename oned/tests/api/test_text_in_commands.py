@@ -83,7 +83,9 @@ async def test_values_stay_values_when_an_administrator_passes_them_on(typed, mo
 async def test_user_inputs_do_not_borrow_the_rights_of_an_administrator(typed):
     await typed("oneuser create ann secret")
     text = rb'NAME=t CPU=1 MEMORY=64 USER_INPUTS=[A:="O|fixed|||x|y z\\", B="O|fixed|||C=1 #",'
-    await typed("onetemplate create", *ANN, piped=text + b'CPU_COST="O|fixed|||0"]')
+    await typed("onetemplate create", *ANN, piped=text + b'D="O|text|"]')
+    # Only release 0.2 let a tenant store this input.
+    await typed("onetemplate update t", piped=text + b'CPU_COST="O|fixed|||0"]')
     assert "would set CPU_COST" in await typed("onetemplate instantiate t", code=255)
     await typed("onetemplate instantiate t --hold --user-inputs CPU_COST=2")
     found = await template_of(typed, "onevm show 0", "USER_TEMPLATE")
@@ -149,7 +151,7 @@ async def test_layout_files(typed, layout, code, printed):
     ("line", "variables", "message"),
     [
         ("onevm create /dev/zero", {}, "larger than"),
-        ("onevm create --memory 0.1g", {}, "a whole number of MB"),
+        ("onevm create --memory 0.1m", {}, "a whole number of MB"),
         ("onevm create --context A=1]B=[C=2", {}, "after --context"),
         ("onevm create --disk os:size=1:size=2", {}, "two different values for SIZE"),
         ("onevm hold 5..3,7", {}, "reversed"),

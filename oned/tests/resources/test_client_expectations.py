@@ -1,8 +1,10 @@
 """Calls that third-party clients make, and the form of the answers that they read."""
 
-from decisions import ALICE
+from decisions import ALICE, ONEADMIN
 from lxml import etree
 
+from oned.cli.declare.parameters import megabytes
+from oned.config import parse_config
 from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.images import Image
 
@@ -18,6 +20,27 @@ def test_terraform_sends_the_format_of_a_datablock_after_creating_it(inventory):
     assert template.get("FORMAT") == "qcow2"
     assert template.get("WARNING") == "FORMAT has no effect after creation: the file stays raw."
     assert inventory.vm(f"DISK=[IMAGE_ID={oid}]").spec.vector("DISK")["DRIVER"] == "raw"
+
+
+def test_a_deployed_vm_names_its_transfer_driver(inventory):
+    vm = inventory.vm()
+    inventory(ONEADMIN, "one.vm.deploy", vm.oid, 0, False, -1, "")
+    shown = etree.fromstring(inventory(ALICE, "one.vm.info", vm.oid, False))
+    assert shown.findtext("TEMPLATE/TM_MAD_SYSTEM") == "local"
+
+
+def test_users_see_no_credentials_in_the_configuration(inventory):
+    inventory.config = parse_config("DB=[PASSWORD=s3cret] API_TOKEN=s3cret S3=[ACCESS_KEY=s3cret]")
+    assert inventory(ONEADMIN, "one.system.config").count("s3cret") >= 3
+    shown = inventory(ALICE, "one.system.config")
+    assert "s3cret" not in shown
+    masked = etree.fromstring(shown).xpath("//*[text()='***'][not(parent::DB)]")
+    assert [node.tag for node in masked] == ["API_TOKEN", "ACCESS_KEY"]
+
+
+def test_a_size_option_is_rounded_with_a_warning(capsys):
+    assert [megabytes("0.5g"), megabytes("0.1g")] == [512, 102]
+    assert capsys.readouterr().err == "Warning: 0.1g is rounded down to 102 MB.\n"
 
 
 def test_the_short_vm_pool_has_the_order_of_the_schema(inventory):

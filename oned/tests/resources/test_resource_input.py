@@ -17,7 +17,7 @@ from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import Host
 from oned.resources.images import Image
-from oned.resources.networks import Network
+from oned.resources.networks import Network, overlaps
 from oned.template import Template
 
 OBJECTS = {
@@ -63,11 +63,13 @@ def store_unchecked(zone, noun, text):
         ("image", "TYPE=cdrom", "oneimage chtype 0"),
         ("image", "FROM_APP=0", "not supported"),
         ("datastore", "LIMIT_GB=5", "Did you mean LIMIT_MB"),
-        ("datastore", "SPARSE=no", "not supported"),
         ("datastore", "SAFE_ADDRESSES=localhost", "SAFE_ADDRESSES must be"),
         ("host", "RESERVED_CPU=0.5", "100 is one core"),
         ("host", "RESERVED_MEMORY=10%", "Did you mean RESERVED_MEM"),
-        ("host", "DISK=[CACHE=none]", "DISK is not supported"),
+        ("host", "DISK=[TOTAL_IOPS_SEC=9]", "TOTAL_IOPS_SEC is not supported"),
+        ("cluster", "NIC=[FILTER=clean-traffic]", "FILTER is not supported"),
+        ("cluster", "GRAPHICS=[RANDOM_PASSWD=YES]", "RANDOM_PASSWD is not supported"),
+        ("image", "READONLY=true TARGET=hda", "read-only DISK needs"),
         ("cluster", "RESERVED_MEM=half", "RESERVED_MEM must be"),
         ("user", "UMASK=089", "UMASK must be"),
         ("user", "VM_ADMIN_OPERATIONS=delte", "VM_ADMIN_OPERATIONS must be"),
@@ -88,7 +90,8 @@ def test_only_new_values_are_refused(inventory, noun, text, reason):
         ("vn", 'NETWORK_MASK=/22 FILTER_IP_SPOOFING=false IPAM_MAD=internal GATEWAY2=x DNS=""'),
         ("image", "DEV_PREFIX=VD READONLY=false TYPE=os PERSISTENT=no"),
         ("datastore", "DATASTORE_CAPACITY_CHECK=true NO_DECOMPRESS=false LIMIT_TRANSFER_BW=0"),
-        ("host", "RESERVED_MEM=2G DISK=ssd PIN_POLICY=none"),
+        ("host", "RESERVED_MEM=2G DISK=ssd PIN_POLICY=none EMULATOR=/bin/qemu"),
+        ("vn", "PLAN_ID=7 LAN_ID=3 GATEWAY_B=x"),
         ("user", 'VM_USE_OPERATIONS="reboot,hold" UMASK=0177'),
     ],
 )
@@ -96,6 +99,7 @@ def test_harmless_values_come_back_as_sent(inventory, noun, text):
     stored = send(inventory, f"{noun}.update", text, 1).template
     for name, value, _ in Template.parse(text):
         assert stored.values(name) == [value]
+    assert "TEMPLATE_WARNING" not in stored
 
 
 @pytest.mark.parametrize("how", [0, 1])
@@ -232,8 +236,43 @@ def test_the_guards_of_a_datastore_work_as_meant(inventory):
         storage_zone.allocate(inventory, "SIZE=1025")
     send(inventory, "datastore.update", "DATASTORE_CAPACITY_CHECK=false", 1)
     assert Image.load(inventory, storage_zone.allocate(inventory, "SIZE=1025")).size == 1025
-    with pytest.raises(Failure, match="BASE_PATH cannot be set"):
-        send(inventory, "datastore.update", "BASE_PATH=/mnt/images", 1)
+
+
+@pytest.mark.parametrize(
+    ("noun", "text"),
+    [
+        ("datastore", "BASE_PATH=/mnt/images"),
+        ("datastore", "SPARSE=no"),
+        ("datastore", "NO_DECOMPRESS=true"),
+        ("datastore", 'QCOW2_OPTIONS="-o compat=1.1"'),
+        ("host", "DISK=[CACHE=none]"),
+        ("host", "RAW=[DATA=x]"),
+        ("cluster", "FEATURES=[PAE=yes]"),
+        ("cluster", "EMULATOR=/bin/qemu"),
+        ("vn", "GATEWAYS=two"),
+    ],
+)
+def test_a_harmless_attribute_without_effect_has_a_warning(inventory, noun, text):
+    name, before = text.partition("=")[0], load(inventory, noun).template
+    warning = send(inventory, f"{noun}.update", text, 1).template.get("TEMPLATE_WARNING")
+    assert warning.startswith(f"{name} ")
+    assert "has no effect" in warning
+    before.set("TEMPLATE_WARNING", warning)
+    assert "TEMPLATE_WARNING" not in send(inventory, f"{noun}.update", before.to_text(), 0).template
+
+
+@pytest.mark.parametrize(("limit", "value"), [("NETWORKS_MAX", 1), ("TEXT_MAX", 2000)])
+def test_the_overlap_check_is_bounded_and_skips_leases(inventory, monkeypatch, limit, value):
+    monkeypatch.setattr(overlaps, limit, value)
+    text = "VN_MAD=bridge BRIDGE=br0 AR=[TYPE=IP4, IP=10.9.0.0, SIZE=9999]"
+    full = Network.load(inventory, inventory.network(f"NAME=full {text}"))
+    full.ranges[0].leases = dict.fromkeys(range(9999), -1)
+    inventory.write([full.update()])
+    inventory(ONEADMIN, "one.vn.chown", 0, ALICE.uid, -1)
+    assert send(inventory, "vn.update_ar", "AR=[AR_ID=0, SIZE=5]", caller=ALICE).ranges[0].size == 5
+    inventory.network(f"NAME=another {text}")
+    with pytest.raises(Failure, match="too many networks"):
+        send(inventory, "vn.update_ar", "AR=[AR_ID=0, SIZE=6]", caller=ALICE)
 
 
 def test_a_host_reserves_sizes_with_units(inventory):

@@ -133,6 +133,48 @@ def test_an_image_that_gave_a_writable_disk_still_does(inventory, text):
     assert [line.split()[0] for line in warnings(inventory, vm)] == ["READONLY"]
 
 
+@pytest.mark.parametrize(
+    ("image", "text"),
+    [
+        ("READONLY=true", "DISK=[IMAGE=new, TARGET=hda]"),
+        ("DEV_PREFIX=hd", "DISK=[IMAGE=new, READONLY=on]"),
+        ("DEV_PREFIX=sd", "DISK=[IMAGE=new, READONLY=1] OS=[SD_DISK_BUS=sata]"),
+    ],
+)
+def test_no_new_read_only_disk_is_writable(inventory, image, text):
+    with pytest.raises(Failure, match="read-only DISK needs"):
+        inventory.image("NAME=new READONLY=true DEV_PREFIX=hd")
+    inventory.imported(inventory.image(f"NAME=new {image}"))
+    oid = inventory(ALICE, "one.template.allocate", given(f"NAME=new {text}"))
+    with pytest.raises(Failure, match="needs virtio"):
+        instantiate(inventory, oid)
+
+
+def test_a_long_vnc_password_is_a_warning(inventory):
+    def logged(items):
+        return warnings(inventory, inventory.vm(f"GRAPHICS=[{items}]"))
+
+    assert logged("TYPE=vnc, PASSWD=123456789") == [
+        "GRAPHICS/PASSWD is too long: VNC checks only its first 8 bytes"
+    ]
+    for items in ("VNC, PASSWD=12345678", "VNC, RANDOM_PASSWD=YES", "SPICE, PASSWD=123456789"):
+        assert logged(f"TYPE={items}") == []
+
+
+@pytest.mark.parametrize("name", ["emulator", "AS_UID"])
+def test_a_tenant_adds_no_user_input_for_a_restricted_attribute(inventory, name):
+    old, new = (f'NAME=t USER_INPUTS=[{name}="O|fixed|||{value}"]' for value in "01")
+    oid = stored(inventory, old)
+    inventory(ALICE, "one.template.update", oid, given(f"NOTE=a {old}"), 0)
+    for method, *arguments in (
+        ("one.template.allocate", given(new)),
+        ("one.template.update", oid, given(new), 1),
+        ("one.template.instantiate", oid, "", False, given(new), True),
+    ):
+        with pytest.raises(Failure, match=f"restricted attribute {name.upper()}"):
+            inventory(ALICE, method, *arguments)
+
+
 def test_warnings_are_limited(inventory):
     slips = " ".join(f"SUBMIT{'_' * count}ON_HOLD=YES" for count in range(2, 72))
     lines = warnings(inventory, instantiate(inventory, stored(inventory, slips)))

@@ -38,7 +38,6 @@ REFUSED = {
     "VCPU=[A=2]": "VCPU must be a single value",
     "OS=[MACHINE=virt]": "MACHINE must be pc, q35",
     "CPU_MODEL=[MODEL=host]": "MODEL must be host-model",
-    **{f"{name}=x": f"{name} must be a vector" for name in ("GRAPHICS", "CONTEXT", "OS", "RAW")},
 }
 
 
@@ -137,6 +136,30 @@ def test_what_is_stored_is_canonical(inventory):
     assert (vm.spec.vector("OS")["ARCH"], vm.spec.vector("OS").get("MACHINE")) == ("x86_64", None)
     assert vm.spec.vector("FEATURES") == Vector({"ACPI": "YES"})
     assert vm.spec.vector("GRAPHICS")["PASSWD"] == "12345678"
+
+
+@pytest.mark.parametrize("name", ["GRAPHICS", "CONTEXT", "OS", "RAW"])
+def test_a_plain_value_for_a_vector_is_a_label_only_in_an_update(inventory, name):
+    with pytest.raises(Failure, match=f"{name} must be a vector"):
+        inventory.vm(f"{name}=x")
+    vm = inventory.vm()
+    inventory(ALICE, "one.vm.update", vm.oid, TemplateArgument.parse(f"{name}=x"), 1)
+    assert Vm.load(inventory, vm.oid).template.get(name) == "x"
+
+
+@pytest.mark.parametrize(
+    ("count", "more", "queues"),
+    [
+        (1, "", []),
+        (4, "", ["4"]),
+        (64, "", ["8"]),
+        (4, ",VIRTIO_QUEUES=0", []),
+        (4, ",MODEL=e1000", []),
+    ],
+)
+def test_a_virtio_nic_has_a_queue_for_each_vcpu(inventory, count, more, queues):
+    vm = inventory.vm(f"VCPU={count} NIC=[NETWORK_ID=0{more}]")
+    assert domain(inventory, vm).xpath("//interface/driver/@queues") == queues
 
 
 def test_a_new_domain_suits_cloud_images(inventory):

@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+import re
+
 from oned.config import driver_defaults
 from oned.constants import OPENNEBULA_VERSION
 from oned.model.access.callers import ONEADMIN
 from oned.model.calls.call import Call
 from oned.model.calls.registry import Registry, Where
-from oned.template import Vector
+from oned.template import Attribute, Template, Value, Vector
 
 _MASKS = dict.fromkeys(("BACKEND", "SERVER", "USER", "PASSWD", "DB_NAME"), "***") | {"PORT": "0"}
 """What users are shown of DB; clients such as ``pyone`` cannot read a port that is no number."""
+
+_SECRET = re.compile(r"(PASS(WD|WORD|PHRASE)?|PWD|SECRET|TOKEN|_KEY)$")
+"""Unknown attributes are shown too, such as a misspelt DB/PASSWORD or an add-on's credentials."""
 
 
 def register(registry: Registry) -> None:
@@ -35,7 +40,17 @@ def _config(call: Call) -> str:
     for attribute in driver_defaults():
         if attribute.name not in call.config.attributes:
             template.add(attribute.name, attribute.value)
-    database = template.vector("DB")
-    if database and call.caller.gid != ONEADMIN:
-        template.set("DB", Vector({name: _MASKS.get(name, database[name]) for name in database}))
+    if call.caller.gid != ONEADMIN:
+        template = Template.stored(Attribute(name, _masked(name, it)) for name, it, _ in template)
     return template.to_xml("OPENNEBULA_CONFIGURATION")
+
+
+def _masked(name: str, value: Value) -> Value:
+    if isinstance(value, str):
+        return _unless_secret(name, value)
+    masks = _MASKS if name == "DB" else {}
+    return Vector.stored({key: masks.get(key, _unless_secret(key, value[key])) for key in value})
+
+
+def _unless_secret(name: str, text: str) -> str:
+    return "***" if _SECRET.search(name) else text

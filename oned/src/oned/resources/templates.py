@@ -12,7 +12,7 @@ from oned.model.access.permissions import Right
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import Code, Failure, action_error, internal_error
+from oned.model.calls.failures import Code, Failure, action_error, internal_error, unauthorized
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, footprint, ownership, sealing, verbs
@@ -58,8 +58,26 @@ def _check_limits(given: Template) -> None:
         raise internal_error(f"Too many DISK attributes: a VM has {attributes.DISKS_MAX} at most")
 
 
+def _check_user_inputs(call: Call, new: Template, old: Template) -> None:
+    """Refuse new user inputs that would set a restricted attribute.
+
+    Clients send the answers with the rights of whoever instantiates, who may be an administrator.
+    """
+    if call.caller.is_admin:
+        return
+    privileged = {"AS_UID", "AS_GID", *verbs.restricted(call, KIND)}
+    stored = {item for vector in old.vectors("USER_INPUTS") for item in vector.items()}
+    for vector in new.vectors("USER_INPUTS"):
+        for name, definition in vector.items():
+            if name in privileged and (name, definition) not in stored:
+                raise unauthorized(
+                    call.caller.uid, f"USER_INPUTS includes a restricted attribute {name}"
+                )
+
+
 def _updated(call: Call, found: VmTemplate, old: Template) -> None:
     _check_limits(found.template)
+    _check_user_inputs(call, found.template, old)
     leniency.check_template(found.template, old)
     sealing.check_own(call, KIND, found.template, old=old)
 
@@ -132,6 +150,7 @@ def register(registry: Registry) -> None:
 
 def _allocate(call: Call, given: TemplateArgument) -> int:
     new = given.accept()
+    _check_user_inputs(call, new, Template())
     sealing.check_own(call, KIND, new, old=Template())
     with Draft(call) as draft:
         made = _insert(draft, new.get("NAME"), new)
@@ -190,6 +209,7 @@ def _instantiate(  # noqa: PLR0917  # the parameters of the API
     if checks.is_yes(new, "VROUTER"):
         origin.warnings.append("VROUTER of the template is ignored: only YES marks a router")
     verbs.check_restricted_over(call, KIND, extra, new)
+    _check_user_inputs(call, extra, new)
     sealing.check_own(call, KIND, extra, old=new)
     new.merge(extra)
     with Draft(call) as draft:

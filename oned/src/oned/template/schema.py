@@ -7,8 +7,9 @@ few exceptions.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Any, TypeAlias
 
@@ -22,6 +23,9 @@ Fields: TypeAlias = "Mapping[str, Type[Any] | Schema | Repeated]"
 
 _SPELLINGS_MAX = 4
 """Of a single attribute that is given repeatedly: each one is parsed, to compare them."""
+
+_OWN_NAME = re.compile(r"([0-9]|^GATEWAY_[A-Z]|^SI[DT]E|^[PW]?LAN_ID)$")
+"""Members of a series (GATEWAY2, GATEWAY_B), and ordinary words that resemble a known name."""
 
 
 class InvalidAttribute(TemplateError):
@@ -58,14 +62,17 @@ class Schema:
         guarded: names whose misspellings are refused although the schema is open, because
             ignoring one would silently drop a limit or a protection.
         rewritten: names that ``tidy`` makes canonical, because hosts or older releases read them.
-        later_vectors: names that are not supported as vectors, and the user's own as plain values.
+        hinted: names whose misspellings only get a warning.
+        ignored: unsupported attributes that are harmless, and get a warning. A schema stands for a
+            vector and refuses its unsafe items; a plain value of that name is the user's own.
     """
 
     fields: Fields
     closed: bool = False
     guarded: tuple[str, ...] = ()
     rewritten: tuple[str, ...] = ()
-    later_vectors: tuple[str, ...] = ()
+    hinted: tuple[str, ...] = ()
+    ignored: Mapping[str, Unsupported | Schema] = field(default_factory=dict)
 
     def check(self, given: Values, *stored: Values) -> None:
         """Check the values of ``given`` that none of ``stored`` has. Empty values always pass.
@@ -75,6 +82,15 @@ class Schema:
         """
         if self.fields or self.closed:
             self._check(given, _by_name(stored))
+
+    def warnings(self, template: Template) -> Iterator[str]:
+        """Describe the attributes that are accepted but have no effect."""
+        for name in sorted(template.names()):
+            if kind := self.ignored.get(name):
+                if any(_asks_for_feature(kind, value) for value in template.values(name)):
+                    yield f"{name} is not supported yet, and has no effect."
+            elif name not in self.fields and (meant := _misspelt(name, self.hinted)):
+                yield f"{name} has no effect. Did you mean {meant}?"
 
     def canonical(self, values: Mapping[str, str]) -> dict[str, str]:
         """Rewrite declared items with ``Type.canonical``; others stay as they are."""
@@ -104,19 +120,16 @@ class Schema:
             old = stored.get(name, _NOTHING)
             if new.values == old.values:
                 continue
-            field = self.fields.get(name)
-            if field is not None:
-                _check_field(name, field, new.values, old)
-            elif name in self.later_vectors:
+            if name in self.fields:
+                _check_field(name, self.fields[name], new.values, old)
+            elif isinstance(items := self.ignored.get(name), Schema):
                 vectors = [value for value in new.values if isinstance(value, Vector)]
-                _check_field(name, Unsupported(), vectors, old)
+                _check_field(name, Repeated(items), vectors, old)
             elif not old.values and not all(map(_is_empty, new.values)):
                 self._check_unknown(name)
 
     def _check_unknown(self, name: str) -> None:
-        if name[-1].isdigit() and not self.closed:
-            return  # GATEWAY2 is a name of the user's own, not a slip
-        if meant := near_miss(name, self.fields if self.closed else self.guarded):
+        if meant := near_miss(name, self.fields) if self.closed else _misspelt(name, self.guarded):
             raise InvalidAttribute(f"Unknown attribute {name}. Did you mean {meant}?")
         if self.closed:
             raise InvalidAttribute(f"Unknown attribute {name}. Known are {', '.join(self.fields)}")
@@ -143,6 +156,17 @@ def _by_name(sources: Iterable[Values]) -> dict[str, _Occurrences]:
 
 def _is_empty(value: Value) -> bool:
     return not bare(value) if isinstance(value, str) else not any(map(bare, value.values()))
+
+
+def _asks_for_feature(kind: Unsupported | Schema, value: Value) -> bool:
+    if _is_empty(value):
+        return False
+    return isinstance(value, Vector) or (isinstance(kind, Type) and kind.read(value, None) is None)
+
+
+def _misspelt(name: str, known: Iterable[str]) -> str | None:
+    """Like ``near_miss``, but not for names that are probably the user's own."""
+    return None if _OWN_NAME.search(name) else near_miss(name, known)
 
 
 def _check_field(

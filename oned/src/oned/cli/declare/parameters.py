@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Callable, Mapping
 from enum import Enum
 from typing import Any, NamedTuple, TypeAlias
@@ -114,6 +115,11 @@ def megabytes(word: str) -> int:
     """A size, in megabytes unless it has a unit."""
     from oned.template.types import BadValue, Size  # noqa: PLC0415 (--help needs no XML parser)
 
+    if found := re.fullmatch(r"([0-9]{1,6}\.[0-9]{1,20})([mgt])b?", word.strip().lower()):
+        size, rest = divmod(float(found[1]) * 1024 ** "mgt".index(found[2]), 1)
+        if size and rest:
+            sys.stderr.write(f"Warning: {found[0]} is rounded down to {int(size)} MB.\n")
+            return int(size)
     try:
         return Size().parse(word)
     except BadValue as error:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from itertools import islice
 from typing import TypeVar
 
 from oned.model.calls.failures import Code, Failure, action_error, internal_error
@@ -14,6 +15,9 @@ T = TypeVar("T")
 D = TypeVar("D")
 
 Values = Mapping[str, str] | Template
+
+_WARNING = "TEMPLATE_WARNING"  # a host's reports overwrite WARNING
+_WARNINGS_MAX = 16
 
 
 def validate(schema: Schema, values: Values, *stored: Values) -> None:
@@ -28,6 +32,20 @@ def accept(schema: Schema, template: Template) -> None:
     """Tidy and validate the template of a new object."""
     schema.tidy(template)
     validate(schema, template)
+    refresh_warnings(schema, template)
+
+
+def refresh_warnings(schema: Schema, template: Template) -> None:
+    """List in a template which of its attributes have no effect."""
+    if schema.ignored or schema.hinted:
+        template.remove(_WARNING)
+        for text in islice(schema.warnings(template), _WARNINGS_MAX):
+            warn(template, text)
+
+
+def warn(template: Template, text: str) -> None:
+    """Add a warning to a template. It stays until the next update."""
+    template.set(_WARNING, f"{template.get(_WARNING)} {text}".lstrip())
 
 
 def required(values: Values, key: str, kind: types.Type[T]) -> T:

@@ -173,6 +173,7 @@ def register_update(
                 f"Cannot update template. {wrong} restricted attribute{colon} {path}"
             )
         checks.validate(resource.schema, new, found.template)
+        checks.refresh_warnings(resource.schema, new)
         old, found.template = found.template, new
         resource.normalize_template(found)
         resource.after_update(call, found, old)

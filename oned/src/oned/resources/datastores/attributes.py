@@ -28,9 +28,7 @@ _OF_SYSTEM = dict.fromkeys(("SHARED", "DS_MIGRATE", "DS_LIVE_MIGRATE", "DS_MIGRA
 _OF_OTHERS = dict.fromkeys(("LN_TARGET", "CLONE_TARGET"), "SYSTEM")
 
 _LENGTH_MAX = 4096
-_LATER = (
-    *("CACHE_ENABLE", "LIMIT_TRANSFER_BW", "NFS_AUTO_ENABLE", "REPLICA_HOST", "QCOW2_OPTIONS"),
-)
+_LATER = ("CACHE_ENABLE", "LIMIT_TRANSFER_BW", "NFS_AUTO_ENABLE", "REPLICA_HOST")
 
 
 def directories(text: str) -> list[str]:
@@ -82,11 +80,14 @@ SCHEMA = Schema(
         "LIMIT_MB": LIMIT,
         "DRIVER": types.Choice("raw", "qcow2"),
         "DISK_TYPE": types.Unsupported("FILE"),
-        "SPARSE": types.Unsupported("YES"),
         "COMPATIBLE_SYS_DS": types.NEVER,
     },
     guarded=(*_GUARDS, "SAFE_ADDRESSES", "DATASTORE_CAPACITY_CHECK", "LIMIT_TRANSFER_BW"),
     rewritten=(*_GUARDS, "DRIVER"),
+    ignored={
+        "SPARSE": types.Unsupported("YES"),
+        **dict.fromkeys(("QCOW2_OPTIONS", "NO_DECOMPRESS"), types.UNSUPPORTED),
+    },
 )
 
 
@@ -166,11 +167,11 @@ def _driver(datastore: Datastore, attribute: str, current: str, supported: tuple
 
 
 def _check_base_path(datastore: Datastore) -> None:
-    """Accept the zone's location, also with an id: templates are copied between datastores."""
+    """Warn about another location. Any id will do: templates are copied between datastores."""
     location = datastore.base_path.rpartition("/")[0]
     given = types.bare(datastore.template.get("BASE_PATH"))
     if given and not re.fullmatch(rf"{re.escape(location)}(/+[0-9]*)?/?", given):
-        raise internal_error(
-            f"BASE_PATH cannot be set: a datastore is in {location}/ID. Mount or link the storage"
-            " there"
+        checks.warn(
+            datastore.template,
+            f"BASE_PATH has no effect: mount or link the storage at {datastore.base_path}.",
         )

@@ -30,6 +30,7 @@ _SCHEMA = replace(
         "VM_MAD": _DRIVER,
         "EMULATOR": types.Pattern(r"/[\w./+-]{1,255}", "an absolute path"),
     },
+    ignored={name: it for name, it in host_settings.CLUSTER.ignored.items() if name != "EMULATOR"},
 )
 
 

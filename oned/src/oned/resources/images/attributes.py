@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
+from oned.model.calls.failures import internal_error
+from oned.model.common import checks
 from oned.template import types
 from oned.template.schema import Schema
 
@@ -44,3 +48,24 @@ TEMPLATE = Schema(
     },
     guarded=("PERSISTENT", "READONLY", "DEV_PREFIX"),
 )
+
+
+def stays_writable(values: checks.Values) -> bool:
+    """Whether an image or DISK asks for read-only IDE in a spelling that release 0.2 read as NO.
+
+    Such a disk cannot be read-only. It still boots if it is stored, but no call can add one.
+    """
+    device = types.bare(values.get("TARGET", "") or values.get("DEV_PREFIX", ""))
+    return (
+        device.lower().startswith("hd")
+        and checks.is_yes(values, "READONLY")
+        and values.get("READONLY", "").upper() != "YES"
+    )
+
+
+def check_read_only(new: Iterable[checks.Values], old: Iterable[checks.Values]) -> None:
+    """Refuse a change that adds a disk which ``stays_writable``."""
+    if sum(map(stays_writable, new)) > sum(map(stays_writable, old)):
+        raise internal_error(
+            "A read-only DISK needs DEV_PREFIX=vd. For a CD-ROM, write READONLY=YES"
+        )

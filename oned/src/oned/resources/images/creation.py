@@ -159,8 +159,9 @@ def _from_template(call: Call, template: Template, datastore: Datastore) -> Imag
         _describe_file(image, datastore)
     for name in _IN_BODY:
         template.remove(name)
-    if image.type != Type.CDROM and not template.get("DEV_PREFIX"):
-        template.set("DEV_PREFIX", call.config.default_device_prefix)
+    if image.type != Type.CDROM:
+        template.set("DEV_PREFIX", template.get("DEV_PREFIX") or call.config.default_device_prefix)
+        attributes.check_read_only([template], [])
     RESOURCE.quota(call, call.caller.uid, image.oid)(image)
     return image
 

@@ -193,6 +193,8 @@ def check_count(template: Template, stored: int = 0) -> None:
 def _updated(_call: Call, image: Image, former: Template) -> None:
     """Refuse values that look like a change of the image, which an update cannot make."""
     check_count(image.template, former.count())
+    if image.type != Type.CDROM:
+        attributes.check_read_only([image.template], [former])
 
     def differs(name: str, kind: types.Type[V], present: V) -> bool:
         text = image.template.get(name)

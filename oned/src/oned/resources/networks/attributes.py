@@ -53,7 +53,11 @@ RANGE_ID = types.Integer()
 RANGE_TYPE = types.Choice("IP4", "ETHER", later=("IP6", "IP6_STATIC", "IP4_6", "IP4_6_STATIC"))
 
 _INTERFACE = types.Pattern(r"\w[\w.-]{0,14}", "an interface name of up to 15 characters")
-_PROTECTIONS = ("FILTER_IP_SPOOFING", "FILTER_MAC_SPOOFING", *restricted.BANDWIDTH_LIMITS)
+_GUARDED = (
+    *("FILTER_IP_SPOOFING", "FILTER_MAC_SPOOFING", *restricted.BANDWIDTH_LIMITS),
+    *("SECURITY_GROUPS", "VLAN_ID", "PHYDEV"),
+)
+_HINTED = ("NETWORK_MASK", "GATEWAY")
 _LATER = (
     *("VLAN_ID", "AUTOMATIC_VLAN_ID", "OUTER_VLAN_ID", "AUTOMATIC_OUTER_VLAN_ID"),
     *("VLAN_TAGGED_ID", "CVLANS", *restricted.FILTERS, *restricted.BANDWIDTH_LIMITS),
@@ -88,7 +92,7 @@ LINK = Schema(
         **dict.fromkeys(_LATER, types.UNSUPPORTED),
         **GUEST,
     },
-    guarded=(*_PROTECTIONS, "SECURITY_GROUPS", "VLAN_ID", "NETWORK_MASK", "GATEWAY", "PHYDEV"),
+    guarded=(*_GUARDED, *_HINTED),
     rewritten=("VN_MAD", "BRIDGE", "PHYDEV"),
 )
 """What a network, an address range or a NIC says about the link to the guest."""
@@ -112,7 +116,7 @@ RANGES = Schema(
 )
 """Only the shape of AR attributes: each is read together with the range that it changes."""
 
-NETWORK = Schema(_INHERITED, guarded=LINK.guarded, rewritten=LINK.rewritten)
+NETWORK = Schema(_INHERITED, guarded=_GUARDED, hinted=_HINTED, rewritten=LINK.rewritten)
 
 _LEASE = Schema(
     {**dict.fromkeys(("IP", "MAC", "VM"), types.TEXT), "AR_ID": RANGE_ID, "IP6": types.UNSUPPORTED},

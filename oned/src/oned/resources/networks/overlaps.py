@@ -6,8 +6,9 @@ MAC address of somebody else's VM. Administrators may create overlaps.
 
 from __future__ import annotations
 
+import re
 from bisect import bisect_left
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from itertools import accumulate
 from operator import attrgetter
 
@@ -18,9 +19,15 @@ from oned.model.tables import rows
 from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import Range
 
+NETWORKS_MAX = 1024
+TEXT_MAX = 2 << 20
+"""Of the networks that one call compares, without their leases: parsing them blocks the server."""
+
 _WITH_TEXT = rows.search(
-    Network.KIND.table, "SELECT body FROM network_pool WHERE oid != ? AND instr(body, ?)"
+    Network.KIND.table, "SELECT body FROM network_pool WHERE oid != ? AND instr(body, ?) LIMIT ?"
 )
+_LEASES = re.compile(r"<ALLOCATED><!\[CDATA\[[-0-9 ]*+\]\]></ALLOCATED>")
+_NO_LEASES = "<ALLOCATED><![CDATA[]]></ALLOCATED>"
 
 Extents = Mapping[tuple[int, str], int]
 """The size of each range, by its id and bridge."""
@@ -42,16 +49,34 @@ def check(call: Call, network: Network, before: Extents) -> None:
             ip = None if each.ip is None else each.ip + start
             part = Range(id=each.id, mac=each.mac + start, ip=ip, size=each.size - start)
             gained.setdefault(bridge, []).append(part)
-    for bridge, parts in gained.items():
-        for (body,) in call.reader.rows(*_WITH_TEXT(network.oid, f"<BRIDGE>{xml.cdata(bridge)}")):
-            other = Network.parse(str(body))
-            taken = [each for each in other.ranges if _bridge(other, each) == bridge]
-            if shared := _overlapping(parts, taken):
+    for bridge, body in _neighbours(call, network, gained):
+        other = Network.parse(body)
+        taken = [each for each in other.ranges if _bridge(other, each) == bridge]
+        if shared := _overlapping(gained[bridge], taken):
+            raise unauthorized(
+                call.caller.uid,
+                f"Address range {shared.id} would overlap virtual network {other.oid} on"
+                f" bridge {bridge}. Only group oneadmin may do that",
+            )
+
+
+def _neighbours(call: Call, network: Network, bridges: Iterable[str]) -> list[tuple[str, str]]:
+    """The other networks on these bridges, each as its bridge and its body without leases."""
+    found, size = [], 0
+    for bridge in bridges:
+        question = _WITH_TEXT(network.oid, f"<BRIDGE>{xml.cdata(bridge)}", NETWORKS_MAX + 1)
+        for (stored,) in call.reader.rows(*question):
+            body = _LEASES.sub(_NO_LEASES, str(stored))
+            found.append((bridge, body))
+            size += len(body)
+            if len(found) > NETWORKS_MAX or size > TEXT_MAX:
                 raise unauthorized(
                     call.caller.uid,
-                    f"Address range {shared.id} would overlap virtual network {other.oid} on"
-                    f" bridge {bridge}. Only group oneadmin may do that",
+                    f"Bridge {bridge} has too many networks to check for overlaps (more than"
+                    f" {NETWORKS_MAX}, or {TEXT_MAX >> 20} MiB). Only group oneadmin may add"
+                    " addresses there",
                 )
+    return found
 
 
 def _overlapping(parts: list[Range], taken: list[Range]) -> Range | None:

@@ -61,5 +61,7 @@ def deploy(draft: Draft, vm: Vm, host: Host, datastore: Datastore, *, by: str) -
         ds_id=datastore.oid,
     )
     transitions.open_record(draft, vm, record)
+    if "TM_MAD_SYSTEM" not in vm.spec:  # OpenNebula's schema requires it
+        vm.spec.set("TM_MAD_SYSTEM", "ssh" if datastore.tm_mad == "ssh" else "local")
     vm.template.remove("SCHED_MESSAGE")
     transitions.fire(draft, vm, Event.DEPLOY, cause=f"deploy by {by}")

@@ -10,6 +10,7 @@ from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.resources import images
 from oned.resources.images import Image
+from oned.resources.images.attributes import stays_writable
 from oned.resources.vms import attributes, hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
@@ -45,30 +46,32 @@ def resolve(
         if disk["TARGET"].startswith("vd"):
             raise internal_error(f"A CD-ROM cannot be {disk['TARGET']}: use a TARGET with hd or sd")
     for disk in (*system, *others):
-        spelling = _stored_read_only(draft, disk, written[int(disk["DISK_ID"])], origin)
+        source = _read_only_source(draft, disk, written[int(disk["DISK_ID"])], origin)
+        spelling = source.get("READONLY", "")
         if bare(spelling) and BOOLEAN.read(spelling, None) is None:
             origin.warnings.append(
                 f"READONLY of the image of {disk['TARGET']} is ignored: it must be YES or NO"
             )
         if is_read_only(disk) and bus(vm, disk) in {"ide", "sata"}:
             fault = f"The read-only disk {disk['TARGET']} needs virtio: set DEV_PREFIX=vd"
-            if spelling.upper() in {"", "YES"}:
+            if not stays_writable(source):
                 raise internal_error(fault)
-            disk["READONLY"] = "NO"  # as release 0.2 read every other spelling
+            disk["READONLY"] = "NO"
             origin.warnings.append(f"READONLY is ignored: {fault}")
     return disks
 
 
-def _stored_read_only(
+def _read_only_source(
     draft: Draft, disk: Mapping[str, str], written: Mapping[str, str], origin: Origin
-) -> str:
-    """How the VM template or the image spells a disk's READONLY; empty if the call sets it."""
-    if text := written.get("READONLY"):
-        stored = [each.get("READONLY") for each in origin.template.vectors("DISK")]
-        return text if text in stored else ""
-    if "IMAGE_ID" not in disk:
-        return ""
-    return draft.edit(Image, int(disk["IMAGE_ID"])).template.get("READONLY")
+) -> checks.Values:
+    """The stored DISK or image template that sets a disk's READONLY; empty if the call sets it."""
+    if written.get("READONLY"):
+        is_stored = any(
+            all(each.get(key) == written.get(key) for key in ("READONLY", "TARGET", "DEV_PREFIX"))
+            for each in origin.template.vectors("DISK")
+        )
+        return written if is_stored else {}
+    return draft.edit(Image, int(disk["IMAGE_ID"])).template if "IMAGE_ID" in disk else {}
 
 
 def has_image(disk: Mapping[str, str]) -> bool:

@@ -26,6 +26,9 @@ _SHARES = {"1": (1024, 262_144), "2": (100, 10_000)}
 
 _SATA_PORTS = 6
 
+_DEFAULT_NIC_QUEUES_MAX = 8
+"""Each queue takes a thread and two file descriptors on the host."""
+
 
 class Drive(NamedTuple):
     """A DISK, the format of its file, and whether its image is an operating system."""
@@ -81,6 +84,12 @@ def _add(parent: Node, tag: str, text: str | None = None, **attributes: str | in
 
 def _queues(vm: Vm, value: str | None) -> int | None:
     return hardware.vcpus(vm) if value == "auto" else int(value or 0) or None
+
+
+def _nic_queues(vm: Vm, nic: Mapping[str, str]) -> int | None:
+    if "VIRTIO_QUEUES" in nic or hardware.is_legacy(vm) or hardware.vcpus(vm) == 1:
+        return _queues(vm, nic.get("VIRTIO_QUEUES"))
+    return min(hardware.vcpus(vm), _DEFAULT_NIC_QUEUES_MAX)
 
 
 def _add_cpu(root: Node, vm: Vm, host: Template, model: str) -> None:
@@ -149,9 +158,8 @@ def _add_drive(devices: Node, vm: Vm, drive: Drive, bus: str, directory: str) ->
         type=drive.format,
         cache=None if disk.get("CACHE") == "default" else disk.get("CACHE"),
         io=disk.get("IO"),
-        error_policy=None
-        if is_cdrom
-        else "enospace",  # pause on a full datastore: no write is lost
+        # Pause on a full datastore, so that no write is lost.
+        error_policy=None if is_cdrom else "enospace",
         discard=None if is_cdrom else disk.get("DISCARD", "unmap"),
         queues=_queues(vm, queues) if bus == "virtio" else None,
     )
@@ -171,7 +179,7 @@ def _add_nic(devices: Node, vm: Vm, nic: Mapping[str, str]) -> None:
     _add(node, "mac", address=nic["MAC"])
     _add(node, "target", dev=nic["TARGET"])
     _add(node, "model", type=model)
-    if model == "virtio" and (queues := _queues(vm, nic.get("VIRTIO_QUEUES"))):
+    if model == "virtio" and (queues := _nic_queues(vm, nic)):
         _add(node, "driver", queues=queues)
     if "ORDER" in nic:
         _add(node, "boot", order=nic["ORDER"])

@@ -102,6 +102,15 @@ def _topology(values: dict[str, str], count: int) -> None:
     values |= {key: str(numbers.get(key, 1)) for key in attributes.TOPOLOGY}
 
 
+def password_warnings(given: Template) -> list[str]:
+    """Warn about a VNC password that is longer than the protocol allows."""
+    graphics = attributes.items("GRAPHICS", given.vector("GRAPHICS") or {})
+    length = len(graphics.get("PASSWD", "").encode())
+    if graphics.get("TYPE") != "VNC" or length <= VNC_PASSWORD_BYTES:
+        return []
+    return [f"GRAPHICS/PASSWD is too long: VNC checks only its first {VNC_PASSWORD_BYTES} bytes"]
+
+
 def password_slips(graphics: dict[str, str]) -> list[str]:
     """The unknown items of GRAPHICS that seem meant to set a password."""
     return [key for key in graphics if "PASS" in key and key not in {"PASSWD", "RANDOM_PASSWD"}]

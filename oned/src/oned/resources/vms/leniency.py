@@ -9,10 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from oned.model.calls.failures import Code, Failure, internal_error
+from oned.model.calls.failures import Code, Failure
 from oned.model.common import checks
+from oned.resources.images.attributes import check_read_only
 from oned.resources.networks.attributes import GUEST
-from oned.resources.vms import attributes, context, disks, hardware
+from oned.resources.vms import attributes, context, hardware
 from oned.template import Attribute, Template, Value, Vector
 from oned.template.schema import Schema, near_miss
 from oned.template.types import bare
@@ -171,21 +172,10 @@ def check_template(new: Template, old: Template) -> None:
         is_variable = isinstance(fault.value, str) and fault.value.startswith("$")
         if fault.failure.code is not Code.ACTION and not is_variable:
             raise fault.failure
-    if sum(map(_stays_writable, new.vectors("DISK"))) > sum(
-        map(_stays_writable, old.vectors("DISK"))
-    ):
-        raise internal_error(
-            "A read-only DISK needs DEV_PREFIX=vd. For a CD-ROM, write READONLY=YES"
-        )
+    check_read_only(new.vectors("DISK"), old.vectors("DISK"))
     if "$" not in (switch := context.network_switch(new))["NETWORK"]:
         with checks.within("CONTEXT"):
             checks.validate(attributes.EXPANDED_CONTEXT, switch, context.network_switch(old))
-
-
-def _stays_writable(disk: Vector) -> bool:
-    """Whether a DISK asks for read-only IDE in a spelling that ``disks.resolve`` tolerates."""
-    is_ide = bare(disk.get("TARGET") or disk.get("DEV_PREFIX", "")).lower().startswith("hd")
-    return is_ide and checks.is_yes(disk, "READONLY") and not disks.is_read_only(disk)
 
 
 def _console(graphics: Mapping[str, str]) -> str:

@@ -15,7 +15,7 @@ class Origin:
 
     Attributes:
         template: the VM template, without extra attributes. Empty for ``vm.allocate``.
-        warnings: about stored values that would be refused as new input.
+        warnings: about values that are accepted but do not apply as written.
     """
 
     template: Template = field(default_factory=Template)

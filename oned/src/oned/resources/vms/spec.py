@@ -57,7 +57,13 @@ def validate(call: Call, vm: Vm, origin: Origin) -> None:
 
 def updated(_call: Call, vm: Vm, old: Template) -> None:
     """Check what ``update`` adds or changes. Clients may repeat the VM's TEMPLATE, too."""
-    attributes.validate(vm, old)
+    # An update changes no hardware, so a plain value such as OS = linux is a label.
+    checked = Template.stored(
+        each
+        for each in vm.template
+        if isinstance(each.value, Vector) or each.name not in attributes.VECTORS
+    )
+    attributes.validate(replace(vm, template=checked), old)
     requirements.resolve(vm.template, old)
 
 
@@ -73,6 +79,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
     vm.spec.set("VMID", str(vm.oid))
     for name in _DROPPED:
         given.remove(name)
+    origin.warnings.extend(hardware.password_warnings(given))
     hardware.resolve(vm, draft.call.fresh)
 
     wanted_context = context.take(vm)
