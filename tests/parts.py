@@ -108,6 +108,7 @@ SLOW = (
         (
             "oned/tests/processes/test_zone_with_mysql.py",
             "oned/tests/storage/test_mysql.py",
+            "tests/alerts/test_alerts.py::test_alerts_fire_and_rest",
             "tests/alerts/test_scraped.py",
             *_files("tests/docs", "commands_run demo_pages"),
             "tests/routing/",
