@@ -80,6 +80,13 @@ def cleaner(metallb: None) -> Iterator[None]:
     kube.run(*upgrade, "connectionCleaner.enabled=true", seconds=timeouts.OPERATOR_READY)
     yield
     kube.run(*upgrade, "connectionCleaner.enabled=false", seconds=timeouts.OPERATOR_READY)
+    # kubectl refuses to drain a node that has a pod of a deleted DaemonSet.
+    namespace, selector = CLEANERS
+    kube.wait_until(
+        "the cleaners are gone",
+        lambda: not kube.kubectl_json("-n", namespace, "get", "pods", "-l", selector)["items"],
+        timeouts.OPERATOR_READY,
+    )
 
 
 class Clients:
