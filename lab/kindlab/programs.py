@@ -22,6 +22,8 @@ PROGRAMS = {
     "kind": "sigs.k8s.io/kind", "helm": "helm.sh/helm/v3/cmd/helm",
     "controller": "go.universe.tf/metallb/controller", "speaker": "go.universe.tf/metallb/speaker",
 }
+# The linker drops debug information, so the compiler need not spend time on it.
+BUILD_FLAGS = ("-trimpath", "-gcflags=all=-dwarf=false")
 SAY_EVERY_SECONDS = 20
 
 
@@ -90,7 +92,7 @@ def is_current(name: str) -> bool:
 def build(packages: list[str]) -> None:
     """One call for all: each package is compiled once, and the cores are busy until the end."""
     say(f"fetching the sources of {' '.join(packages)}")
-    listed = subprocess.run([go(), "list", "-trimpath", "-deps", "-f", "{{if .Stale}}{{.ImportPath}}{{end}}", *packages],
+    listed = subprocess.run([go(), "list", *BUILD_FLAGS, "-deps", "-f", "{{if .Stale}}{{.ImportPath}}{{end}}", *packages],
                             cwd=SOURCE, env=environment(), stdout=subprocess.PIPE, text=True, check=True)
     total, done = len(listed.stdout.split()), 0
     started = said = time.monotonic()
@@ -99,7 +101,7 @@ def build(packages: list[str]) -> None:
     version = {"gitVersion": KUBERNETES, "gitMajor": major, "gitMinor": minor}
     flags = "-s -w " + " ".join(f"-X k8s.io/component-base/version.{key}={value}" for key, value in version.items())
     errors: list[str] = []
-    with subprocess.Popen([go(), "build", "-v", "-trimpath", "-ldflags", flags, "-o", f"{BIN}/", *packages],
+    with subprocess.Popen([go(), "build", "-v", *BUILD_FLAGS, "-ldflags", flags, "-o", f"{BIN}/", *packages],
                           cwd=SOURCE, env=environment(), stderr=subprocess.PIPE, text=True) as process:
         for line in process.stderr:
             is_package = " " not in line.strip() and not line.startswith("#")
