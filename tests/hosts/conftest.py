@@ -58,7 +58,7 @@ def package(tmp_path_factory: pytest.TempPathFactory) -> Path:
             packages = importlib.import_module("packages")
             made = tmp_path_factory.mktemp("package")
             for file in packages.build(debian.RELEASE, [1, 2], folder=made, effort=1):
-                file.rename(made / f"{file.name.partition('~')[0][-1]}.deb")
+                file.rename(made / f"{file.name.rpartition('~')[0][-1]}.deb")
             made.rename(folder)
     return folder
 
