@@ -119,6 +119,16 @@ def test_a_process_with_the_hook_runs_the_mutated_source() -> None:
     assert in_a_new_process(code) == "3 3", "the mutant was left behind in a cache"
 
 
+def test_the_hook_mutates_a_module_that_has_aliases() -> None:
+    code = (
+        "from proof.mutants import catalogue, hook;"
+        " hook.install(catalogue.named('vote-not-stored'));"
+        " from oned.storage import server_state as it;"
+        " print('hard_state.term, voted_for=NO_SERVER' in it.__loader__.get_source(it.__name__))"
+    )
+    assert in_a_new_process(code) == "True"
+
+
 def test_the_hook_refuses_a_module_that_is_loaded_already() -> None:
     code = (
         "from oned.raft import quorum\n"

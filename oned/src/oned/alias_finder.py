@@ -33,7 +33,8 @@ class AliasFinder:
 
     def install(self) -> None:
         # Ahead of the standard finder, which would load a moved package's modules a second time.
-        sys.meta_path.insert(0, self)
+        # Other import hooks keep their precedence.
+        sys.meta_path.insert(sys.meta_path.index(PathFinder), self)
         for name in self._attributes.keys() & sys.modules.keys():
             self._add_attributes(sys.modules[name])
 
