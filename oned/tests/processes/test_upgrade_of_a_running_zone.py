@@ -20,6 +20,8 @@ from lab import history
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 
+WITH_VMS = "e20b589"
+"""Release 0.2."""
 WITHOUT_VMS = "982e504"
 """The last commit with level 2."""
 FORMER = "9ca5bcc"
@@ -175,6 +177,51 @@ def test_a_zone_with_hosts_and_groups_gets_datastores(tmp_path, source_of):
         ):
             info = functools.partial(zone.call, f"one.{noun}.info", oid)
             zone.until(lambda info=info, text=expected: text in info(), f"the {noun} is ready")
+
+
+def test_leaders_of_both_releases_operate_each_others_vms(tmp_path, source_of):
+    zone = MixedZone(tmp_path / "zone")
+    zone.start_missing(source_of(WITH_VMS))
+
+    def reach(vm, state):
+        zone.until(lambda: state in zone.call("one.vm.info", vm), f"VM {vm} has {state}")
+
+    def create(attributes):
+        devices = "DISK=[IMAGE=disk] NIC=[NETWORK=lan] CONTEXT=[NETWORK=true]"
+        vm = zone.call("one.vm.allocate", f"CPU=0.125 VCPU=2 {devices} {attributes}", False)
+        reach(vm, "<LCM_STATE>3<")
+        return vm
+
+    def restart_and_terminate(vm):
+        zone.call("one.vm.update", vm, "LABELS=mixed", 1)
+        states = {"poweroff": "<STATE>8<", "resume": "<LCM_STATE>3<", "terminate": "<STATE>6<"}
+        for action, state in states.items():
+            zone.call("one.vm.action", action, vm)
+            reach(vm, state)
+
+    def promote(name):
+        zone.call("one.zone.transferleader", 0, zone.status(zone.named(name))["server_id"])
+        assert zone.leader()["name"] == name
+
+    with written_to(zone):
+        zone.call("one.host.allocate", "host-1", "dummy", "dummy", -1)
+        zone.call("one.datastore.update", 1, "DS_MAD=dummy", 1)
+        zone.call("one.image.allocate", "NAME=disk SIZE=1", 1)
+        zone.call("one.vn.allocate", "NAME=lan VN_MAD=dummy BRIDGE=br0 AR=[TYPE=ETHER,SIZE=9]", -1)
+        old = create("MEMORY=64 GRAPHICS=[TYPE=vnc, RANDOM_PASSWD=maybe]")
+        first, second, third = zone.order(2)
+        zone.replace(first, PRESENT)
+        promote(first)
+        restart_and_terminate(old)
+        new = create('MEMORY="1 GB" GRAPHICS=[TYPE=vnc, RANDOM_PASSWD=true]')
+        promote(third)
+        restart_and_terminate(new)
+        with xmlrpc.client.ServerProxy(zone.named(first)["endpoint"]) as follower:
+            assert "<STATE>6<" in follower.one.vm.info(zone.session, new)[1]
+        zone.replace(second, PRESENT)
+        zone.replace(third, PRESENT)
+        assert "<MEM_USAGE>0</MEM_USAGE><CPU_USAGE>0<" in zone.call("one.host.info", 0)
+        assert "<USED_LEASES>0<" in zone.call("one.vn.info", 0)
 
 
 @pytest.mark.parametrize(
