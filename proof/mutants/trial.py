@@ -45,7 +45,8 @@ def _tested(test: str) -> tuple[str, str]:
     import pytest  # noqa: PLC0415 (most trials do without)
 
     with redirect_stdout(sys.stderr):
-        code = pytest.main([test, "-p", "no:cacheprovider", "--capture=no"])
+        # Some mutants make their test wait for ever.
+        code = pytest.main([test, "-p", "no:cacheprovider", "--capture=no", "--timeout=20"])
     return (test.partition("::")[2], repr(code)) if code else ("", "")
 
 
