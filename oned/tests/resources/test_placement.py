@@ -135,9 +135,9 @@ def test_the_cost_of_requirements_is_sliced_and_bounded(known, offers, monkeypat
     with pytest.raises(Failure, match="Error in SCHED_REQUIREMENTS: it takes more than"):
         place(known, offers, requires(f'NOTE = "*{"?" * 1000}b"'))
     oid = create(known, requires('NOTE = "*??b"'))
-    screening = scheduling.Screening(new_call(known, ONEADMIN), oid, offers)
+    screening = scheduling.screen(new_call(known, ONEADMIN), oid, offers)
     assert len(list(screening.slices)) == len(offers.hosts)
-    monkeypatch.setattr(scheduling, "STEPS_MAX", 10_000)
+    monkeypatch.setattr("oned.resources.vms.scheduler.screening.STEPS_MAX", 10_000)
     with pytest.raises(Failure, match="10000 for all"):
         known.decide(scheduling.plan, oid, offers)
 
@@ -157,3 +157,47 @@ def test_a_vm_with_a_fixed_port_goes_where_it_is_free(known, offers):
     assert [place(known, offers, text).current_history.hid for _ in range(2)] == [0, 1]
     with pytest.raises(Failure, match="already assigned"):
         place(known, offers, text)
+
+
+def batch_hosts(known, offers, texts):
+    """Plan and deploy one batch, and return the hosts of the VMs that it took."""
+    ids = [create(known, text) for text in texts]
+    call = new_call(known, ONEADMIN)
+    batch = scheduling.Batch(offers, scheduling.screen(call, ids[0], offers))
+    for oid in ids:
+        if batch.is_full or not batch.add(call, oid):
+            break
+    known.decide(scheduling.carry_out_all, batch.placements)
+    return [vm.record.hid for vm in Vm.load_all(known, ids) if vm.record]
+
+
+@pytest.mark.parametrize(
+    ("texts", "hosts"),
+    [
+        ([""] * 20, [0, 1] * 8),
+        ([f'A="{"a" * 140_000}"'] * 3, [0, 1]),
+        ([requires("RUNNING_VMS < 1")] * 3, [0, 1]),
+        (["GRAPHICS=[TYPE=VNC,PORT=7000]"] * 3, [0, 1]),
+        (["", requires("ID = 0")], [0]),
+    ],
+    ids=["full", "large", "changed host", "same port", "other requirements"],
+)
+def test_a_batch_ends_where_its_plan_would_go_wrong(known, offers, texts, hosts):
+    assert batch_hosts(known, offers, texts) == hosts
+
+
+def test_a_batch_does_not_overbook(known, offers):
+    offers.put_host(1, None)
+    host = offers.hosts[0]
+    host.share.update(MAX_CPU=3)
+    offers.put_host(0, host)
+    assert batch_hosts(known, offers, [""] * 5) == [0, 0, 0]
+    assert Host.load(known, 0).share["CPU_USAGE"] == 3
+
+
+def test_vms_of_a_batch_get_different_ports(known, offers):
+    ports = replace(known.config.vnc_ports, reserved=(range(5900, 6000),))
+    known.config = replace(known.config, vnc_ports=ports)
+    offers.put_host(1, None)
+    batch_hosts(known, offers, ["GRAPHICS=[TYPE=VNC]"] * 3)
+    assert [vnc_ports.port_of(vm) for vm in Vm.load_all(known, range(3))] == [6000, 6001, 6002]

@@ -22,6 +22,7 @@ from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import scheduling
+from oned.resources.vms.scheduler.offers import Offers
 from oned.transactions.changes import Changes
 
 _HOSTS, _DATASTORES, _VMS = Host.KIND.table, Datastore.KIND.table, Vm.KIND.table
@@ -36,7 +37,7 @@ class _Leadership:
     def __init__(self, changes: Changes, links: Links, tasks: Tasks) -> None:
         self._database = changes.services.database
         self._tasks = tasks
-        self._offers = scheduling.Offers()
+        self._offers = Offers()
         self._scheduler = Scheduler(changes, self._offers)
         self._monitor = Monitor(changes, links, tasks)
         self.links = links

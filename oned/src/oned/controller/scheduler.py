@@ -3,15 +3,20 @@
 from __future__ import annotations
 
 import asyncio
-from contextlib import suppress
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
 
 import structlog
 
 from oned.errors import NotLeader, OnedError
+from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
 from oned.resources.vms.scheduler import scheduling
 from oned.resources.vms.scheduler.backlog import Backlog
-from oned.resources.vms.scheduler.scheduling import Offers, Screening
+from oned.resources.vms.scheduler.choice import Placement
+from oned.resources.vms.scheduler.offers import Offers
+from oned.resources.vms.scheduler.scheduling import Batch
+from oned.resources.vms.scheduler.screening import Screening
 from oned.transactions.changes import Changes
 from oned.transactions.turns import Work, pause
 
@@ -86,19 +91,13 @@ class Scheduler:
                 self._retries.add(uid, oid)
 
     async def _try_next(self, backlog: Backlog) -> float:
-        """Try to place the next VM; return the seconds that this took if the VM still waits."""
+        """Try to place the next VMs; return the seconds that this took if the first still waits."""
         now = self._changes.services.sources.now
         async with self._one_at_a_time:
             (uid, oid), started = backlog.pop(), now()
-            try:
-                if self._is_current(uid, oid) and not self._changes.services.zone_disabled:
-                    await self._place(uid, oid)
-            except NotLeader:
-                raise
-            except (OnedError, Failure) as error:
-                _log.warning("a VM is not placed, and is tried again", vm=oid, error=str(error))
-            except Exception:  # noqa: BLE001  # one VM must not stop the others
-                _log.exception("placing a VM failed unexpectedly", vm=oid)
+            if self._is_current(uid, oid) and not self._changes.services.zone_disabled:
+                async with self._attempt(oid):
+                    await self._place(backlog, uid, oid)
             backlog.charge(uid, seconds := now() - started)
         return seconds if oid in self._owners else 0
 
@@ -106,19 +105,52 @@ class Scheduler:
         """Whether the VM still waits, and was not queued again by a later change."""
         return self._owners.get(oid) == uid and not self._new.has(uid, oid)
 
-    async def _place(self, uid: int, oid: int) -> None:
+    async def _place(self, backlog: Backlog, uid: int, oid: int) -> None:
         changes, turns = self._changes, self._changes.services.turns
+        screening = changes.read(scheduling.screen, oid, self._offers)
+        for _ in screening.slices:
+            # One slice was not enough. The rest takes turns like a call by the VM's owner.
+            work = Work(turns.account(uid), is_authenticated=True)
+            await turns.run(work, _finish(screening))
+        if self._is_current(uid, oid):
+            batch = Batch(self._offers, screening)
+            changes.read(batch.add, oid)
+            changes.read(self._fill, batch, backlog, uid)
+            await self._deploy(batch.placements)
+
+    def _fill(self, call: Call, batch: Batch, backlog: Backlog, uid: int) -> None:
+        """Add the owner's next VMs. One that fails here begins the next batch, which reports it."""
+        with suppress(Exception):
+            while backlog and not batch.is_full:
+                owner, oid = backlog.peek()
+                if owner != uid or self._owners.get(oid) != uid or not batch.add(call, oid):
+                    return
+                backlog.pop()
+
+    async def _deploy(self, placements: dict[int, Placement | None]) -> None:
+        """Deploy a batch in one entry. If that fails, find the culprit by trying each VM alone."""
+        if len(placements) > 1:
+            with suppress(Exception):
+                await self._changes.decide(scheduling.carry_out_all, placements)
+                return
+        for oid, placement in placements.items():
+            async with self._attempt(oid):
+                await self._changes.decide(scheduling.carry_out, oid, placement)
+
+    @asynccontextmanager
+    async def _attempt(self, oid: int) -> AsyncIterator[None]:
+        """Show a refusal on the VM and log other errors, as one VM must not stop the others."""
         try:
-            screening = changes.read(Screening, oid, self._offers)
-            for _ in screening.slices:
-                # One slice was not enough. The rest takes turns like a call by the VM's owner.
-                work = Work(turns.account(uid), is_authenticated=True)
-                await turns.run(work, _finish(screening))
-            if self._is_current(uid, oid):
-                plan = changes.read(scheduling.plan, oid, self._offers, screening)
-                await changes.decide(scheduling.carry_out, oid, plan)
-        except Failure as failure:
-            await changes.decide(scheduling.explain, oid, failure.text)
+            try:
+                yield
+            except Failure as failure:
+                await self._changes.decide(scheduling.explain, oid, failure.text)
+        except NotLeader:
+            raise
+        except (OnedError, Failure) as error:
+            _log.warning("a VM is not placed, and is tried again", vm=oid, error=str(error))
+        except Exception:  # noqa: BLE001
+            _log.exception("placing a VM failed unexpectedly", vm=oid)
 
 
 async def _finish(screening: Screening) -> None:

@@ -1,1 +1,5 @@
-"""Places pending VMs: ``scheduling`` reads the zone, and ``choice`` picks host and datastore."""
+"""Places pending VMs.
+
+``offers`` keeps the hosts in order of preference, ``screening`` evaluates requirements, ``choice``
+picks a host and a datastore, and ``scheduling`` plans and deploys a batch of VMs.
+"""

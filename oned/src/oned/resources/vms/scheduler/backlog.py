@@ -38,14 +38,19 @@ class Backlog:
             heapq.heappush(self._owners, (self._used[uid], uid))
         self._vms[uid][oid] = None
 
-    def pop(self) -> tuple[int, int]:
+    def peek(self) -> tuple[int, int]:
         """Return the owner who has used the least time, and that owner's next VM."""
         used, uid = self._owners[0]
         while used != self._used[uid]:  # charged since it was ranked
             heapq.heapreplace(self._owners, (self._used[uid], uid))
             used, uid = self._owners[0]
-        self._clock = used
-        oid, _ = self._vms[uid].popitem(last=False)
+        return uid, next(iter(self._vms[uid]))
+
+    def pop(self) -> tuple[int, int]:
+        """Remove and return what ``peek`` returns."""
+        uid, oid = self.peek()
+        self._clock = self._used[uid]
+        del self._vms[uid][oid]
         if not self._vms[uid]:
             del self._vms[uid]
             heapq.heappop(self._owners)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import NamedTuple, TypeVar
 
 from oned.resources.hosts.model import Capacity
@@ -19,7 +19,10 @@ class HostOffer(NamedTuple):
     cluster: int
     free: Capacity
     vms: int
-    meets_requirements: bool
+
+    def rank(self) -> tuple[int, int, int]:
+        """Sort the host with the fewest VMs first: OpenNebula's default policy, striping."""
+        return self.vms, -self.free.memory_kb, self.oid
 
 
 class DatastoreOffer(NamedTuple):
@@ -35,6 +38,7 @@ class Request(NamedTuple):
 
     needs: Capacity
     clusters: frozenset[int] | None
+    accepts_host: Callable[[int], bool]
     has_port_on: Callable[[int], bool]
     may_use_host: Callable[[int], bool]
     may_use_datastore: Callable[[int], bool]
@@ -50,34 +54,29 @@ class NoPlacement(Exception):
 
 
 def choose(
-    request: Request, hosts: Sequence[HostOffer], datastores: Sequence[DatastoreOffer]
+    request: Request, hosts: Iterable[HostOffer], datastores: Sequence[DatastoreOffer]
 ) -> Placement:
-    """Of the hosts that fit, the one with the fewest VMs: OpenNebula's default, striping.
+    """Return the first host that fits. Later ones are not examined.
 
     Raises:
         NoPlacement: none fits.
     """
-    hosts = _suitable_hosts(request, hosts)
-    in_cluster = {
-        cluster: datastore.oid
-        for datastore in sorted(_suitable_datastores(request, datastores), reverse=True)
-        for cluster in datastore.clusters
-    }
-    hosts = _some(
-        (host for host in hosts if host.cluster in in_cluster),
-        "No system datastore is in the cluster of a suitable host",
-    )
+    stores: list[DatastoreOffer] = []
     lacking: dict[str, list[HostOffer]] = {}
-    for host in hosts:
-        lacking.setdefault(_lack(request.needs, host.free), []).append(host)
-    if "" not in lacking:
-        reasons = (f"Not enough {what} on hosts: {_ids(lacking[what])}" for what in sorted(lacking))
-        raise NoPlacement("; ".join(reasons))
-    best = min(lacking[""], key=lambda host: (host.vms, -host.free.memory_kb, host.oid))
-    return Placement(best.oid, in_cluster[best.cluster])
+    for host in _suitable_hosts(request, hosts):
+        stores = stores or sorted(_suitable_datastores(request, datastores))
+        for store in stores:
+            if host.cluster in store.clusters:
+                if not (lack := _lack(request.needs, host.free)):
+                    return Placement(host.oid, store.oid)
+                lacking.setdefault(lack, []).append(host)
+    reasons = [f"Not enough {what} on hosts: {_ids(lacking[what])}" for what in sorted(lacking)]
+    raise NoPlacement(
+        "; ".join(reasons) or "No system datastore is in the cluster of a suitable host"
+    )
 
 
-def _suitable_hosts(request: Request, hosts: Iterable[HostOffer]) -> list[HostOffer]:
+def _suitable_hosts(request: Request, hosts: Iterable[HostOffer]) -> Iterator[HostOffer]:
     hosts = _some(hosts, "No hosts enabled to run VMs")
     hosts = _some(
         (host for host in hosts if request.may_use_host(host.oid)),
@@ -88,7 +87,8 @@ def _suitable_hosts(request: Request, hosts: Iterable[HostOffer]) -> list[HostOf
         "No host is in a cluster that has the VM's images and networks",
     )
     hosts = _some(
-        (host for host in hosts if host.meets_requirements), "No host meets SCHED_REQUIREMENTS"
+        (host for host in hosts if request.accepts_host(host.oid)),
+        "No host meets SCHED_REQUIREMENTS",
     )
     return _some(
         (host for host in hosts if request.has_port_on(host.oid)),
@@ -96,7 +96,9 @@ def _suitable_hosts(request: Request, hosts: Iterable[HostOffer]) -> list[HostOf
     )
 
 
-def _suitable_datastores(request: Request, found: Iterable[DatastoreOffer]) -> list[DatastoreOffer]:
+def _suitable_datastores(
+    request: Request, found: Iterable[DatastoreOffer]
+) -> Iterator[DatastoreOffer]:
     found = _some(found, "No system datastores found to run VMs")
     found = _some(
         (each for each in found if request.may_use_datastore(each.oid)),
@@ -108,10 +110,14 @@ def _suitable_datastores(request: Request, found: Iterable[DatastoreOffer]) -> l
     )
 
 
-def _some(candidates: Iterable[T], otherwise: str) -> list[T]:
-    if found := list(candidates):
-        return found
-    raise NoPlacement(otherwise)
+def _some(candidates: Iterable[T], otherwise: str) -> Iterator[T]:
+    """Yield the candidates, or raise ``NoPlacement`` if there are none."""
+    is_empty = True
+    for candidate in candidates:
+        is_empty = False
+        yield candidate
+    if is_empty:
+        raise NoPlacement(otherwise)
 
 
 def _lack(needs: Capacity, free: Capacity) -> str:
@@ -121,5 +127,5 @@ def _lack(needs: Capacity, free: Capacity) -> str:
 
 
 def _ids(hosts: list[HostOffer]) -> str:
-    shown = ",".join(map(str, sorted(host.oid for host in hosts)[:_IDS_SHOWN]))
-    return shown + (",..." if len(hosts) > _IDS_SHOWN else "")
+    ids = sorted({host.oid for host in hosts})
+    return ",".join(map(str, ids[:_IDS_SHOWN])) + (",..." if len(ids) > _IDS_SHOWN else "")
