@@ -27,7 +27,7 @@ _WAIT_SECONDS = 1800
 _NETWORK = "NAME=net VN_MAD=dummy BRIDGE=br0 AR=[TYPE=IP4, IP=10.0.0.1, SIZE=1000000]"
 _VM = """CPU=0.1 MEMORY=128 DISK=[IMAGE_ID=0] NIC=[NETWORK_ID=0] GRAPHICS=[TYPE=VNC]
 CONTEXT=[NETWORK=YES]
-""" + "".join(f'NOTE_{number}="{"x" * 150}"\n' for number in range(40))
+""" + "".join(f'NOTE_{number}="{"x" * 150}"\n' for number in range(32))
 
 
 class Leader:
