@@ -27,6 +27,7 @@ from lab.processes import wait_until
 
 SOURCE = Path(__file__).resolve().parent
 DEFAULT_FOLDER = Path(os.environ.get("HOSTLAB_DIR") or guests.CACHE / "lab")
+DATASTORES = "/var/lib/one/datastores"
 HOSTS_MAX = 80
 VIRSH = ("virsh", "-q", "-c", "qemu:///system")
 
@@ -93,6 +94,23 @@ class Lab:
         copy.chmod(0o644)
         copy.rename(self.shared / file.name)  # a host may be reading an earlier copy
         return f"/shared/{file.name}"
+
+    def share_datastore(self, datastore: int) -> Path:
+        """Give all hosts the same directory for a new datastore; returns its path here."""
+        directory = self.shared / f"datastore-{datastore}"
+        for host in self.hosts:
+            host.run("mkdir", "-p", f"/shared/{directory.name}")
+            host.run("ln", "-sfT", f"/shared/{directory.name}", f"{DATASTORES}/{datastore}")
+        return directory
+
+    def cut_link(self, first: Host, second: Host) -> None:
+        """Drop the packets between two hosts. Both still reach everything else."""
+        for host, other in ((first, second), (second, first)):
+            host.run("sudo", "iptables", "-A", "INPUT", "-s", other.address, "-j", "DROP")
+
+    def heal_links(self) -> None:
+        for host in self.hosts:
+            host.run("sudo", "iptables", "-F", "INPUT")
 
     def up(self, count: int = 2, *, kvm: bool = False) -> None:
         """Start hosts. Those that run are kept."""
