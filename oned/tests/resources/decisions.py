@@ -2,6 +2,7 @@
 
 import sqlite3
 from contextlib import contextmanager
+from types import SimpleNamespace
 
 from oned.config import Config
 from oned.model.access.callers import Caller
@@ -9,9 +10,9 @@ from oned.model.access.rules import Rules
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.observed import Observed
-from oned.resources.catalogue import all_methods
+from oned.resources.catalogue import LATEST, all_methods
 from oned.storage import tables
-from oned.storage.bootstrap import bootstrap_change
+from oned.storage.bootstrap import bootstrap_change, raised
 
 METHODS = all_methods()
 ONEADMIN = Caller(0, 0, "oneadmin", "oneadmin", frozenset({0}), umask=0o177)
@@ -29,7 +30,7 @@ class Known:
     cipher = None
     observed = Observed()
 
-    def __init__(self) -> None:
+    def __init__(self, level=LATEST) -> None:
         space = {"total_mb": 100_000, "used_mb": 0, "free_mb": 100_000}
         self.answers = {
             "stat": {"outcome": "done", "size_mb": 256},
@@ -47,12 +48,17 @@ class Known:
                 zone_endpoint="http://localhost:2633/RPC2",
                 server=None,
                 now=1_700_000_000,
+                level=level,
             ).statements
         )
 
     def write(self, statements) -> None:
         for statement in statements:
             self._connection.execute(*statement)
+
+    def raise_level(self) -> None:
+        """Raise the zone to the latest level, without running its data migrations."""
+        self.write(raised(self, LATEST, self.config).statements)
 
     def rows(self, sql, parameters=()):
         return self._connection.execute(sql, parameters).fetchall()
@@ -105,7 +111,7 @@ def new_call(known, caller, method="") -> Call:
         method=method,
         caller=caller,
         facts=known,
-        servers=None,
+        servers=SimpleNamespace(lagging=lambda _level: ()),
         config=known.config,
         now=1_700_000_000,
         fresh="f" * 64,

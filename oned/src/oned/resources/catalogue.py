@@ -6,9 +6,11 @@ from importlib import import_module
 from pkgutil import iter_modules
 
 from oned import resources
+from oned.model.calls import migrations
 from oned.model.calls.registry import Registry
 from oned.model.pools import objects
 from oned.model.pools.objects import PoolObject
+from oned.model.tables import levels, table
 
 _MODULES = tuple(
     import_module(f"{resources.__name__}.{found.name}")
@@ -24,8 +26,14 @@ def _order(model: type[PoolObject]) -> tuple[int, int]:
 MODELS = tuple(sorted(objects.MODELS.values(), key=_order))
 """Every kind of objects that has a table of its own, those of the first level first."""
 
-LATEST = max(model.KIND.level for model in MODELS)
-"""The level of a zone whose servers all run this release: see ``oned.model.tables.levels``."""
+LATEST = levels.LATEST
+"""The level of a zone whose servers all run this release."""
+
+TABLES = tuple(sorted(table.DECLARED.values(), key=lambda each: (each.level, each.name)))
+"""Every declared table that is no pool."""
+
+MIGRATIONS = dict(sorted(migrations.DECLARED.items()))
+"""Every data migration, by name."""
 
 
 def _is_in(model: type[PoolObject], module: str) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import dataclass, field
 
 from oned.errors import (
@@ -19,7 +20,7 @@ from oned.storage.engine import (
     is_by_schema,
     is_by_statement,
 )
-from oned.storage.tables import REPLICATED
+from oned.storage.tables import KEY_WIDTHS, REPLICATED
 
 
 @dataclass(slots=True)
@@ -87,15 +88,15 @@ def apply_entry(
 
 def _execute_followed(writer: Connection, row: Subject, statement: Statement) -> RowChange:
     """Run a statement, and say what it did to its row."""
-    key = statement.parameters[row.parameter]
+    names, width = REPLICATED[row.table], KEY_WIDTHS.get(row.table, 1)
+    key = statement.parameters[row.parameter : row.parameter + width]
+    where = " = ? AND ".join((row.column, *names[1:width]))
+    sql = f"SELECT {', '.join(names)} FROM {row.table} WHERE {where} = ?"  # noqa: S608  # checked
 
     def columns() -> dict[str, Value] | None:
-        sql = f"SELECT * FROM {row.table} WHERE {row.column} = ?"  # noqa: S608  # checked
-        found = writer.execute(sql, (key,))
-        values = found.fetchone()
-        names = [column[0] for column in found.description]
+        values = writer.execute(sql, key).fetchone()
         return None if values is None else dict(zip(names, values, strict=True))
 
     before = columns()
     writer.execute(statement.sql, statement.parameters)
-    return RowChange(row.table, key, before, columns())
+    return RowChange(row.table, key[0] if width == 1 else json.dumps(key), before, columns())

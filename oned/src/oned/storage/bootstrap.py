@@ -14,12 +14,14 @@ from oned.model.accounts import services
 from oned.model.accounts.disclosure import TOKEN_PASSWORD
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User, stored_password
-from oned.model.tables import counters, levels, orders, recognition, series, zone_history
+from oned.model.calls.migrations import PROGRESS
+from oned.model.tables import counters, levels, orders, recognition, zone_history
 from oned.model.tables.entry import Change, Reader, Statement
+from oned.model.tables.levels import Level
 from oned.model.zones import LOCAL_ZONE, Zone
 from oned.raft.types import Member, ServerId
 from oned.resources.acls import FIRST_RULES, group_rules
-from oned.resources.catalogue import LATEST, MODELS
+from oned.resources.catalogue import LATEST, MIGRATIONS, MODELS, TABLES
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.datastores.attributes import first_datastores
 from oned.sources import SYSTEM
@@ -124,23 +126,28 @@ def raised(reader: Reader, level: int, config: Config) -> Change:
         counters.last_oid(reader, rules.TABLE),
         Cluster.load(reader, DEFAULT),
     )
-    return Change(_gained(levels.of(reader), level, config, content))
+    before = levels.of(reader)
+    due = [each.start(reader) for each in MIGRATIONS.values() if before < each.level <= level]
+    started = [PROGRESS.insert(progress) for progress in due if progress]
+    return Change((*_gained(before, level, config, content), *started))
 
 
 def _gained(after: int, level: int, config: Config, content: _Content) -> tuple[Statement, ...]:
     """What a zone gets with the levels behind ``after``: counters and first objects, rows only."""
     models = [model for model in MODELS if after < model.KIND.level <= level]
+    counted = [table for table in TABLES if table.has_counter and after < table.level <= level]
     return (
+        *[counters.start(table.name, 0) for table in counted],
         *[counters.start(model.KIND.table, model.KIND.last_id) for model in models],
         *[each.insert() for model in models for each in model.first()],
-        *(_for_vms(config, content) if after < orders.LEVEL <= level else ()),
+        *(_for_vms(config, content) if after < Level.VMS <= level else ()),
         *levels.reached(level),
     )
 
 
 def _for_vms(config: Config, content: _Content) -> Iterator[Statement]:
     """The counter of orders, the first datastores, and the rules that let groups run VMs."""
-    yield from (counters.start(table, 0) for table in (orders.TABLE, series.LOG.table))
+    yield counters.start(orders.TABLE, 0)
     cluster = content.default_cluster or Cluster.first()[0]
     for datastore in first_datastores(config, content.oneadmin, ONEADMIN_GROUP_NAME):
         cluster.datastores.add(datastore.oid)

@@ -8,6 +8,7 @@ digest on every server, so a difference says that one of them holds something el
 from __future__ import annotations
 
 import hashlib
+import json
 from collections.abc import Callable, Iterator
 from types import TracebackType
 from typing import Any, NamedTuple, Self, TypeAlias
@@ -27,7 +28,10 @@ _ENCODER = msgspec.msgpack.Encoder()
 
 
 class Range(NamedTuple):
-    """Rows of one table: behind the key ``after``, up to the key ``until``; None is open."""
+    """Rows of one table: behind the key ``after``, up to the key ``until``; None is open.
+
+    A key of several columns is given as a JSON array.
+    """
 
     table: str
     after: Value = None
@@ -111,23 +115,30 @@ class ReadBack:
         for row in self._rows(Range(table, after)):
             rows, size = rows + 1, size + sum(len(each) for each in row if isinstance(each, bytes))
             if rows >= RANGE_ROWS or size >= RANGE_BYTES:
-                key = row[0]
-                return Range(table, after, key.decode() if isinstance(key, bytes) else key)
+                return Range(table, after, _bound(row[: tables.KEY_WIDTHS.get(table, 1)]))
         return Range(table, after)
 
     def _rows(self, which: Range) -> Iterator[tuple[Any, ...]]:
         return _rows(self._connection, which)
 
 
+def _bound(key: tuple[Any, ...]) -> Value:
+    values: list[Value] = [each.decode() if isinstance(each, bytes) else each for each in key]
+    return values[0] if len(values) == 1 else json.dumps(values)
+
+
 def _rows(source: Source, which: Range) -> Iterator[tuple[Any, ...]]:
-    columns = tables.REPLICATED[which.table]
-    key = columns[0]
-    bounds = [(">", which.after), ("<=", which.until)]
-    where = " AND ".join(f"{key}{sign}?" for sign, bound in bounds if bound is not None)
+    columns, width = tables.REPLICATED[which.table], tables.KEY_WIDTHS.get(which.table, 1)
+    key, marks = ", ".join(columns[:width]), ", ".join("?" * width)
+    conditions, values = [], []
+    for sign, bound in ((">", which.after), ("<=", which.until)):
+        if bound is not None:
+            conditions.append(f"({key}) {sign} ({marks})")
+            values += [bound] if width == 1 else json.loads(str(bound))
     rows: Iterator[tuple[Any, ...]] = source.execute(
         f"SELECT {', '.join(columns)} FROM {which.table}"  # noqa: S608
-        f" WHERE {where or 'TRUE'} ORDER BY {key}",
-        [bound for _, bound in bounds if bound is not None],
+        f" WHERE {' AND '.join(conditions) or 'TRUE'} ORDER BY {key}",
+        values,
     )
     return rows
 

@@ -11,12 +11,10 @@ from typing import Any, Protocol
 
 from oned.constants import LEVEL
 from oned.model.tables.entry import Value
+from oned.model.tables.levels import FIRST, LATEST
 from oned.storage import tables
 
-FIRST = 1
-"""Of a zone that no release has raised yet."""
-
-LATEST = max(tables.LEVELS.values(), default=FIRST)
+__all__ = ["FIRST", "LATEST", "Source", "level", "replicated"]
 
 
 class Source(Protocol):

@@ -6,6 +6,8 @@ an equal applied index; the other tables are a server's own.
 
 from __future__ import annotations
 
+from typing import Any, get_type_hints
+
 from sqlalchemy import (
     BigInteger,
     Column,
@@ -21,8 +23,10 @@ from sqlalchemy import (
 
 from oned.model.accounts import vlans
 from oned.model.pools.objects import Kind
-from oned.model.tables import orders, series
-from oned.resources.catalogue import MODELS
+from oned.model.tables import attributes, orders
+from oned.model.tables.levels import FIRST
+from oned.model.tables.table import Table as Declaration
+from oned.resources.catalogue import MODELS, TABLES
 
 metadata = MetaData()
 
@@ -60,6 +64,26 @@ def _pool(kind: Kind) -> Table:
         *([Index(f"{name}_size", "uid", text(SIZE))] if kind.has_sizes else ()),
     )
 
+
+def _declared(table: Declaration[Any]) -> Table:
+    indexed = set(table.key).union(*table.indexes)
+    types = get_type_hints(table.row)
+    columns: list[Column[Any]] = [
+        Column(
+            name,
+            Integer if issubclass(types[name], int) else String(128) if name in indexed else Text,
+            primary_key=name in table.key,
+            autoincrement=False,
+            nullable=False,
+        )
+        for name in table.columns
+    ]
+    indexes = [Index("_".join((table.name, *each)), *each) for each in table.indexes]
+    # Without a rowid, the rows of one owner are adjacent and the key needs no second tree.
+    return Table(table.name, metadata, *columns, *indexes, sqlite_with_rowid=len(table.key) == 1)
+
+
+declared = {table.name: _declared(table) for table in TABLES}
 
 pools = tuple(_pool(model.KIND) for model in MODELS)
 
@@ -102,16 +126,6 @@ open_orders = Table(
     Column("body", Text, nullable=False),
 )
 
-vm_history, vm_log = (
-    Table(
-        each.table,
-        metadata,
-        Column("oid", Integer, primary_key=True, autoincrement=False),
-        Column("body", Text, nullable=False),
-    )
-    for each in (series.HISTORY, series.LOG)
-)
-
 pool_control = Table(
     "pool_control",
     metadata,
@@ -128,12 +142,8 @@ db_versioning = Table(
     Column("comment", String(256), nullable=False),
 )
 
-system_attributes = Table(
-    "system_attributes",
-    metadata,
-    Column("name", String(128), primary_key=True),
-    Column("body", Text, nullable=False),
-)
+# The first and the last table delimit a round of digests, in every release and at every level.
+system_attributes = declared.pop(attributes.TABLE)
 
 REPLICATED = (
     *pools,
@@ -142,16 +152,15 @@ REPLICATED = (
     group_quotas,
     group_vlans,
     open_orders,
-    vm_history,
-    vm_log,
+    *declared.values(),
     pool_control,
     db_versioning,
     system_attributes,
 )
 
-LEVELS = {vlans.RULES.table: vlans.LEVEL} | {
-    str(table.name): orders.LEVEL for table in (open_orders, vm_history, vm_log)
-}
+LEVELS = {table.name: int(table.level) for table in TABLES if table.level > FIRST}
+LEVELS[vlans.RULES.table] = vlans.LEVEL
+LEVELS[orders.TABLE] = 3
 """From which level on a zone has a table that is no pool, if that is not the first one."""
 
 logdb = Table(

@@ -34,6 +34,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "open_orders": ("name", "body"),
     "vm_history": ("oid", "body"),
     "vm_log": ("oid", "body"),
+    "data_migrations": ("name", "last_key", "done", "total"),
     "pool_control": ("tablename", "last_oid"),
     "db_versioning": ("oid", "version", "timestamp", "comment"),
     "system_attributes": ("name", "body"),
@@ -48,12 +49,16 @@ LEVELS: dict[str, int] = {
     "image_pool": 3,
     "template_pool": 3,
     "datastore_pool": 3,
-    "group_vlans": 2,
-    "open_orders": 3,
     "vm_history": 3,
     "vm_log": 3,
+    "data_migrations": 4,
+    "group_vlans": 2,
+    "open_orders": 3,
 }
 """From which level on a zone has a table, if that is not the first one."""
+
+KEY_WIDTHS: dict[str, int] = {}
+"""The number of leading columns in each primary key that has more than one."""
 
 CREATE: tuple[str, ...] = (
     """CREATE TABLE IF NOT EXISTS acl (
@@ -79,6 +84,13 @@ CREATE: tuple[str, ...] = (
 )""",
     """CREATE INDEX IF NOT EXISTS cluster_pool_access
     ON cluster_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
+    """CREATE TABLE IF NOT EXISTS data_migrations (
+    name VARCHAR(128) NOT NULL,
+    last_key TEXT NOT NULL,
+    done INTEGER NOT NULL,
+    total INTEGER NOT NULL,
+    PRIMARY KEY (name)
+)""",
     """CREATE TABLE IF NOT EXISTS datastore_pool (
     oid INTEGER NOT NULL,
     name VARCHAR(128) NOT NULL,
@@ -462,6 +474,13 @@ MYSQL: tuple[str, ...] = (
     oid BIGINT NOT NULL,
     body LONGTEXT NOT NULL,
     PRIMARY KEY (oid)
+)""",
+    """CREATE TABLE IF NOT EXISTS data_migrations (
+    name VARCHAR(128) NOT NULL,
+    last_key LONGTEXT NOT NULL,
+    done BIGINT NOT NULL,
+    total BIGINT NOT NULL,
+    PRIMARY KEY (name)
 )""",
     """CREATE TABLE IF NOT EXISTS pool_control (
     tablename VARCHAR(32) NOT NULL,

@@ -16,11 +16,11 @@ from oned.model.access.rules import Rules
 from oned.model.calls import access
 from oned.model.calls.access import AccessCheck, needs
 from oned.model.calls.effects import Effect
-from oned.model.calls.failures import internal_error, not_found, unauthorized
+from oned.model.calls.failures import internal_error, level_too_low, not_found, unauthorized
 from oned.model.observed import Observed
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.pools.objects import PoolObject
-from oned.model.tables import counters
+from oned.model.tables import counters, levels
 from oned.model.tables.entry import Reader, Statement
 from oned.model.tables.orders import Target
 from oned.raft.types import Configuration, Follower, RaftStatus, ServerId
@@ -92,6 +92,7 @@ class Call:
         config: oned.conf.
         now: seconds since the epoch.
         fresh: 64 random hexadecimal digits, for one secret.
+        level: the zone's level, if the caller has it cached.
 
     Attributes:
         changes: the statements of its change.
@@ -102,7 +103,7 @@ class Call:
 
     __slots__ = (
         *("caller", "changes", "config", "configuration", "fresh", "ids", "method", "now"),
-        *("effect", "reader", "servers"),
+        *("_level", "effect", "reader", "servers"),
     )
 
     def __init__(
@@ -115,7 +116,9 @@ class Call:
         config: Config,
         now: int,
         fresh: str = "",
+        level: int | None = None,
     ) -> None:
+        self._level = level
         self.method = method
         self.caller = caller
         self.reader = facts
@@ -138,7 +141,23 @@ class Call:
             config=self.config,
             now=self.now,
             fresh=self.fresh,
+            level=self._level,
         )
+
+    def has(self, level: int) -> bool:
+        """Whether the zone has reached a level, so that its formats may be written."""
+        if self._level is None:
+            self._level = levels.of(self.reader)
+        return level <= self._level
+
+    def require(self, level: int, feature: str) -> None:
+        """Refuse ``feature`` until the zone has reached a level.
+
+        Raises:
+            Failure: ACTION, naming the servers to upgrade.
+        """
+        if not self.has(level):
+            raise level_too_low(feature, self.servers.lagging(level))
 
     @property
     def rules(self) -> Rules:

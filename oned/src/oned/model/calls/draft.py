@@ -1,30 +1,79 @@
-"""A change to many rows, collected while it is decided."""
+"""Collects the changes of a decision as values, and renders the log entry's SQL from them."""
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable
-from typing import Any, Self, TypeVar
+from typing import Any, Self, TypeVar, cast
 
 from oned.agent.protocol import Order, Work
 from oned.model.calls.call import Call
+from oned.model.calls.failures import not_found
 from oned.model.pools.objects import PoolObject
-from oned.model.tables import orders
-from oned.model.tables.entry import Statement
+from oned.model.tables import counters, orders
+from oned.model.tables.entry import Row, Statement, Value
 from oned.model.tables.orders import OpenOrder, Target
+from oned.model.tables.table import Layout, Table, Write
 
 T = TypeVar("T", bound=PoolObject)
+R = TypeVar("R", bound=Row)
 V = TypeVar("V")
 
 
+class Reactions:
+    """Functions by which a resource follows an event of another, in the same log entry."""
+
+    def __init__(self) -> None:
+        self._by_model: dict[type[PoolObject], list[Callable[[Draft, Any], None]]] = {}
+
+    def of(self, model: type[T]) -> Callable[[Callable[[Draft, T], None]], None]:
+        """Return a decorator that registers a reaction to this event for ``model``."""
+        return self._by_model.setdefault(model, []).append
+
+    def run(self, draft: Draft, subject: PoolObject) -> None:
+        for react in self._by_model.get(type(subject), ()):
+            react(draft, subject)
+
+
+UPDATED = Reactions()
+"""An object got a new template or name, by the method ``update`` or ``rename``."""
+
+WRITTEN = Reactions()
+"""An object is about to be rendered. A reaction may modify it and put rows, and may run twice."""
+
+REMOVED = Reactions()
+"""An object is deleted."""
+
+_DERIVED: dict[type[PoolObject], list[tuple[Layout, Callable[[Call, Any], Row | None]]]] = {}
+
+
+def derive(model: type[T], table: Table[R], build: Callable[[Call, T], R | None]) -> None:
+    """Keep a row of ``table``, keyed by the object's id, in step with every write of an object.
+
+    The row is deleted with its object, or when ``build`` returns None.
+    """
+    _DERIVED.setdefault(model, []).append((table, build))
+
+
+def save(call: Call, *changed: PoolObject) -> None:
+    """Make the call's change from objects that it has loaded and modified."""
+    with Draft(call) as draft:
+        for each in changed:
+            draft.update(each)
+
+
 class Draft:
-    """Each row is read once and written once, however many rules change it.
+    """The only way for a decision to write. Each row is written once, however often it changes.
 
     ``with Draft(call) as draft:`` makes it the call's change when the block ends without an error.
     """
 
     def __init__(self, call: Call) -> None:
         self.call = call
-        self._rows: dict[Hashable, tuple[Any, Callable[[Any], Iterable[Statement]]]] = {}
+        self._objects: dict[tuple[type[PoolObject], int], PoolObject] = {}
+        self._writes: defaultdict[Layout, dict[Row, Write]] = defaultdict(dict)
+        self._rows: dict[Hashable, tuple[Any, Callable[[Any], Iterable[Statement] | None]]] = {}
+        self._last_ids: dict[str, int] = {}
         self._statements: list[Statement] = []
 
     def __enter__(self) -> Self:
@@ -34,35 +83,109 @@ class Draft:
         if error is None:
             self.call.change(*self.statements())
 
+    def changes(self) -> list[Write]:
+        """Return the change of each row so far, without the rows that stay as they are."""
+        for value, write in list(self._rows.values()):
+            self._statements += write(value) or ()
+        for (model, oid), found in self._objects.items():
+            WRITTEN.run(self, found)
+            self._set(model.KIND.rows, (oid,), found.row())
+            self._set_derived(model, oid, found)
+        writes = [each for table in self._writes.values() for each in table.values()]
+        changed = [each for each in writes if each.before != each.after]
+        # A call that sets what is already stored still commits an entry: a deposed leader with
+        # outdated rows must not report success.
+        return changed or [each for each in writes if each.after not in (None, each.key)][:1]
+
     def statements(self) -> tuple[Statement, ...]:
-        written = [each for value, write in self._rows.values() for each in write(value)]
-        return (*written, *self._statements)
+        """Render the changes, and the counters of the allocated ids."""
+        return (
+            *[each.statement() for each in self.changes()],
+            *self._statements,
+            *[counters.raise_to(table, oid) for table, oid in self._last_ids.items()],
+        )
+
+    def edit(self, model: type[T], oid: int) -> T:
+        """Return an object to modify, the same instance each time. No right is checked.
+
+        Raises:
+            Failure: NO_EXISTS, also if this draft has removed it.
+        """
+        found = self._objects.get((model, oid))
+        return self.update(self.call.load(model, oid)) if found is None else cast("T", found)
+
+    def update(self, found: T) -> T:
+        """Add an object that the call has loaded; it may still be modified."""
+        slot, kind = (type(found), found.oid), found.KIND
+        if slot not in self._objects and (found.oid,) in self._writes[kind.rows]:
+            raise not_found(kind.word, found.oid)
+        known = self._objects.setdefault(slot, found)
+        assert known is found, f"two copies of {kind.word} {found.oid} are modified"
+        return found
+
+    def insert(self, new: T) -> T:
+        """Add a new object and allocate its id; it may still be modified."""
+        new.oid = self.new_id(new.KIND.table)
+        self._objects[type(new), new.oid] = new
+        self._set(new.KIND.rows, (new.oid,), None, is_new=True)
+        return new
+
+    def remove(self, found: PoolObject, *statements: Statement) -> None:
+        """Delete an object and its derived rows, and run the reactions to that."""
+        REMOVED.run(self, found)
+        self._objects.pop((type(found), found.oid), None)
+        self._set(found.KIND.rows, (found.oid,), None)
+        self._set_derived(type(found), found.oid, None)
+        self._statements += statements[1:]
+
+    def get(self, table: Table[R], *key: Value) -> R | None:
+        """Like ``Table.get``, with the changes of this draft."""
+        write = self._writes[table].get(key)
+        return table.get(self.call.reader, *key) if write is None else cast("R | None", write.after)
+
+    def find(self, table: Table[R], /, **where: Value) -> list[R]:
+        """Like ``Table.find``, with the changes of this draft."""
+        stored = table.find(self.call.reader, limit=None, **where)
+        writes, width = self._writes[table], len(table.key)
+        if not writes:
+            return stored
+        written = [
+            cast("R", each.after)
+            for each in writes.values()
+            if each.after and all(getattr(each.after, name) == where[name] for name in where)
+        ]
+        return sorted([*(row for row in stored if row[:width] not in writes), *written])
+
+    def put(self, table: Table[R], row: R, *, is_new: bool = False) -> None:
+        """Insert or replace a row. ``is_new`` saves a read if its key cannot be in use."""
+        self._set(table, row[: len(table.key)], row, is_new=is_new)
+
+    def delete(self, table: Table[R], *key: Value) -> None:
+        """Delete a row, if it exists."""
+        self._set(table, key, None)
 
     def row(
-        self, key: Hashable, read: Callable[[], V], write: Callable[[V], Iterable[Statement]]
+        self, key: Hashable, read: Callable[[], V], write: Callable[[V], Iterable[Statement] | None]
     ) -> V:
-        """A mutable value that is read at its first use, and written at the end."""
+        """Return a mutable value that is read at its first use. ``write`` puts it at the end."""
         if key not in self._rows:
             self._rows[key] = read(), write
         value: V = self._rows[key][0]
         return value
 
-    def edit(self, model: type[T], oid: int) -> T:
-        """An object to change. No right is checked.
+    def _set(self, table: Layout, key: Row, after: Row | None, *, is_new: bool = False) -> None:
+        assert after is None or self.call.has(table.level), f"the zone has no {table.name} yet"
+        writes = self._writes[table]
+        if key in writes:
+            before = writes[key].before
+        else:
+            before = None if is_new else table.read(self.call.reader, key)
+        writes[key] = Write(table, key, before, after)
 
-        Raises:
-            Failure: NO_EXISTS.
-        """
-        return self.row((model, oid), lambda: self.call.load(model, oid), lambda it: [it.update()])
-
-    def insert(self, new: T) -> T:
-        """Give a new object its id; it may still be changed."""
-        new.oid = self.new_id(new.KIND.table)
-        return self.row((type(new), new.oid), lambda: new, lambda it: [it.insert()])
-
-    def remove(self, found: PoolObject, *statements: Statement) -> None:
-        """Delete an object with the statements of ``verbs.removal``, instead of updating it."""
-        self._rows[type(found), found.oid] = found, lambda _: statements
+    def _set_derived(self, model: type[PoolObject], oid: int, found: PoolObject | None) -> None:
+        for table, build in _DERIVED.get(model, ()):
+            if self.call.has(table.level):
+                self._set(table, (oid,), None if found is None else build(self.call, found))
 
     def add(self, *statements: Statement) -> None:
         """Statements that follow those of the rows."""
@@ -94,6 +217,6 @@ class Draft:
         self.add(orders.delete(kind, subject.oid), row.insert())
 
     def new_id(self, table: str) -> int:
-        oid, counter = self.call.new_id(table)
-        self.add(counter)
+        """Allocate an id from a counter."""
+        self._last_ids[table] = oid = self.call.new_id(table)[0]
         return oid

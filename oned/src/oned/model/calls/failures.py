@@ -74,6 +74,16 @@ def not_supported(what: str) -> Failure:
     return action_error(f"{what} is not supported yet")
 
 
+def level_too_low(feature: str, lagging: tuple[str, ...]) -> Failure:
+    """Build the failure for a feature above the zone's level, naming the servers to upgrade."""
+    reason = (
+        f"these run a former release, or are not connected: {', '.join(lagging)}"
+        if lagging
+        else "the zone's level is held, see 'onezone level --help'"
+    )
+    return action_error(f"{feature} works once all servers of the zone know it: {reason}")
+
+
 def dated(message: str, now: int) -> str:
     """Prefix a message with the UTC time, for an object's ERROR attribute."""
     return f"{datetime.fromtimestamp(now, UTC).ctime()}: {message}"

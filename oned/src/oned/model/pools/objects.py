@@ -16,7 +16,8 @@ from oned.model.access.permissions import OWNER_MANAGES, Lock, Permissions
 from oned.model.pools.elements import Element
 from oned.model.pools.xml import Body
 from oned.model.tables import rows
-from oned.model.tables.entry import Reader, Row, Statement, Value
+from oned.model.tables.entry import Reader, Row, Statement
+from oned.model.tables.table import Layout
 from oned.template import Template
 
 NO_OID = -1
@@ -87,6 +88,17 @@ class Kind:
         """Those beside the columns that every table has."""
         return tuple(element.name for element in self.elements if element.is_column)
 
+    @cached_property
+    def rows(self) -> Layout:
+        """The layout of its table."""
+        columns = ("oid", *_COLUMNS, *self.columns)
+        return Layout(self.table, columns, key=1, lookups=[("name",)], level=self.level)
+
+    @cached_property
+    def tags(self) -> frozenset[str]:
+        """The names of the XML elements that this release knows."""
+        return frozenset(element.tag for element in self.elements)
+
 
 @dataclass(slots=True)
 class Header:
@@ -102,7 +114,7 @@ class Header:
 
 @dataclass(slots=True, kw_only=True)
 class PoolObject:
-    """One object of a pool. Changes are made on the model and written with a statement.
+    """One object of a pool. Changes are made on the model and written by ``Draft``.
 
     Attributes:
         oid: id, ``NO_OID`` until it is given one.
@@ -110,6 +122,7 @@ class PoolObject:
         gid: group.
         lock: None when it is not locked.
         template: user attributes.
+        unknown_xml: stored elements that this release does not know; they are written back last.
     """
 
     KIND: ClassVar[Kind]
@@ -123,6 +136,7 @@ class PoolObject:
     permissions: Permissions = OWNER_MANAGES
     lock: Lock | None = None
     template: Template = field(default_factory=Template)
+    unknown_xml: str = ""
 
     def __init_subclass__(cls) -> None:
         if hasattr(cls, "KIND"):
@@ -142,7 +156,7 @@ class PoolObject:
         """The object as XML, as it stands in the table."""
         kind = self.KIND
         inner = "".join([each.write(getattr(self, each.name, None)) for each in kind.elements])
-        return f"<{kind.root}>{inner}</{kind.root}>"
+        return f"<{kind.root}>{inner}{self.unknown_xml}</{kind.root}>"
 
     @classmethod
     def parse(cls, text: str) -> Self:
@@ -151,11 +165,13 @@ class PoolObject:
         values = {each.name: each.read(body) for each in kind.elements if each.name}
         for name, other in kind.same:
             values[name] = values[other]
-        return cls(**values)
+        return cls(**values, unknown_xml=body.other_than(kind.tags))
 
-    def _columns(self) -> tuple[Value, ...]:
+    def row(self) -> Row:
+        """Return the columns of its row."""
         mode = self.permissions.mode
         return (
+            self.oid,
             self.name,
             self.body(),
             self.uid,
@@ -167,20 +183,20 @@ class PoolObject:
         )
 
     def insert(self) -> Statement:
-        form = rows.insert(self.KIND.table, "oid", *_COLUMNS, *self.KIND.columns)
-        return form(self.oid, *self._columns())
+        """Render an INSERT for a bootstrap entry. Decisions write through ``Draft``."""
+        return self.KIND.rows.insert(self.row())
 
     def update(self) -> Statement:
-        form = rows.update(self.KIND.table, *_COLUMNS, *self.KIND.columns, by="oid")
-        return form(*self._columns(), self.oid)
+        """Render an UPDATE for a bootstrap entry. Decisions write through ``Draft``."""
+        return self.KIND.rows.update(self.row())
 
     def delete(self) -> Statement:
-        return rows.delete(self.KIND.table, by="oid")(self.oid)
+        return self.KIND.rows.delete((self.oid,))
 
     @classmethod
     def load(cls, reader: Reader, oid: int) -> Self | None:
-        found = reader.rows(*rows.select(cls.KIND.table, "body", by="oid")(oid))
-        return cls.parse(str(found[0][0])) if found else None
+        found = cls.KIND.rows.read(reader, (oid,))
+        return cls.parse(str(found[2])) if found else None
 
     @classmethod
     def load_all(cls, reader: Reader, oids: Collection[int]) -> list[Self]:

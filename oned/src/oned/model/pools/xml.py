@@ -76,6 +76,17 @@ class Body:
         for child in root:
             self._children.setdefault(str(child.tag), []).append(child)
 
+    def other_than(self, known: frozenset[str]) -> str:
+        """Return the XML of the children whose names are not in ``known``."""
+        if known.issuperset(self._children):
+            return ""
+        return "".join(
+            etree.tostring(child, encoding="unicode", with_tail=False)
+            for name, children in self._children.items()
+            if name not in known
+            for child in children
+        )
+
     def text(self, name: str, default: str = "") -> str:
         found = self._children.get(name)
         return (found[0].text or "") if found else default

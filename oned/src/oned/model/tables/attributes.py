@@ -2,16 +2,28 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader, Statement
+from oned.model.tables.table import Table
+
+
+class Attribute(NamedTuple):
+    """A named text."""
+
+    name: str
+    body: str
+
 
 TABLE = "system_attributes"
+ROWS = Table(TABLE, Attribute, level=1)
 
 
 def read(reader: Reader, name: str) -> str | None:
     """What stands under ``name``, None when nothing does."""
-    found = reader.rows(*rows.select(TABLE, "body", by="name")(name))
-    return str(found[0][0]) if found else None
+    found = ROWS.get(reader, name)
+    return found.body if found else None
 
 
 def write(name: str, body: str, *, exists: bool) -> Statement:

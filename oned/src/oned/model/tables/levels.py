@@ -1,23 +1,38 @@
-"""The level of a zone: which resources all of its servers know.
+"""The level of a zone: the stored formats that all of its servers understand.
 
-A release creates the tables of new resources in each database, empty. They belong to the zone from
-the moment when one entry of the log raises its level, with their counters and first objects: rows
-only, which every server can apply. Its leader proposes that when all members run a release that
-knows them. Until then the former release can be started again, calls that need them are refused,
-and no part of these calls reaches a server that would not understand it.
+A level covers tables, XML elements, states, actions, and the kinds of operations and orders. A
+release creates its new tables empty. The leader raises the level with one log entry, once all
+members support it. Until then it writes only what the previous release reads, and refuses calls
+that need more, so the previous release can be started again.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from enum import IntEnum
 from functools import lru_cache
 
 from oned.constants import LEVEL
 from oned.model.tables import attributes
 from oned.model.tables.entry import Reader, Statement
 
-FIRST = 1
+
+class Level(IntEnum):
+    """All levels. A released one never changes: a new stored format needs the next."""
+
+    ACCOUNTS = 1
+    """Release 0.1: users, groups, ACL rules, zones and documents."""
+    HOSTS = 2
+    """Hosts, clusters and VLAN rules."""
+    VMS = 3
+    """Release 0.2: VMs, templates, images, datastores, networks and orders."""
+    OPERATIONS = 4
+    """Release 0.3: operations, placements, leases and references as rows; data migrations."""
+
+
+FIRST = min(Level).value
+LATEST = max(Level).value
 
 _HELD = "ONED_LEVEL_HELD"
 _SUPPORTED = re.compile(r"level-(\d{1,9})")

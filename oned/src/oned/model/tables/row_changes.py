@@ -19,7 +19,7 @@ class RowChange(NamedTuple):
     """One row of a table that somebody follows.
 
     Attributes:
-        key: what the statement found the row by: its id, mostly.
+        key: its primary key; a JSON array if that has several columns.
         before: its columns; None when there was no such row.
         after: the same; None when there is none any more.
     """

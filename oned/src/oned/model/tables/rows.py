@@ -7,9 +7,10 @@ has to parse SQL.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cache
+from operator import itemgetter
 from typing import TypeAlias
 
 from msgspec import Struct
@@ -21,17 +22,17 @@ IDENTIFYING = frozenset({"oid", "name", "user_oid", "group_oid"})
 
 
 class Key(Struct, frozen=True):
-    """What a decision can rest on, or a change can touch: a row by one of its columns.
+    """What a decision can rest on, or a change can touch: the rows with given column values.
 
-    Without a column it is the table as a whole.
+    Several columns are joined by commas, and their value is a tuple. No column means the table.
     """
 
     table: str
     column: str = ""
-    value: Value = None
+    value: Value | Row = None
 
 
-_Places: TypeAlias = tuple[tuple[str, int], ...]
+_Places: TypeAlias = tuple[tuple[str, Callable[[Row], Value | Row]], ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,7 +40,7 @@ class Form:
     """A statement without its values.
 
     Attributes:
-        given: identifying columns, and where their values stand among the parameters.
+        given: identifying columns, each with a getter of its value in the parameters.
         found: the same in the rows that a SELECT finds.
         whole: it looks at the whole table.
     """
@@ -57,13 +58,23 @@ class Form:
 _FORMS: dict[str, Form] = {}
 
 
-def _known(form: Form) -> Form:
+def register(form: Form) -> Form:
+    """Record a form, so that ``read`` and ``written`` recognize its statements."""
     _FORMS[form.sql] = form
     return form
 
 
-def _places(columns: Iterable[str]) -> _Places:
-    return tuple((column, at) for at, column in enumerate(columns) if column in IDENTIFYING)
+def places(columns: Sequence[str], lookups: Iterable[Sequence[str]]) -> _Places:
+    """Build a getter for each group of columns in ``lookups`` that ``columns`` contains."""
+    return tuple(
+        (",".join(lookup), itemgetter(*map(columns.index, lookup)))
+        for lookup in lookups
+        if set(lookup) <= set(columns)
+    )
+
+
+def _places(columns: Sequence[str]) -> _Places:
+    return places(columns, [(column,) for column in columns if column in IDENTIFYING])
 
 
 @cache
@@ -71,7 +82,7 @@ def insert(table: str, *columns: str) -> Form:
     """``INSERT``: its values are those of the columns."""
     marks = ", ".join("?" * len(columns))
     sql = f"INSERT INTO {table} ({', '.join(columns)}) VALUES ({marks})"  # noqa: S608  # constants
-    return _known(Form(sql, table, _places(columns)))
+    return register(Form(sql, table, _places(columns)))
 
 
 @cache
@@ -79,21 +90,21 @@ def update(table: str, *columns: str, by: str) -> Form:
     """``UPDATE`` of the row with a value in the column ``by``, which comes last."""
     changes = ", ".join(f"{column} = ?" for column in columns)
     sql = f"UPDATE {table} SET {changes} WHERE {by} = ?"  # noqa: S608  # constants
-    return _known(Form(sql, table, _places((*columns, by))))
+    return register(Form(sql, table, _places((*columns, by))))
 
 
 @cache
 def delete(table: str, by: str) -> Form:
     """``DELETE`` of the row with a value in the column ``by``."""
     sql = f"DELETE FROM {table} WHERE {by} = ?"  # noqa: S608  # constants
-    return _known(Form(sql, table, _places((by,))))
+    return register(Form(sql, table, _places((by,))))
 
 
 @cache
 def select(table: str, *columns: str, by: str) -> Form:
     """``SELECT`` of the row with a value in the column ``by``."""
     sql = f"SELECT {', '.join(columns)} FROM {table} WHERE {by} = ?"  # noqa: S608  # constants
-    return _known(Form(sql, table, _places((by,)), _places(columns)))
+    return register(Form(sql, table, _places((by,)), _places(columns)))
 
 
 @cache
@@ -103,34 +114,34 @@ def select_owned(table: str) -> Form:
     It depends on that name whoever owns it: every write that could match names it.
     """
     sql = f"SELECT oid FROM {table} WHERE name = ? AND uid = ?"  # noqa: S608  # constants
-    return _known(Form(sql, table, _places(("name",)), _places(("oid",))))
+    return register(Form(sql, table, _places(("name",)), _places(("oid",))))
 
 
 @cache
 def select_all(table: str) -> Form:
     """``SELECT`` of id and body of the objects in a JSON list of ids; they are known to exist."""
     sql = f"SELECT oid, body FROM {table} WHERE oid IN (SELECT value FROM json_each(?)) ORDER BY 1"  # noqa: S608
-    return _known(Form(sql, table, found=_places(("oid",))))
+    return register(Form(sql, table, found=_places(("oid",))))
 
 
 @cache
 def search(table: str, sql: str) -> Form:
     """A ``SELECT`` that looks at the whole table."""
-    return _known(Form(sql, table, whole=True))
+    return register(Form(sql, table, whole=True))
 
 
 @cache
 def loose(table: str, sql: str) -> Form:
     """A statement that holds whatever happens to the rows beside it: nobody waits for it."""
-    return _known(Form(sql, table))
+    return register(Form(sql, table))
 
 
 def written(statement: Statement) -> Iterator[Key]:
     """What a statement of this module changes."""
     form = _FORMS[statement.sql]
     yield Key(form.table)
-    for column, at in form.given:
-        yield Key(form.table, column, statement.parameters[at])
+    for column, value_in in form.given:
+        yield Key(form.table, column, value_in(statement.parameters))
 
 
 def read(question: Statement, answer: Iterable[Row]) -> Iterator[Key]:
@@ -138,9 +149,9 @@ def read(question: Statement, answer: Iterable[Row]) -> Iterator[Key]:
     form = _FORMS[question.sql]
     if form.whole:
         yield Key(form.table)
-    for column, at in form.given:
-        yield Key(form.table, column, question.parameters[at])
+    for column, value_in in form.given:
+        yield Key(form.table, column, value_in(question.parameters))
     if form.found:
         for row in answer:
-            for column, at in form.found:
-                yield Key(form.table, column, row[at])
+            for column, value_in in form.found:
+                yield Key(form.table, column, value_in(row))

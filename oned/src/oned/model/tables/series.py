@@ -4,23 +4,36 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from oned.model.tables import rows
 from oned.model.tables.entry import Reader, Statement
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
 
 _NUMBERS = 2**32
-"""A key is the VM's id times this, plus the row's number: tables are compared by one column."""
+"""A key is the VM's id times this, plus the row's number."""
 
 READ_MAX = 5000
 """The newest rows that an answer has."""
 
 
-class Series(NamedTuple):
+class Piece(NamedTuple):
+    """One row of a series."""
+
+    oid: int
+    body: str
+
+
+class Series:
     """A table with numbered pieces of XML for each VM."""
 
-    table: str
+    def __init__(self, table: str, *, has_counter: bool = False) -> None:
+        self.table = table
+        self.rows = Table(table, Piece, level=Level.VMS, has_counter=has_counter)
+
+    def row(self, oid: int, number: int, body: str) -> Piece:
+        return Piece(oid * _NUMBERS + number, body)
 
     def append(self, oid: int, number: int, body: str) -> Statement:
-        return rows.insert(self.table, "oid", "body")(oid * _NUMBERS + number, body)
+        return self.rows.insert(self.row(oid, number, body))
 
     def read(self, reader: Reader, oid: int) -> str:
         """Those of a VM, the oldest first."""
@@ -33,4 +46,4 @@ class Series(NamedTuple):
 
 
 HISTORY = Series("vm_history")
-LOG = Series("vm_log")
+LOG = Series("vm_log", has_counter=True)

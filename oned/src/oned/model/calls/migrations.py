@@ -1,0 +1,75 @@
+"""Data migrations: they convert stored rows to the format of a new level, through the log.
+
+The entry that raises the level adds a progress row for each migration. A batch moves that row in
+the same entry as the rows that it converts, so the next leader, or a restored backup, resumes at
+the right place. The last batch deletes it. A new zone has none.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.tables import rows
+from oned.model.tables.entry import Reader
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Layout, Table
+
+
+class Progress(NamedTuple):
+    """An unfinished migration.
+
+    Attributes:
+        last_key: the key of the last converted row, as JSON; empty before the first.
+        done: the number of rows visited.
+        total: the number of rows when the level was raised.
+    """
+
+    name: str
+    last_key: str
+    done: int
+    total: int
+
+
+PROGRESS = Table("data_migrations", Progress, level=Level.OPERATIONS)
+
+DECLARED: dict[str, Migration] = {}
+"""Every migration that was imported; ``oned.resources.catalogue`` imports all."""
+
+# Untracked, so that calls do not wait for batches: a finished migration never starts again.
+_UNFINISHED = rows.loose(PROGRESS.name, "SELECT 1 FROM data_migrations WHERE name = ?")
+
+
+@dataclass(frozen=True)
+class Migration:
+    """Visits each row of a table once the zone has reached a level.
+
+    From that level on, calls must read both formats and never create the old one. Migrations run in
+    any order.
+
+    Attributes:
+        name: identifies it in the database and to administrators.
+        table: has a key of one column, and a column ``body``.
+        step: converts the row with a key, and leaves a converted row alone. For a large row it
+            converts a part and returns True, to be called again in the next entry.
+    """
+
+    name: str
+    level: Level
+    table: Layout
+    step: Callable[[Draft, Any], bool | None]
+
+    def __post_init__(self) -> None:
+        DECLARED[self.name] = self
+
+    def is_done(self, call: Call) -> bool:
+        """Whether no row has the old format."""
+        return call.has(self.level) and not call.reader.rows(*_UNFINISHED(self.name))
+
+    def start(self, reader: Reader) -> Progress | None:
+        """Return the first progress row; None if there is nothing to convert."""
+        ((total,),) = reader.rows(f"SELECT COUNT(*) FROM {self.table.name}")  # noqa: S608
+        return Progress(self.name, "", 0, int(total)) if total else None

@@ -1,0 +1,156 @@
+"""Declares a replicated table once, for its schema, its reads and the SQL of its changes."""
+
+# ruff: noqa: S608  # names of tables and columns are constants
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Generic, NamedTuple, TypeVar, cast
+
+from oned.model.tables import rows
+from oned.model.tables.entry import Reader, Row, Statement, Value
+from oned.model.tables.rows import Form
+
+R = TypeVar("R", bound=Row)
+
+Names = tuple[str, ...]
+
+DECLARED: dict[str, Table[Any]] = {}
+"""Every ``Table`` that was imported; ``oned.resources.catalogue`` imports all."""
+
+
+class Layout:
+    """The columns of a table, and the statements for one of its rows.
+
+    Args:
+        name: the table's name.
+        columns: all columns, those of the primary key first.
+        key: the number of columns in the primary key.
+        lookups: other groups of columns by which decisions find rows. A write conflicts with the
+            lookups that match its new values, and with those that found its row.
+        level: the first zone level that has the table.
+    """
+
+    def __init__(
+        self, name: str, columns: Names, *, key: int, lookups: Sequence[Names], level: int
+    ) -> None:
+        self.name, self.columns, self.level = name, columns, level
+        self.key, rest = columns[:key], columns[key:]
+        self._lookups = tuple(dict.fromkeys((self.key, *lookups)))
+        self._select = f"SELECT {', '.join(columns)} FROM {name}"
+        where, marks = _where(self.key), ", ".join("?" * len(columns))
+        self._get = self._form(self._select + where, self.key, [self.key])
+        self._insert = self._form(
+            f"INSERT INTO {name} ({', '.join(columns)}) VALUES ({marks})", columns
+        )
+        self._delete = self._form(f"DELETE FROM {name}{where}", self.key)
+        assignments = ", ".join(f"{column} = ?" for column in rest)
+        self._update = self._form(f"UPDATE {name} SET {assignments}{where}", rest + self.key)
+
+    def _form(self, sql: str, parameters: Names, lookups: Sequence[Names] = ()) -> Form:
+        given = rows.places(parameters, lookups or self._lookups)
+        return rows.register(Form(sql, self.name, given))
+
+    def read(self, reader: Reader, key: Row) -> Row | None:
+        """Return the columns of the row with this key, if there is one."""
+        found = reader.rows(self._get.sql, key)
+        return found[0] if found else None
+
+    def insert(self, row: Row) -> Statement:
+        return Statement(self._insert.sql, tuple(row))
+
+    def update(self, row: Row) -> Statement:
+        width = len(self.key)
+        return Statement(self._update.sql, row[width:] + row[:width])
+
+    def delete(self, key: Row) -> Statement:
+        return Statement(self._delete.sql, key)
+
+
+class Write(NamedTuple):
+    """The change of one row. ``before`` is None for a new row, and ``after`` for a deleted one."""
+
+    table: Layout
+    key: Row
+    before: Row | None
+    after: Row | None
+
+    def statement(self) -> Statement:
+        """Render the SQL for the log."""
+        if self.after is None:
+            return self.table.delete(self.key)
+        if self.before is None:
+            return self.table.insert(self.after)
+        return self.table.update(self.after)
+
+
+class Table(Layout, Generic[R]):
+    """A table that is no pool. Write it through ``Draft``; run `make tables` after declaring it.
+
+    Args:
+        name: the table's name.
+        row: a ``NamedTuple`` of ``int`` and ``str`` columns, those of the primary key first.
+            A text in a key or index has at most 128 characters.
+        level: the first zone level that has the table.
+        key: the number of columns in the primary key.
+        indexes: further columns for ``find``.
+        has_counter: ``Draft.new_id`` allocates ids for it, starting at 1.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        row: type[R],
+        *,
+        level: int,
+        key: int = 1,
+        indexes: tuple[Names, ...] = (),
+        has_counter: bool = False,
+    ) -> None:
+        columns: Names = cast("Any", row)._fields
+        prefixes = [
+            each[: end + 1] for each in (columns[:key], *indexes) for end in range(len(each))
+        ]
+        super().__init__(name, columns, key=key, lookups=prefixes, level=level)
+        self.row, self.indexes, self.has_counter = row, indexes, has_counter
+        self._make: Callable[[Sequence[Value]], R] = cast("Any", row)._make
+        self._finders = {frozenset(by): (by, self._finder(by)) for by in ((), *prefixes)}
+        self._counters = [
+            self._lookup(f"SELECT COUNT(*) FROM {name}{_where(columns[:end])}", columns[:end])
+            for end in range(key + 1)
+        ]
+        DECLARED[name] = self
+
+    def _finder(self, by: Names) -> Form:
+        return self._lookup(
+            f"{self._select}{_where(by)} ORDER BY {', '.join(self.key)} LIMIT ?", by
+        )
+
+    def _lookup(self, sql: str, by: Names) -> Form:
+        # Every write names its key, but not the former values of its other columns.
+        found = () if set(by) <= set(self.key) else rows.places(self.columns, [self.key])
+        given = rows.places(by, [by]) if by else ()
+        return rows.register(Form(sql, self.name, given, found, whole=not by))
+
+    def get(self, reader: Reader, *key: Value) -> R | None:
+        """Return the row with this key, if there is one."""
+        found = self.read(reader, key)
+        return None if found is None else self._make(found)
+
+    def find(self, reader: Reader, /, *, limit: int | None = None, **where: Value) -> list[R]:
+        """Return the rows that match a prefix of the key or of an index, in key order."""
+        by, form = self._finders[frozenset(where)]
+        values = (*[where[column] for column in by], -1 if limit is None else limit)
+        return list(map(self._make, reader.rows(form.sql, values)))
+
+    def count(self, reader: Reader, *prefix: Value) -> int:
+        """Count the rows whose key begins with ``prefix``."""
+        return int(reader.rows(self._counters[len(prefix)].sql, prefix)[0][0] or 0)
+
+    def of(self, columns: Mapping[str, Value]) -> R:
+        """Build a row from one side of a ``RowChange``."""
+        return self._make([columns[name] for name in self.columns])
+
+
+def _where(columns: Names) -> str:
+    return " WHERE " + " AND ".join(f"{column} = ?" for column in columns) if columns else ""
