@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
-from typing import NamedTuple, TypeAlias
+from collections.abc import ItemsView, Iterable, Iterator, Mapping, ValuesView
+from functools import lru_cache
+from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from oned.errors import TemplateError
 
@@ -59,6 +60,17 @@ class Vector(Mapping[str, str]):
     def __getitem__(self, name: str) -> str:
         return self._values[name.upper()]
 
+    if not TYPE_CHECKING:  # Mapping's signature applies; its implementation is slow.
+
+        def get(self, name: str, default: object = None) -> object:
+            return self._values.get(name.upper(), default)
+
+    def items(self) -> ItemsView[str, str]:
+        return self._values.items()
+
+    def values(self) -> ValuesView[str]:
+        return self._values.values()
+
     def __iter__(self) -> Iterator[str]:
         return iter(self._values)
 
@@ -99,12 +111,14 @@ class Attribute(NamedTuple):
     line: int = 0
 
 
+@lru_cache(maxsize=2048)
 def normal_name(name: str) -> str:
     """An attribute's name upper-cased, and prefixed where OpenNebula does so."""
     name = normal_item_name(name)
     return f"ONE_{name}" if name.startswith("XML") else name
 
 
+@lru_cache(maxsize=2048)
 def normal_item_name(name: str) -> str:
     """An item's name upper-cased, and prefixed where it could not name an XML element.
 
@@ -132,7 +146,7 @@ def check_value(value: str) -> None:
     """Refuse what could not be put into a CDATA section."""
     if "]]>" in value:
         raise TemplateError("Parse error: a value may not contain ]]>")
-    if len(value) >= _LONG_VALUE and _is_surely_representable(value):
+    if value.isprintable() if len(value) < _LONG_VALUE else _is_surely_representable(value):
         return
     unrepresentable = _UNREPRESENTABLE.search(value)
     if unrepresentable:

@@ -1,8 +1,10 @@
-"""The multi-map itself."""
+"""The template: an ordered multi-map of attributes."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
+from functools import cached_property
+from itertools import chain
 
 from oned.template.attributes import (
     NAMES_MAX,
@@ -15,16 +17,23 @@ from oned.template.attributes import (
 )
 from oned.template.headroom import ceiling
 from oned.template.text import assignment, parse_text, stripped
-from oned.template.xml import element, parse_xml
+from oned.template.xml import element, parse_stored, parse_xml
+
+_SEARCHES_MAX = 16
+"""Lookups that search a template's unparsed XML for a name. For more, parsing is cheaper."""
 
 
 class Template:
-    """An ordered multi-map of attributes. Two templates are equal when their contents are."""
+    """An ordered multi-map of attributes. Two templates are equal when their contents are.
 
-    __slots__ = ("_attributes",)
+    A template keeps its XML until it is changed, and a stored one is parsed only when it is read.
+    """
+
+    _xml: str | None = None
+    _searches_left = 0
 
     def __init__(self, attributes: Iterable[Attribute] = ()) -> None:
-        self._attributes: dict[str, list[Attribute]] = {}
+        self._attributes = {}
         for attribute in attributes:
             self.add(attribute.name, attribute.value, line=attribute.line)
 
@@ -53,17 +62,42 @@ class Template:
                 self.add(name, value, line=line)
                 yield
             return
-        for name, value, line in parse_text(text, literal=literal):  # which has checked the values
-            self._append(normal_name(name), value, line)
+        for attribute in parse_text(text, literal=literal):  # which has checked the values
+            name = normal_name(attribute.name)
+            self._append(attribute if name == attribute.name else attribute._replace(name=name))
             yield
 
     @classmethod
     def stored(cls, attributes: Iterable[Attribute]) -> Template:
         """The template with attributes that were checked when they were stored."""
-        template = cls()
+        if isinstance(attributes, Template):
+            return attributes.copy()
+        by_name: dict[str, list[Attribute]] = {}
         for attribute in attributes:
-            template._append(*attribute)
+            by_name.setdefault(attribute.name, []).append(attribute)
+        template = cls()
+        template._attributes = by_name
         return template
+
+    @classmethod
+    def from_stored_xml(cls, content: str) -> Template:
+        """Wrap the well-formed content of a stored template's root element, without parsing it."""
+        template = cls.__new__(cls)
+        template._xml, template._searches_left = content, _SEARCHES_MAX  # noqa: SLF001
+        return template
+
+    @cached_property
+    def _attributes(self) -> dict[str, list[Attribute]]:
+        self._searches_left = 0
+        return Template.stored(parse_stored(self._xml or ""))._attributes  # noqa: SLF001
+
+    def _named(self, name: str) -> Sequence[Attribute]:
+        name = name.upper()
+        if self._searches_left:
+            self._searches_left -= 1
+            if f"<{name}" not in (self._xml or ""):
+                return ()
+        return self._attributes.get(name, ())
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Template) and self._content() == other._content()
@@ -71,15 +105,14 @@ class Template:
     __hash__ = None  # type: ignore[assignment]  # mutable
 
     def __contains__(self, name: object) -> bool:
-        return isinstance(name, str) and name.upper() in self._attributes
+        return isinstance(name, str) and bool(self._named(name))
 
     def __iter__(self) -> Iterator[Attribute]:
         """Every attribute: names in the order of their first occurrence."""
-        for attributes in self._attributes.values():
-            yield from attributes
+        return chain.from_iterable(self._attributes.values())
 
     def __len__(self) -> int:
-        return sum(len(attributes) for attributes in self._attributes.values())
+        return sum(map(len, self._attributes.values()))
 
     def __repr__(self) -> str:
         return f"Template({self._content()!r})"
@@ -93,15 +126,16 @@ class Template:
 
     def values(self, name: str) -> list[Value]:
         """All values of ``name``, plain and vector, in their order."""
-        return [attribute.value for attribute in self.attributes(name)]
+        found = self._named(name)
+        return [attribute.value for attribute in found] if found else []
 
     def attributes(self, name: str) -> list[Attribute]:
         """All attributes called ``name``, with their lines."""
-        return list(self._attributes.get(name.upper(), ()))
+        return list(self._named(name))
 
     def get(self, name: str, default: str = "") -> str:
         """The first plain value of ``name``, else ``default``."""
-        for value in self.values(name):
+        for _, value, _ in self._named(name):
             if isinstance(value, str):
                 return value
         return default
@@ -113,7 +147,7 @@ class Template:
 
     def vectors(self, name: str) -> list[Vector]:
         """All vectors of ``name``."""
-        return [value for value in self.values(name) if isinstance(value, Vector)]
+        return [value for _, value, _ in self._named(name) if not isinstance(value, str)]
 
     def line(self, name: str) -> int:
         """Line where ``name`` first stands in the parsed text, 0 when it is not known."""
@@ -128,10 +162,11 @@ class Template:
         """
         if isinstance(value, str):
             check_value(value)
-        self._append(normal_name(name), value, line)
+        self._append(Attribute(normal_name(name), value, line))
 
-    def _append(self, name: str, value: Value, line: int) -> None:
-        self._attributes.setdefault(name, []).append(Attribute(name, value, line))
+    def _append(self, attribute: Attribute) -> None:
+        self._attributes.setdefault(attribute.name, []).append(attribute)
+        self._xml = None
 
     def set(self, name: str, value: Value) -> None:
         """Put ``value`` in place of everything that ``name`` had."""
@@ -139,14 +174,20 @@ class Template:
             check_value(value)
         name = normal_name(name)
         self._attributes[name] = [Attribute(name, value)]
+        self._xml = None
 
     def remove(self, name: str) -> None:
         """Remove every attribute called ``name``; nothing happens when there is none."""
-        self._attributes.pop(name.upper(), None)
+        if self._named(name):
+            del self._attributes[name.upper()]
+            self._xml = None
 
     def copy(self) -> Template:
         """An independent template with the same attributes."""
-        return Template(self)
+        copy = Template()
+        copy._attributes = {name: found.copy() for name, found in self._attributes.items()}
+        copy._xml = self._xml
+        return copy
 
     def merge(self, other: Template) -> None:
         """Take over ``other`` as ``update`` with append=1 does.
@@ -157,6 +198,8 @@ class Template:
         Raises:
             TemplateError: there are too many names now, and more than before.
         """
+        if not other:
+            return
         before = self.count()
         for name in other.names():
             self.remove(name)
@@ -169,18 +212,16 @@ class Template:
 
     def count(self) -> int:
         """Attributes, and items of vectors."""
-        return sum(
-            1 + (len(attribute.value) if isinstance(attribute.value, Vector) else 0)
-            for attribute in self
-        )
+        return sum([1 if isinstance(value, str) else 1 + len(value) for _, value, _ in self])
 
     def to_xml(self, root: str = "TEMPLATE") -> str:
         """One line of XML: names alphabetical, values of one name in order, each in CDATA."""
-        parts = [f"<{root}>"]
-        for name in sorted(self._attributes):
-            parts += [element(name, each.value) for each in self._attributes[name]]
-        parts.append(f"</{root}>")
-        return "".join(parts)
+        if self._xml is None:
+            by_name = self._attributes
+            self._xml = "".join(
+                [element(name, each.value) for name in sorted(by_name) for each in by_name[name]]
+            )
+        return f"<{root}>{self._xml}</{root}>"
 
     def to_text(self) -> str:
         """The text form as the command lines print it, without a newline at the end.

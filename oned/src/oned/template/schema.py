@@ -83,6 +83,12 @@ class Schema:
         if self.fields or self.closed:
             self._check(given, _by_name(stored))
 
+    def concerns(self, name: str) -> bool:
+        """Whether ``check`` may refuse an attribute of this name."""
+        if self.closed or name in self.fields or name in self.ignored:
+            return True
+        return bool(self.guarded and _misspelt(name, self.guarded))
+
     def warnings(self, template: Template) -> Iterator[str]:
         """Describe the attributes that are accepted but have no effect."""
         for name in sorted(template.names()):
@@ -116,16 +122,19 @@ class Schema:
         return kind.canonical(text) if name in self.rewritten else bare(text)
 
     def _check(self, given: Values, stored: Mapping[str, _Occurrences]) -> None:
-        for name, new in _by_name([given]).items():
+        for name in given.names() if isinstance(given, Template) else given:
+            if not self.concerns(name):
+                continue
+            new: list[Value] = given.values(name) if isinstance(given, Template) else [given[name]]
             old = stored.get(name, _NOTHING)
-            if new.values == old.values:
+            if new == old.values:
                 continue
             if name in self.fields:
-                _check_field(name, self.fields[name], new.values, old)
+                _check_field(name, self.fields[name], new, old)
             elif isinstance(items := self.ignored.get(name), Schema):
-                vectors = [value for value in new.values if isinstance(value, Vector)]
+                vectors = [value for value in new if isinstance(value, Vector)]
                 _check_field(name, Repeated(items), vectors, old)
-            elif not old.values and not all(map(_is_empty, new.values)):
+            elif not old.values and not all(map(_is_empty, new)):
                 self._check_unknown(name)
 
     def _check_unknown(self, name: str) -> None:
@@ -164,7 +173,8 @@ def _asks_for_feature(kind: Unsupported | Schema, value: Value) -> bool:
     return isinstance(value, Vector) or (isinstance(kind, Type) and kind.read(value, None) is None)
 
 
-def _misspelt(name: str, known: Iterable[str]) -> str | None:
+@lru_cache(maxsize=2048)
+def _misspelt(name: str, known: tuple[str, ...]) -> str | None:
     """Like ``near_miss``, but not for names that are probably the user's own."""
     return None if _OWN_NAME.search(name) else near_miss(name, known)
 

@@ -42,6 +42,11 @@ _ATTACHED_HASH = re.compile(r"#+(?![# \t])")
 _NUMBER = re.compile(r"-?[0-9.]+")
 _JSON = json.JSONDecoder(strict=False)
 
+_SIMPLE = re.compile(
+    rf'({NAME.pattern}+) ?= ?("[ !#-\[^-~]{{0,1024}}+"|[A-Za-z0-9_.:/-]++)(?=[ \n,\]]|\Z)'
+)
+"""The usual assignment, read in one step: short, printable ASCII, and no escape or ``]``."""
+
 _SINGLE_QUOTES = "'\u2018\u2019\u201a\u201b\u2039\u203a"
 _DOUBLE_QUOTES = "\u201c\u201d\u201e\u201f\u00ab\u00bb\uff02"
 _OTHER_QUOTES = {
@@ -128,7 +133,7 @@ def with_attributes(text: str, source: str, names: Iterable[str]) -> str:
 
 
 def _folded(text: str) -> str:
-    return text.replace("\r\n", "\n").replace("\r", "\n")
+    return text.replace("\r\n", "\n").replace("\r", "\n") if "\r" in text else text
 
 
 class _TextParser:
@@ -148,10 +153,24 @@ class _TextParser:
         while self._at < len(self._text):
             # Before the value moves on: lines are counted forward, once.
             start, line = self._at, self._line(self._at)
-            name = self._name("VARIABLE")
-            value = self._value(name)
+            value: Value
+            if simple := self._simple():
+                name, value = simple
+            else:
+                name = self._name("VARIABLE")
+                value = self._value(name)
             yield Attribute(name, value, line), start, self._at
             self._skip_blanks()
+
+    def _simple(self) -> tuple[str, str] | None:
+        """Read a name and a value that need no further checks, if they come next."""
+        found = _SIMPLE.match(self._text, self._at)
+        if not found or self._names >= NAMES_MAX:
+            return None
+        self._names += 1
+        self._at = found.end()
+        self._last_value = slice(found.start(2), self._at)
+        return found[1], found[2].strip('"')
 
     def _value(self, name: str) -> Value:
         is_json = self._equal("EQUAL or EQUAL_EMPTY")
@@ -175,8 +194,11 @@ class _TextParser:
 
     def _vector_item(self, vector: str, items: dict[str, str], lines: dict[str, int]) -> None:
         start, line = self._at, self._line(self._at)
-        name = normal_item_name(self._name("VARIABLE" if items else "VARIABLE or CBRACKET"))
-        value = self._plain_value(name, "STRING", is_json=self._equal("EQUAL"))
+        if simple := self._simple():
+            name, value = normal_item_name(simple[0]), simple[1]
+        else:
+            name = normal_item_name(self._name("VARIABLE" if items else "VARIABLE or CBRACKET"))
+            value = self._plain_value(name, "STRING", is_json=self._equal("EQUAL"))
         if items.setdefault(name, value) != value and not self._literal:
             raise self._error(repeated_item(vector, name), start, self._at)
         lines.setdefault(name, line)

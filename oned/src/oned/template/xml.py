@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import lru_cache
 from typing import Any
 
 from lxml import etree
@@ -26,13 +27,39 @@ _TAGS_MAX = 4 * NAMES_MAX
 _TYPE_NOTES = frozenset({"str", "int", "float", "bool", "dict", "list", "null", "integer"})
 """Values of ``type="…"`` that serialisers such as dicttoxml add. They carry no data."""
 
+_STORED_PARSER = etree.XMLParser(resolve_entities=False, huge_tree=True, collect_ids=False)
+_CACHED_LENGTH_MAX = 16 * 1024
+
 
 def element(name: str, value: Value) -> str:
     """One attribute as XML, values in CDATA, items of a vector in alphabetical order."""
     if isinstance(value, str):
         return f"<{name}><![CDATA[{value}]]></{name}>"
-    inner = "".join([f"<{key}><![CDATA[{value[key]}]]></{key}>" for key in sorted(value)])
+    inner = "".join([f"<{key}><![CDATA[{it}]]></{key}>" for key, it in sorted(value.items())])
     return f"<{name}>{inner}</{name}>"
+
+
+def parse_stored(content: str) -> tuple[Attribute, ...]:
+    """Read attributes that ``element`` wrote, without checking them again.
+
+    Short texts are cached: many calls in a row read the same image, network or VM template.
+    """
+    return (_read_cached if len(content) <= _CACHED_LENGTH_MAX else _read_stored)(content)
+
+
+def _read_stored(content: str) -> tuple[Attribute, ...]:
+    attributes = []
+    for child in etree.fromstring(f"<T>{content}</T>", _STORED_PARSER):
+        value = (
+            Vector.stored({str(item.tag): item.text or "" for item in child})
+            if len(child)
+            else child.text or ""
+        )
+        attributes.append(Attribute(str(child.tag), value))
+    return tuple(attributes)
+
+
+_read_cached = lru_cache(maxsize=64)(_read_stored)
 
 
 def parse_xml(text: str) -> Iterator[Attribute]:
