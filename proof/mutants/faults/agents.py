@@ -99,7 +99,7 @@ MUTANTS = (
     Mutant(
         "interrupted-reboot-repeated",
         "A guest is rebooted once, even when its agent is killed.",
-        (Edit(MACHINES, "    _require_not_issued(attempt)\n    if not await", "    if not await"),),
+        (Edit(MACHINES, "    require_not_issued(attempt)\n    if not await", "    if not await"),),
         runs="reboot/agent-killed",
     ),
     Mutant(

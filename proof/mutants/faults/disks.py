@@ -40,11 +40,11 @@ MUTANTS = (
         (
             Edit(
                 MACHINES,
-                "    await directories.claim(attempt, directory)\n",
+                "    await store.claim()\n",
                 "    with suppress(Failed):\n"
-                "        await directories.require(attempt, directory)\n"
+                "        await store.require()\n"
                 '        return {"outcome": "done"}\n'
-                "    await directories.claim(attempt, directory)\n",
+                "    await store.claim()\n",
             ),
         ),
         runs="create/agent-killed",
@@ -67,7 +67,7 @@ MUTANTS = (
         (
             Edit(
                 MACHINES,
-                '    await directories.delete(attempt, work["machine"]["directory"])\n',
+                '    await storage.of(attempt, work["machine"]).delete_all()\n',
                 "",
             ),
         ),

@@ -5,11 +5,13 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from importlib import import_module
 from posixpath import normpath
+from typing import TypeVar, cast
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.protocol import Bridge, Location, Report, Space
-from oned.agent.system import ImageInfo, Lock, Signal, Storage
+from oned.agent.system import Facet, ImageInfo, Lock, Signal, Storage
 from proof.sim.clock import WALL_START
 from proof.sim.cloud.files import DiskImage
 from proof.sim.cloud.hypervisor import CORES, HOME, MEMORY_KB, USED_MEMORY_KB, Hypervisor
@@ -19,6 +21,8 @@ STEP_SECONDS = 0.002
 
 COMMAND_SECONDS = 0.04
 """About what a short program takes, such as virsh."""
+
+T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +46,9 @@ class SimSystem:
 
     def __init__(self, host: Hypervisor) -> None:
         self.host = host
+
+    def facet(self, facet: Facet[T]) -> T:
+        return cast("T", import_module(f"proof.sim.cloud.facets.{facet.name}").facet(self))
 
     def now(self) -> float:
         return WALL_START + self.host.loop.time()

@@ -4,33 +4,20 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable
-from posixpath import dirname
-from typing import Any, TypeVar, cast
+from typing import TypeVar, cast
 
 from oned.agent import images, journal, machines
+from oned.agent.action import declared
 from oned.agent.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.errors import AgentError, Failed, Superseded, Unavailable, Uncertain
 from oned.agent.fence import Fence
 from oned.agent.journal import Journal
 from oned.agent.mounts import Mounts
-from oned.agent.protocol import Machine, Order, Query, Report, Result, Token, Work
-from oned.agent.reporting import Reporter
+from oned.agent.protocol import Machine, Order, Query, Report, Result, Token
+from oned.agent.reporting import Reporter, measure
 from oned.agent.system import Lock, System
 
-_ACTIONS: dict[str, Callable[[Attempt, Any], Awaitable[Result]]] = {
-    "prepare": machines.prepare,
-    "boot": machines.boot,
-    "shutdown": machines.shutdown,
-    "destroy": machines.destroy,
-    "reboot": machines.restart,
-    "reset": machines.restart,
-    "inspect": machines.inspect,
-    "cleanup": machines.cleanup,
-    "save": machines.save,
-    "import": images.import_file,
-    "create": images.create,
-    "remove": images.remove,
-}
+_ACTIONS = declared()
 _RETRY_SECONDS = 1.0
 _GRACE_SECONDS = 60
 """How much longer than its order's timeout an agent waits for another one."""
@@ -105,7 +92,7 @@ class Agent:
         try:
             if query["query"] == "stat":
                 return await images.stat(self._mounts, query["origin"])
-            return {"outcome": "done", "space": await self._mounts.space(query["directory"])}
+            return await measure(self._mounts, query)
         except (Failed, Unavailable) as error:
             return {"outcome": "failed", "message": str(error)}
 
@@ -125,9 +112,9 @@ async def _outcome(attempt: Attempt) -> Result:
 
     async def act() -> Result:
         # An order that waits here holds no thread, says why it waits, and can be cancelled.
-        for directory in _datastores(work):
+        for directory in action.mounts(work):
             await attempt.mounts.space(directory)
-        return await action(attempt, work)
+        return await action.run(attempt, work)
 
     try:
         return await _retry(attempt, act)
@@ -135,21 +122,6 @@ async def _outcome(attempt: Attempt) -> Result:
         return {"outcome": "failed", "message": str(error)}
     except (Uncertain, Unavailable) as error:
         return {"outcome": "unknown", "message": str(error)}
-
-
-def _datastores(work: Work) -> list[str]:
-    """The directories on this host whose files the work needs."""
-    if work["action"] == "import" or work["action"] == "remove":
-        return [dirname(work["path"])]
-    if work["action"] == "create":
-        own, others = work["directory"], [work["disk"]["source"]]
-    elif work["action"] == "prepare":
-        own, others = dirname(work["machine"]["directory"]), [it["source"] for it in work["disks"]]
-    elif work["action"] == "save":
-        own, others = dirname(work["machine"]["directory"]), list(work["disks"].values())
-    else:
-        return [dirname(work["machine"]["directory"])] if work["action"] == "boot" else []
-    return [own, *(dirname(it["path"]) for it in others if it and not it["host"])]
 
 
 async def _retry(attempt: Attempt, step: Callable[[], Awaitable[T]]) -> T:

@@ -27,7 +27,11 @@ def clock() -> float:
 
 @dataclass(frozen=True)
 class Attempt:
-    """Work is interrupted only in ``check``, ``pause`` and ``interruptible``."""
+    """Work is interrupted only in ``check``, ``pause`` and ``interruptible``.
+
+    Attributes:
+        guards: further conditions for ``check``, by the directory that each protects.
+    """
 
     system: System
     mounts: Mounts
@@ -38,6 +42,7 @@ class Attempt:
     lock: Lock
     progress: Callable[[str], None]
     began: float = field(default_factory=clock)
+    guards: dict[str, Callable[[], Awaitable[None]]] = field(default_factory=dict)
     _names: Iterator[int] = field(default_factory=count)
 
     @property
@@ -61,6 +66,8 @@ class Attempt:
 
     async def check(self) -> None:
         """Call this before each effect: it raises if a later order or leader has arrived."""
+        for guard in list(self.guards.values()):
+            await guard()
         await self._check_sequence()
         await self.fence.check()
 

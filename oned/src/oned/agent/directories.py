@@ -15,7 +15,7 @@ from urllib.parse import quote
 from oned.agent import files, journal
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed, Stalled
-from oned.agent.mounts import Mounts
+from oned.agent.mounts import SHARED_MARKER, Mounts
 from oned.agent.system import System
 
 OWNER = ".owner"
@@ -33,9 +33,9 @@ async def require(attempt: Attempt, directory: str) -> None:
         )
 
 
-async def claim(attempt: Attempt, directory: str) -> None:
+async def claim(attempt: Attempt, directory: str, suffix: str = "") -> None:
     """Create the VM's directory unless it exists. That of another VM is moved aside."""
-    system, scratch = attempt.system, _scratch(attempt, directory)
+    system, scratch = attempt.system, scratch_path(attempt, directory, suffix)
     async with _locked(system, directory):
         if await is_owned(attempt, directory):
             await system.sync(split(directory)[0])
@@ -51,30 +51,48 @@ async def claim(attempt: Attempt, directory: str) -> None:
         await files.rename(system, scratch, directory)
 
 
-async def delete(attempt: Attempt, directory: str) -> None:
-    """Delete the VM's directory. That of another VM stays."""
+async def delete(
+    attempt: Attempt,
+    directory: str,
+    suffix: str = "",
+    check_unused: Callable[[str], Awaitable[None]] | None = None,
+) -> None:
+    """Delete the VM's directory, unless ``check_unused`` raises. That of another VM stays."""
     await attempt.mounts.space(split(directory)[0])
-    system, scratch = attempt.system, _scratch(attempt, directory)
+    system, scratch = attempt.system, scratch_path(attempt, directory, suffix)
     async with _locked(system, directory):
         if await is_owned(attempt, directory):
+            if check_unused:
+                await check_unused(directory)
             await attempt.check()
             await files.rename(system, directory, scratch)
+        if check_unused:
+            try:
+                # Another host may have taken it over just before the rename. Now none can.
+                await check_unused(scratch)
+            except Failed:
+                await files.rename(system, scratch, directory)
+                raise
     await system.remove(scratch)
     if await system.exists(parent := split(directory)[0]):
         await system.sync(parent)
 
 
-async def find_all(mounts: Mounts, datastores: str) -> tuple[list[str], list[str]]:
-    """The ``directories`` of a report, and a warning for each datastore that cannot be listed."""
+def is_vm(name: str) -> bool:
+    """Whether an entry of a system datastore is named like a VM's directory."""
+    return name.partition(".aside-")[0].isdigit()
+
+
+async def find_all(mounts: Mounts, datastores: str) -> tuple[list[str], list[str], list[str]]:
+    """List the local and the shared directories of VMs, and warn of unreadable datastores."""
     system = mounts.system
     warnings: list[str] = []
 
     async def list_vms(datastore: str) -> list[str]:
-        return [
-            f"{basename(datastore)}/{name}"
-            for name in await system.names(datastore)
-            if name.partition(".aside-")[0].isdigit() and await system.names(f"{datastore}/{name}")
-        ]
+        names = await system.names(datastore)
+        if SHARED_MARKER in names:
+            return names
+        return [it for it in names if is_vm(it) and await system.names(f"{datastore}/{it}")]
 
     async def read(function: Callable[[str], Awaitable[list[str]]], directory: str) -> list[str]:
         try:
@@ -83,18 +101,23 @@ async def find_all(mounts: Mounts, datastores: str) -> tuple[list[str], list[str
             warnings.append(str(error))
             return []
 
-    names = filter(str.isdigit, await read(system.names, datastores))
-    found = await asyncio.gather(*(read(list_vms, f"{datastores}/{name}") for name in names))
-    return [path for paths in found for path in paths], sorted(warnings)
+    ids = list(filter(str.isdigit, await read(system.names, datastores)))
+    found = await asyncio.gather(*(read(list_vms, f"{datastores}/{oid}") for oid in ids))
+    local: list[str] = []
+    shared: list[str] = []
+    for oid, names in zip(ids, found):
+        paths = shared if SHARED_MARKER in names else local
+        paths.extend(f"{oid}/{name}" for name in names if is_vm(name))
+    return local, shared, sorted(warnings)
 
 
 def _owner(attempt: Attempt) -> bytes:
     return f"{attempt.order['subject']}\n".encode()
 
 
-def _scratch(attempt: Attempt, directory: str) -> str:
-    """The directory's name while it is being created or deleted."""
-    return f"{split(directory)[0]}/.{quote(attempt.order['subject'], safe='')}"
+def scratch_path(attempt: Attempt, directory: str, suffix: str) -> str:
+    """The directory's name while it is created or deleted. The suffix keeps hosts apart."""
+    return f"{split(directory)[0]}/.{quote(attempt.order['subject'], safe='')}{suffix}"
 
 
 def _locked(system: System, directory: str) -> AbstractAsyncContextManager[None]:

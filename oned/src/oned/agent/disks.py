@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from posixpath import split
 
 from oned.agent import files
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed, Superseded, Unavailable
+from oned.agent.facets.volumes import VOLUMES
 from oned.agent.protocol import Disk, Location
 from oned.agent.system import System
 
@@ -21,6 +22,11 @@ def local(path: str) -> Location:
 
 def display(location: Location) -> str:
     return f"{location['host']}:{location['path']}".removeprefix(":")
+
+
+def mounts(locations: Iterable[Location | None]) -> list[str]:
+    """The directories of those files that this host reads without SSH."""
+    return [split(it["path"])[0] for it in locations if it and not it["host"]]
 
 
 async def publish(
@@ -53,6 +59,24 @@ async def remove_partial(system: System, target: Location, order_id: str = "") -
     for found in await system.names(directory, target["host"]):
         if found.startswith(f"{name}{_PARTIAL}{order_id}"):
             await system.remove(f"{directory}/{found}", target["host"])
+
+
+async def require_unused(system: System, path: str) -> None:
+    if await system.facet(VOLUMES).is_in_use(path):
+        raise Failed(
+            f"{path} is in use by a guest, so it is not deleted. To find that guest,"
+            " look for ZOMBIES in: onehost show"
+        )
+
+
+async def delete(attempt: Attempt, path: str) -> None:
+    """Delete a disk and its unfinished copies, unless a guest has it open."""
+    system = attempt.system
+    await require_unused(system, path)
+    await attempt.check()
+    await remove_partial(system, local(path))
+    await system.remove(path)
+    await system.sync(split(path)[0])
 
 
 async def is_published(system: System, path: str) -> bool:

@@ -6,10 +6,10 @@ from contextlib import suppress
 from functools import partial
 from posixpath import join
 
-from oned.agent import context, directories, disks, files, halts
+from oned.agent import context, disks, files, halts, network, storage
 from oned.agent.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.errors import Failed, Stale, Unavailable, Uncertain
-from oned.agent.protocol import Boot, Control, Location, Machine, Prepare, Result, Save
+from oned.agent.protocol import Boot, Control, Location, Machine, Nic, Prepare, Result, Save
 from oned.agent.system import CRASHED, Signal, System
 from oned.agent.watch import DomainWatch
 
@@ -22,34 +22,47 @@ async def is_running(system: System, machine: Machine) -> bool:
 
 
 async def prepare(attempt: Attempt, work: Prepare) -> Result:
-    directory = work["machine"]["directory"]
-    await directories.claim(attempt, directory)
+    store = storage.of(attempt, work["machine"])
+    await store.claim()
     for disk in work["disks"]:
-        await disks.create(attempt, directory, disk)
+        await store.create(disk)
     return {"outcome": "done"}
 
 
 async def boot(attempt: Attempt, work: Boot) -> Result:
     system, machine = attempt.system, work["machine"]
-    domains = await system.domains()
+    domains, nics = await system.domains(), _nics(work)
     if machine["uuid"] in domains.values():
+        await network.after(attempt, nics)
         return {"outcome": "done", "running": True}
-    await directories.require(attempt, machine["directory"])
-    _require_not_issued(attempt)
+    await storage.of(attempt, machine).activate()
+    require_not_issued(attempt)
     if machine["domain"] in domains:
         raise Failed(
             f"Another VM runs under the name {machine['domain']}. If it is no longer needed,"
             f" run on the host: virsh -c qemu:///system destroy {machine['domain']}"
         )
     await attempt.say(f"Starting {machine['domain']}")
-    for bridge in work["bridges"]:
-        await system.ensure_bridge(bridge)
+    await network.before(attempt, nics)
     if work["context_disk"]:
         path = join(machine["directory"], work["context_disk"])
         await files.replace(system, path, context.build_cd(work["context"]))
-    await _note_issued(attempt)
-    await system.start_domain(work["xml"], attempt.lock)
+    await note_issued(attempt)
+    try:
+        await system.start_domain(work["xml"], attempt.lock)
+    except Failed:
+        await network.clean(attempt, nics)
+        raise
+    await network.after(attempt, nics)
     return {"outcome": "done", "running": True}
+
+
+def _nics(work: Boot) -> list[Nic]:
+    """Orders of release 0.2 name only the bridges."""
+    return work["machine"].get("nics") or [
+        Nic(backend="bridge", bridge=it["name"], phydev=it["phydev"], tap="", mac="")
+        for it in work["bridges"]
+    ]
 
 
 async def shutdown(attempt: Attempt, work: Control) -> Result:
@@ -70,6 +83,7 @@ async def shutdown(attempt: Attempt, work: Control) -> Result:
                     return await _force_off(attempt, work)
             next_press = clock() + _POWER_BUTTON_SECONDS
         await attempt.pause(POLL_SECONDS)
+    await network.clean(attempt, machine.get("nics", ()))
     return _shut_down(attempt)
 
 
@@ -114,17 +128,18 @@ async def destroy(attempt: Attempt, work: Control) -> Result:
         except Failed:
             if await is_running(system, machine):
                 raise
+    await network.clean(attempt, machine.get("nics", ()))
     return {"outcome": "done", "running": False}
 
 
 async def restart(attempt: Attempt, work: Control) -> Result:
     system, machine = attempt.system, work["machine"]
-    _require_not_issued(attempt)
+    require_not_issued(attempt)
     if not await is_running(system, machine):
         raise Failed(f"{machine['domain']} is not running")
     await halts.wake(attempt, machine)
     signal: Signal = "reset" if work["action"] == "reset" else "reboot"
-    await _note_issued(attempt)
+    await note_issued(attempt)
     await attempt.interruptible(system.signal_domain(machine["uuid"], signal, attempt.lock))
     return {"outcome": "done"}
 
@@ -137,7 +152,7 @@ async def inspect(attempt: Attempt, work: Control) -> Result:
 
 async def cleanup(attempt: Attempt, work: Control) -> Result:
     result = await destroy(attempt, work)
-    await directories.delete(attempt, work["machine"]["directory"])
+    await storage.of(attempt, work["machine"]).delete_all()
     return result
 
 
@@ -145,7 +160,7 @@ async def save(attempt: Attempt, work: Save) -> Result:
     machine = work["machine"]
     if await is_running(attempt.system, machine):
         raise Failed(f"{machine['domain']} is running, so its disks cannot be saved")
-    await directories.require(attempt, machine["directory"])
+    await storage.of(attempt, machine).require()
     for name, image in work["disks"].items():
         if not attempt.noted(f"saved {name}"):
             path = f"{machine['directory']}/{name}"
@@ -160,7 +175,7 @@ async def _copy_back(attempt: Attempt, path: str, image: Location, temporary: st
     await attempt.system.copy(disks.local(path), target, attempt.lock)
 
 
-def _require_not_issued(attempt: Attempt) -> None:
+def require_not_issued(attempt: Attempt) -> None:
     """A boot or a reboot may leave no trace, so only the journal can prevent a second one."""
     action = attempt.order["work"]["action"]
     if attempt.noted("issued"):
@@ -170,7 +185,7 @@ def _require_not_issued(attempt: Attempt) -> None:
         raise Uncertain(f"The host has lost its journal: the {action} may have taken place")
 
 
-async def _note_issued(attempt: Attempt) -> None:
+async def note_issued(attempt: Attempt) -> None:
     await attempt.note("issued", True)
     try:
         await attempt.check()  # Last, because the note waits for the disk.

@@ -10,7 +10,8 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
 
-from oned.agent.errors import Stalled
+from oned.agent.errors import Failed, Stalled
+from oned.agent.facets.volumes import VOLUMES
 from oned.agent.protocol import Space
 from oned.agent.system import System
 
@@ -18,6 +19,9 @@ READ_SECONDS = 2.0
 """Short enough for the first report after a reconnect to arrive before the host counts as lost."""
 SPACE_SECONDS = 5.0
 """Longer, because a call fails when a datastore cannot be measured."""
+
+SHARED_MARKER = ".shared"
+"""This file marks a datastore's directory as the shared one, rather than a bare mount point."""
 
 T = TypeVar("T")
 
@@ -32,6 +36,22 @@ class Mounts:
     async def space(self, directory: str) -> Space:
         """Also tests whether the mount answers: no cache serves statfs(2)."""
         return await self.read(self.system.space, directory, SPACE_SECONDS)
+
+    async def require_shared(self, directory: str) -> None:
+        """Raise ``Failed`` if files in this datastore would end up on the host's own disk."""
+        marker = f"{directory}/{SHARED_MARKER}"
+        if await self.read(self.system.exists, marker, SPACE_SECONDS):
+            return
+        if not await self.read(self.system.facet(VOLUMES).is_mounted, directory, SPACE_SECONDS):
+            raise Failed(
+                f"{directory} is not mounted. Mount or link the shared storage there. If this host"
+                f" exports it, or is the only one, run on it: mkdir -p {directory}; touch {marker}"
+            )
+
+    async def require_images(self, directory: str) -> None:
+        """As ``require_shared``, but any file will do: release 0.2 asked for no marker."""
+        if not await self.read(self.system.names, directory, SPACE_SECONDS):
+            await self.require_shared(directory)
 
     async def read(
         self, function: Callable[[str], Awaitable[T]], directory: str, seconds: float = READ_SECONDS

@@ -6,7 +6,8 @@ it during an upgrade: add optional keys, and never change what a key means.
 
 from __future__ import annotations
 
-from typing import Literal, TypedDict, Union
+from collections.abc import Mapping
+from typing import Any, Literal, TypedDict, Union
 
 LOOPBACK = ("127.0.0.0/8", "::1", "0.0.0.0/32", "::")
 """As ``safe_addresses`` of an ``Origin``, these allow downloads from the host itself."""
@@ -32,18 +33,44 @@ class Location(TypedDict):
     path: str
 
 
-class Machine(TypedDict):
-    """A VM on its host: the directory of its files, and name and UUID of its domain."""
+class Nic(TypedDict):
+    """A guest's interface on its host; ``backend`` is a key of ``oned.agent.network.BACKENDS``."""
+
+    backend: str
+    bridge: str
+    phydev: str
+    tap: str
+    mac: str
+
+
+class _MachineOptions(TypedDict, total=False):
+    storage: str
+    epoch: int
+    nics: list[Nic]
+
+
+class Machine(_MachineOptions):
+    """A VM on its host: the directory of its files, and name and UUID of its domain.
+
+    Attributes:
+        storage: a key of ``oned.agent.storage.BACKENDS``; ``local`` by default.
+        epoch: grows with each placement of the VM. Shared storage requires it.
+    """
 
     directory: str
     domain: str
     uuid: str
 
 
-class Disk(TypedDict):
+class _DiskOptions(TypedDict, total=False):
+    kind: Literal["copy", "thin", "link"]
+
+
+class Disk(_DiskOptions):
     """A file in a VM's directory: a copy of ``source`` grown to ``size_mb``, or an empty disk.
 
     ``filesystem`` is what an empty one is formatted with: ``ext4``, ``swap``, or nothing.
+    A ``thin`` disk holds only the changes to its source, and a ``link`` is the source itself.
     """
 
     name: str
@@ -132,7 +159,12 @@ class Origin(_OriginOptions):
     restricted_dirs: list[str]
 
 
-class Import(TypedDict):
+class _InDatastore(TypedDict, total=False):
+    shared: bool
+    """Fail if the host has not mounted the datastore."""
+
+
+class Import(_InDatastore):
     """Create an image at ``path`` from a user's file, which may hold ``size_mb`` at most."""
 
     action: Literal["import"]
@@ -141,7 +173,7 @@ class Import(TypedDict):
     size_mb: int
 
 
-class Create(TypedDict):
+class Create(_InDatastore):
     """Create an image in a datastore's ``directory``: a clone, or an empty one."""
 
     action: Literal["create"]
@@ -149,14 +181,15 @@ class Create(TypedDict):
     disk: Disk
 
 
-class Remove(TypedDict):
+class Remove(_InDatastore):
     """Delete an image, and what an unfinished copy left of it; done when it is missing."""
 
     action: Literal["remove"]
     path: str
 
 
-Work = Union[Prepare, Boot, Control, Save, Import, Create, Remove]
+Work = Mapping[str, Any]
+"""One of the types above, or of a module in ``oned.agent.actions``: its ``action`` tells which."""
 
 
 class Order(TypedDict):
@@ -183,8 +216,15 @@ class Stat(TypedDict):
     origin: Origin
 
 
-class Measure(TypedDict):
-    """Ask for the ``space`` of a datastore's directory."""
+class _MeasureOptions(_InDatastore, total=False):
+    vms: list[int]
+
+
+class Measure(_MeasureOptions):
+    """Ask for the ``space`` of a datastore's directory.
+
+    For a shared system datastore, ``vms`` are the zone's VMs. Other directories are ``orphans``.
+    """
 
     query: Literal["measure"]
     directory: str
@@ -216,6 +256,7 @@ class Result(_Outcome, total=False):
             ``cancelled``: a host that cannot tell gives no result until it can.
         format: of an image: ``raw`` or ``qcow2``.
         size_mb: of an image, as its guest sees it.
+        details: further results, of a type that the action's module declares.
     """
 
     message: str
@@ -224,6 +265,8 @@ class Result(_Outcome, total=False):
     format: str
     size_mb: int
     space: Space
+    orphans: list[str]
+    details: dict[str, Any]
 
 
 class _ReportOptions(TypedDict, total=False):
@@ -240,6 +283,7 @@ class Report(_ReportOptions):
         domains: their UUIDs by name; None when libvirt does not answer.
         halted: for each paused, sleeping or crashed domain, by name: the reason and the remedy.
         directories: those of VMs, and those that were moved aside, as ``<datastore>/<name>``.
+            On shared storage, only those of this host's domains.
         problems: why it cannot run VMs, each with the command that fixes it.
         warnings: the same for what only some VMs need.
     """

@@ -5,13 +5,14 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator
 from contextlib import suppress
+from posixpath import basename
 
 from oned.agent import directories, halts
 from oned.agent.attempt import clock
 from oned.agent.errors import Failed, Stalled, Unavailable
 from oned.agent.fence import Fence
 from oned.agent.mounts import SPACE_SECONDS, Mounts
-from oned.agent.protocol import Report
+from oned.agent.protocol import Measure, Report, Result
 from oned.agent.watch import DomainWatch
 
 _WATCH_SECONDS = 0.5
@@ -19,6 +20,20 @@ _RECHECK_SECONDS = 10
 """Between the reports of a host with problems, so that a repair shows soon."""
 _UNLISTED_MAX = 16
 """Warnings about datastores in one report. The leader rejects a report with too many."""
+_ORPHANS_MAX = 100
+
+
+async def measure(mounts: Mounts, query: Measure) -> Result:
+    directory = query["directory"]
+    result = Result(outcome="done", space=await mounts.space(directory))
+    if "vms" in query:
+        await mounts.require_shared(directory)
+        names = await mounts.read(mounts.system.names, directory, SPACE_SECONDS)
+        unknown = set(filter(directories.is_vm, names)) - set(map(str, query["vms"]))
+        result["orphans"] = sorted(unknown)[:_ORPHANS_MAX]
+    elif query.get("shared"):
+        await mounts.require_images(directory)
+    return result
 
 
 class Reporter:
@@ -64,7 +79,9 @@ class Reporter:
 
     async def _complete(self, host: Report) -> Report:
         report = host.copy()
-        report["directories"], errors = await directories.find_all(self._mounts, self._datastores)
+        report["directories"], shared, errors = await directories.find_all(
+            self._mounts, self._datastores
+        )
         report["warnings"] = [*host["warnings"], *errors[:_UNLISTED_MAX]]
         try:
             report["domains"] = domains = await self._system.domains()
@@ -73,6 +90,7 @@ class Reporter:
             if str(error) not in host["problems"]:
                 report["problems"] = [str(error), *host["problems"]]
             return report
+        report["directories"] += [it for it in shared if f"one-{basename(it)}" in domains]
         with suppress(Failed, Unavailable):  # Without the key, the leader keeps what it knows.
             states = await self._system.halted_domains() if domains else {}
             report["halted"] = {it: halts.describe(states[it]) for it in states if it in domains}

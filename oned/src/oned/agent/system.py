@@ -6,7 +6,7 @@ These primitives know nothing about orders. Every rule is above them, where the 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Literal, NamedTuple, Protocol
+from typing import Generic, Literal, NamedTuple, Protocol, TypeVar
 
 from oned.agent.protocol import Bridge, Location, Report, Space
 
@@ -16,6 +16,19 @@ Signal = Literal["shutdown", "destroy", "reboot", "reset"]
 
 IO_ERROR, ASLEEP, CRASHED = "paused (I/O error)", "pmsuspended", "crashed"
 """States of a halted domain, in virsh's words. The others are ``paused`` with another reason."""
+
+T = TypeVar("T")
+
+
+class Facet(Generic[T]):
+    """Names a further group of primitives, whose protocol ``T`` is in ``oned.agent.facets``.
+
+    ``oned.agent.linux`` and the simulator each have a module of this name with a function
+    ``facet`` that returns their implementation.
+    """
+
+    def __init__(self, name: str) -> None:
+        self.name = name
 
 
 class Lock(Protocol):
@@ -50,6 +63,8 @@ class System(Protocol):
     @property
     def home(self) -> str:
         """The home directory of oneadmin."""
+
+    def facet(self, facet: Facet[T]) -> T: ...
 
     def now(self) -> float:
         """Seconds since the epoch, for the journal. All waiting is done with asyncio."""

@@ -4,8 +4,13 @@ from __future__ import annotations
 
 import os
 import time
+from importlib import import_module
+from typing import TypeVar, cast
 
 from oned.agent.linux import bridges, disks, files, libvirt, probes
+from oned.agent.system import Facet
+
+T = TypeVar("T")
 
 
 class Linux:
@@ -13,6 +18,9 @@ class Linux:
         self.home = home or os.path.expanduser("~")
         self.describe = probes.Probes().describe
         self.write = files.Reserve(f"{self.home}/.journal-reserve").write
+
+    def facet(self, facet: Facet[T]) -> T:
+        return cast("T", import_module(f"{__name__}.{facet.name}").facet())
 
     now = staticmethod(time.time)
 

@@ -77,7 +77,7 @@ async def create(path: str, disk_format: str, size_mb: int, filesystem: str, loc
 
 async def grow(path: str, disk_format: str, size_mb: int, lock: Lock) -> None:
     _check_format(disk_format)
-    if await files.in_thread(_size_mb, path, disk_format) < size_mb:
+    if await files.in_thread(virtual_mb, path, disk_format) < size_mb:
         await _qemu_img(lock, "resize", "-f", disk_format, path, f"{size_mb}M")
 
 
@@ -115,7 +115,7 @@ async def _check_qcow2(path: str) -> None:
             ) from error
 
 
-def _size_mb(path: str, disk_format: str) -> int:
+def virtual_mb(path: str, disk_format: str) -> int:
     if disk_format == "raw":
         return formats.megabytes(os.path.getsize(path))
     with open(path, "rb") as file:

@@ -37,13 +37,13 @@ _STATE = re.compile(r"Domain: '(.*)'\s+state\.state=(\d+)\s+state\.reason=(\d+)"
 
 
 async def domains() -> dict[str, str]:
-    lines = (await _query("list", "--uuid", "--name")).splitlines()
+    lines = (await query("list", "--uuid", "--name")).splitlines()
     pairs = (line.strip().partition(" ") for line in lines)
     return {name.strip(): uuid for uuid, _, name in pairs if uuid}
 
 
 async def halted_domains() -> dict[str, str]:
-    return parse_halted(await _query("domstats", "--state", "--nowait", "--list-active"))
+    return parse_halted(await query("domstats", "--state", "--nowait", "--list-active"))
 
 
 def parse_halted(domstats: str) -> dict[str, str]:
@@ -56,7 +56,7 @@ def parse_halted(domstats: str) -> dict[str, str]:
 
 async def resume_domain(uuid: str, state: str) -> None:
     command = "dompmwakeup" if state == ASLEEP else "resume"
-    await _change(command, "--domain", uuid, seconds=_RESUME_SECONDS)
+    await change(command, "--domain", uuid, seconds=_RESUME_SECONDS)
 
 
 def daemon_unit(root: str = "") -> str:
@@ -82,38 +82,38 @@ async def domains_version() -> int | None:
 
 async def domain_types() -> set[str]:
     """What it can run guests of this host's architecture with: ``qemu``, ``kvm``."""
-    capabilities = ET.fromstring(await _query("capabilities"))  # noqa: S314
+    capabilities = ET.fromstring(await query("capabilities"))  # noqa: S314
     found = capabilities.iterfind(f"guest/arch[@name='{os.uname().machine}']/domain")
     return {domain.attrib["type"] for domain in found}
 
 
 async def start_domain(xml: str, lock: Lock) -> None:
     """Without a timeout: while libvirt may still start it, virsh has to keep the VM's lock."""
-    await _change("create", "/proc/self/fd/0", text=xml, lock=lock, outlives_agent=True)
+    await change("create", "/proc/self/fd/0", text=xml, lock=lock, outlives_agent=True)
 
 
 async def signal_domain(uuid: str, signal: Signal, lock: Lock) -> None:
     if signal == "destroy":
-        await _change(signal, "--domain", uuid, lock=lock, outlives_agent=True)
+        await change(signal, "--domain", uuid, lock=lock, outlives_agent=True)
     else:
         # These wait for QEMU, which may hang. The power button is pressed again after a timeout;
         # a reboot is never repeated, so it waits until its caller cancels it.
         seconds = _ANSWER_SECONDS if signal == "shutdown" else None
-        await _change(signal, "--domain", uuid, lock=lock, seconds=seconds)
+        await change(signal, "--domain", uuid, lock=lock, seconds=seconds)
 
 
-async def _query(*arguments: str) -> str:
+async def query(*arguments: str) -> str:
     try:
-        return await _virsh(*arguments, seconds=_ANSWER_SECONDS)
+        return await virsh(*arguments, seconds=_ANSWER_SECONDS)
     except (programs.ProgramFailed, Unavailable) as error:
         raise _unavailable(error) from error
     except Failed as error:  # virsh is missing, which says nothing about domains.
         raise Unavailable(str(error)) from error
 
 
-async def _change(*arguments: str, **options: Any) -> None:
+async def change(*arguments: str, **options: Any) -> None:
     try:
-        await _virsh(*arguments, **options)
+        await virsh(*arguments, **options)
     except programs.ProgramFailed as error:
         if error.status < 0 or _DISCONNECTED.search(str(error)):
             raise _unavailable(error) from error
@@ -122,7 +122,7 @@ async def _change(*arguments: str, **options: Any) -> None:
         raise Failed(f"virsh {arguments[0]}: {reason}") from error
 
 
-async def _virsh(*arguments: str, **options: Any) -> str:
+async def virsh(*arguments: str, **options: Any) -> str:
     connection = ("--connect=qemu:///system", "--keepalive-interval=0")
     return await programs.run("virsh", "--quiet", *connection, *arguments, **options)
 

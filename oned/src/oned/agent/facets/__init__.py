@@ -1,0 +1,1 @@
+"""Groups of host primitives, one protocol in each module: see ``oned.agent.system.Facet``."""

@@ -1,0 +1,35 @@
+"""The operations of a storage backend on a host."""
+
+from __future__ import annotations
+
+from typing import Protocol
+
+from oned.agent.protocol import Disk
+
+
+class Store(Protocol):
+    """The volumes of one VM. Each method inspects first, so it can be repeated after a crash."""
+
+    def path(self, name: str) -> str:
+        """The path of a file in the VM's directory."""
+
+    async def claim(self) -> None:
+        """Create the VM's directory unless it exists, and activate it."""
+
+    async def require(self) -> None:
+        """Raise ``Failed`` unless the directory is this VM's and no later epoch owns it."""
+
+    async def activate(self) -> None:
+        """As ``require``, and reject earlier epochs from now on. This cannot be undone."""
+
+    async def create(self, disk: Disk) -> None:
+        """Create an empty volume or clone an image. An existing volume stays as it is."""
+
+    async def resize(self, disk: Disk) -> None:
+        """Grow a volume that no guest uses to ``size_mb``. It never shrinks."""
+
+    async def delete(self, name: str) -> None:
+        """Delete a volume and its unfinished copies, but never its image."""
+
+    async def delete_all(self) -> None:
+        """Delete the VM's directory. That of another VM stays."""

@@ -1,0 +1,44 @@
+"""Volumes as full copies on the host's own disk. Its journal alone keeps late orders out."""
+
+from __future__ import annotations
+
+from oned.agent import directories, disks
+from oned.agent.attempt import Attempt
+from oned.agent.protocol import Disk, Machine
+
+
+class LocalStore:
+    def __init__(self, attempt: Attempt, machine: Machine) -> None:
+        self._attempt = attempt
+        self._system = attempt.system
+        self._directory = machine["directory"]
+
+    def path(self, name: str) -> str:
+        return f"{self._directory}/{name}"
+
+    async def claim(self) -> None:
+        await directories.claim(self._attempt, self._directory)
+
+    async def require(self) -> None:
+        await directories.require(self._attempt, self._directory)
+
+    async def activate(self) -> None:
+        await self.require()
+
+    async def create(self, disk: Disk) -> None:
+        await self.require()
+        await disks.create(self._attempt, self._directory, disk)
+
+    async def resize(self, disk: Disk) -> None:
+        await self.require()
+        await self._attempt.check()
+        path = self.path(disk["name"])
+        await self._system.grow_disk(path, disk["format"], disk["size_mb"], self._attempt.lock)
+        await self._system.sync(path)
+
+    async def delete(self, name: str) -> None:
+        await self.require()
+        await disks.delete(self._attempt, self.path(name))
+
+    async def delete_all(self) -> None:
+        await directories.delete(self._attempt, self._directory)

@@ -1,0 +1,103 @@
+"""Volumes on a file system that all hosts mount: copies, thin clones, and images used in place.
+
+A host's journal knows nothing of other hosts. So each placement that takes over a VM adds an empty
+file with its epoch to the VM's directory, and the highest epoch owns the volumes. That needs no
+lock which a dead host could keep. QEMU's image lock covers the time between a check and its effect.
+"""
+
+from __future__ import annotations
+
+from hashlib import sha256
+from posixpath import dirname
+
+from oned.agent import directories, disks
+from oned.agent.attempt import Attempt
+from oned.agent.errors import Failed
+from oned.agent.facets.volumes import VOLUMES
+from oned.agent.mounts import SHARED_MARKER
+from oned.agent.protocol import Disk, Machine
+from oned.agent.storage.local import LocalStore
+
+
+class SharedStore(LocalStore):
+    def __init__(self, attempt: Attempt, machine: Machine) -> None:
+        self._epoch = machine["epoch"]
+        # Each history counts for itself, because a restored zone repeats epochs.
+        self._prefix = f".epoch-{sha256(attempt.fence.token['history'].encode()).hexdigest()[:12]}-"
+        self._datastore = dirname(machine["directory"])
+        super().__init__(attempt, machine)
+        attempt.guards[self._directory] = lambda: self._check_epoch(self._directory)
+
+    async def claim(self) -> None:
+        await self._attempt.mounts.require_shared(self._datastore)
+        await self._system.make_directory(self._datastore)
+        await self._mark(f"{self._datastore}/{SHARED_MARKER}")
+        await directories.claim(self._attempt, self._directory, f".new-{self._epoch}")
+        await self.activate()
+
+    async def require(self) -> None:
+        await self._attempt.mounts.require_shared(self._datastore)
+        await super().require()
+        await self._check_epoch(self._directory)
+
+    async def activate(self) -> None:
+        await self.require()
+        await self._attempt.check()
+        await self._mark(self.path(f"{self._prefix}{self._epoch}"))
+
+    async def create(self, disk: Disk) -> None:
+        source, kind = disk["source"], disk.get("kind", "copy")
+        if source is None or kind == "copy":
+            await super().create(disk)
+            return
+        await self.require()
+        path, image = self.path(disk["name"]), source["path"]
+        attempt, volumes = self._attempt, self._system.facet(VOLUMES)
+        if await disks.is_published(self._system, path):
+            return
+        if not await self._system.exists(image):
+            raise Failed(f"{image} is missing. Check that the host has mounted {dirname(image)}")
+        if kind == "link":
+            await attempt.check()
+            await volumes.link(path, image)
+            await self._system.sync(self._directory)
+        else:
+            await attempt.say(f"Cloning {image} to {path}")
+            await disks.publish(
+                attempt,
+                disks.local(path),
+                lambda new: volumes.create_overlay(new, image, disk["size_mb"], attempt.lock),
+            )
+
+    async def delete_all(self) -> None:
+        await self._attempt.mounts.require_shared(self._datastore)
+        await self._system.remove(
+            directories.scratch_path(self._attempt, self._directory, f".new-{self._epoch}")
+        )
+        await directories.delete(
+            self._attempt, self._directory, f".old-{self._epoch}", self._check_unused
+        )
+
+    async def _check_unused(self, directory: str) -> None:
+        await self._check_epoch(directory)
+        for name in await self._system.names(directory):
+            if not name.startswith("."):
+                await disks.require_unused(self._system, f"{directory}/{name}")
+
+    async def _check_epoch(self, directory: str) -> None:
+        numbers = (
+            name.removeprefix(self._prefix)
+            for name in await self._system.names(directory)
+            if name.startswith(self._prefix)
+        )
+        owner = max(map(int, filter(str.isdecimal, numbers)), default=0)
+        if owner > self._epoch:
+            raise Failed(
+                f"The VM has moved on: {self._directory} belongs to its placement of epoch {owner},"
+                f" and this order is from epoch {self._epoch}"
+            )
+
+    async def _mark(self, path: str) -> None:
+        if not await self._system.exists(path):
+            await self._system.write(path, b"")
+        await self._system.sync(dirname(path))

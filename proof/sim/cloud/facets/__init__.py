@@ -1,0 +1,1 @@
+"""The simulated halves of the protocols in ``oned.agent.facets``."""

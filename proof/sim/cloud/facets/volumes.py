@@ -1,0 +1,43 @@
+"""Overlays, links and image locks on a simulated host."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+from oned.agent.facets.volumes import Volumes
+from oned.agent.system import Lock
+from proof.sim.cloud.files import DiskImage
+from proof.sim.cloud.system import SimSystem
+
+
+@dataclass(frozen=True)
+class _Volumes:
+    system: SimSystem
+
+    async def create_overlay(self, path: str, base: str, size_mb: int, lock: Lock) -> None:
+        files = self.system.host.files
+        image = files.read(base)
+        assert isinstance(image, DiskImage)
+        await self.system.create_disk(path, "qcow2", size_mb, "", lock)
+        files.write(path, replace(image, size_mb=max(size_mb, image.size_mb), external=True))
+
+    async def link(self, path: str, target: str) -> None:
+        """Nothing follows these links, so a file with the target's path will do."""
+        self.system.host.files.write(path, target.encode())
+        self.system.host.files.sync(path)
+
+    async def is_in_use(self, path: str) -> bool:
+        host = self.system.host
+        file = host.files.find(path)
+        domains = (domain for peer in host.peers.values() for domain in peer.domains.values())
+        return any(file in domain.disks.values() for domain in domains)
+
+    async def is_mounted(self, directory: str) -> bool:
+        host = self.system.host
+        node = host.files.find(directory)
+        others = (peer for peer in host.peers.values() if peer is not host)
+        return node is not None and any(peer.files.find(directory) is node for peer in others)
+
+
+def facet(system: SimSystem) -> Volumes:
+    return _Volumes(system)
