@@ -206,7 +206,6 @@ ALIASES = {
     "oned.model.common.checks:INT_MAX": "oned.template.types:INT_MAX",
     "oned.model.common.resource:Beside": "oned.model.common.resource:SideTable",
     "oned.model.common.resource:Resource.beside": "side_table",
-    "oned.model.common.resource:Resource.changed": "update_dependents",
     "oned.model.common.resource:Resource.keep": "before_update",
     "oned.model.common.resource:Resource.normalize": "normalize_template",
     "oned.model.common.resource:Resource.updated": "after_update",

@@ -8,6 +8,7 @@ from oned.api.services import Services
 from oned.config import Config
 from oned.model.access.callers import Caller
 from oned.model.accounts.users import User
+from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.common import sealing
 from oned.model.tables.entry import Change
@@ -35,8 +36,9 @@ class Server:
             user.template,
             Template.parse(f'SSH_PASSPHRASE="{passphrase}"' if passphrase else "A=1"),
         )
-        statements = sealing.seal(self.call(caller), User.KIND, user.template, old=old)
-        self.database.apply(Change((*statements, user.update())))
+        with Draft(self.call(caller)) as draft:
+            sealing.seal(draft, User.KIND, draft.update(user).template, old=old)
+        self.database.apply(Change(draft.call.changes))
 
     def shown(self, *, clear: bool) -> str:
         body = User.load(self.database, 1).body()

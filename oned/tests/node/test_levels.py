@@ -9,7 +9,7 @@ from zone_of_nodes import running_zone, until
 from zone_with_api import Client, ZoneWithApi
 
 from oned.model.access.rules import Rules
-from oned.model.tables import levels
+from oned.model.tables import attributes, levels
 from oned.model.tables.entry import Change
 from oned.node.levels import Levels
 from oned.resources.catalogue import LATEST
@@ -49,7 +49,7 @@ async def test_a_level_that_is_held_stays(tmp_path, monkeypatch):
     monkeypatch.setattr(Levels, "reconcile", lambda self: (reconcile(self), looks.append(self)))
     async with running_zone(tmp_path, former=SERVERS) as zone:
         leader = await zone.leader()
-        await leader.propose(Change(levels.hold(leader.store, held=True)), term=leader.core.term)
+        await leader.propose(Change(attributes.put(*levels.HELD)), term=leader.core.term)
         for name in SERVERS:
             await zone.stop(name)
             zone.former.remove(name)
@@ -62,7 +62,7 @@ async def test_a_level_that_is_held_stays(tmp_path, monkeypatch):
         assert levels.of(leader.store) == levels.FIRST
         told = leader.report()["level"]
         assert told == {"zone": levels.FIRST, "known": LATEST, "held": True}
-        await leader.propose(Change(levels.hold(leader.store, held=False)), term=leader.core.term)
+        await leader.propose(Change((attributes.delete(levels.HELD.name),)), term=leader.core.term)
         await until(lambda: levels.of(leader.store) == LATEST)
         assert leader.report()["level"] == {"zone": LATEST, "known": LATEST, "held": False}
 

@@ -183,7 +183,7 @@ MUTANTS = (
         (
             Edit(
                 "oned.resources.zones",
-                "            *recognition.renewed(recognition.read(call.reader), call.fresh),\n",
+                "draft.put(ROWS, recognition.with_key(recognition.read(call.reader), call.fresh))",
                 "",
             ),
         ),

@@ -11,9 +11,9 @@ from oned.model.access.callers import USERS_GROUP
 from oned.model.access.permissions import Right
 from oned.model.calls.access import AccessCheck
 from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, Where, integer, string
-from oned.model.tables.entry import Statement
 
 _MAY_CREATE = (
     ObjectType.VM
@@ -51,14 +51,17 @@ def group_rules(config: Config, gid: int) -> list[Rule]:
     ]
 
 
-def add_missing(call: Call, wanted: Iterable[Rule]) -> list[Statement]:
-    """The statements that add those of ``wanted`` which do not exist yet."""
-    statements = []
+def add_missing(draft: Draft, wanted: Iterable[Rule]) -> None:
+    """Add those of ``wanted`` which do not exist yet."""
     for rule in wanted:
-        if call.rules.equal_to(rule) is None:
-            oid, counter = call.new_id(rules.TABLE)
-            statements += [rules.insert(rule.with_id(oid)), counter]
-    return statements
+        if draft.call.rules.equal_to(rule) is None:
+            _add(draft, rule)
+
+
+def _add(draft: Draft, rule: Rule) -> int:
+    oid = draft.new_id(rules.TABLE)
+    draft.put(rules.ROWS, rules.row(rule.with_id(oid)), is_new=True)
+    return oid
 
 
 def register(registry: Registry) -> None:
@@ -107,9 +110,8 @@ def _add_rule(call: Call, user: str, resource: str, rights: str, zone: str) -> i
         raise internal_error(f"Rule {rule} is malformed: {'; '.join(faults)}")
     if call.rules.equal_to(rule):
         raise internal_error(f"Rule {rule} already exists")
-    oid, counter = call.new_id(rules.TABLE)
-    call.change(rules.insert(rule.with_id(oid)), counter)
-    return oid
+    with Draft(call) as draft:
+        return _add(draft, rule)
 
 
 def _delete_rule(call: Call, oid: int) -> int:
@@ -117,7 +119,8 @@ def _delete_rule(call: Call, oid: int) -> int:
     rule = call.rules.numbered(oid)
     if rule is None:
         raise internal_error(f"Rule {oid} does not exist")
-    call.change(*rules.delete([rule]))
+    with Draft(call) as draft:
+        draft.delete(rules.ROWS, oid)
     return oid
 
 

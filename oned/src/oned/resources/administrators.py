@@ -10,6 +10,7 @@ from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error, unauthorized
 from oned.model.calls.registry import Registry, integer
 from oned.resources import acls
@@ -71,8 +72,9 @@ def _add(call: Call, oid: int, uid: int) -> int:
     given = rules_of(uid, oid)
     if not delegation.may_appoint(call.caller, given, call.rules):
         raise unauthorized(call.caller.uid, "Nobody gives rights that they do not have")
-    group.admins.add(uid)
-    call.change(group.update(), *acls.add_missing(call, given))
+    with Draft(call) as draft:
+        draft.update(group).admins.add(uid)
+        acls.add_missing(draft, given)
     return oid
 
 
@@ -82,18 +84,19 @@ def _delete(call: Call, oid: int, uid: int) -> int:
         raise internal_error(
             f"Cannot edit group. User {uid} is not an administrator of Group {oid}."
         )
-    group.admins.discard(uid)
-    call.change(group.update(), *rules.delete(lost(call, oid, uid)))
+    with Draft(call) as draft:
+        draft.update(group).admins.discard(uid)
+        revoke(draft, oid, uid)
     return oid
 
 
-def lost(call: Call, oid: int, uid: int) -> list[Rule]:
-    """The rules that go when a user no longer administers a group.
+def revoke(draft: Draft, oid: int, uid: int) -> None:
+    """Delete the rules of a user who no longer administers a group.
 
     What does not name the group (creating virtual routers) stays while the user administers
     another one.
     """
-    wanted = rules_of(uid, oid)
+    call, wanted = draft.call, rules_of(uid, oid)
     *_, create_routers, manage_group = wanted
     elsewhere = any(
         rule.user == manage_group.user
@@ -102,7 +105,6 @@ def lost(call: Call, oid: int, uid: int) -> list[Rule]:
         and rule.resource != manage_group.resource
         for rule in call.rules.rules
     )
-    stored = [
-        call.rules.equal_to(rule) for rule in wanted if not (elsewhere and rule is create_routers)
-    ]
-    return [rule for rule in stored if rule is not None]
+    for rule in wanted:
+        if not (elsewhere and rule is create_routers) and (stored := call.rules.equal_to(rule)):
+            draft.delete(rules.ROWS, stored.oid)

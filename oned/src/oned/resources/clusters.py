@@ -16,7 +16,7 @@ from oned.model.common import verbs
 from oned.model.common.resource import Resource, system_stays
 from oned.model.pools.elements import ID, NAME, TEMPLATE, ids
 from oned.model.pools.objects import Kind, PoolObject
-from oned.model.tables.entry import Statement
+from oned.model.tables.levels import Level
 from oned.resources import host_settings
 from oned.template import Template
 
@@ -39,7 +39,7 @@ class Cluster(PoolObject):
         taken_by="CLUSTER",
         last_id=99,
         last_counts=True,
-        level=2,
+        level=Level.HOSTS,
     )
 
     hosts: set[int] = field(default_factory=set)
@@ -97,6 +97,8 @@ def register(registry: Registry) -> None:
     )
     verbs.register_info(registry, RESOURCE, where=Where.LEADER)
     verbs.register_pool_info(registry, RESOURCE)
+    verbs.register_update(registry, RESOURCE)
+    verbs.register_rename(registry, RESOURCE)
     verbs.register_delete(registry, RESOURCE)
 
 
@@ -104,9 +106,8 @@ def _allocate(call: Call, name: str) -> int:
     call.authorize(create(Cluster.KIND))
     with verbs.creating(Cluster.KIND):
         verbs.check_free_name(call, RESOURCE, name)
-    oid, counter = call.new_id(Cluster.KIND.table)
-    call.change(Cluster(oid=oid, name=name).insert(), counter)
-    return oid
+    with Draft(call) as draft:
+        return draft.insert(Cluster(name=name)).oid
 
 
 def authorize_creation(call: Call, kind: Kind, cluster_id: int) -> int:
@@ -129,12 +130,10 @@ def _leave(draft: Draft, member: Member, cluster_id: int) -> None:
     member.clusters.discard(cluster_id)
 
 
-def leave_all(call: Call, member: Member) -> tuple[Statement, ...]:
+def leave_all(draft: Draft, member: Member) -> None:
     """The ``cascade`` of a member that is deleted."""
-    draft = Draft(call)
     for cluster_id in sorted(member.clusters):
         _leave(draft, member, cluster_id)
-    return draft.statements()
 
 
 def register_membership(registry: Registry, model: type[Member]) -> None:

@@ -10,6 +10,7 @@ from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.calls.access import Condition, create, needs
 from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
@@ -94,14 +95,14 @@ def _insert(call: Call, name: str, kind: int, template: Template) -> int:
     caller = call.caller
     verbs.check_restricted(call, RESOURCE, template)
     check_quota = RESOURCE.quota(call, caller.uid, NO_OID)
-    sealed = sealing.seal(call, Document.KIND, template, old=Template())
-    if fault := names.check_length(name):
-        raise internal_error(fault)
-    oid, counter = call.new_id(Document.KIND.table)
-    name = name or f"document-{oid}"
-    document = call.own(Document(oid=oid, name=name, type=kind, template=template))
-    check_quota(document)
-    call.change(*sealed, document.insert(), counter)
+    with Draft(call) as draft:
+        sealing.seal(draft, Document.KIND, template, old=Template())
+        if fault := names.check_length(name):
+            raise internal_error(fault)
+        document = call.own(Document(name=name, type=kind, template=template))
+        oid = draft.insert(document).oid
+        document.name = name or f"document-{oid}"
+        check_quota(document)
     return oid
 
 

@@ -12,14 +12,14 @@ from oned.model.accounts import quotas as quota_state
 from oned.model.accounts.groups import Group
 from oned.model.calls.access import create
 from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import quotas, verbs
 from oned.model.common.quotas import Limits
 from oned.model.common.resource import Resource, system_stays
-from oned.model.tables import levels, orders
-from oned.model.tables.entry import Statement
+from oned.model.tables.levels import Level
 from oned.resources import acls
 
 
@@ -28,7 +28,7 @@ class _LimitsAndVlans(Limits):
     """What is shown with a group: its quotas, then the rules of its VLANs."""
 
     def in_info(self, call: Call, oid: int) -> str:
-        rules = vlans.RULES.read(call.reader, oid) or vlans.none(oid)
+        rules = vlans.RULES.body(call.reader, oid) or vlans.none(oid)
         return f"{self.own(call, oid)}{rules}{self.at_end(call)}"
 
     def in_list(self, call: Call, oids: Sequence[int]) -> list[str]:
@@ -39,11 +39,9 @@ class _LimitsAndVlans(Limits):
             for oid, own in zip(oids, limits, strict=True)
         ]
 
-    def cascade(self, call: Call, oid: int) -> tuple[Statement, ...]:
-        # Servers of a former release do not have the table of the rules.
-        has_rules = vlans.RULES.read(call.reader, oid) is not None
-        rules = (vlans.RULES.remove(oid),) if has_rules else ()
-        return (*Limits.cascade(self, call, oid), *rules)
+    def cascade(self, draft: Draft, oid: int) -> None:
+        Limits.cascade(self, draft, oid)
+        draft.delete(vlans.RULES, oid)
 
 
 def _delete_blocker(call: Call, group: Group) -> str | None:
@@ -78,7 +76,7 @@ def register(registry: Registry) -> None:
     verbs.register_update(registry, RESOURCE)
     verbs.register_delete(registry, RESOURCE)
     quotas.register(registry, RESOURCE, quota_state.GROUPS)
-    with registry.since(vlans.LEVEL):
+    with registry.since(vlans.RULES.level):
         registry.write(
             "one.group.vlan",
             _set_vlans,
@@ -91,13 +89,12 @@ def register(registry: Registry) -> None:
 def _allocate(call: Call, name: str) -> int:
     call.authorize(create(Group.KIND))
     verbs.check_free_name(call, RESOURCE, name, also_forbidden=" ")
-    oid, counter = call.new_id(Group.KIND.table)
-    group = Group(oid=oid, gid=oid, name=name, gname=name)
-    # Below that level a group gets its rules when the level is raised.
-    has_vms = levels.of(call.reader) >= orders.LEVEL
-    rules = acls.add_missing(call, acls.group_rules(call.config, oid) if has_vms else ())
-    call.change(group.insert(), counter, *rules)
-    return oid
+    with Draft(call) as draft:
+        group = draft.insert(Group(name=name, gname=name))
+        group.gid = group.oid
+        if call.has(Level.VMS):  # otherwise it gets its rules when the level is raised
+            acls.add_missing(draft, acls.group_rules(call.config, group.oid))
+    return group.oid
 
 
 def _set_vlans(call: Call, oid: int, given: TemplateArgument) -> int:
@@ -106,6 +103,6 @@ def _set_vlans(call: Call, oid: int, given: TemplateArgument) -> int:
         rules = vlans.written(oid, given.read())
     except (TemplateError, vlans.VlanError) as error:
         raise action_error(str(error)) from None
-    exists = vlans.RULES.read(call.reader, oid) is not None
-    call.change(vlans.RULES.write(oid, rules, exists=exists))
+    with Draft(call) as draft:
+        draft.put(vlans.RULES, vlans.RULES.row(oid, rules))
     return oid

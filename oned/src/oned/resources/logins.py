@@ -6,6 +6,7 @@ from oned.model.access.permissions import Right
 from oned.model.accounts import users
 from oned.model.accounts.users import LoginToken, User
 from oned.model.calls.call import Call
+from oned.model.calls.draft import save
 from oned.model.calls.failures import not_found, wrong_parameter
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string
 from oned.model.common import verbs
@@ -42,7 +43,7 @@ def _login(call: Call, name: str, token: str, period: int, egid: int) -> str:
         token = _keep(call, user, token, period, egid)
     else:
         raise wrong_parameter("Wrong valid period for token")
-    call.change(user.update())
+    save(call, user)
     # OpenNebula answers nothing when all tokens are deleted, which its Python binding cannot read.
     return token or " "
 

@@ -9,10 +9,11 @@ from __future__ import annotations
 from oned.errors import NotLeader
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
 from oned.model.calls.effects import AllowRestart, TransferLeadership
 from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, Where, boolean, integer
-from oned.model.tables import levels
+from oned.model.tables import attributes, levels
 from oned.model.zones import Zone
 from oned.raft.types import Configuration, Follower, Role, ServerId
 
@@ -68,9 +69,11 @@ def _hold_level(call: Call, oid: int, held: bool) -> int:
     if oid != call.zone_id:
         raise action_error("The level has to be held through the target zone endpoints")
     call.load_authorized(Zone, oid, Right.ADMIN)
-    changes = levels.hold(call.reader, held=held)
-    if changes:
-        call.change(*changes)
+    with Draft(call) as draft:
+        if held:
+            draft.put(attributes.ROWS, levels.HELD)
+        else:
+            draft.delete(attributes.ROWS, levels.HELD.name)
     return levels.of(call.reader)
 
 

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from oned.model.access import rules
 from oned.model.access.callers import ONEADMIN
 from oned.model.access.permissions import Right
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft, save
 from oned.model.calls.failures import action_error, internal_error, wrong_parameter
 from oned.model.calls.registry import Registry, integer
-from oned.model.tables.entry import Statement
 from oned.resources import administrators
 
 DRIVER_MANAGED = frozenset({"ldap", "saml"})
@@ -52,24 +51,20 @@ def _chgrp(call: Call, oid: int, gid: int) -> int:
     if user.gid == gid:
         return oid
     old_gid, user.gid, user.gname = user.gid, gid, group.name
-    group.users.add(oid)
-    statements = [group.update()]
-    # A user keeps the old group only if the new one was a secondary one already.
-    if user.add_group(gid):
-        statements += _leave(call, user, old_gid)
-    call.change(user.update(), *statements)
+    with Draft(call) as draft:
+        draft.update(group).users.add(oid)
+        # A user keeps the old group only if the new one was a secondary one already.
+        if draft.update(user).add_group(gid):
+            _leave(draft, user, old_gid)
     return oid
 
 
-def _leave(call: Call, user: User, gid: int) -> list[Statement]:
-    """Take the user out of a group; what is left is to write the user."""
-    user.groups.discard(gid)
-    group = Group.load(call.reader, gid)
-    if group is None:
-        return []
-    lost = administrators.lost(call, gid, user.oid) if user.oid in group.admins else []
-    group.remove_user(user.oid)
-    return [group.update(), *rules.delete(lost)]
+def _leave(draft: Draft, user: User, gid: int) -> None:
+    draft.update(user).groups.discard(gid)
+    if group := Group.load(draft.call.reader, gid):
+        if user.oid in group.admins:
+            administrators.revoke(draft, gid, user.oid)
+        draft.update(group).remove_user(user.oid)
 
 
 def _for_membership(call: Call, oid: int, gid: int) -> tuple[User, Group]:
@@ -86,7 +81,7 @@ def _add_group(call: Call, oid: int, gid: int) -> int:
     if not user.add_group(gid):
         raise action_error("User is already in this group")
     group.users.add(oid)
-    call.change(user.update(), group.update())
+    save(call, user, group)
     return oid
 
 
@@ -96,5 +91,6 @@ def _delete_group(call: Call, oid: int, gid: int) -> int:
         raise action_error("User is not part of this group")
     if gid == user.gid:
         raise action_error("Cannot remove user from the primary group")
-    call.change(*_leave(call, user, gid), user.update())
+    with Draft(call) as draft:
+        _leave(draft, user, gid)
     return oid

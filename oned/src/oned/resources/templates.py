@@ -19,7 +19,7 @@ from oned.model.common import checks, footprint, ownership, sealing, verbs
 from oned.model.common.resource import Resource
 from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
-from oned.model.tables import orders
+from oned.model.tables.levels import Level
 from oned.resources import images
 from oned.resources.images import Image
 from oned.resources.vms import allocation, attributes, disks, leniency, spec
@@ -36,7 +36,7 @@ KIND = Kind(
     called="virtual machine template",
     stored_in="template_pool",
     configured_as="VM",
-    level=orders.LEVEL,
+    level=Level.VMS,
 )
 
 _NAMING_IMAGE = ("IMAGE", "IMAGE_UNAME", "IMAGE_UID", "OPENNEBULA_MANAGED")
@@ -166,7 +166,7 @@ def _insert(draft: Draft, name: str, new: Template) -> VmTemplate:
     check_quota = RESOURCE.quota(call, call.caller.uid, NO_OID)
     new.remove("NAME")
     _check_limits(new)
-    draft.add(*sealing.seal(call, KIND, new, old=Template()))
+    sealing.seal(draft, KIND, new, old=Template())
     made = draft.insert(call.own(VmTemplate(name=name, regtime=call.now, template=new)))
     check_quota(made)
     return made
@@ -241,7 +241,7 @@ def _image_ids(call: Call, found: VmTemplate) -> list[int]:
 def _delete(call: Call, oid: int, recursive: bool) -> int:
     found = call.load_authorized(VmTemplate, oid, Right.MANAGE)
     with Draft(call) as draft:
-        draft.remove(found, *verbs.removal(call, RESOURCE, found))
+        verbs.remove(draft, RESOURCE, found)
         for image_id in _image_ids(call, found) if recursive else ():
             with suppress(Failure):  # one that is in use, or not the caller's, stays
                 images.delete(draft, image_id)

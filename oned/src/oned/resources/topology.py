@@ -2,17 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from oned.model.access.permissions import Right
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
-from oned.model.calls.draft import Draft
+from oned.model.calls.draft import RENAMED, UPDATED, Draft
 from oned.model.calls.registry import Registry, integer
-from oned.model.common import verbs
 from oned.model.tables import orders
-from oned.model.tables.entry import Statement
-from oned.resources import clusters, hosts
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.hosts import Host
 from oned.resources.vms import holdings
@@ -21,11 +16,7 @@ from oned.resources.vms.model import Vm
 
 def register(registry: Registry) -> None:
     """Declare them."""
-    cluster = replace(clusters.RESOURCE, update_dependents=_update_hosts)
     with registry.since(Host.KIND.level):
-        verbs.register_update(registry, cluster)
-        verbs.register_rename(registry, cluster)
-        verbs.register_rename(registry, replace(hosts.RESOURCE, update_dependents=_rename_in_vms))
         for name, handler, summary in (
             ("addhost", _add_host, "Move a host into a cluster"),
             ("delhost", _delete_host, "Move a host from a cluster to the default one"),
@@ -39,26 +30,24 @@ def register(registry: Registry) -> None:
             )
 
 
-def _update_hosts(call: Call, cluster: Cluster) -> tuple[Statement, ...]:
-    statements = []
-    for host in Host.load_all(call.reader, cluster.hosts):
+@UPDATED.of(Cluster)
+def _update_hosts(draft: Draft, cluster: Cluster) -> None:
+    for host in Host.load_all(draft.call.reader, cluster.hosts):
         before = host.cluster, dict(host.share)
         host.follow(cluster)
         if (host.cluster, host.share) != before:
-            statements.append(host.update())
-    return tuple(statements)
+            draft.update(host)
 
 
-def _rename_in_vms(call: Call, host: Host) -> tuple[Statement, ...]:
-    statements: list[Statement] = []
+@RENAMED.of(Host)
+def _rename_in_vms(draft: Draft, host: Host) -> None:
+    call = draft.call
     for row in [orders.load(call.reader, Vm.KIND.root, oid) for oid in sorted(host.vms)]:
         if row is not None:
             moved = row._replace(target=row.target._replace(host=host.name))
-            statements += orders.delete(row.kind, row.oid), moved.insert()
+            draft.add(orders.delete(row.kind, row.oid), moved.insert())
     for vm in Vm.load_all(call.reader, host.vms):
-        vm.current_history.hostname = host.name
-        statements.append(vm.update())
-    return tuple(statements)
+        draft.update(vm).current_history.hostname = host.name
 
 
 def _administered(call: Call, oid: int, host_id: int) -> Host:
@@ -89,4 +78,4 @@ def _move(call: Call, host_id: int, cluster_id: int) -> None:
         for vm in Vm.load_all(call.reader, host.vms):
             with holdings.recounted(draft, vm, check=False):
                 vm.current_history.cid = cluster_id
-            draft.add(vm.update())
+            draft.update(vm)

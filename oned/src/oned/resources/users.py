@@ -10,13 +10,13 @@ from oned.model.accounts.groups import Group
 from oned.model.accounts.users import CORE_DRIVER, User, stored_password
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft, save
 from oned.model.calls.failures import action_error, internal_error, unauthorized
 from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer, string
 from oned.model.common import quotas, verbs
 from oned.model.common.quotas import Limits
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools import names
-from oned.model.tables.entry import Statement
 from oned.template import Template, types
 
 PASSWORD_CHANGE = frozenset({CORE_DRIVER, "ssh", "ldap", "saml"})
@@ -35,11 +35,10 @@ def _delete_blocker(_call: Call, user: User) -> str | None:
     return "oneadmin cannot be deleted." if user.oid == ONEADMIN else None
 
 
-def _leave_groups(call: Call, user: User) -> tuple[Statement, ...]:
-    left = [group for gid in sorted(user.groups) if (group := Group.load(call.reader, gid))]
-    for group in left:
-        group.remove_user(user.oid)
-    return tuple(group.update() for group in left)
+def _leave_groups(draft: Draft, user: User) -> None:
+    for gid in sorted(user.groups):
+        if group := Group.load(draft.call.reader, gid):
+            draft.update(group).remove_user(user.oid)
 
 
 def _readable(call: Call, oid: int, body: str) -> str:
@@ -118,12 +117,7 @@ def _allocate(call: Call, name: str, password: str, driver: str, group_ids: tupl
     verbs.check_free_name(call, RESOURCE, name)
     gids = group_ids or (USERS_GROUP if caller.gid == ONEADMIN else caller.gid,)
     members = [call.load(Group, gid) for gid in sorted(set(gids))]
-    oid, counter = call.new_id(User.KIND.table)
-    for group in members:
-        group.users.add(oid)
     user = User(
-        oid=oid,
-        uid=oid,
         gid=gids[0],
         gname=next(group.name for group in members if group.oid == gids[0]),
         name=name,
@@ -133,7 +127,10 @@ def _allocate(call: Call, name: str, password: str, driver: str, group_ids: tupl
     )
     user.template.set(disclosure.TOKEN_PASSWORD, call.fresh)
     _note_login(user)
-    call.change(user.insert(), counter, *[group.update() for group in members])
+    with Draft(call) as draft:
+        user.uid = oid = draft.insert(user).oid
+        for group in members:
+            draft.update(group).users.add(oid)
     return oid
 
 
@@ -163,7 +160,7 @@ def _passwd(call: Call, oid: int, password: str) -> int:
     if user.driver not in PASSWORD_CHANGE and not call.caller.is_admin:
         raise action_error(f"Password for driver {user.driver} cannot be changed.")
     _set_password(user, password)
-    call.change(user.update())
+    save(call, user)
     return oid
 
 
@@ -181,7 +178,7 @@ def _chauth(call: Call, oid: int, driver: str, password: str) -> int:
     _note_login(user)
     if password:
         _set_password(user, password)
-    call.change(user.update())
+    save(call, user)
     return oid
 
 
@@ -191,5 +188,5 @@ def _enable(call: Call, oid: int, enable: bool) -> int:
         raise action_error("Cannot enable/disable oneadmin user")
     if user.enabled != enable:
         user.enabled = enable
-        call.change(user.update())
+        save(call, user)
     return oid

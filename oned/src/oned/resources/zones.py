@@ -11,6 +11,7 @@ from oned.model import zones
 from oned.model.access.permissions import Right
 from oned.model.calls.access import create
 from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft, save
 from oned.model.calls.effects import SendSnapshot, StepDown
 from oned.model.calls.failures import Code, Failure, action_error, internal_error
 from oned.model.calls.registry import Registry, boolean, integer, template
@@ -18,6 +19,7 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, verbs
 from oned.model.common.resource import Resource, system_stays
 from oned.model.tables import counters, recognition
+from oned.model.tables.attributes import ROWS
 from oned.model.zones import Zone
 from oned.raft.types import Configuration, Role, ServerId
 from oned.template import Template, types
@@ -103,12 +105,11 @@ def _allocate(call: Call, given: TemplateArgument) -> int:
     if not template.get("ENDPOINT"):
         raise internal_error("ENDPOINT not present in template.")
     template.remove("NAME")
-    oid, counter = call.new_id(Zone.KIND.table)
-    zone = Zone(oid=oid, name=name, template=template)
-    _check_servers(call, zone, template)
-    zone.normalize_template()
-    call.change(zone.insert(), counter)
-    return oid
+    with Draft(call) as draft:
+        zone = draft.insert(Zone(name=name, template=template))
+        _check_servers(call, zone, template)
+        zone.normalize_template()
+    return zone.oid
 
 
 def _require_own(call: Call, oid: int, text: str) -> None:
@@ -126,7 +127,7 @@ def _enable(call: Call, oid: int, enable: bool) -> int:
     state = zones.ENABLED if enable else zones.DISABLED
     if zone.state != state:
         zone.state = state
-        call.change(zone.update())
+        save(call, zone)
     return oid
 
 
@@ -147,11 +148,12 @@ def _add_server(call: Call, oid: int, given: TemplateArgument) -> int:
     if fault:
         raise action_error(fault)
     configuration = call.servers.configuration()
-    server_id, counter = call.new_id(counters.ZONE_SERVER)
+    with Draft(call) as draft:
+        server_id = draft.new_id(counters.ZONE_SERVER)
+        draft.update(zone).add_server(server_id, attributes)
     first = call.servers.status().role is Role.SOLO and not configuration.members
-    zone.add_server(server_id, attributes)
     member = zones.member(server_id, attributes, voter=first)
-    call.change(zone.update(), counter, configuration=configuration.with_member(member))
+    call.configuration = configuration.with_member(member)
     return oid
 
 
@@ -164,12 +166,10 @@ def _delete_server(call: Call, oid: int, number: int) -> int:
     status = call.servers.status()
     configuration = call.servers.configuration()
     if not (status.role is Role.LEADER and status.server_id == server_id):
-        del zone.servers[server_id]
-        call.change(
-            zone.update(),
-            *recognition.renewed(recognition.read(call.reader), call.fresh),
-            configuration=_without(configuration, server_id),
-        )
+        with Draft(call) as draft:
+            del draft.update(zone).servers[server_id]
+            draft.put(ROWS, recognition.with_key(recognition.read(call.reader), call.fresh))
+        call.configuration = _without(configuration, server_id)
         return oid
     if not configuration.voters - {server_id}:
         raise action_error("The last server of a zone that votes cannot be deleted")

@@ -21,7 +21,6 @@ from sqlalchemy import (
     text,
 )
 
-from oned.model.accounts import vlans
 from oned.model.pools.objects import Kind
 from oned.model.tables import attributes, orders
 from oned.model.tables.levels import FIRST
@@ -79,45 +78,16 @@ def _declared(table: Declaration[Any]) -> Table:
         for name in table.columns
     ]
     indexes = [Index("_".join((table.name, *each)), *each) for each in table.indexes]
+    unique = [UniqueConstraint(*each, name=name) for name, each in table.unique.items()]
     # Without a rowid, the rows of one owner are adjacent and the key needs no second tree.
-    return Table(table.name, metadata, *columns, *indexes, sqlite_with_rowid=len(table.key) == 1)
+    return Table(
+        table.name, metadata, *columns, *unique, *indexes, sqlite_with_rowid=len(table.key) == 1
+    )
 
 
 declared = {table.name: _declared(table) for table in TABLES}
 
 pools = tuple(_pool(model.KIND) for model in MODELS)
-
-acl = Table(
-    "acl",
-    metadata,
-    Column("oid", Integer, primary_key=True, autoincrement=False),
-    Column("userset", BigInteger, nullable=False),
-    Column("resource", BigInteger, nullable=False),
-    Column("rights", BigInteger, nullable=False),
-    Column("zone", BigInteger, nullable=False),
-    UniqueConstraint("userset", "resource", "rights", "zone", name="acl_rule"),
-)
-
-user_quotas = Table(
-    "user_quotas",
-    metadata,
-    Column("user_oid", Integer, primary_key=True, autoincrement=False),
-    Column("body", Text, nullable=False),
-)
-
-group_quotas = Table(
-    "group_quotas",
-    metadata,
-    Column("group_oid", Integer, primary_key=True, autoincrement=False),
-    Column("body", Text, nullable=False),
-)
-
-group_vlans = Table(
-    vlans.RULES.table,
-    metadata,
-    Column(vlans.RULES.column, Integer, primary_key=True, autoincrement=False),
-    Column("body", Text, nullable=False),
-)
 
 open_orders = Table(
     orders.TABLE,
@@ -147,10 +117,6 @@ system_attributes = declared.pop(attributes.TABLE)
 
 REPLICATED = (
     *pools,
-    acl,
-    user_quotas,
-    group_quotas,
-    group_vlans,
     open_orders,
     *declared.values(),
     pool_control,
@@ -159,7 +125,6 @@ REPLICATED = (
 )
 
 LEVELS = {table.name: int(table.level) for table in TABLES if table.level > FIRST}
-LEVELS[vlans.RULES.table] = vlans.LEVEL
 LEVELS[orders.TABLE] = 3
 """From which level on a zone has a table that is no pool, if that is not the first one."""
 

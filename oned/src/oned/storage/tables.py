@@ -27,11 +27,11 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "image_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "template_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "datastore_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
-    "acl": ("oid", "userset", "resource", "rights", "zone"),
-    "user_quotas": ("user_oid", "body"),
-    "group_quotas": ("group_oid", "body"),
-    "group_vlans": ("group_oid", "body"),
     "open_orders": ("name", "body"),
+    "acl": ("oid", "userset", "resource", "rights", "zone"),
+    "group_quotas": ("group_oid", "body"),
+    "user_quotas": ("user_oid", "body"),
+    "group_vlans": ("group_oid", "body"),
     "vm_history": ("oid", "body"),
     "vm_log": ("oid", "body"),
     "data_migrations": ("name", "last_key", "done", "total"),
@@ -49,10 +49,10 @@ LEVELS: dict[str, int] = {
     "image_pool": 3,
     "template_pool": 3,
     "datastore_pool": 3,
+    "group_vlans": 2,
     "vm_history": 3,
     "vm_log": 3,
     "data_migrations": 4,
-    "group_vlans": 2,
     "open_orders": 3,
 }
 """From which level on a zone has a table, if that is not the first one."""
@@ -63,10 +63,10 @@ KEY_WIDTHS: dict[str, int] = {}
 CREATE: tuple[str, ...] = (
     """CREATE TABLE IF NOT EXISTS acl (
     oid INTEGER NOT NULL,
-    userset BIGINT NOT NULL,
-    resource BIGINT NOT NULL,
-    rights BIGINT NOT NULL,
-    zone BIGINT NOT NULL,
+    userset INTEGER NOT NULL,
+    resource INTEGER NOT NULL,
+    rights INTEGER NOT NULL,
+    zone INTEGER NOT NULL,
     PRIMARY KEY (oid),
     CONSTRAINT acl_rule UNIQUE (userset, resource, rights, zone)
 )""",
@@ -436,6 +436,11 @@ MYSQL: tuple[str, ...] = (
     PRIMARY KEY (oid),
     CONSTRAINT datastore_name UNIQUE (name)
 )""",
+    """CREATE TABLE IF NOT EXISTS open_orders (
+    name VARCHAR(128) NOT NULL,
+    body LONGTEXT NOT NULL,
+    PRIMARY KEY (name)
+)""",
     """CREATE TABLE IF NOT EXISTS acl (
     oid BIGINT NOT NULL,
     userset BIGINT NOT NULL,
@@ -445,25 +450,20 @@ MYSQL: tuple[str, ...] = (
     PRIMARY KEY (oid),
     CONSTRAINT acl_rule UNIQUE (userset, resource, rights, zone)
 )""",
-    """CREATE TABLE IF NOT EXISTS user_quotas (
-    user_oid BIGINT NOT NULL,
-    body LONGTEXT NOT NULL,
-    PRIMARY KEY (user_oid)
-)""",
     """CREATE TABLE IF NOT EXISTS group_quotas (
     group_oid BIGINT NOT NULL,
     body LONGTEXT NOT NULL,
     PRIMARY KEY (group_oid)
 )""",
+    """CREATE TABLE IF NOT EXISTS user_quotas (
+    user_oid BIGINT NOT NULL,
+    body LONGTEXT NOT NULL,
+    PRIMARY KEY (user_oid)
+)""",
     """CREATE TABLE IF NOT EXISTS group_vlans (
     group_oid BIGINT NOT NULL,
     body LONGTEXT NOT NULL,
     PRIMARY KEY (group_oid)
-)""",
-    """CREATE TABLE IF NOT EXISTS open_orders (
-    name VARCHAR(128) NOT NULL,
-    body LONGTEXT NOT NULL,
-    PRIMARY KEY (name)
 )""",
     """CREATE TABLE IF NOT EXISTS vm_history (
     oid BIGINT NOT NULL,

@@ -5,14 +5,28 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import cached_property
+from typing import NamedTuple
 
 from oned.model.access.acl import ALL, CLUSTER, GROUP, ID, INDIVIDUAL, KINDS, ObjectType, Rule
 from oned.model.access.callers import Caller
 from oned.model.access.permissions import Right
-from oned.model.tables import rows
 from oned.model.tables.entry import Reader, Statement
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+
+
+class RuleRow(NamedTuple):
+    """A rule as it is stored."""
+
+    oid: int
+    userset: int
+    resource: int
+    rights: int
+    zone: int
+
 
 TABLE = "acl"
+ROWS = Table(TABLE, RuleRow, level=Level.ACCOUNTS, unique={"acl_rule": RuleRow._fields[1:]})
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,12 +132,10 @@ class Rules:
         return f"<ACL_POOL>{''.join([rule.to_xml() for rule in ordered])}</ACL_POOL>"
 
 
+def row(rule: Rule) -> RuleRow:
+    return RuleRow(rule.oid, int(rule.user), int(rule.resource), int(rule.rights), int(rule.zone))
+
+
 def insert(rule: Rule) -> Statement:
-    return rows.insert(TABLE, "oid", "userset", "resource", "rights", "zone")(
-        rule.oid, int(rule.user), int(rule.resource), int(rule.rights), int(rule.zone)
-    )
-
-
-def delete(rules: Iterable[Rule]) -> tuple[Statement, ...]:
-    """Remove rules by id."""
-    return tuple(rows.delete(TABLE, by="oid")(rule.oid) for rule in rules)
+    """Render an INSERT for a bootstrap entry."""
+    return ROWS.insert(row(rule))

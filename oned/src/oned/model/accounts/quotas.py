@@ -9,8 +9,9 @@ from typing import Self, TypeAlias
 
 from oned.model.pools import xml
 from oned.model.tables import attributes
-from oned.model.tables.attached import Attached
-from oned.model.tables.entry import Reader, Statement
+from oned.model.tables.attached import Attached, OfGroup, OfUser
+from oned.model.tables.entry import Reader
+from oned.model.tables.levels import Level
 from oned.template import Template, Vector, types
 from oned.template.schema import InvalidAttribute, Repeated, Schema
 
@@ -269,11 +270,11 @@ class Holder:
 
     def load(self, reader: Reader, oid: int) -> Quotas | None:
         """The object's own quotas, None while none were ever set."""
-        body = self.table.read(reader, oid)
+        body = self.table.body(reader, oid)
         return None if body is None else Quotas.parse(body)
 
-    def save(self, oid: int, quotas: Quotas, *, exists: bool) -> Statement:
-        return self.table.write(oid, body(oid, quotas, quotas.usage_xml()), exists=exists)
+    def row(self, oid: int, quotas: Quotas) -> OfUser | OfGroup:
+        return self.table.row(oid, body(oid, quotas, quotas.usage_xml()))
 
     def load_defaults(self, reader: Reader) -> Quotas | None:
         """The zone's defaults, None while none were ever set."""
@@ -283,14 +284,11 @@ class Holder:
     def defaults_xml(self, quotas: Quotas | None) -> str:
         return f"<{self.defaults}>{(quotas or Quotas()).to_xml()}</{self.defaults}>"
 
-    def save_defaults(self, quotas: Quotas, *, exists: bool) -> Statement:
-        return attributes.write(self.defaults, self.defaults_xml(quotas), exists=exists)
-
 
 def body(oid: int, quotas: Quotas, ending: str = "") -> str:
     """The quotas of one object, as they are stored and stand in lists."""
     return f"<QUOTAS><ID>{oid}</ID>{quotas.to_xml()}{ending}</QUOTAS>"
 
 
-USERS = Holder(Attached("user_quotas", "user_oid"), "DEFAULT_USER_QUOTAS")
-GROUPS = Holder(Attached("group_quotas", "group_oid"), "DEFAULT_GROUP_QUOTAS")
+USERS = Holder(Attached("user_quotas", OfUser, level=Level.ACCOUNTS), "DEFAULT_USER_QUOTAS")
+GROUPS = Holder(Attached("group_quotas", OfGroup, level=Level.ACCOUNTS), "DEFAULT_GROUP_QUOTAS")

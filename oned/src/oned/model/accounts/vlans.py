@@ -5,14 +5,12 @@ from __future__ import annotations
 import re
 
 from oned.model.pools import xml
-from oned.model.tables.attached import Attached
+from oned.model.tables.attached import Attached, OfGroup
+from oned.model.tables.levels import Level
 from oned.template import Template, Vector, types
 from oned.template.schema import Repeated, Schema
 
-RULES = Attached("group_vlans", "group_oid")
-
-LEVEL = 2
-"""Of zones that have this table."""
+RULES = Attached("group_vlans", OfGroup, level=Level.HOSTS)
 
 _ROOT = "VLAN_RULES"
 _SCOPES = frozenset({"VLAN_ID", "OUTER_VLAN_ID", "CVLAN", "VLAN_TAGGED_ID", "ANY"})

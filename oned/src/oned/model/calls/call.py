@@ -203,8 +203,8 @@ class Call:
         if missing:
             raise unauthorized(self.caller.uid, "; ".join(missing))
 
-    def new_id(self, table: str) -> tuple[int, Statement]:
-        """A new id, and the statement that must be part of the change which uses it.
+    def new_id(self, table: str) -> int:
+        """Allocate an id for ``Draft.new_id``, which also records it.
 
         Raises:
             Failure: there is none left.
@@ -215,7 +215,7 @@ class Call:
         if last >= counters.OID_MAX:
             raise internal_error("No id is left for a new object")
         self.ids[table] = oid = last + 1
-        return oid, counters.raise_to(table, oid)
+        return oid
 
     def own(self, new: T) -> T:
         """Make a new object the caller's, with the permissions of its umask."""
@@ -228,8 +228,7 @@ class Call:
         )
         return new
 
-    def change(self, *statements: Statement, configuration: Configuration | None = None) -> None:
-        """Set the call's atomic change. May be called only once."""
+    def change(self, *statements: Statement) -> None:
+        """Take the statements that the call's one ``Draft`` has rendered."""
         assert not self.changes, f"{self.method} makes a second change"
         self.changes = statements
-        self.configuration = configuration

@@ -38,6 +38,9 @@ class Reactions:
 UPDATED = Reactions()
 """An object got a new template or name, by the method ``update`` or ``rename``."""
 
+RENAMED = Reactions()
+"""An object got a new name."""
+
 WRITTEN = Reactions()
 """An object is about to be rendered. A reaction may modify it and put rows, and may run twice."""
 
@@ -130,13 +133,12 @@ class Draft:
         self._set(new.KIND.rows, (new.oid,), None, is_new=True)
         return new
 
-    def remove(self, found: PoolObject, *statements: Statement) -> None:
+    def remove(self, found: PoolObject) -> None:
         """Delete an object and its derived rows, and run the reactions to that."""
         REMOVED.run(self, found)
         self._objects.pop((type(found), found.oid), None)
         self._set(found.KIND.rows, (found.oid,), None)
         self._set_derived(type(found), found.oid, None)
-        self._statements += statements[1:]
 
     def get(self, table: Table[R], *key: Value) -> R | None:
         """Like ``Table.get``, with the changes of this draft."""
@@ -218,5 +220,5 @@ class Draft:
 
     def new_id(self, table: str) -> int:
         """Allocate an id from a counter."""
-        self._last_ids[table] = oid = self.call.new_id(table)[0]
+        self._last_ids[table] = oid = self.call.new_id(table)
         return oid

@@ -10,7 +10,7 @@ from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
-from oned.model.calls.draft import Draft
+from oned.model.calls.draft import Draft, save
 from oned.model.calls.failures import Code, Failure, action_error, internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer
 from oned.model.common import usage
@@ -57,7 +57,7 @@ def register_chmod(registry: Registry, resource: Resource[T]) -> None:
     def chmod(call: Call, oid: int, *given: int) -> int:
         found = call.load(resource.model, oid)
         set_permissions(call, found, given)
-        call.change(found.update())
+        save(call, found)
         return oid
 
     registry.write(
@@ -98,7 +98,7 @@ def register_chown(registry: Registry, resource: Resource[T]) -> None:
             found.gid, found.gname = gid, group.name
         with Draft(call) as draft:
             usage.move(draft, resource.usage(found), old=old, new=(found.uid, found.gid))
-            draft.add(found.update())
+            draft.update(found)
         return oid
 
     registry.write(
@@ -125,7 +125,7 @@ def register_lock(registry: Registry, resource: Resource[T]) -> None:
         if found.lock and found.lock.owner != call.caller.uid and not call.caller.is_admin:
             raise action_error("Error trying to lock the resource.")
         found.lock = Lock(stored, call.caller.uid, call.now)
-        call.change(found.update())
+        save(call, found)
         return oid
 
     def unlock(call: Call, oid: int) -> int:
@@ -135,7 +135,7 @@ def register_lock(registry: Registry, resource: Resource[T]) -> None:
         if found.lock.owner != call.caller.uid and not call.caller.is_admin:
             raise action_error("Cannot unlock: Lock is owned by another user")
         found.lock = None
-        call.change(found.update())
+        save(call, found)
         return oid
 
     assert LOCK in resource.kind.elements

@@ -14,13 +14,14 @@ from oned.model.accounts import delegation, quotas
 from oned.model.accounts.quotas import Holder, QuotaError, Quotas
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Code, Failure, action_error, unauthorized
 from oned.model.calls.registry import Registry, Where, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common.resource import Resource
 from oned.model.pools import objects
 from oned.model.pools.objects import MODELS, PoolObject
-from oned.model.tables.entry import Statement
+from oned.model.tables import attributes
 
 T = TypeVar("T", bound=PoolObject)
 
@@ -47,8 +48,8 @@ class Limits:
     def at_end(self, call: Call) -> str:
         return self.holder.defaults_xml(self.holder.load_defaults(call.reader))
 
-    def cascade(self, _call: Call, oid: int) -> tuple[Statement, ...]:
-        return (self.holder.table.remove(oid),)
+    def cascade(self, draft: Draft, oid: int) -> None:
+        draft.delete(self.holder.table, oid)
 
 
 def register(registry: Registry, resource: Resource[T], holder: Holder) -> None:
@@ -64,10 +65,10 @@ def register(registry: Registry, resource: Resource[T], holder: Holder) -> None:
                 call.caller.uid,
                 "Quotas of users who set quotas are a matter of group oneadmin",
             )
-        stored = holder.load(call.reader, oid)
-        limits = stored or Quotas()
+        limits = holder.load(call.reader, oid) or Quotas()
         _take_over(call, limits, given, default=False)
-        call.change(holder.save(oid, limits, exists=stored is not None))
+        with Draft(call) as draft:
+            draft.put(holder.table, holder.row(oid, limits))
         return oid
 
     def defaults_info(call: Call) -> str:
@@ -80,11 +81,12 @@ def register(registry: Registry, resource: Resource[T], holder: Holder) -> None:
                 f"User [{call.caller.uid}] : The default quotas can only be updated by users in"
                 " the oneadmin group.",
             )
-        stored = holder.load_defaults(call.reader)
-        limits = stored or Quotas()
+        limits = holder.load_defaults(call.reader) or Quotas()
         _take_over(call, limits, given, default=True)
-        call.change(holder.save_defaults(limits, exists=stored is not None))
-        return holder.defaults_xml(limits)
+        body = holder.defaults_xml(limits)
+        with Draft(call) as draft:
+            draft.put(attributes.ROWS, attributes.Attribute(holder.defaults, body))
+        return body
 
     registry.write(
         f"one.{noun}.quota",

@@ -10,11 +10,11 @@ from typing import Generic, Protocol, TypeVar
 from oned.model.access.permissions import Right
 from oned.model.accounts.quotas import Usage
 from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
 from oned.model.pools import names
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.tables import levels
-from oned.model.tables.entry import Statement
 from oned.template import Template
 from oned.template.headroom import ceiling
 from oned.template.schema import Schema
@@ -26,8 +26,8 @@ def _no_delete_blocker(_call: Call, _found: PoolObject) -> str | None:
     return None
 
 
-def _nothing_else(_call: Call, _found: PoolObject) -> tuple[Statement, ...]:
-    return ()
+def _nothing_else(_draft: Draft, _found: PoolObject) -> None:
+    return None
 
 
 def _no_action(_call: Call, _found: PoolObject, _template: Template) -> None:
@@ -78,8 +78,8 @@ class SideTable(Protocol):
         """Return the XML that follows the last object in a list."""
         ...
 
-    def cascade(self, call: Call, oid: int) -> tuple[Statement, ...]:
-        """Return the statements that delete an object's data."""
+    def cascade(self, draft: Draft, oid: int) -> None:
+        """Delete an object's data."""
         ...
 
 
@@ -117,8 +117,7 @@ class Resource(Generic[T]):
         delete_right: needed for ``delete``.
         self_id: resolves the id -1 to the caller's own object; None if -1 has no meaning.
         delete_blocker: why an object cannot be deleted now; None when it can.
-        cascade: further statements for ``delete``. The object's ACL rules are always removed.
-        update_dependents: statements for other objects after ``update`` or ``rename``.
+        cascade: further changes for ``delete``. The object's ACL rules are always removed.
         before_update: checks or completes the new template, for example with hidden attributes.
         normalize_template: normalizes the object once it has the new template.
         after_update: runs next, with the call and the former template; it may refuse the update.
@@ -138,8 +137,7 @@ class Resource(Generic[T]):
     delete_right: Right = Right.MANAGE
     self_id: Callable[[Call], int] | None = None
     delete_blocker: Callable[[Call, T], str | None] = _no_delete_blocker
-    cascade: Callable[[Call, T], tuple[Statement, ...]] = _nothing_else
-    update_dependents: Callable[[Call, T], tuple[Statement, ...]] = _nothing_else
+    cascade: Callable[[Draft, T], None] = _nothing_else
     before_update: Callable[[Call, T, Template], None] = _no_action
     normalize_template: Callable[[T], None] = _unchanged
     after_update: Callable[[Call, T, Template], None] = _no_action

@@ -9,12 +9,12 @@ from __future__ import annotations
 from typing import TypeVar
 
 from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
 from oned.model.pools import encryption
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.pools.objects import MODELS, Kind, PoolObject
 from oned.model.tables import attributes, rows
-from oned.model.tables.entry import Statement
 from oned.template import Attribute, Template, Vector
 
 T = TypeVar("T", bound=PoolObject)
@@ -54,20 +54,21 @@ def redacted(call: Call, kind: Kind, template: Template) -> Template:
     return Template.stored(kept)
 
 
-def seal(call: Call, kind: Kind, new: Template, *, old: Template) -> tuple[Statement, ...]:
-    """Encrypt a new template's secrets in place, and return statements to add to the change.
+def seal(draft: Draft, kind: Kind, new: Template, *, old: Template) -> None:
+    """Encrypt a new template's secrets in place.
 
     Raises:
         Failure: there is something new to encrypt, and this server cannot do it.
     """
+    call = draft.call
     paths = encrypted_paths(call, kind)
     given = encryption.values(new, paths)
     if not given:
-        return ()
+        return
     cipher, mark = call.reader.cipher, attributes.read(call.reader, _MARK)
     is_right = cipher is not None and _fits(cipher, mark)
     if not is_right and given == encryption.values(old, paths):
-        return ()
+        return
     if cipher is None:
         raise internal_error(
             f"Cannot encrypt {', '.join(paths)}: the file one_key is missing on this server"
@@ -78,9 +79,8 @@ def seal(call: Call, kind: Kind, new: Template, *, old: Template) -> tuple[State
             " that this zone's attributes were encrypted with"
         )
     encryption.seal(new, paths, cipher)
-    if mark is not None and is_right:
-        return ()
-    return attributes.put(_MARK, cipher.seal(_MARKED))
+    if mark is None or not is_right:
+        draft.put(attributes.ROWS, attributes.Attribute(_MARK, cipher.seal(_MARKED)))
 
 
 def shown(call: Call, model: type[T], body: str, *, clear: bool = False) -> str:

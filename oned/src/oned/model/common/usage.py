@@ -57,9 +57,8 @@ def _accounts(draft: Draft, uid: int, gid: int) -> Iterator[tuple[str, Holder, Q
 
 
 def _edit(draft: Draft, holder: Holder, oid: int) -> Quotas:
-    stored = holder.table.read(draft.call.reader, oid)
     return draft.row(
         (holder, oid),
-        lambda: Quotas.parse(stored) if stored else Quotas(),
-        lambda quotas: [holder.save(oid, quotas, exists=stored is not None)],
+        lambda: holder.load(draft.call.reader, oid) or Quotas(),
+        lambda quotas: draft.put(holder.table, holder.row(oid, quotas)),
     )

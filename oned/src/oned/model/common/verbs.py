@@ -16,6 +16,7 @@ from oned.model.access.acl import IN_CLUSTERS
 from oned.model.access.permissions import Right
 from oned.model.calls.access import AccessCheck, needs
 from oned.model.calls.call import Call
+from oned.model.calls.draft import RENAMED, UPDATED, Draft
 from oned.model.calls.failures import (
     Code,
     Failure,
@@ -32,7 +33,7 @@ from oned.model.common.lists import Listing
 from oned.model.common.resource import Resource
 from oned.model.pools import names, objects
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
-from oned.model.tables.entry import Row, Statement
+from oned.model.tables.entry import Row
 from oned.template import Template
 
 T = TypeVar("T", bound=PoolObject)
@@ -177,9 +178,10 @@ def register_update(
         old, found.template = found.template, new
         resource.normalize_template(found)
         resource.after_update(call, found, old)
-        sealed = sealing.seal(call, resource.kind, new, old=old)
-        check_quota(found)
-        call.change(*sealed, *resource.update_dependents(call, found), found.update())
+        with Draft(call) as draft:
+            sealing.seal(draft, resource.kind, new, old=old)
+            check_quota(found)
+            UPDATED.run(draft, draft.update(found))
         return oid
 
     registry.write(
@@ -275,7 +277,9 @@ def register_rename(
         if fault:
             raise action_error(fault)
         found.name = name
-        call.change(*resource.update_dependents(call, found), found.update())
+        with Draft(call) as draft:
+            UPDATED.run(draft, draft.update(found))
+            RENAMED.run(draft, found)
         return oid
 
     registry.write(
@@ -296,7 +300,8 @@ def register_delete(registry: Registry, resource: Resource[T]) -> None:
         reason = resource.delete_blocker(call, found)
         if reason:
             raise action_error(f"Cannot delete {resource.kind.word}. {reason}")
-        call.change(*removal(call, resource, found))
+        with Draft(call) as draft:
+            remove(draft, resource, found)
         return oid
 
     registry.write(
@@ -308,8 +313,12 @@ def register_delete(registry: Registry, resource: Resource[T]) -> None:
     )
 
 
-def removal(call: Call, resource: Resource[T], found: T) -> tuple[Statement, ...]:
-    """The statements that remove an object and everything that names it."""
-    rules = [rule for rule in call.rules.rules if rule.names(resource.kind.type, found.oid)]
-    beside = resource.side_table.cascade(call, found.oid) if resource.side_table else ()
-    return (found.delete(), *access_rules.delete(rules), *resource.cascade(call, found), *beside)
+def remove(draft: Draft, resource: Resource[T], found: T) -> None:
+    """Delete an object and everything that names it."""
+    for rule in draft.call.rules.rules:
+        if rule.names(resource.kind.type, found.oid):
+            draft.delete(access_rules.ROWS, rule.oid)
+    if resource.side_table:
+        resource.side_table.cascade(draft, found.oid)
+    resource.cascade(draft, found)
+    draft.remove(found)

@@ -1,6 +1,6 @@
-"""What is kept of an object beside its own row: its quotas, and a group's VLAN rules.
+"""Data stored beside a user or group: quotas, and a group's VLAN rules.
 
-OpenNebula has tables of their own for these, so that a change of limits does not write the object.
+OpenNebula has separate tables for these, so that a change of limits does not write the object.
 """
 
 from __future__ import annotations
@@ -8,33 +8,33 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from oned.model.tables import rows
-from oned.model.tables.entry import Reader, Statement
+from oned.model.tables.entry import Reader
+from oned.model.tables.table import Table
 
 
-class Attached(NamedTuple):
-    """A table with a body for each object that has one; ``column`` holds the object's id."""
+class OfUser(NamedTuple):
+    """A user's row."""
 
-    table: str
-    column: str
+    user_oid: int
+    body: str
 
-    def read(self, reader: Reader, oid: int) -> str | None:
-        found = reader.rows(*rows.select(self.table, "body", by=self.column)(oid))
-        return str(found[0][0]) if found else None
+
+class OfGroup(NamedTuple):
+    """A group's row."""
+
+    group_oid: int
+    body: str
+
+
+class Attached(Table[OfUser | OfGroup]):
+    """A table with at most one XML body for each user, or for each group."""
+
+    def body(self, reader: Reader, oid: int) -> str | None:
+        found = self.get(reader, oid)
+        return found.body if found else None
 
     def read_all(self, reader: Reader, oids: Iterable[int]) -> dict[int, str]:
-        """The bodies of those that have one."""
+        """Return the bodies that exist, by id."""
         numbers = ", ".join([str(int(oid)) for oid in oids])
-        found = reader.rows(
-            f"SELECT {self.column}, body FROM {self.table} "  # noqa: S608  # integers
-            f"WHERE {self.column} IN ({numbers})"
-        )
+        found = reader.rows(f"{self._select} WHERE {self.key[0]} IN ({numbers})")
         return {int(row[0] or 0): str(row[1]) for row in found}
-
-    def write(self, oid: int, body: str, *, exists: bool) -> Statement:
-        if exists:
-            return rows.update(self.table, "body", by=self.column)(body, oid)
-        return rows.insert(self.table, self.column, "body")(oid, body)
-
-    def remove(self, oid: int) -> Statement:
-        return rows.delete(self.table, by=self.column)(oid)

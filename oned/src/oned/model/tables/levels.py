@@ -34,7 +34,9 @@ class Level(IntEnum):
 FIRST = min(Level).value
 LATEST = max(Level).value
 
-_HELD = "ONED_LEVEL_HELD"
+HELD = attributes.Attribute("ONED_LEVEL_HELD", "yes")
+"""The row that keeps the level from being raised."""
+
 _SUPPORTED = re.compile(r"level-(\d{1,9})")
 
 
@@ -45,15 +47,7 @@ def of(reader: Reader) -> int:
 
 def is_held(reader: Reader) -> bool:
     """Whether an administrator wants to be able to go back to the former release."""
-    return attributes.read(reader, _HELD) is not None
-
-
-def hold(reader: Reader, *, held: bool) -> tuple[Statement, ...]:
-    """Keep the level from being raised, or no longer."""
-    if held == is_held(reader):
-        return ()
-    put = attributes.put(_HELD, "yes")
-    return put if held else put[:1]
+    return attributes.read(reader, HELD.name) is not None
 
 
 def supports(latest: int) -> tuple[str, ...]:

@@ -41,10 +41,15 @@ def read(reader: Reader) -> tuple[bytes, ...]:
     return tuple(map(bytes.fromhex, (stored or "").split()))
 
 
-def renewed(known: tuple[bytes, ...], key: str) -> tuple[Statement, ...]:
-    """Add ``key`` (hexadecimal), which nobody knows who was removed before."""
+def with_key(known: tuple[bytes, ...], key: str) -> attributes.Attribute:
+    """Return the row with a new ``key`` (hexadecimal), which no removed server knows."""
     keys = (key, *(each.hex() for each in known[: KEPT - 1]))
-    return attributes.put(ATTRIBUTE, " ".join(keys))
+    return attributes.Attribute(ATTRIBUTE, " ".join(keys))
+
+
+def renewed(known: tuple[bytes, ...], key: str) -> tuple[Statement, ...]:
+    """Render ``with_key`` for an entry that no call makes."""
+    return attributes.put(*with_key(known, key))
 
 
 def prove(keys: tuple[bytes, ...], *, sender: str, receiver: str) -> tuple[bytes, ...]:

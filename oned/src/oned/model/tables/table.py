@@ -46,6 +46,11 @@ class Layout:
         self._delete = self._form(f"DELETE FROM {name}{where}", self.key)
         assignments = ", ".join(f"{column} = ?" for column in rest)
         self._update = self._form(f"UPDATE {name} SET {assignments}{where}", rest + self.key)
+        self._body_at = columns.index("body") if "body" in rest else 0
+        if self._body_at:
+            self._update_body = self._form(
+                f"UPDATE {name} SET body = ?{where}", ("body", *self.key)
+            )
 
     def _form(self, sql: str, parameters: Names, lookups: Sequence[Names] = ()) -> Form:
         given = rows.places(parameters, lookups or self._lookups)
@@ -59,8 +64,11 @@ class Layout:
     def insert(self, row: Row) -> Statement:
         return Statement(self._insert.sql, tuple(row))
 
-    def update(self, row: Row) -> Statement:
-        width = len(self.key)
+    def update(self, row: Row, before: Row = ()) -> Statement:
+        """Render an UPDATE; a shorter one, which spares the indexes, if only the body changes."""
+        width, at = len(self.key), self._body_at
+        if at and row[:at] == before[:at] and row[at + 1 :] == before[at + 1 :]:
+            return Statement(self._update_body.sql, (row[at], *row[:width]))
         return Statement(self._update.sql, row[width:] + row[:width])
 
     def delete(self, key: Row) -> Statement:
@@ -81,7 +89,7 @@ class Write(NamedTuple):
             return self.table.delete(self.key)
         if self.before is None:
             return self.table.insert(self.after)
-        return self.table.update(self.after)
+        return self.table.update(self.after, self.before)
 
 
 class Table(Layout, Generic[R]):
@@ -94,6 +102,7 @@ class Table(Layout, Generic[R]):
         level: the first zone level that has the table.
         key: the number of columns in the primary key.
         indexes: further columns for ``find``.
+        unique: the columns of each unique constraint, by its name.
         has_counter: ``Draft.new_id`` allocates ids for it, starting at 1.
     """
 
@@ -105,6 +114,7 @@ class Table(Layout, Generic[R]):
         level: int,
         key: int = 1,
         indexes: tuple[Names, ...] = (),
+        unique: Mapping[str, Names] | None = None,
         has_counter: bool = False,
     ) -> None:
         columns: Names = cast("Any", row)._fields
@@ -113,6 +123,7 @@ class Table(Layout, Generic[R]):
         ]
         super().__init__(name, columns, key=key, lookups=prefixes, level=level)
         self.row, self.indexes, self.has_counter = row, indexes, has_counter
+        self.unique = unique or {}
         self._make: Callable[[Sequence[Value]], R] = cast("Any", row)._make
         self._finders = {frozenset(by): (by, self._finder(by)) for by in ((), *prefixes)}
         self._counters = [

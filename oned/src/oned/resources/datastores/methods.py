@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
-from oned.model.calls.draft import Draft
+from oned.model.calls.draft import Draft, save
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer, template
 from oned.model.calls.template_argument import TemplateArgument
@@ -105,6 +105,7 @@ def register(registry: Registry) -> None:
     verbs.register_info(registry, RESOURCE)
     verbs.register_pool_info(registry, RESOURCE)
     verbs.register_update(registry, RESOURCE)
+    verbs.register_rename(registry, RESOURCE)
     verbs.register_delete(registry, RESOURCE)
     ownership.register_chmod(registry, RESOURCE)
     ownership.register_chown(registry, RESOURCE)
@@ -120,7 +121,7 @@ def _allocate(call: Call, given: TemplateArgument, cluster_id: int) -> int:
         datastore = draft.insert(call.own(Datastore(name=template.get("NAME"))))
         attributes.initialize(datastore, template, call.config)
         RESOURCE.quota(call, datastore.uid, datastore.oid)(datastore)
-        draft.add(*sealing.seal(call, Datastore.KIND, template, old=Template()))
+        sealing.seal(draft, Datastore.KIND, template, old=Template())
         clusters.join(draft, datastore, cluster_id)
     return datastore.oid
 
@@ -130,5 +131,5 @@ def _enable(call: Call, oid: int, enable: bool) -> int:
     if not datastore.is_system:
         raise internal_error("Only SYSTEM_DS can be disabled or enabled")
     datastore.state = READY if enable else DISABLED
-    call.change(datastore.update())
+    save(call, datastore)
     return oid

@@ -8,11 +8,11 @@ from dataclasses import replace
 from oned.model.access.permissions import Right
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft, save
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, integer, string
 from oned.model.common import verbs
 from oned.model.common.resource import Resource
-from oned.model.tables.entry import Statement
 from oned.resources import clusters, host_settings
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.hosts import reports
@@ -47,10 +47,8 @@ def _delete_blocker(_call: Call, host: Host) -> str | None:
     return "Can not remove a host with running VMs" if host.share["RUNNING_VMS"] else None
 
 
-def _cascade(call: Call, host: Host) -> tuple[Statement, ...]:
-    cluster = call.load(Cluster, host.cluster_id)
-    cluster.hosts.discard(host.oid)
-    return (cluster.update(),)
+def _cascade(draft: Draft, host: Host) -> None:
+    draft.edit(Cluster, host.cluster_id).hosts.discard(host.oid)
 
 
 def _reserve(call: Call, host: Host, _former: Template) -> None:
@@ -92,6 +90,7 @@ def register(registry: Registry) -> None:
     verbs.register_info(registry, RESOURCE)
     verbs.register_pool_info(registry, RESOURCE)
     verbs.register_update(registry, RESOURCE)
+    verbs.register_rename(registry, RESOURCE)
     verbs.register_delete(registry, RESOURCE)
 
 
@@ -104,9 +103,7 @@ def _allocate(call: Call, name: str, im_mad: str, vm_mad: str, cluster_id: int) 
     with verbs.creating(Host.KIND):
         _check(name, im_mad, vm_mad)
         verbs.check_free_name(call, RESOURCE, name)
-    oid, counter = call.new_id(Host.KIND.table)
     host = Host(
-        oid=oid,
         name=name,
         im_mad=im_mad,
         vm_mad=vm_mad,
@@ -115,9 +112,9 @@ def _allocate(call: Call, name: str, im_mad: str, vm_mad: str, cluster_id: int) 
         template=clusters.nothing_reserved(),
     )
     host.normalize_template()
-    cluster.hosts.add(oid)
-    call.change(host.insert(), counter, cluster.update())
-    return oid
+    with Draft(call) as draft:
+        draft.update(cluster).hosts.add(draft.insert(host).oid)
+    return host.oid
 
 
 def _check(name: str, im_mad: str, vm_mad: str) -> None:
@@ -136,5 +133,5 @@ def _status(call: Call, oid: int, status: int) -> int:
     host.state = _STATUS.get(status, MONITORED if was_measured else INIT)
     if host.state == OFFLINE:
         host.share.update(dict.fromkeys(("TOTAL_MEM", "TOTAL_CPU", "MAX_MEM", "MAX_CPU"), 0))
-    call.change(host.update())
+    save(call, host)
     return oid

@@ -6,6 +6,7 @@ import re
 
 from oned.agent.protocol import Report
 from oned.model.calls.call import Call
+from oned.model.calls.draft import save
 from oned.model.pools import xml
 from oned.resources.clusters import Cluster
 from oned.resources.hosts.model import DISABLED, ERROR, MONITORED, OFFLINE, Host
@@ -78,7 +79,7 @@ def _write(call: Call, host: Host, before: str, error: str) -> None:
     if host.state != DISABLED:
         host.state = ERROR if error else MONITORED
     if host.body() != before:
-        call.change(host.update())
+        save(call, host)
 
 
 def _put(host: Host, name: str, value: str) -> None:

@@ -56,7 +56,7 @@ def allocate(draft: Draft, template: Template, datastore_id: int, *, check_space
         template.set("WARNING", warning)
     if not image.source and (check_space or not call.caller.is_admin):
         datastores.check_space(call, datastore, image.size)
-    draft.add(*sealing.seal(call, Image.KIND, template, old=Template()))
+    sealing.seal(draft, Image.KIND, template, old=Template())
     _insert(draft, image, datastore)
     if image.path:
         work = Import(action="import", path=image.source, origin=origin, size_mb=image.size)

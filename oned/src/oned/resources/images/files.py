@@ -112,5 +112,5 @@ def _drop(draft: Draft, image: Image) -> None:
     listed.remove(image.oid)
     _end_cloning(draft, image)
     usage.refund(draft, image.uid, image.gid, image.usage())
-    draft.remove(image, *verbs.removal(draft.call, RESOURCE, image))
+    verbs.remove(draft, RESOURCE, image)
     draft.add(orders.delete(Image.KIND.root, image.oid))

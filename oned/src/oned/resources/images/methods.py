@@ -6,13 +6,11 @@ from dataclasses import replace
 
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
-from oned.model.calls.draft import Draft
+from oned.model.calls.draft import RENAMED, Draft, save
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, boolean, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import ownership, verbs
-from oned.model.tables.entry import Statement
-from oned.resources import datastores
 from oned.resources.datastores import Datastore
 from oned.resources.images import creation, files
 from oned.resources.images.model import RESOURCE, Image, State, Type, parse_type
@@ -53,17 +51,15 @@ def register(registry: Registry) -> None:
     verbs.register_filtered_pool_info(registry, RESOURCE)
     verbs.register_update(registry, RESOURCE)
     verbs.register_rename(registry, RESOURCE)
-    verbs.register_rename(
-        registry, replace(datastores.RESOURCE, update_dependents=_rename_in_images)
-    )
     ownership.register_chmod(registry, RESOURCE)
     ownership.register_chown(registry, RESOURCE)
     ownership.register_lock(registry, RESOURCE)
 
 
-def _rename_in_images(call: Call, datastore: Datastore) -> tuple[Statement, ...]:
-    images = Image.load_all(call.reader, datastore.images)
-    return tuple(replace(image, datastore=datastore.name).update() for image in images)
+@RENAMED.of(Datastore)
+def _rename_in_images(draft: Draft, datastore: Datastore) -> None:
+    for image in Image.load_all(draft.call.reader, datastore.images):
+        draft.update(image).datastore = datastore.name
 
 
 def _allocate(call: Call, given: TemplateArgument, datastore_id: int, unchecked: bool) -> int:
@@ -93,7 +89,7 @@ def _enable(call: Call, oid: int, enable: bool) -> int:
         image.make_ready()
     else:
         image.state = State.DISABLED
-    call.change(image.update())
+    save(call, image)
     return oid
 
 
@@ -105,7 +101,7 @@ def _persistent(call: Call, oid: int, persistent: bool) -> int:
     if persistent and image.type == Type.CDROM:
         raise internal_error(f"{refused}: a CDROM is read-only.")
     image.persistent = persistent
-    call.change(image.update())
+    save(call, image)
     return oid
 
 
@@ -116,5 +112,5 @@ def _change_type(call: Call, oid: int, name: str) -> int:
         raise internal_error(
             f"A CDROM cannot be persistent. First run: oneimage nonpersistent {oid}"
         )
-    call.change(image.update())
+    save(call, image)
     return oid

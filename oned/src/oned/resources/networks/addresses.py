@@ -7,6 +7,7 @@ from hashlib import sha256
 
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
+from oned.model.calls.draft import save
 from oned.model.calls.failures import internal_error, not_supported
 from oned.model.calls.registry import Parameter, Registry, Type, integer, template
 from oned.model.calls.template_argument import TemplateArgument
@@ -38,7 +39,7 @@ def register(registry: Registry) -> None:
             handler(call, network, *arguments)
             check_size(network)
             overlaps.check(call, network, before)
-            call.change(network.update())
+            save(call, network)
             return oid
 
         rights = verbs.needed(right, Network.KIND)

@@ -131,7 +131,7 @@ def _allocate(call: Call, given: TemplateArgument, cluster_id: int) -> int:
             addresses.add_range(call, network, vector)
         _normalize(network)
         overlaps.check(call, network, {})
-        draft.add(*sealing.seal(call, Network.KIND, new, old=Template()))
+        sealing.seal(draft, Network.KIND, new, old=Template())
     return network.oid
 
 

@@ -100,7 +100,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
     written.record(vm, original, sealing.encrypted_paths(draft.call, Vm.KIND))
     for template in (vm.spec, given):
         sealing.check_own(draft.call, Vm.KIND, template, old=Template())
-        draft.add(*sealing.seal(draft.call, Vm.KIND, template, old=Template()))
+        sealing.seal(draft, Vm.KIND, template, old=Template())
     _check_size(vm)
 
 
