@@ -11,9 +11,9 @@ from oned.config import parse_config
 from oned.model.access.acl import CLUSTER, GROUP, ObjectType
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.resources import datastores, images
+from oned.resources import images
 from oned.resources.clusters import Cluster
-from oned.resources.datastores import Datastore
+from oned.resources.datastores import Datastore, measurements
 from oned.resources.hosts.model import MONITORED, Host
 from oned.resources.images import Image
 from oned.resources.vms.model import HistoryRecord, Vm
@@ -52,7 +52,6 @@ def test_a_new_zone_has_three_that_users_see(known):
         ("DS_MAD=fs", "No TM_MAD in template"),
         ("TM_MAD=ssh", "No DS_MAD in template"),
         ("TYPE=SYSTEM_DS\nDS_MAD=fs\nTM_MAD=ssh", "cannot have DS_MAD"),
-        ("TYPE=SYSTEM_DS\nTM_MAD=shared", "TM_MAD shared is not supported yet"),
         ("DS_MAD=ceph\nTM_MAD=ceph", "DS_MAD ceph is not supported yet"),
         ("DS_MAD=fs\nTM_MAD=shh", 'TM_MAD named "shh" is not defined'),
         ("DS_MAD=fs\nTM_MAD=ssh\nBRIDGE_LIST=-oProxyCommand", "must be a host name"),
@@ -136,9 +135,10 @@ def test_it_stays_while_it_has_images_or_vms(known):
 def test_only_a_new_measurement_is_written(known):
     space = {"total_mb": 10, "used_mb": 4, "free_mb": 6}
     for oid, statements in ((1, 1), (1, 0), (55, 0)):
-        with known.draft() as draft:
-            datastores.measured(draft, oid, space)
-        assert len(draft.call.changes) == statements
+        call = new_call(known, ONEADMIN)
+        measurements.record(call, oid, {"outcome": "done", "space": space})
+        known.write(call.changes)
+        assert len(call.changes) == statements
     assert Datastore.load(known, 1).available_mb == 6
 
 

@@ -13,7 +13,7 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables import orders
 from oned.model.vm_states import State
 from oned.resources import results
-from oned.resources.datastores import Datastore
+from oned.resources.datastores import Datastore, measurements
 from oned.resources.hosts import Host, reports
 from oned.resources.images import Image
 from oned.resources.vms import halts, monitoring
@@ -44,7 +44,7 @@ class Cloud:
         self.known = known
         self.admin("user.allocate", "alice", "secret", "core", ())
         self.admin("datastore.update", 1, TemplateArgument.parse("BRIDGE_LIST=store"), 1)
-        known.decide(results.measured, 1, SPACE)
+        known.decide(measurements.record, 1, {"outcome": "done", "space": SPACE})
         for name in ("node-0", "node-1"):
             known.decide(
                 reports.record, self.admin("host.allocate", name, "kvm", "kvm", -1), REPORT

@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from functools import partial
 
-from oned.agent.protocol import Measure, Report
+from oned.agent.protocol import Report
 from oned.controller.drivers.interface import Unreachable
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
 from oned.model.access.callers import SERVER
 from oned.model.calls.failures import not_supported
 from oned.model.tables.orders import Target
-from oned.resources import datastores, results
-from oned.resources.datastores import Datastore
+from oned.resources import datastores
+from oned.resources.datastores import Datastore, measurements
 from oned.resources.hosts import reports
 from oned.resources.hosts.model import INIT, OFFLINE, Host
 from oned.resources.vms import halts, monitoring
@@ -31,6 +32,9 @@ SETTLE_SECONDS = 3.0
 UNMEASURED_SECONDS = 10.0
 """Between attempts to measure a datastore that could not be measured."""
 
+SYSTEM_SECONDS = 30.0
+"""The longest pause for a shared system datastore, whose volumes grow without any call."""
+
 
 class Monitor:
     """The hosts and datastores of one term."""
@@ -44,6 +48,8 @@ class Monitor:
         self._watched: dict[int, tuple[str, str]] = {}
         self._ids: dict[str, int] = {}
         self._measured: dict[int, object] = {}
+        self._turns: Counter[int] = Counter()
+        """Failed measurements by datastore. After each, another host is asked."""
         self._without_halts: set[int] = set()
         """Hosts none of whose VMs is shown as halted, so that their bodies need no search."""
 
@@ -64,12 +70,15 @@ class Monitor:
 
     def follow_datastore(self, oid: int, datastore: Datastore | None) -> None:
         """A datastore was written, or deleted. It is measured when more than its space changed."""
-        if datastore is None or datastore.is_system:
+        if datastore is None or not datastore.has_own_space:
             self._measured.pop(oid, None)
+            del self._turns[oid]
             self._tasks.cancel(("datastore", oid))
-        elif self._measured.get(oid) != (content := (datastore.template, datastore.images)):
+        elif self._measured.get(oid) != (
+            content := (measurements.settings(datastore), datastore.images)
+        ):
             self._measured[oid] = content
-            self._tasks.start(("datastore", oid), partial(self._measure, datastore))
+            self._tasks.start(("datastore", oid), partial(self._measure, oid))
 
     def order_closed(self, target: Target) -> None:
         """Reports are ignored for a VM with an open order, so the last one is looked at again."""
@@ -134,14 +143,15 @@ class Monitor:
             finally:
                 self._without_halts.discard(oid)
 
-    async def _measure(self, datastore: Datastore) -> None:
-        query = Measure(query="measure", directory=datastore.base_path)
-        while True:
+    async def _measure(self, oid: int) -> None:
+        while datastore := self._changes.read(lambda call: Datastore.load(call.reader, oid)):
             pause = UNMEASURED_SECONDS
-            target = self._changes.read(datastores.target, datastore)
-            if target and (
-                space := (await self._links.ask(target, query, SERVER.uid)).get("space")
-            ):
-                await self._changes.decide(results.measured, datastore.oid, space)
-                pause = self._config.monitoring_interval_datastore_seconds
-            await asyncio.sleep(pause)
+            if target := self._changes.read(datastores.target, datastore, self._turns[oid]):
+                query = self._changes.read(measurements.query, datastore)
+                result = await self._links.ask(target, query, SERVER.uid)
+                if "space" in result:
+                    pause = self._config.monitoring_interval_datastore_seconds
+                else:
+                    self._turns[oid] += 1
+                await self._changes.decide(measurements.record, oid, result)
+            await asyncio.sleep(min(pause, SYSTEM_SECONDS) if datastore.is_system else pause)

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import copy
 
-from oned.agent.protocol import Order, Result, Space
+from oned.agent.protocol import Order, Result
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.common import sealing
 from oned.model.pools import xml
 from oned.model.tables import orders
 from oned.model.tables.orders import OpenOrder
-from oned.resources import datastores, images
+from oned.resources import images
 from oned.resources.vms import transitions
 from oned.resources.vms.model import Vm
 from oned.template import Attribute, Template, Vector
@@ -34,12 +34,6 @@ def copy_account(call: Call, row: OpenOrder) -> tuple[int, int]:
     """Owner and datastore of an order's image: a hanging datastore must not hold up another."""
     image = call.load(images.Image, row.oid)
     return image.uid, image.datastore_id
-
-
-def measured(call: Call, oid: int, space: Space) -> None:
-    """Record the space of a datastore."""
-    with Draft(call) as draft:
-        datastores.measured(draft, oid, space)
 
 
 def decrypted(call: Call, order: Order) -> Order:

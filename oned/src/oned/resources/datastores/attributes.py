@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from contextlib import suppress
 from ipaddress import ip_network
 
@@ -11,21 +12,18 @@ from oned.config.kinds import is_host
 from oned.model.access.permissions import MEMBERS_USE
 from oned.model.calls.failures import internal_error, not_supported
 from oned.model.common import checks
+from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.resources.clusters import DEFAULT
-from oned.resources.datastores.model import LIMIT, MOUNTED, NO_DRIVER, Datastore, Type
+from oned.resources.datastores.backends import BY_TM_MAD, DERIVED, LOCAL
+from oned.resources.datastores.model import LIMIT, NO_DRIVER, Datastore, Type
 from oned.template import Template, types
 from oned.template.schema import Schema
 
-_COPYING = ("ssh", "local", DUMMY)
 _OTHER_DRIVERS = (
     *("ceph", "dev", "fs_lvm", "fs_lvm_ssh", "interactive", "iscsi_libvirt", "lvm", "netapp"),
-    *("purefa", "restic", "rsync", "virtiofs", *MOUNTED),
+    *("purefa", "restic", "rsync", "virtiofs"),
 )
-
-# Whatever TM_MAD is, a VM runs from copies on its host's own disk.
-_OF_SYSTEM = dict.fromkeys(("SHARED", "DS_MIGRATE", "DS_LIVE_MIGRATE", "DS_MIGRATE_SNAP"), "NO")
-_OF_OTHERS = dict.fromkeys(("LN_TARGET", "CLONE_TARGET"), "SYSTEM")
 
 _LENGTH_MAX = 4096
 _LATER = ("CACHE_ENABLE", "LIMIT_TRANSFER_BW", "NFS_AUTO_ENABLE", "REPLICA_HOST")
@@ -78,6 +76,7 @@ SCHEMA = Schema(
         "SAFE_ADDRESSES": ADDRESSES,
         "BRIDGE_LIST": _StorageHost(),
         "LIMIT_MB": LIMIT,
+        "QCOW2_STANDALONE": types.BOOLEAN,
         "DRIVER": types.Choice("raw", "qcow2"),
         "DISK_TYPE": types.Unsupported("FILE"),
         "COMPATIBLE_SYS_DS": types.NEVER,
@@ -100,21 +99,23 @@ def first_datastores(config: Config, uname: str, gname: str) -> list[Datastore]:
         (2, "files", "TYPE=FILE_DS\nTM_MAD=local\nDS_MAD=fs"),
     ):
         datastore = Datastore(oid=oid, name=name, uname=uname, gname=gname, clusters={DEFAULT})
-        initialize(datastore, Template.parse(text), config)
+        initialize(datastore, Template.parse(text), config, lambda level: level <= Level.VMS)
         made.append(datastore)
     return made
 
 
-def initialize(datastore: Datastore, template: Template, config: Config) -> None:
+def initialize(
+    datastore: Datastore, template: Template, config: Config, has_level: Callable[[int], bool]
+) -> None:
     """Complete a new datastore that has its id."""
     datastore.base_path = f"{config.datastore_location}/{datastore.oid}"
     datastore.permissions, datastore.template = MEMBERS_USE, template
     checks.accept(SCHEMA, template)
     template.remove(MOVED)
-    apply_template(datastore)
+    apply_template(datastore, has_level)
 
 
-def apply_template(datastore: Datastore) -> None:
+def apply_template(datastore: Datastore, has_level: Callable[[int], bool]) -> None:
     """Take type and drivers from the template; those that it does not name stay.
 
     Raises:
@@ -126,16 +127,18 @@ def apply_template(datastore: Datastore) -> None:
         if template.get("DS_MAD") not in ("", NO_DRIVER):
             raise internal_error("SYSTEM datastores cannot have DS_MAD defined.")
         datastore.ds_mad = NO_DRIVER
-        datastore.tm_mad = _driver(datastore, "TM_MAD", datastore.tm_mad, _COPYING)
-        derived = _OF_SYSTEM
+        datastore.tm_mad = _driver(datastore, "TM_MAD", datastore.tm_mad, tuple(BY_TM_MAD))
+        derived = datastore.backend.system_attributes()
     else:
         datastore.ds_mad = _driver(datastore, "DS_MAD", datastore.ds_mad, ("fs", DUMMY))
-        datastore.tm_mad = _driver(datastore, "TM_MAD", datastore.tm_mad, (*_COPYING, *MOUNTED))
-        derived = _OF_OTHERS
+        datastore.tm_mad = _driver(datastore, "TM_MAD", datastore.tm_mad, tuple(BY_TM_MAD))
+        # Below its level a backend's images are always copied, and count in quotas as copies.
+        backend = datastore.backend if has_level(datastore.backend.level) else LOCAL
+        derived = backend.image_attributes()
         if datastore.tm_mad == "qcow2" and not template.get("DRIVER"):
             template.set("DRIVER", "qcow2")
     _check_base_path(datastore)
-    for name in ("NAME", "BASE_PATH", *_OF_SYSTEM, *_OF_OTHERS):
+    for name in ("NAME", "BASE_PATH", *DERIVED):
         template.remove(name)
     for name, value in (derived | {"TYPE": kind.name, "DISK_TYPE": "FILE"}).items():
         template.set(name, value)

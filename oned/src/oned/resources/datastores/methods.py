@@ -39,27 +39,48 @@ def _in_use(call: Call, datastore: Datastore) -> str | None:
     return None
 
 
+def _check_level(call: Call, datastore: Datastore) -> None:
+    if datastore.is_system:
+        call.require(datastore.backend.level, f"A system datastore with TM_MAD {datastore.tm_mad}")
+
+
 def _updated(call: Call, datastore: Datastore, former: Template) -> None:
     """Apply a new template, unless that separates images or VMs from their files."""
     old = replace(datastore, template=former)
     is_confirmed = checks.is_yes(datastore.template, MOVED) and call.caller.is_admin
     datastore.template.remove(MOVED)
-    attributes.apply_template(datastore)
+    attributes.apply_template(datastore, call.has)
+    _check_level(call, datastore)
     if datastore.oid == 0 and not datastore.is_system:
         raise internal_error("Cannot update template. Datastore 0 must be a SYSTEM_DS.")
     is_replaced = (datastore.type, datastore.is_dummy) != (old.type, old.is_dummy)
-    is_moved = datastore.storage_host != old.storage_host or datastore.is_mounted != old.is_mounted
+    is_moved = datastore.storage_host != old.storage_host or datastore.backend != old.backend
+    is_replaced |= datastore.is_system and datastore.backend != old.backend
     if is_replaced and (reason := _in_use(call, old)):
         raise internal_error(f"Cannot update template. TYPE and drivers must stay: {reason}")
     if is_moved and datastore.images:
+        _check_no_dependents(call, old)
         _check_move(call, datastore, is_confirmed=is_confirmed)
     if is_replaced or is_moved:
         datastore.total_mb = datastore.free_mb = datastore.used_mb = 0
 
 
+def _check_no_dependents(call: Call, datastore: Datastore) -> None:
+    """Thin clones and disks that are used in place need their images on every host."""
+    if not datastore.backend.is_shared:
+        return
+    # The keys of a DISK are stored in alphabetical order.
+    disk = f"%<DATASTORE_ID><![CDATA[{datastore.oid}]]>%<LN_TARGET><![CDATA[NONE]]>%"
+    for (vm_id,) in call.reader.rows(*_VM_LIKE(State.DONE.value[0], disk)):
+        raise internal_error(
+            f"Cannot update template. Datastore {datastore.oid} must stay shared while VM {vm_id}"
+            " uses its images."
+        )
+
+
 def _check_move(call: Call, datastore: Datastore, *, is_confirmed: bool) -> None:
     path = datastore.base_path
-    if not (datastore.bridge or datastore.is_mounted):
+    if not (datastore.bridge or datastore.backend.is_shared):
         raise internal_error(
             "Cannot update template. A datastore with images needs its BRIDGE_LIST."
         )
@@ -119,7 +140,8 @@ def _allocate(call: Call, given: TemplateArgument, cluster_id: int) -> int:
     verbs.check_free_name(call, RESOURCE, template.get("NAME"))
     with Draft(call) as draft:
         datastore = draft.insert(call.own(Datastore(name=template.get("NAME"))))
-        attributes.initialize(datastore, template, call.config)
+        attributes.initialize(datastore, template, call.config, call.has)
+        _check_level(call, datastore)
         RESOURCE.quota(call, datastore.uid, datastore.oid)(datastore)
         sealing.seal(draft, Datastore.KIND, template, old=Template())
         clusters.join(draft, datastore, cluster_id)

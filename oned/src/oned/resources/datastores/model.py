@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from enum import IntEnum
 from typing import ClassVar
 
+from oned.agent.protocol import Space
 from oned.model.access.acl import ObjectType
 from oned.model.pools.elements import (
     ID,
@@ -21,6 +22,7 @@ from oned.model.pools.elements import (
 from oned.model.pools.objects import Kind
 from oned.model.tables import orders
 from oned.resources.clusters import Member
+from oned.resources.datastores.backends import BY_TM_MAD, Backend
 from oned.template import types
 
 READY, DISABLED = 0, 1
@@ -28,8 +30,6 @@ LIMIT = types.Size(-1, 10**15 - 1)
 """The type of LIMIT_MB; -1 means no limit."""
 
 NO_DRIVER = "-"
-MOUNTED = ("shared", "qcow2")
-"""Values of TM_MAD for a directory that every host has mounted."""
 
 
 class Type(IntEnum):
@@ -44,7 +44,7 @@ class Datastore(Member):
 
     Attributes:
         base_path: its directory. It never changes, because images and VMs have files in it.
-        total_mb: 0 until it is measured. Each host reports its own part of a system datastore.
+        total_mb: 0 until it is measured.
     """
 
     KIND: ClassVar[Kind] = Kind(
@@ -86,8 +86,18 @@ class Datastore(Member):
         return orders.DUMMY in (self.ds_mad, self.tm_mad)
 
     @property
-    def is_mounted(self) -> bool:
-        return self.tm_mad in MOUNTED
+    def backend(self) -> Backend:
+        return BY_TM_MAD[self.tm_mad]
+
+    @property
+    def has_own_space(self) -> bool:
+        """False for a local system datastore: each host reports its own part of that."""
+        return not self.is_system or self.backend.is_shared
+
+    @property
+    def needs_mount(self) -> bool:
+        """Whether its images are managed through a mount. A bridge may be the file server."""
+        return self.backend.is_shared and not self.bridge
 
     @property
     def bridge(self) -> str:
@@ -97,9 +107,18 @@ class Datastore(Member):
     @property
     def storage_host(self) -> str:
         """The host from which others copy its images; empty when each host has them."""
-        return "" if self.is_mounted or self.is_dummy else self.bridge
+        return "" if self.backend.is_shared or self.is_dummy else self.bridge
 
     @property
     def available_mb(self) -> int:
         limit = LIMIT.read(self.template.get("LIMIT_MB"), -1)
         return self.free_mb if limit < 0 else max(0, min(self.free_mb, limit - self.used_mb))
+
+    def set_space(self, space: Space) -> None:
+        self.total_mb = space["total_mb"]
+        self.used_mb, self.free_mb = space["used_mb"], space["free_mb"]
+
+    def debit(self, size_mb: int) -> None:
+        """Count new volumes as used until the next measurement."""
+        taken = min(size_mb, self.free_mb)
+        self.used_mb, self.free_mb = self.used_mb + taken, self.free_mb - taken

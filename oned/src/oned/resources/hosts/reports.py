@@ -1,4 +1,4 @@
-"""What a report, or its absence, changes of a host."""
+"""Updates a host from its report, or from the lack of one."""
 
 from __future__ import annotations
 

@@ -1,36 +1,50 @@
-"""What a host is told to do for a VM that has a history record."""
+"""Builds the work of orders for the host and datastore in a VM's history record."""
 
 from __future__ import annotations
 
-from oned.agent.protocol import Boot, Bridge, Disk, Machine, Prepare, Save
+from collections.abc import Mapping
+
+from oned.agent.protocol import Boot, Bridge, Machine, Nic, Prepare, Save
 from oned.model.calls.call import Call
-from oned.model.common import checks
 from oned.resources import images
 from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import Host
-from oned.resources.images import Image
-from oned.resources.vms import attributes, disks, domain, hardware
+from oned.resources.vms import attributes, disks, domain, hardware, volumes
 from oned.resources.vms.model import Vm
 from oned.template import Vector
 
 
 def machine(call: Call, vm: Vm) -> Machine:
+    datastore = call.load(Datastore, vm.current_history.ds_id)
     return Machine(
-        directory=f"{call.load(Datastore, vm.current_history.ds_id).base_path}/{vm.oid}",
+        directory=f"{datastore.base_path}/{vm.oid}",
         domain=f"one-{vm.oid}",
         uuid=hardware.section(vm, "OS")["UUID"],
+        storage=datastore.backend.name,
+        nics=[nic(each) for each in vm.spec.vectors("NIC")],
+    )
+
+
+def nic(given: Mapping[str, str]) -> Nic:
+    return Nic(
+        backend=given["VN_MAD"],
+        bridge=given["BRIDGE"],
+        phydev=given.get("PHYDEV", ""),
+        tap=given["TARGET"],
+        mac=given["MAC"],
     )
 
 
 def prepare(call: Call, vm: Vm) -> Prepare:
-    files = [_file(call, disk) for disk in vm.spec.vectors("DISK")]
+    files = [volumes.reference(call, disk) for disk in vm.spec.vectors("DISK")]
     return Prepare(action="prepare", machine=machine(call, vm), disks=files)
 
 
 def boot(call: Call, vm: Vm) -> Boot:
     """Secrets of the context stay encrypted: an order is stored."""
     where, context = machine(call, vm), hardware.section(vm, "CONTEXT")
+    # Only an agent of release 0.2 reads these.
     bridges = {
         nic["BRIDGE"]: Bridge(name=nic["BRIDGE"], phydev=nic.get("PHYDEV", ""))
         for nic in vm.spec.vectors("NIC")
@@ -62,33 +76,16 @@ def _cpu_model(call: Call, vm: Vm, host: Host) -> str:
 
 
 def save(call: Call, vm: Vm) -> Save | None:
-    """None when the VM has no persistent disk."""
+    """None when the VM has no disk to copy back."""
     targets = {
-        disks.file_name(disk): images.location(call, image)
+        disks.file_name(disk): target
         for disk in vm.spec.vectors("DISK")
-        if checks.is_yes(disk, "SAVE") and (image := _image(call, disk))
+        if (target := volumes.save_target(call, disk))
     }
     return Save(action="save", machine=machine(call, vm), disks=targets) if targets else None
 
 
-def _image(call: Call, disk: Vector) -> Image | None:
-    """As it is now: one that was being imported when the VM was created had no format yet."""
-    return call.load(Image, int(disk["IMAGE_ID"])) if "IMAGE_ID" in disk else None
-
-
-def _file(call: Call, disk: Vector) -> Disk:
-    image = _image(call, disk)
-    filesystem = "swap" if disk["TYPE"].lower() == "swap" else disk.get("FS", "")
-    return Disk(
-        name=disks.file_name(disk),
-        source=images.location(call, image) if image else None,
-        format=image.format if image else disk["FORMAT"],
-        size_mb=int(disk["SIZE"]),
-        filesystem="" if image else filesystem,
-    )
-
-
 def _drive(call: Call, disk: Vector) -> domain.Drive:
-    if image := _image(call, disk):
+    if image := volumes.image_of(call, disk):
         return domain.Drive(disk, image.format, is_system=image.type == images.Type.OS)
     return domain.Drive(disk, disk["FORMAT"])

@@ -26,11 +26,26 @@ class HostOffer(NamedTuple):
 
 
 class DatastoreOffer(NamedTuple):
-    """A system datastore that is enabled."""
+    """A system datastore that is enabled, as one VM sees it.
+
+    Attributes:
+        refusal: why it cannot take the VM; empty if it can.
+        is_native: it has the backend of the VM's images, and is preferred.
+        is_shared: the disks need no space on the host.
+    """
 
     oid: int
     clusters: frozenset[int]
     meets_requirements: bool
+    refusal: str = ""
+    is_native: bool = True
+    is_shared: bool = False
+
+    def rank(self) -> tuple[bool, int]:
+        return not self.is_native, self.oid
+
+    def on_host(self, needs: Capacity) -> Capacity:
+        return needs._replace(disk_mb=0) if self.is_shared else needs
 
 
 class Request(NamedTuple):
@@ -64,10 +79,12 @@ def choose(
     stores: list[DatastoreOffer] = []
     lacking: dict[str, list[HostOffer]] = {}
     for host in _suitable_hosts(request, hosts):
-        stores = stores or sorted(_suitable_datastores(request, datastores))
+        stores = stores or sorted(
+            _suitable_datastores(request, datastores), key=DatastoreOffer.rank
+        )
         for store in stores:
             if host.cluster in store.clusters:
-                if not (lack := _lack(request.needs, host.free)):
+                if not (lack := _lack(store.on_host(request.needs), host.free)):
                     return Placement(host.oid, store.oid)
                 lacking.setdefault(lack, []).append(host)
     reasons = [f"Not enough {what} on hosts: {_ids(lacking[what])}" for what in sorted(lacking)]
@@ -104,9 +121,11 @@ def _suitable_datastores(
         (each for each in found if request.may_use_datastore(each.oid)),
         "User is not authorized to use any system datastore",
     )
+    matching = (each for each in found if each.meets_requirements)
+    found = sorted(_some(matching, "No system datastore meets SCHED_DS_REQUIREMENTS"))
     return _some(
-        (each for each in found if each.meets_requirements),
-        "No system datastore meets SCHED_DS_REQUIREMENTS",
+        (each for each in found if not each.refusal),
+        "; ".join(each.refusal for each in found[:_IDS_SHOWN]),
     )
 
 

@@ -7,6 +7,7 @@ chosen hosts and checks them again, so it does not wait for changes to the other
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from copy import copy
 
 from oned.model.access.callers import Caller
 from oned.model.access.permissions import Right
@@ -21,7 +22,15 @@ from oned.model.tables.entry import Reader
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import MONITORED, Host
-from oned.resources.vms import allocation, deployment, holdings, spec, transitions, vnc_ports
+from oned.resources.vms import (
+    allocation,
+    deployment,
+    holdings,
+    spec,
+    transitions,
+    vnc_ports,
+    volumes,
+)
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler.choice import (
     DatastoreOffer,
@@ -64,6 +73,7 @@ class Batch:
         self._offers = offers
         self._screening = screening
         self._ranking = offers.ranking.copy()
+        self._stores = {oid: copy(it) for oid, it in offers.datastores.items()}
         self._used: set[int] = set()
         self._characters = 0
 
@@ -81,9 +91,9 @@ class Batch:
         if _is_placeable(vm):
             if requirements(vm) != self._screening.wanted:
                 return False
-            request = self._request(call, vm)
+            request, stores = self._request(call, vm), self._datastores(vm)
             try:
-                placement = choose(request, self._ranking, self._datastores())
+                placement = choose(request, self._ranking, list(stores.values()))
             except NoPlacement as reason:
                 if self.placements:
                     return False
@@ -92,7 +102,8 @@ class Batch:
             if placement.host in self._used and (self._screening.wanted or vnc_ports.port_of(vm)):
                 return False
             self._used.add(placement.host)
-            self._ranking.book(placement.host, request.needs)
+            self._ranking.book(placement.host, stores[placement.datastore].on_host(request.needs))
+            self._stores[placement.datastore].debit(volumes.system_mb(vm.spec.vectors("DISK")))
         self.placements[oid] = placement
         stored = objects.read_body(call.reader, Vm.KIND, oid)
         self._characters += len(stored[1]) if stored else 0
@@ -109,11 +120,18 @@ class Batch:
             may_use_datastore=lambda datastore: may(Right.USE, offers.datastores[datastore]),
         )
 
-    def _datastores(self) -> list[DatastoreOffer]:
-        return [
-            DatastoreOffer(it.oid, it.cluster_ids, self._screening.accepts(DATASTORES, it.oid))
-            for it in self._offers.datastores.values()
-        ]
+    def _datastores(self, vm: Vm) -> dict[int, DatastoreOffer]:
+        return {
+            oid: DatastoreOffer(
+                oid,
+                it.cluster_ids,
+                self._screening.accepts(DATASTORES, oid),
+                volumes.refusal(vm, it),
+                volumes.is_native(vm, it),
+                it.backend.is_shared,
+            )
+            for oid, it in self._stores.items()
+        }
 
 
 def screen(call: Call, oid: int, offers: Offers) -> Screening:
@@ -149,7 +167,7 @@ def _carry_out(draft: Draft, oid: int, placement: Placement | None) -> None:
             transitions.fire(draft, draft.edit(Vm, oid), event)
     elif placement and _is_placeable(vm):
         host, store = draft.edit(Host, placement.host), call.load(Datastore, placement.datastore)
-        if host.state == MONITORED and store.is_enabled:
+        if host.state == MONITORED and store.is_enabled and not volumes.refusal(vm, store):
             deployment.check_capacity(vm, host)
             deployment.deploy(draft, draft.edit(Vm, oid), host, store, by="the scheduler")
 

@@ -1,0 +1,56 @@
+"""Asks for the space of a datastore, and records the answer."""
+
+from __future__ import annotations
+
+from oned.agent.protocol import Measure, Result
+from oned.model.calls.call import Call
+from oned.model.calls.draft import save
+from oned.model.pools import xml
+from oned.model.tables import rows
+from oned.model.vm_states import State
+from oned.resources.datastores.model import Datastore
+from oned.template import Template
+
+_LIVE_VMS = rows.loose(
+    "vm_pool", "SELECT oid FROM vm_pool INDEXED BY vm_pool_access WHERE state != ?"
+)
+
+
+def settings(datastore: Datastore) -> Template:
+    """The template without what ``record`` writes, which must not cause another measurement."""
+    template = datastore.template.copy()
+    for name in ("ERROR", "ORPHANS"):
+        template.remove(name)
+    return template
+
+
+def query(call: Call, datastore: Datastore) -> Measure:
+    asked = Measure(query="measure", directory=datastore.base_path, shared=datastore.needs_mount)
+    if datastore.is_system:
+        asked["vms"] = _live_vms(call)
+    return asked
+
+
+def record(call: Call, oid: int, result: Result) -> None:
+    """Store the space, and a system datastore's error and orphans, if any of them has changed."""
+    datastore = Datastore.load(call.reader, oid)
+    if datastore is None or not datastore.has_own_space:
+        return
+    before = datastore.body()
+    if "space" in result:
+        datastore.set_space(result["space"])
+    if datastore.is_system:
+        if orphans := set(result.get("orphans", ())):
+            orphans -= set(map(str, _live_vms(call)))  # They may be newer than the query.
+        findings = {"ERROR": result.get("message", ""), "ORPHANS": ", ".join(sorted(orphans))}
+        for name, text in findings.items():
+            if text:
+                datastore.template.set(name, xml.printable(text))
+            else:
+                datastore.template.remove(name)
+    if datastore.body() != before:
+        save(call, datastore)
+
+
+def _live_vms(call: Call) -> list[int]:
+    return [int(oid or 0) for (oid,) in call.reader.rows(*_LIVE_VMS(State.DONE.value[0]))]

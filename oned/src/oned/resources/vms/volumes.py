@@ -1,0 +1,151 @@
+"""Decides what a VM's disks are in a system datastore, where they count, and their XML."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, MutableMapping
+
+from lxml import etree
+
+from oned.agent.protocol import Disk, Location, Machine
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error
+from oned.model.common import checks
+from oned.model.tables.orders import DUMMY
+from oned.resources import images
+from oned.resources.datastores import Datastore
+from oned.resources.datastores.backends import BY_TM_MAD
+from oned.resources.images import Image
+from oned.resources.vms.disks import file_name
+from oned.resources.vms.model import Vm
+from oned.template import Vector
+
+_MODE = "TM_MAD_SYSTEM"
+
+
+def bind(draft: Draft, vm: Vm, datastore: Datastore) -> None:
+    """Decide how each disk is created, when a VM is deployed. This may change its quota usage."""
+    if reason := _wrong_mode([vm.spec], datastore):
+        raise action_error(reason)
+    if _MODE not in vm.spec:  # OpenNebula's schema requires it
+        vm.spec.set(_MODE, "local" if datastore.tm_mad == DUMMY else datastore.tm_mad)
+    disks = [dict(disk) for disk in vm.spec.vectors("DISK")]
+    vm.spec.remove("DISK")
+    for disk in disks:
+        bind_disk(draft, disk, datastore)
+        vm.spec.add("DISK", Vector(disk))
+
+
+def bind_disk(draft: Draft, disk: MutableMapping[str, str], datastore: Datastore) -> None:
+    """Record on a new DISK how it is created, so that later settings cannot reinterpret it."""
+    if reason := _wrong_mode([disk], datastore):
+        raise action_error(reason)
+    call, backend = draft.call, datastore.backend
+    disk.pop("VOLUME_TYPE", None)
+    if "IMAGE_ID" in disk:
+        disk["LN_TARGET"] = "SYSTEM"
+    if not backend.is_shared:
+        return
+    image = image_of(call, disk)
+    if image and (home := call.load(Datastore, image.datastore_id)).backend == backend:
+        disk["LN_TARGET"] = "NONE"
+        is_standalone = checks.is_yes(home.template, "QCOW2_STANDALONE")
+        if image.format in backend.thin_formats and not (is_in_place(disk) or is_standalone):
+            disk["VOLUME_TYPE"] = "THIN"
+    draft.edit(Datastore, datastore.oid).debit(system_mb([disk]))
+
+
+def refusal(vm: Vm, datastore: Datastore) -> str:
+    """Why a system datastore cannot take a VM now; empty if it can."""
+    disks = vm.spec.vectors("DISK")
+    return _wrong_mode([vm.spec, *disks], datastore) or lack_of_space(disks, datastore)
+
+
+def lack_of_space(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> str:
+    """Empty if the disks fit at their full size. Local storage is part of a host's capacity."""
+    if not datastore.backend.is_shared:
+        return ""
+    if not datastore.total_mb:
+        return (
+            f"System datastore {datastore.oid} is not measured yet."
+            f" See: onedatastore show {datastore.oid}"
+        )
+    if system_mb(disks) > datastore.available_mb:
+        return f"Not enough space in system datastore {datastore.oid}"
+    return ""
+
+
+def is_native(vm: Vm, datastore: Datastore) -> bool:
+    """Whether all images of a VM have the backend of this system datastore."""
+    drivers = (disk["TM_MAD"] for disk in vm.spec.vectors("DISK") if "IMAGE_ID" in disk)
+    return all(BY_TM_MAD.get(driver) == datastore.backend for driver in drivers)
+
+
+def _wrong_mode(holders: Iterable[checks.Values], datastore: Datastore) -> str:
+    for holder in holders:
+        mode = holder.get(_MODE, "").lower()
+        if BY_TM_MAD.get(mode, datastore.backend) != datastore.backend:
+            return (
+                f"{_MODE} is {mode}, but system datastore {datastore.oid} has"
+                f" TM_MAD {datastore.tm_mad}"
+            )
+    return ""
+
+
+def is_in_place(disk: Mapping[str, str]) -> bool:
+    """Whether the guest uses the image itself."""
+    return disk.get("LN_TARGET") == "NONE" and disk.get("CLONE") == "NO"
+
+
+def system_mb(disks: Iterable[Mapping[str, str]]) -> int:
+    """The size to which these disks can grow in a system datastore."""
+    return sum(int(disk["SIZE"]) for disk in disks if not is_in_place(disk))
+
+
+def host_mb(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> int:
+    """The space that they need on a host's own disk."""
+    return 0 if datastore.backend.is_shared else sum(int(disk["SIZE"]) for disk in disks)
+
+
+def image_of(call: Call, disk: Mapping[str, str]) -> Image | None:
+    """As it is now: one that was being imported when the VM was created had no format yet."""
+    return call.load(Image, int(disk["IMAGE_ID"])) if "IMAGE_ID" in disk else None
+
+
+def reference(call: Call, disk: Mapping[str, str]) -> Disk:
+    """Describe a bound DISK for its host."""
+    image = image_of(call, disk)
+    filesystem = "swap" if disk["TYPE"].lower() == "swap" else disk.get("FS", "")
+    volume = Disk(
+        name=file_name(disk),
+        source=images.location(call, image) if image else None,
+        format=image.format if image else disk["FORMAT"],
+        size_mb=int(disk["SIZE"]),
+        filesystem="" if image else filesystem,
+    )
+    if is_in_place(disk):
+        volume["kind"] = "link"
+    # Release 0.2 stored any VOLUME_TYPE that a user wrote, but never this LN_TARGET.
+    elif disk.get("LN_TARGET") == "NONE" and disk.get("VOLUME_TYPE") == "THIN":
+        volume["kind"] = "thin"
+    return volume
+
+
+def save_target(call: Call, disk: Mapping[str, str]) -> Location | None:
+    """The image to which a disk must be copied back before it is deleted, if any."""
+    if checks.is_yes(disk, "SAVE") and not is_in_place(disk) and (image := image_of(call, disk)):
+        return images.location(call, image)
+    return None
+
+
+def add_source(node: etree._Element, machine: Machine, volume: Disk) -> None:
+    """Name a volume and its whole backing chain in libvirt's ``<disk>``."""
+    path, image = f"{machine['directory']}/{volume['name']}", volume["source"]
+    kind = volume.get("kind")
+    node.set("type", "file")
+    etree.SubElement(node, "source", file=image["path"] if image and kind == "link" else path)
+    if image and kind == "thin":
+        node = etree.SubElement(node, "backingStore", type="file")
+        etree.SubElement(node, "format", type=volume["format"])
+        etree.SubElement(node, "source", file=image["path"])
+    etree.SubElement(node, "backingStore")  # The chain ends here, whatever a file's header says.
