@@ -9,8 +9,9 @@ from oned.model.access.callers import Caller
 from oned.model.access.rules import Rules
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
+from oned.model.calls.migrations import PROGRESS
 from oned.model.observed import Observed
-from oned.resources.catalogue import LATEST, all_methods
+from oned.resources.catalogue import LATEST, MIGRATIONS, all_methods
 from oned.storage import tables
 from oned.storage.bootstrap import bootstrap_change, raised
 
@@ -59,6 +60,11 @@ class Known:
     def raise_level(self) -> None:
         """Raise the zone to the latest level, without running its data migrations."""
         self.write(raised(self, LATEST, self.config).statements)
+
+    def migrate(self) -> None:
+        """Run all data migrations to their end."""
+        while unfinished := PROGRESS.find(self):
+            self.decide(MIGRATIONS[unfinished[0].name].advance)
 
     def rows(self, sql, parameters=()):
         return self._connection.execute(sql, parameters).fetchall()

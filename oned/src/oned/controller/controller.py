@@ -8,11 +8,13 @@ from collections.abc import Mapping, Sequence
 from oned.agent.protocol import Query, Result, Token
 from oned.controller.drivers.interface import Driver
 from oned.controller.links import Links
+from oned.controller.migrator import Migrator
 from oned.controller.monitor import Monitor
 from oned.controller.scheduler import Scheduler
 from oned.controller.sender import Sender
 from oned.controller.tasks import Tasks
 from oned.errors import NotLeader
+from oned.model.calls.migrations import PROGRESS
 from oned.model.tables import levels, orders, rows, zone_history
 from oned.model.tables.entry import Value
 from oned.model.tables.orders import OpenOrder, Target
@@ -27,7 +29,7 @@ from oned.transactions.changes import Changes
 
 _HOSTS, _DATASTORES, _VMS = Host.KIND.table, Datastore.KIND.table, Vm.KIND.table
 
-FOLLOWED = frozenset({orders.TABLE, _HOSTS, _DATASTORES, _VMS})
+FOLLOWED = frozenset({orders.TABLE, _HOSTS, _DATASTORES, _VMS, PROGRESS.name})
 """The tables whose changes ``Controller.changed`` must get."""
 
 
@@ -40,6 +42,7 @@ class _Leadership:
         self._offers = Offers()
         self._scheduler = Scheduler(changes, self._offers)
         self._monitor = Monitor(changes, links, tasks)
+        self._migrator = Migrator(changes, tasks)
         self.links = links
         self.sender = Sender(changes, links, tasks, self._monitor.order_closed)
 
@@ -55,6 +58,7 @@ class _Leadership:
             self._scheduler.follow(*row)
         self._tasks.start("new VMs", self._scheduler.place_new)
         self._tasks.start("waiting VMs", self._scheduler.retry_waiting)
+        self._migrator.resume()
 
     def changed(self, change: RowChange) -> None:
         after = change.after or {}
@@ -62,6 +66,9 @@ class _Leadership:
             self._scheduler.follow(
                 int(change.key or 0), after.get("state"), int(after.get("uid") or 0)
             )
+        elif change.table == PROGRESS.name:
+            if change.before is None:  # the level was raised
+                self._migrator.resume()
         else:
             self._follow(change.table, change.key, str(after.get("body", "")))
 

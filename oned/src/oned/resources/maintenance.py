@@ -12,7 +12,9 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.effects import AllowRestart, TransferLeadership
 from oned.model.calls.failures import action_error
+from oned.model.calls.migrations import PROGRESS
 from oned.model.calls.registry import Registry, Where, boolean, integer
+from oned.model.pools import xml
 from oned.model.tables import attributes, levels
 from oned.model.zones import Zone
 from oned.raft.types import Configuration, Follower, Role, ServerId
@@ -54,6 +56,14 @@ def register(registry: Registry) -> None:
         where=Where.LEADER,
         summary="What all servers of this zone know: it grows with their releases",
     )
+    registry.read(
+        "one.zone.migrations",
+        _migrations,
+        integer("id"),
+        where=Where.LEADER,
+        rights=_NEEDED,
+        summary="The unfinished data migrations of this zone and their progress, as XML",
+    )
     registry.write(
         "one.zone.holdlevel",
         _hold_level,
@@ -62,6 +72,17 @@ def register(registry: Registry) -> None:
         rights=_NEEDED,
         summary="Keep the zone as the former release knows it, or no longer; answers its level",
     )
+
+
+def _migrations(call: Call, oid: int) -> str:
+    if oid != call.zone_id:
+        raise action_error("Data migrations are listed through the target zone endpoints")
+    call.load_authorized(Zone, oid, Right.ADMIN)
+    records = [
+        xml.record("MIGRATION", {"name": each.name, "done": each.done, "total": each.total})
+        for each in PROGRESS.find(call.reader)
+    ]
+    return f"<MIGRATIONS>{''.join(records)}</MIGRATIONS>"
 
 
 def _hold_level(call: Call, oid: int, held: bool) -> int:

@@ -7,6 +7,7 @@ the right place. The last batch deletes it. A new zone has none.
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, NamedTuple
@@ -14,9 +15,13 @@ from typing import Any, NamedTuple
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.tables import rows
-from oned.model.tables.entry import Reader
+from oned.model.tables.entry import Reader, Statement, Value
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Layout, Table
+
+BATCH_ROWS = 64
+BATCH_CHARACTERS = 256 * 1024
+"""A batch writes no more than this, and reads half as much, unless it has a single row."""
 
 
 class Progress(NamedTuple):
@@ -25,7 +30,7 @@ class Progress(NamedTuple):
     Attributes:
         last_key: the key of the last converted row, as JSON; empty before the first.
         done: the number of rows visited.
-        total: the number of rows when the level was raised.
+        total: the number of rows when the level was raised, or more if rows were added since.
     """
 
     name: str
@@ -73,3 +78,50 @@ class Migration:
         """Return the first progress row; None if there is nothing to convert."""
         ((total,),) = reader.rows(f"SELECT COUNT(*) FROM {self.table.name}")  # noqa: S608
         return Progress(self.name, "", 0, int(total)) if total else None
+
+    def advance(self, call: Call, limit: int = BATCH_ROWS) -> None:
+        """Decide the next batch, of at most ``limit`` rows.
+
+        Raises:
+            Failure: a row cannot be converted now.
+        """
+        progress = PROGRESS.get(call.reader, self.name)
+        if progress is None:
+            return
+        keys = self._next_keys(call.reader, progress, limit)
+        statements = self._convert(call, progress, keys)
+        while len(keys) > 1 and _characters(statements) > BATCH_CHARACTERS:
+            keys = keys[: len(keys) // 2]
+            statements = self._convert(call, progress, keys)
+        call.change(*statements)
+
+    def _next_keys(self, reader: Reader, progress: Progress, limit: int) -> list[Value]:
+        table, (column,) = self.table.name, self.table.key
+        after = [json.loads(progress.last_key)] if progress.last_key else []
+        where = f"WHERE {column} > ?" if after else ""
+        sql = f"SELECT {column}, length(CAST(body AS BLOB)) FROM {table} {where} ORDER BY 1 LIMIT ?"  # noqa: S608
+        keys: list[Value] = []
+        room = BATCH_CHARACTERS // 2
+        # Untracked: a row that is being added has the new format, and steps track their own reads.
+        for key, size in reader.rows(*rows.loose(table, sql)(*after, limit)):
+            room -= int(size or 0)
+            if keys and room < 0:
+                break
+            keys.append(key)
+        return keys
+
+    def _convert(self, call: Call, progress: Progress, keys: list[Value]) -> tuple[Statement, ...]:
+        draft = Draft(call)
+        for key in keys:
+            if self.step(draft, key):
+                break
+            progress = progress._replace(last_key=json.dumps(key), done=progress.done + 1)
+        if self._next_keys(call.reader, progress, 1):
+            draft.put(PROGRESS, progress._replace(total=max(progress.total, progress.done + 1)))
+        else:
+            draft.delete(PROGRESS, self.name)
+        return draft.statements()
+
+
+def _characters(statements: tuple[Statement, ...]) -> int:
+    return sum(len(str(part)) for sql, values in statements for part in (sql, *values))

@@ -226,6 +226,18 @@ def level(session: Session, zoneid: str, held: bool | None) -> None:
         echo(session.call("one.zone.holdlevel", zone, held))
 
 
+@onezone.command("migrations")
+@argument("zoneid")
+@connected
+def migrations(session: Session, zoneid: str) -> None:
+    """Show the progress of the data migrations that follow an upgrade."""
+    unfinished = session.document("one.zone.migrations", session.identify(ZONE, zoneid))
+    for each in unfinished:
+        echo(f"{each.findtext('NAME')}: {each.findtext('DONE')} of {each.findtext('TOTAL')} rows")
+    if not len(unfinished):
+        echo("No data migration is in progress")
+
+
 onezone.add_command(serversync)
 
 

@@ -1,0 +1,55 @@
+"""Runs data migrations on the leader: see ``oned.model.calls.migrations``."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+
+import structlog
+
+from oned.controller.tasks import Tasks
+from oned.model.calls.call import Call
+from oned.model.calls.migrations import BATCH_ROWS, PROGRESS, Migration
+from oned.resources.catalogue import MIGRATIONS
+from oned.transactions.changes import Changes
+
+PAUSE_SECONDS = 0.01
+"""Between two batches, so that API calls keep a share of the server."""
+
+_log = structlog.get_logger()
+
+
+class Migrator:
+    """Commits one batch at a time. A migration that fails is retried, and the others continue."""
+
+    def __init__(self, changes: Changes, tasks: Tasks) -> None:
+        self._changes = changes
+        self._tasks = tasks
+        self._turn = asyncio.Lock()
+
+    def resume(self) -> None:
+        """Start each unfinished migration that is not running."""
+        for progress in PROGRESS.find(self._changes.services.database.reader):
+            if (task := f"data migration {progress.name}") not in self._tasks:
+                name, _, done, total = progress
+                _log.info("a data migration is running", migration=name, done=done, total=total)
+                self._tasks.start(task, partial(self._run, name))
+
+    async def _run(self, name: str) -> None:
+        migration = MIGRATIONS[name]
+        while not self._changes.read(migration.is_done):
+            async with self._turn:
+                await self._commit_batch(migration)
+                await asyncio.sleep(PAUSE_SECONDS)
+        _log.info("a data migration is complete", migration=name)
+
+    async def _commit_batch(self, migration: Migration) -> None:
+        limit = 2 * BATCH_ROWS
+
+        def migrate(call: Call) -> None:
+            # Each conflict halves the batch, so that busy rows cannot starve it.
+            nonlocal limit
+            limit = max(limit // 2, 1)
+            migration.advance(call, limit)
+
+        await self._changes.decide(migrate)
