@@ -109,7 +109,7 @@ class ResourceGroup(click.Group):
 
     command_class = ResourceCommand
     later: Sequence[str] = ()
-    """Commands that OpenNebula has, and this release does not."""
+    """Commands of OpenNebula that are reported as unsupported unless the group has them."""
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -118,7 +118,7 @@ class ResourceGroup(click.Group):
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """The command of that name."""
-        if cmd_name in self.later and not ctx.resilient_parsing:
+        if cmd_name in self.later and cmd_name not in self.commands and not ctx.resilient_parsing:
             raise _unsupported(ctx, cmd_name)
         return super().get_command(ctx, cmd_name)
 
@@ -131,8 +131,8 @@ class ResourceGroup(click.Group):
             if isinstance(command, ResourceCommand) and not command.hidden:
                 first = inspect.cleandoc(command.help or "").partition("\n\n")[0]
                 lines += [f"* {command.usage}", *(f"        {x}" for x in first.splitlines()), ""]
-        if self.later:
-            names = f"Not supported yet: {', '.join(sorted(self.later))}."
+        if missing := sorted(set(self.later) - set(self.commands)):
+            names = f"Not supported yet: {', '.join(missing)}."
             lines += [textwrap.fill(names, 100, break_on_hyphens=False), ""]
         return "\n".join([*lines, f"Options of a command: {ctx.info_name} <command> --help"])
 

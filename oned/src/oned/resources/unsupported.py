@@ -1,4 +1,7 @@
-"""Methods that OpenNebula has and this release does not: their error says so."""
+"""Methods of OpenNebula that answer "not supported yet" unless a resource registers them.
+
+A registered method always takes precedence, so implementing one needs no change here.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,7 @@ METHODS = {
 
 
 def register(registry: Registry) -> None:
-    """Declare them."""
+    """Declare the fallbacks."""
     for noun in RESOURCES:
         registry.unsupported(f"one.{noun}.*")
         registry.unsupported(f"one.{noun}pool.info")

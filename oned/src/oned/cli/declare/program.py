@@ -208,7 +208,7 @@ class Program(NamedTuple):
         info_parameters: of ``info``, between the id and ``decrypt``.
         beside: a resource whose list is put into this one's, since columns look at it.
         device: the vector and the attribute by which VM templates use one; it has ``orphans``.
-        later: commands that OpenNebula has, and this release does not.
+        later: commands of OpenNebula that are reported as unsupported unless it has them.
     """
 
     noun: str

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from oned.cli.declare.values import Value, elapsed, number, size, text, word
+from oned.cli.declare.values import Value, elapsed, number, numbered, size, text, word
 from oned.model.vm_states import ACTIVE, State
 
 if TYPE_CHECKING:
@@ -17,20 +17,15 @@ _LCM_STATES = {str(each.value[1]): each.name for each in State} | {"0": "LCM_INI
 
 STATE = word("STATE", _STATES)
 LCM_STATE = word("LCM_STATE", _LCM_STATES)
-ACTION = word(
+ACTION = numbered(
     "ACTION",
-    {
-        "0": "none",
-        "11": "resume",
-        "13": "delete",
-        "14": "delete-recreate",
-        "19": "poweroff",
-        "20": "poweroff-hard",
-        "27": "terminate",
-        "28": "terminate-hard",
-        "42": "recover",
-        "44": "monitor",
-    },
+    """none migrate live-migrate shutdown shutdown-hard undeploy undeploy-hard hold release stop
+    suspend resume boot delete delete-recreate reboot reboot-hard resched unresched poweroff
+    poweroff-hard disk-attach disk-detach nic-attach nic-detach disk-snapshot-create
+    disk-snapshot-delete terminate terminate-hard disk-resize deploy chown chmod updateconf rename
+    resize update snapshot-create snapshot-delete snapshot-revert disk-saveas disk-snapshot-revert
+    recover retry monitor disk-snapshot-rename alias-attach alias-detach poweroff-migrate
+    poweroff-hard-migrate""",
 )
 
 
@@ -39,6 +34,8 @@ def short_state(vm: _Element) -> str:
     state = LCM_STATE(vm) if STATE(vm) == "ACTIVE" else STATE(vm)
     if state.endswith("FAILURE"):
         return "fail"
+    if state.startswith("PROLOG_MIGRATE"):
+        return "migr"
     return "poff" if state == "POWEROFF" else state[:4].lower()
 
 

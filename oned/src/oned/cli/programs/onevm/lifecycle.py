@@ -1,0 +1,73 @@
+"""Commands that create, start, stop and recover VMs."""
+
+from __future__ import annotations
+
+from oned.cli.declare import vm_options
+from oned.cli.declare.parameters import Argument, Choice, Flag, Option, Placeholder
+from oned.cli.declare.program import (
+    Command,
+    create,
+)
+
+SCHEDULE = ("--schedule", "--weekly", "--monthly", "--yearly", "--hourly", "--end")
+_RECOVERIES = (
+    Flag("", "--failure", "Treat the open operation as failed", 0),
+    Flag("", "--success", "Treat the open operation as done", 1),
+    Flag("", "--retry", "Repeat the operation that failed", 2),
+    Flag("", "--delete", "Delete the VM and its disks", 3),
+    Flag("", "--recreate", "Delete its disks and deploy it again", 4),
+    Flag("", "--delete-db", "Delete the VM from the database only", 5),
+)
+
+
+def action(verb: str, description: str, done: str, hard: str = "") -> Command:
+    """Declare a command that calls ``one.vm.action``; ``hard`` describes its ``--hard``."""
+    name = Flag("", "--hard", hard, f"{verb}-hard", verb) if hard else verb
+    return Command(
+        verb,
+        description,
+        done,
+        method="action",
+        parameters=(name, Placeholder.ID),
+        later=SCHEDULE,
+    )
+
+
+COMMANDS = (
+    create(vm_options.TEMPLATE, vm_options.HOLD)._replace(repeats=True),
+    action("hold", "Keep the scheduler from deploying pending VMs.", "put on hold"),
+    action("release", "Let the scheduler deploy VMs that are on hold.", "released"),
+    Command(
+        "deploy",
+        "Start VMs on a host of your choice.",
+        "deploying",
+        parameters=(
+            Argument("hostid", of="host"),
+            Flag("-e", "--enforce", "Refuse if the host lacks the capacity"),
+            Argument("datastoreid", of="datastore", default=-1),
+            Option("-f", "--file", "file", "Networks for automatic interfaces", is_file=True),
+        ),
+    ),
+    action(
+        "poweroff",
+        "Shut VMs down. They keep their host, disks and addresses.",
+        "shutting down",
+        hard="Do not wait for the guest",
+    ),
+    action("resume", "Start VMs that are powered off.", "resuming"),
+    action("reboot", "Reboot VMs.", "rebooting", hard="Reset, without asking the guest"),
+    action(
+        "terminate",
+        "Shut VMs down and delete them. Only persistent images keep their data.",
+        "terminating",
+        hard="Do not wait for the guest",
+    ),
+    Command(
+        "recover",
+        "Resolve an operation that failed or cannot finish.\n\n"
+        "A change of leader does not need this.",
+        "recovering",
+        parameters=(Choice(_RECOVERIES),),
+        later=("--interactive",),
+    ),
+)

@@ -1,0 +1,106 @@
+"""The sections of ``onevm show``."""
+
+from __future__ import annotations
+
+from oned.cli.declare import ownership, vm_values
+from oned.cli.declare.program import (
+    Column,
+    Section,
+)
+from oned.cli.declare.values import duration, if_set, local_time, numbered, text
+
+
+def _cell(tag: str, width: int) -> Column:
+    return Column(tag, "", width, text(tag, missing="-"), left=True)
+
+
+SECTIONS = (
+    Section(
+        "VIRTUAL MACHINE {ID} INFORMATION",
+        (
+            *ownership.FACTS,
+            ("STATE", vm_values.STATE),
+            ("LCM_STATE", vm_values.LCM_STATE),
+            ownership.LOCK_FACT,
+            ("RESCHED", numbered("RESCHED", "No Yes")),
+            ("HOST", vm_values.host),
+            ("CLUSTER ID", vm_values.cluster_id),
+            ("CLUSTER", vm_values.cluster),
+            ("START TIME", local_time("STIME")),
+            ("END TIME", local_time("ETIME")),
+            ("DEPLOY ID", text("DEPLOY_ID", missing="-")),
+        ),
+        20,
+        padding=0,
+        beside="cluster",
+    ),
+    Section(
+        "OPEN ORDER {ID}",
+        (
+            ("ACTION", text("ACTION")),
+            # Scripts search this output for HOST, and expect one line.
+            ("SENT TO", text("HOST")),
+            ("SINCE", local_time("SINCE")),
+            ("ATTEMPTS", text("ATTEMPTS")),
+            ("LAST OUTPUT", if_set("OUTPUT")),
+            ("NEXT", if_set("NEXT")),
+        ),
+        20,
+        method="one.vm.orders",
+        each="ORDER",
+    ),
+    Section(
+        "VIRTUAL MACHINE MONITORING",
+        rows=vm_values.metrics,
+        columns=(
+            Column("METRIC", "", 20, lambda metric: str(metric.tag), left=True),
+            Column("VALUE", "", 15, vm_values.metric, left=True),
+        ),
+    ),
+    ownership.permissions(20)._replace(padding=0),
+    Section(
+        "VM DISKS",
+        rows=vm_values.disks,
+        columns=(
+            Column("ID", "", 3, text("DISK_ID")),
+            _cell("DATASTORE", 10),
+            _cell("TARGET", 6),
+            Column("IMAGE", "", 35, vm_values.disk_image, left=True),
+            Column("SIZE", "", 9, vm_values.disk_size, left=True),
+            Column("TYPE", "", 4, lambda disk: disk.findtext("TYPE", "-").lower(), left=True),
+            Column("SAVE", "", 4, text("SAVE", missing="-")),
+        ),
+        optional=True,
+    ),
+    Section(
+        "VM NICS",
+        rows="TEMPLATE/NIC",
+        columns=(
+            Column("ID", "", 3, text("NIC_ID")),
+            _cell("NETWORK", 20),
+            _cell("BRIDGE", 12),
+            _cell("IP", 15),
+            _cell("MAC", 17),
+            Column("PCI_ID", "", 8, text("PCI_ID"), left=True),
+        ),
+        optional=True,
+    ),
+    Section(
+        "VIRTUAL MACHINE HISTORY",
+        rows="HISTORY_RECORDS/HISTORY",
+        columns=(
+            Column("SEQ", "", 3, text("SEQ")),
+            Column("UID", "", 4, vm_values.unless_negative("UID"), left=True),
+            Column("REQ", "", 5, vm_values.unless_negative("REQUEST_ID"), left=True),
+            Column("HOST", "", 12, text("HOSTNAME"), left=True),
+            Column("ACTION", "", 10, vm_values.ACTION, left=True),
+            Column("DS", "", 4, text("DS_ID")),
+            Column("START", "", 15, local_time("STIME")),
+            Column("TIME", "", 11, duration("STIME", "ETIME")),
+            Column("PROLOG", "", 10, vm_values.prolog_time),
+        ),
+        optional=True,
+    ),
+    Section("USER TEMPLATE", rows="USER_TEMPLATE/*", template="USER_TEMPLATE", optional=True),
+    Section("VIRTUAL MACHINE TEMPLATE", template="TEMPLATE", hidden=("DISK", "NIC")),
+)
