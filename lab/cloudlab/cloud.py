@@ -11,7 +11,7 @@ from typing import Any
 from xml.etree import ElementTree as ET
 
 from lab.hostlab import guests
-from lab.hostlab.lab import Lab
+from lab.hostlab.lab import Host, Lab
 from lab.hostlab.processes import LabError
 from oned.cli.client import Client, ClientError
 from oned.model.vm_states import State
@@ -142,6 +142,26 @@ class Cloud:
     def create_vm(self, image: int, *, hold: bool = False) -> int:
         """A VM for the tiny guest."""
         return int(self.call("vm.allocate", vm_template(image), hold))
+
+    def host_id(self, host: Host) -> int:
+        oid = self.find("host", host.address)
+        assert oid is not None, f"{host.name} is not registered"
+        return oid
+
+    def system_datastore(self, name: str, tm_mad: str) -> int:
+        """Create a system datastore unless it exists. A ``shared`` one is mounted on all hosts."""
+        if (oid := self.find("datastore", name)) is None:
+            oid = self.ensure("datastore", name, f"TYPE = SYSTEM_DS\nTM_MAD = {tm_mad}", -1)
+            if tm_mad == "shared":
+                self.lab.share_datastore(oid)
+        return oid
+
+    def deploy(self, template: str, host: Host, datastore: int = 0) -> int:
+        """Create a VM in a given place, and wait until it runs."""
+        vm = int(self.call("vm.allocate", template, True))
+        self.call("vm.deploy", vm, self.host_id(host), False, datastore)
+        self.wait_for_vm(vm, State.RUNNING)
+        return vm
 
     def address(self, vm: int) -> str:
         return self.info("vm", vm).findtext("TEMPLATE/NIC/IP", "")

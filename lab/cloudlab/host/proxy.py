@@ -28,11 +28,11 @@ def effect_of(work: dict[str, Any]) -> str:
             return str(work["path"])
         case "create":
             return f"{work['directory']}/{work['disk']['name']}"
-        case "prepare":
+        case "prepare" | "receive":
             return f"{work['machine']['directory']}/disk.0"
         case "save":
             return str(work["disks"]["disk.0"]["path"])
-        case "cleanup":
+        case "cleanup" | "delete":
             return str(work["machine"]["directory"])
         case _:
             return str(work["machine"]["uuid"])

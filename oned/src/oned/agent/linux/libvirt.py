@@ -111,9 +111,9 @@ async def query(*arguments: str) -> str:
         raise Unavailable(str(error)) from error
 
 
-async def change(*arguments: str, **options: Any) -> None:
+async def change(*arguments: str, **options: Any) -> str:
     try:
-        await virsh(*arguments, **options)
+        return await virsh(*arguments, **options)
     except programs.ProgramFailed as error:
         if error.status < 0 or _DISCONNECTED.search(str(error)):
             raise _unavailable(error) from error

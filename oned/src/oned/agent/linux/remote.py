@@ -1,11 +1,12 @@
-"""Runs commands on a storage host, by SSH from this host."""
+"""Runs commands on another host, by SSH from this host."""
 
 from __future__ import annotations
 
 import asyncio
 import shlex
 import socket
-from contextlib import suppress
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
 from typing import Any
 
 from oned.agent.errors import AgentError, Failed, Unavailable
@@ -38,6 +39,26 @@ async def run(host: str, *command: str, **options: Any) -> str:
         if error.status == _SSH_ITSELF_FAILED:
             raise _explain(host, str(error).rstrip(".")) from error
         raise Failed(f"On {host}: {error}") from error
+
+
+@asynccontextmanager
+async def session(host: str, *command: str) -> AsyncIterator[asyncio.subprocess.Process]:
+    """Run an interactive command, with pipes for its input and output."""
+    try:
+        process = await asyncio.create_subprocess_exec(
+            *(programs.find("ssh"), *_OPTIONS, "--", host, shlex.join(command)),
+            stdin=asyncio.subprocess.PIPE,
+            stdout=asyncio.subprocess.PIPE,
+            stderr=asyncio.subprocess.DEVNULL,
+        )
+    except OSError as error:
+        raise Unavailable(f"Cannot start ssh: {error.strerror}") from error
+    try:
+        yield process
+    finally:
+        with suppress(ProcessLookupError):
+            process.kill()
+        await process.wait()
 
 
 def _has_own_address(host: str) -> bool:

@@ -1,0 +1,61 @@
+"""The actions of a migration. ``oned.agent.migration.protocol`` describes them."""
+
+from __future__ import annotations
+
+from oned.agent import disks, halts, machines, storage
+from oned.agent.action import Action
+from oned.agent.attempt import Attempt
+from oned.agent.errors import Failed, Unavailable
+from oned.agent.facets.migrations import MIGRATIONS
+from oned.agent.migration import target
+from oned.agent.migration.handover import Handover
+from oned.agent.migration.mirrors import DiskMove
+from oned.agent.migration.protocol import Send
+from oned.agent.migration.source import DomainMove
+from oned.agent.protocol import HALTED, Result, Work
+
+
+async def send(attempt: Attempt, work: Send) -> Result:
+    """A migration is tried once: a second try could meet what the first left on the target."""
+    # Without the directory, a missing record of the handover would prove nothing.
+    await storage.of(attempt, work["machine"]).require()
+    move = DomainMove(attempt, work) if work["target"]["host"] else DiskMove(attempt, work)
+    is_wanted = work["action"] == "send"
+    if is_wanted and not await Handover(attempt, work).has_begun():
+        try:
+            await _require_movable(attempt, work)
+            await move.run()
+        except (Failed, Unavailable) as error:
+            await attempt.note("error", str(error))
+    has_moved = await move.settle()
+    if has_moved or not is_wanted:
+        return {"outcome": "done", "details": {"moved": has_moved}}
+    message = attempt.noted("error") or "The migration was interrupted on its source host"
+    return {"outcome": "failed", "message": message, "details": {"moved": False}}
+
+
+async def _require_movable(attempt: Attempt, work: Send) -> None:
+    machine = work["machine"]
+    if not await machines.is_running(attempt.system, machine):
+        raise Failed(f"{machine['domain']} is not running")
+    if state := await halts.state_of(attempt, machine):
+        raise Failed(HALTED + halts.describe(state))
+    drives = await attempt.system.facet(MIGRATIONS).drives(machine["uuid"])
+    for device, disk in work["mirrors"].items():
+        # A disk that the guest has ejected would arrive empty.
+        if device not in drives or drives[device].path != f"{machine['directory']}/{disk['name']}":
+            raise Failed(f"The domain does not use {disk['name']}. Migrate it without --live")
+
+
+def _mounts(work: Work) -> list[str]:
+    return storage.mounts(work["machine"]) + disks.mounts([work.get("source"), work.get("target")])
+
+
+ACTIONS = {
+    "receive": Action(target.receive, _mounts),
+    "send": Action(send, _mounts),
+    "recall": Action(send, _mounts),
+    "probe": Action(target.probe),
+    "adopt": Action(target.adopt, _mounts),
+    "discard": Action(target.discard, _mounts),
+}

@@ -1,0 +1,102 @@
+"""Primitives that move a running domain to another host, or its disks to other files."""
+
+from __future__ import annotations
+
+from contextlib import AbstractAsyncContextManager
+from typing import NamedTuple, Protocol
+
+from oned.agent.protocol import Location
+from oned.agent.system import Facet, Lock
+
+ARRIVED = "paused (user)"
+"""The state of a domain that has arrived completely, and has not run on its target yet."""
+IN_TRANSIT = "paused (migrating)"
+"""The state of a domain that is still arriving, and of its source from the last pass on."""
+
+
+class Transfer(NamedTuple):
+    """A live migration.
+
+    Attributes:
+        devices: the disks to copy into existing files of the same path, such as ``vda``.
+        port: the console's port on the target; 0 if it stays the same.
+        marker: a file that is renamed to ``receipt`` on success, unless it is gone by then.
+    """
+
+    uuid: str
+    host: str
+    devices: list[str]
+    port: int
+    marker: str
+    receipt: str
+
+
+class Progress(NamedTuple):
+    """Bytes of memory and disks, passes over the memory, and the throttle in percent."""
+
+    sent: int
+    remaining: int
+    total: int
+    passes: int = 0
+    throttle: int = 0
+
+
+class Drive(NamedTuple):
+    """The file behind a running domain's disk, and the state of its mirror if it has one."""
+
+    path: str
+    mirror: Progress | None = None
+    is_in_sync: bool = False
+
+
+class Peer(Protocol):
+    """An open connection to libvirt on another host. Its methods may raise ``Unavailable``."""
+
+    async def has_arrived(self, uuid: str) -> bool:
+        """Whether the domain's state is ``ARRIVED``."""
+
+    async def resume(self, uuid: str) -> None:
+        """Try to resume a domain. A refusal is not reported."""
+
+
+class Migrations(Protocol):
+    def connect(self, host: str) -> AbstractAsyncContextManager[Peer]: ...
+
+    async def migrate(self, transfer: Transfer, lock: Lock) -> None:
+        """Move a domain and leave it ``ARRIVED``. This outlives the agent, and keeps the lock.
+
+        After an error, the source runs, is ``IN_TRANSIT`` or is gone, and the target may have a
+        paused copy. After a success, the source is gone or, rarely, still ``IN_TRANSIT``.
+        """
+
+    async def wait_until_exited(self, uuid: str) -> None:
+        """Return as soon as the domain's process has ended; never, if that cannot be seen."""
+
+    async def progress(self, uuid: str) -> Progress | None:
+        """None if the domain is missing or has no migration."""
+
+    async def abort(self, uuid: str) -> None:
+        """Ask libvirt to cancel a migration. Fails if there is none, or if it is too late."""
+
+    async def state(self, uuid: str) -> str:
+        """As ``running (booted)``. Fails if there is no such domain."""
+
+    async def create_blank(self, like: Location, path: str, disk_format: str, lock: Lock) -> None:
+        """Create an empty disk of exactly the size of one that is in use. May be cancelled."""
+
+    async def drives(self, uuid: str) -> dict[str, Drive]:
+        """A domain's disks, by device. Fails if there is no such domain."""
+
+    async def start_mirror(
+        self, uuid: str, device: str, path: str, disk_format: str, lock: Lock
+    ) -> None:
+        """Copy a disk's top layer into an existing file. Once in sync, writes wait for both."""
+
+    async def end_mirror(self, uuid: str, device: str, lock: Lock, *, pivot: bool) -> None:
+        """Drop a mirror, or with ``pivot`` use only the mirror from now on."""
+
+    async def relocate_checkpoint(self, path: str, former: str, port: int, lock: Lock) -> None:
+        """Replace the ``former`` directory in a checkpoint by its own, and set a port unless 0."""
+
+
+MIGRATIONS = Facet[Migrations]("migrations")

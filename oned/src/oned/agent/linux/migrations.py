@@ -1,0 +1,200 @@
+"""Migrations and disk mirrors, through virsh."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import re
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
+from glob import glob
+from urllib.parse import quote
+from xml.etree import ElementTree as ET
+
+from oned.agent.errors import Failed, Unavailable
+from oned.agent.facets.migrations import ARRIVED, Drive, Migrations, Peer, Progress, Transfer
+from oned.agent.linux import libvirt, programs, remote
+from oned.agent.protocol import Location
+from oned.agent.system import Lock
+
+_VIRSH = ("virsh", "--quiet", "--connect=qemu:///system")
+_KEEPALIVE = ("--keepalive-interval=3", "--keepalive-count=4")
+"""The guest is paused while virsh waits for the target's last answer."""
+_FLAGS = (
+    *("--live", "--suspend", "--abort-on-error"),
+    *("--auto-converge", "--auto-converge-initial=20", "--auto-converge-increment=20"),
+    # libvirt recognises only some shared file systems. The target has checked that it is shared.
+    "--unsafe",
+)
+_THEN_RENAME = 'from=$1 to=$2; shift 2; "$@" || exit; mv -T -- "$from" "$to" || true'
+_STDIN = "/proc/self/fd/0"
+_ANSWER_SECONDS = 20
+_EXIT_POLL_SECONDS = 0.005
+
+
+class _Shell:
+    """virsh on the target, started in advance: a login would add to the guest's downtime."""
+
+    def __init__(self, host: str, process: asyncio.subprocess.Process) -> None:
+        self._host, self._process = host, process
+
+    async def has_arrived(self, uuid: str) -> bool:
+        return ARRIVED in await self.ask(f"domstate --reason {quote(uuid)}")
+
+    async def resume(self, uuid: str) -> None:
+        await self.ask(f"resume {quote(uuid)}")
+
+    async def ask(self, command: str) -> str:
+        reader, writer = self._process.stdout, self._process.stdin
+        assert reader is not None
+        assert writer is not None
+        # virsh echoes its input, so only the output may contain the word.
+        writer.write(f"{command}\necho AN''SWERED\n".encode())
+        try:
+            answer = await asyncio.wait_for(reader.readuntil(b"ANSWERED"), _ANSWER_SECONDS)
+        except (asyncio.TimeoutError, EOFError, asyncio.LimitOverrunError) as error:
+            raise Unavailable(f"libvirt on {self._host} does not answer") from error
+        return answer.decode(errors="replace")
+
+
+class _Migrations:
+    @asynccontextmanager
+    async def connect(self, host: str) -> AsyncIterator[Peer]:
+        command = ("env", "LC_ALL=C", "TERM=dumb", *_VIRSH)
+        async with remote.session(host, *command) as process:
+            shell = _Shell(host, process)
+            try:
+                await shell.ask("uri")
+            except Unavailable:
+                await remote.run(host, *command, "uri", seconds=_ANSWER_SECONDS)  # raises the cause
+                raise
+            yield shell
+
+    async def migrate(self, transfer: Transfer, lock: Lock) -> None:
+        # Not --p2p: the daemon would log in to the target, and root has no key for that.
+        host = quote(transfer.host, safe=":")
+        host = f"[{host}]" if ":" in host else host
+        command = [*_VIRSH, *_KEEPALIVE, "migrate", "--domain", transfer.uuid, *_FLAGS]
+        command += [f"--desturi=qemu+ssh://{host}/system?no_tty=1", f"--migrateuri=tcp://{host}"]
+        if transfer.devices:
+            command += ["--copy-storage-all", f"--migrate-disks={','.join(transfer.devices)}"]
+        xml = ""
+        if transfer.port:
+            xml = await _ask("dumpxml", transfer.uuid, "--migratable", "--security-info")
+            xml = relocated(xml, {}, transfer.port)
+            command.append(f"--xml={_STDIN}")
+        script = ("sh", "-c", _THEN_RENAME, "sh", transfer.marker, transfer.receipt)
+        try:
+            await programs.run(*script, *command, text=xml, lock=lock, outlives_agent=True)
+        except programs.ProgramFailed as error:
+            raise Failed(f"virsh migrate: {str(error).removeprefix('error: ')}") from error
+
+    async def wait_until_exited(self, uuid: str) -> None:
+        """libvirt notices only 200 ms later, and after QEMU has freed all of its memory."""
+        argument = f"\0-uuid\0{uuid.lower()}\0".encode()
+        found = await asyncio.to_thread(
+            lambda: [it for it in glob("/proc/[0-9]*/cmdline") if argument in _command_line(it)]
+        )
+        while not found or any(map(_command_line, found)):  # noqa: ASYNC110
+            await asyncio.sleep(_EXIT_POLL_SECONDS)
+
+    async def progress(self, uuid: str) -> Progress | None:
+        try:
+            stats = _numbers(await _ask("domjobinfo", uuid, "--rawstats"))
+        except Failed as error:
+            if uuid in (await libvirt.domains()).values():
+                raise Unavailable(str(error)) from error
+            return None
+        sizes = (stats.get(f"data_{name}", 0) for name in ("processed", "remaining", "total"))
+        rest = (stats.get(name, 0) for name in ("memory_iteration", "auto_converge_throttle"))
+        return Progress(*sizes, *rest) if stats.get("type") else None
+
+    async def abort(self, uuid: str) -> None:
+        await _ask("domjobabort", uuid)
+
+    async def state(self, uuid: str) -> str:
+        return (await _ask("domstate", uuid, "--reason")).strip()
+
+    async def create_blank(self, like: Location, path: str, disk_format: str, lock: Lock) -> None:
+        info = ("qemu-img", "info", "--output=json", "-U", "-f", disk_format, like["path"])
+        is_remote = await remote.is_remote(like["host"])
+        output = await (remote.run(like["host"], *info) if is_remote else programs.run(*info))
+        if not (size := _virtual_size(output)):
+            raise Failed(f"qemu-img reports no size for {like['path']}")
+        await programs.run("qemu-img", "create", "-f", disk_format, path, str(size), lock=lock)
+
+    async def drives(self, uuid: str) -> dict[str, Drive]:
+        found = {}
+        for device, disk in (await _disks(uuid)).items():
+            mirror, source = disk.find("mirror"), disk.find("source")
+            drive = Drive("" if source is None else source.get("file", ""))
+            if mirror is not None:
+                job = _numbers(await _ask("blockjob", uuid, device, "--raw"))
+                done, total = job.get("cur", 0), job.get("end", 0)
+                is_in_sync = mirror.get("ready") == "yes" and done == total
+                drive = Drive(drive.path, Progress(done, total - done, total), is_in_sync)
+            found[device] = drive
+        return found
+
+    async def start_mirror(
+        self, uuid: str, device: str, path: str, disk_format: str, lock: Lock
+    ) -> None:
+        options = [f"--format={disk_format}", "--reuse-external", "--synchronous-writes"]
+        if (await _disks(uuid))[device].find("backingStore/source") is not None:
+            options.append("--shallow")
+        await libvirt.change(
+            "blockcopy", uuid, device, path, *options, lock=lock, outlives_agent=True
+        )
+
+    async def end_mirror(self, uuid: str, device: str, lock: Lock, *, pivot: bool) -> None:
+        ending = "--pivot" if pivot else "--abort"
+        await libvirt.change("blockjob", uuid, device, ending, lock=lock, outlives_agent=True)
+
+    async def relocate_checkpoint(self, path: str, former: str, port: int, lock: Lock) -> None:
+        xml = await _ask("save-image-dumpxml", path, "--security-info")
+        xml = relocated(xml, {former: os.path.dirname(path)}, port)
+        await libvirt.change(
+            "save-image-define", path, _STDIN, text=xml, lock=lock, outlives_agent=True
+        )
+
+
+def facet() -> Migrations:
+    return _Migrations()
+
+
+def relocated(xml: str, directories: dict[str, str], port: int) -> str:
+    """Return a domain's XML with its disks in other directories, and another port unless 0."""
+    domain = ET.fromstring(xml)  # noqa: S314
+    for source in domain.iterfind("devices/disk/source[@file]"):
+        directory, name = os.path.split(source.attrib["file"])
+        source.set("file", os.path.join(directories.get(directory, directory), name))
+    for graphics in domain.iterfind("devices/graphics") if port else ():
+        graphics.set("port", str(port))
+    return ET.tostring(domain, encoding="unicode")
+
+
+async def _ask(*arguments: str) -> str:
+    return await libvirt.change(*arguments, seconds=_ANSWER_SECONDS)
+
+
+async def _disks(uuid: str) -> dict[str, ET.Element]:
+    found = ET.fromstring(await _ask("dumpxml", uuid)).iterfind("devices/disk")  # noqa: S314
+    return {target.attrib["dev"]: disk for disk in found for target in disk.iterfind("target")}
+
+
+def _numbers(output: str) -> dict[str, int]:
+    return {name: int(value) for name, value in re.findall(r"(\w+)[:=] *(\d+)", output)}
+
+
+def _virtual_size(info: str) -> int:
+    with suppress(ValueError, KeyError):
+        return int(json.loads(info)["virtual-size"])
+    return 0
+
+
+def _command_line(path: str) -> bytes:
+    """Empty once the process has begun to exit."""
+    with suppress(FileNotFoundError, ProcessLookupError, PermissionError), open(path, "rb") as file:
+        return file.read()
+    return b""

@@ -1,0 +1,49 @@
+"""Decides when a live migration is given up, and describes its progress."""
+
+from __future__ import annotations
+
+from oned.agent.errors import Failed
+from oned.agent.facets.migrations import Progress
+from oned.agent.system import MB
+
+POLL_SECONDS = 1.0
+SILENCE_SECONDS = 30
+"""How long a migration may send nothing."""
+THROTTLE_MAX = 99
+"""QEMU slows a guest down by this percentage at most."""
+THROTTLED_PASSES, THROTTLED_SECONDS = 3, 10
+"""A migration is given up when both have gone by at the highest throttle."""
+
+
+class Convergence:
+    def __init__(self, now: float) -> None:
+        self._sent, self._sent_at = 0, now
+        self._limit: tuple[int, float] | None = None
+
+    def check(self, progress: Progress | None, now: float) -> None:
+        """Take a sample, and raise ``Failed`` if the migration is hopeless."""
+        if progress and progress.sent != self._sent:
+            self._sent, self._sent_at = progress.sent, now
+        if now - self._sent_at >= SILENCE_SECONDS:
+            raise Failed(
+                f"The migration sent nothing for {SILENCE_SECONDS} seconds. Check the target, and"
+                " that this host reaches its TCP ports 49152 to 49215"
+            )
+        if progress and progress.throttle >= THROTTLE_MAX:
+            if self._limit is None:
+                self._limit = progress.passes + THROTTLED_PASSES, now + THROTTLED_SECONDS
+            if progress.passes >= self._limit[0] and now >= self._limit[1]:
+                raise Failed(
+                    "The migration does not converge: even throttled, the guest changes its memory"
+                    " faster than it is sent. Try when it is less busy, or without --live"
+                )
+
+
+def describe(progress: Progress) -> str:
+    percent = 100 * max(progress.total - progress.remaining, 0) // max(progress.total, 1)
+    line = f"{percent}%, {progress.remaining // MB} of {progress.total // MB} MiB left"
+    if progress.passes > 1:
+        line += f", pass {progress.passes}"
+    if progress.throttle:
+        line += f", guest throttled by {progress.throttle}%"
+    return line

@@ -1,0 +1,102 @@
+"""Moves the disks of a running domain to another datastore of its host.
+
+All disks are mirrored first, which can be undone. After the handover they switch one by one, each
+with a record of its own, and the move can only be completed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+
+from oned.agent import disks, machines
+from oned.agent.attempt import Attempt
+from oned.agent.errors import Failed
+from oned.agent.facets.migrations import MIGRATIONS, Drive, Progress
+from oned.agent.migration import convergence
+from oned.agent.migration.handover import Handover
+from oned.agent.migration.protocol import Send
+
+
+class DiskMove:
+    def __init__(self, attempt: Attempt, work: Send) -> None:
+        self._attempt, self._work = attempt, work
+        self._libvirt = attempt.system.facet(MIGRATIONS)
+        self._uuid, self._directory = work["machine"]["uuid"], work["target"]["path"]
+        self._handover = Handover(attempt, work)
+
+    async def run(self) -> None:
+        await self._handover.begin()
+        await self._mirror(list(self._work["mirrors"]))
+        await self._handover.commit()
+
+    async def settle(self) -> bool:
+        """Complete the move or undo it, and return whether the VM has moved."""
+        attempt, has_moved = self._attempt, await self._handover.is_committed()
+        for device in self._work["mirrors"]:
+            if await machines.is_running(attempt.system, self._work["machine"]):
+                await (self._switch(device) if has_moved else self._drop(device))
+            elif has_moved and not await Handover(attempt, self._work, device).is_committed():
+                target = disks.local(self._path(device))
+                await disks.publish(attempt, target, partial(self._copy, device))
+        return has_moved
+
+    async def _mirror(self, devices: list[str]) -> None:
+        for device, drive in zip(devices, await self._drives(devices)):
+            if not drive.mirror:
+                path, disk_format = self._path(device), self._work["mirrors"][device]["format"]
+                lock = self._attempt.lock
+                await self._libvirt.start_mirror(self._uuid, device, path, disk_format, lock)
+        await self._attempt.interruptible(self._wait_until_in_sync(devices))
+
+    async def _wait_until_in_sync(self, devices: list[str]) -> None:
+        while True:
+            drives = await self._drives(devices)
+            if all(drive.is_in_sync for drive in drives):
+                break
+            mirrors = [drive.mirror for drive in drives if drive.mirror]
+            if len(mirrors) < len(drives):
+                raise Failed(f"The copy to {self._directory} failed. Is its datastore full?")
+            line = convergence.describe(Progress(*map(sum, zip(*mirrors))))
+            await self._attempt.say(f"Copying the disks to {self._directory}: {line}")
+            await asyncio.sleep(convergence.POLL_SECONDS)
+        for device in devices:
+            await self._attempt.system.sync(self._path(device))
+
+    async def _switch(self, device: str) -> None:
+        if await self._has_switched(device):
+            return
+        record = Handover(self._attempt, self._work, device)
+        await record.begin()
+        await self._mirror([device])
+        await record.commit()
+        try:
+            await self._libvirt.end_mirror(self._uuid, device, self._attempt.lock, pivot=True)
+        except Failed:
+            if not await self._has_switched(device):
+                await record.begin()  # the guest still writes to the old file
+                raise
+
+    async def _has_switched(self, device: str) -> bool:
+        [drive] = await self._drives([device])
+        return drive.path == self._path(device)
+
+    async def _drop(self, device: str) -> None:
+        drive = (await self._libvirt.drives(self._uuid)).get(device)
+        if drive and drive.mirror:
+            await self._attempt.check()
+            await self._libvirt.end_mirror(self._uuid, device, self._attempt.lock, pivot=False)
+
+    async def _copy(self, device: str, temporary: str) -> None:
+        source = f"{self._work['machine']['directory']}/{self._work['mirrors'][device]['name']}"
+        system, lock = self._attempt.system, self._attempt.lock
+        await system.copy(disks.local(source), disks.local(temporary), lock)
+
+    async def _drives(self, devices: list[str]) -> list[Drive]:
+        found = await self._libvirt.drives(self._uuid)
+        if missing := [device for device in devices if device not in found]:
+            raise Failed(f"The domain has lost its disk {missing[0]}")
+        return [found[device] for device in devices]
+
+    def _path(self, device: str) -> str:
+        return f"{self._directory}/{self._work['mirrors'][device]['name']}"

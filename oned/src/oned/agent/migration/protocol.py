@@ -1,0 +1,66 @@
+"""The work of a migration's orders. ``migration`` is an ID that all of them share."""
+
+from __future__ import annotations
+
+from typing import Literal, TypedDict
+
+from oned.agent.protocol import Disk, Location, Machine
+
+
+class Receive(TypedDict):
+    """Prepare the target: its networks, and the VM's directory.
+
+    Attributes:
+        source: the VM's present directory; None if the target shares it.
+        copies: the files to copy from there, which no guest writes to.
+        blanks: the disks to create without their data: links, and those that are mirrored later.
+        is_patient: wait for a source that does not answer, instead of failing.
+    """
+
+    action: Literal["receive"]
+    machine: Machine
+    migration: str
+    source: Location | None
+    copies: list[str]
+    blanks: list[Disk]
+    is_patient: bool
+
+
+class Send(TypedDict):
+    """Move a running VM, or ``recall`` an earlier attempt unless it has succeeded.
+
+    The result's details have ``moved``. Without them, the host cannot tell.
+
+    Attributes:
+        target: the VM's new directory. Without a host, only the disks move.
+        mirrors: the disks to copy, by device.
+        port: the console's port on the target; 0 if it stays the same.
+    """
+
+    action: Literal["send", "recall"]
+    machine: Machine
+    migration: str
+    target: Location
+    mirrors: dict[str, Disk]
+    port: int
+
+
+class Adopt(TypedDict):
+    """Take over a VM that has moved: own its volumes, and resume it or adapt its checkpoint."""
+
+    action: Literal["adopt"]
+    machine: Machine
+    former_directory: str
+    port: int
+
+
+class Arrival(TypedDict):
+    """Act on what a target has received.
+
+    probe    report in the details whether the VM has ``moved``, that is, whether it runs here
+    discard  delete the VM's directory if this migration created it
+    """
+
+    action: Literal["probe", "discard"]
+    machine: Machine
+    migration: str

@@ -1,0 +1,123 @@
+"""Sends a running domain to another host. Once begun, that needs no leader."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+
+from oned.agent import journal, machines
+from oned.agent.attempt import POLL_SECONDS, Attempt, clock
+from oned.agent.errors import AgentError, Failed, Unavailable
+from oned.agent.facets.migrations import IN_TRANSIT, MIGRATIONS, Peer, Transfer
+from oned.agent.migration import convergence
+from oned.agent.migration.handover import Handover
+from oned.agent.migration.protocol import Send
+from oned.agent.system import Lock
+
+
+class DomainMove:
+    def __init__(self, attempt: Attempt, work: Send) -> None:
+        self._attempt, self._work = attempt, work
+        self._libvirt = attempt.system.facet(MIGRATIONS)
+        self._uuid, self._host = work["machine"]["uuid"], work["target"]["host"]
+        self._handover = Handover(attempt, work)
+
+    async def run(self) -> None:
+        """Try the migration. Whether it raises or not, ``settle`` tells where the VM is."""
+        await self._attempt.say(f"Connecting to {self._host}")
+        lock = await self._stop_earlier_transfer()
+        try:
+            async with self._libvirt.connect(self._host) as peer:
+                await self._handover.begin()
+                await self._transfer(peer, lock)
+        finally:
+            lock.release()
+
+    async def settle(self) -> bool:
+        """End what is left of the migration on this host, and return whether the VM has moved."""
+        attempt = self._attempt
+        (await self._stop_earlier_transfer()).release()
+        if await self._handover.is_committed():
+            await machines.destroy(attempt, {"action": "destroy", "machine": self._work["machine"]})
+            return True
+        while await self._libvirt.progress(self._uuid):
+            await self._abort_and_pause()
+        is_here = await machines.is_running(attempt.system, self._work["machine"])
+        if is_here and await self._libvirt.state(self._uuid) == IN_TRANSIT:
+            await attempt.check()
+            await attempt.system.resume_domain(self._uuid, IN_TRANSIT)
+        return False
+
+    async def _transfer(self, peer: Peer, lock: Lock) -> None:
+        files = self._handover.marker, self._handover.receipt
+        devices, port = list(self._work["mirrors"]), self._work["port"]
+        transfer = Transfer(self._uuid, self._host, devices, port, *files)
+        sending = asyncio.ensure_future(self._libvirt.migrate(transfer, lock))
+        resuming = asyncio.ensure_future(self._resume_target(peer, sending))
+        try:
+            try:
+                await self._attempt.interruptible(self._watch(sending))
+            except AgentError:
+                while not sending.done():
+                    await self._abort()
+                    await asyncio.wait([sending], timeout=convergence.POLL_SECONDS)
+                await resuming
+                raise
+            await resuming
+            await sending
+        finally:
+            sending.cancel()
+            resuming.cancel()
+            await asyncio.gather(sending, resuming, return_exceptions=True)
+
+    async def _watch(self, sending: asyncio.Future[None]) -> None:
+        """Report progress until the transfer ends; raise ``Failed`` if it never will."""
+        judge = convergence.Convergence(clock())
+        while not (await asyncio.wait([sending], timeout=convergence.POLL_SECONDS))[0]:
+            progress = None
+            with suppress(Unavailable):
+                progress = await self._libvirt.progress(self._uuid)
+            if progress:
+                line = convergence.describe(progress)
+                await self._attempt.say(f"Migrating to {self._host}: {line}")
+            judge.check(progress, clock())
+
+    async def _resume_target(self, peer: Peer, sending: asyncio.Future[None]) -> None:
+        """Resume the guest as soon as its process here is gone. If that fails, ``adopt`` does."""
+        exiting = asyncio.ensure_future(self._libvirt.wait_until_exited(self._uuid))
+        try:
+            await asyncio.wait([sending, exiting], return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            exiting.cancel()
+        with suppress(Failed, Unavailable):
+            if not sending.done():
+                exiting.result()
+                # A guest that crashed or shut down has exited too.
+                has_moved = await peer.has_arrived(self._uuid)
+            else:
+                sending.result()  # After an error the guest may have run here: the copy is stale.
+                system, machine = self._attempt.system, self._work["machine"]
+                has_moved = not await machines.is_running(system, machine)
+            if has_moved:
+                await self._handover.commit()
+                await peer.resume(self._uuid)
+
+    async def _stop_earlier_transfer(self) -> Lock:
+        """Take the lock that a transfer keeps even when its agent is killed."""
+        system = self._attempt.system
+        path = journal.lock_path(system, f"{self._attempt.order['subject']}.transfer")
+        while (lock := await system.try_lock(path)) is None:
+            await self._abort_and_pause()
+        return lock
+
+    async def _abort_and_pause(self) -> None:
+        await self._attempt.check()
+        await self._abort()
+        if self._attempt.is_overdue:
+            raise Unavailable("libvirt has not finished aborting the migration")
+        await self._attempt.pause(POLL_SECONDS)
+
+    async def _abort(self) -> None:
+        await self._attempt.say("Aborting the migration")
+        with suppress(Failed, Unavailable):
+            await self._libvirt.abort(self._uuid)

@@ -1,0 +1,125 @@
+"""Receives a VM, and then adopts or discards it."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from oned.agent import directories, disks, machines, network, storage
+from oned.agent.attempt import Attempt
+from oned.agent.errors import Failed, Unavailable
+from oned.agent.facets.migrations import ARRIVED, MIGRATIONS
+from oned.agent.migration.protocol import Adopt, Arrival, Receive
+from oned.agent.protocol import Disk, Location, Machine, Result
+
+CHECKPOINT = "checkpoint"
+_INCOMING = ".incoming-"
+"""Followed by the ID of the migration that created the directory, until the VM is adopted."""
+
+
+async def receive(attempt: Attempt, work: Receive) -> Result:
+    machine, source = work["machine"], work["source"]
+    await network.before(attempt, machine.get("nics", ()))
+    if source is None:
+        await storage.of(attempt, machine).require()
+        return {"outcome": "done"}
+    try:
+        await _claim(attempt, work, source)
+        for name in work["copies"]:
+            await _copy(attempt, _inside(source, name), f"{machine['directory']}/{name}")
+        for disk in work["blanks"]:
+            await _create_blank(attempt, machine, source, disk)
+    except Unavailable as error:
+        if work["is_patient"]:
+            raise
+        raise Failed(str(error)) from error
+    return {"outcome": "done"}
+
+
+async def adopt(attempt: Attempt, work: Adopt) -> Result:
+    system, machine, former = attempt.system, work["machine"], work["former_directory"]
+    store = storage.of(attempt, machine)
+    await store.activate()
+    if state := await _state(attempt, machine):
+        await network.after(attempt, machine.get("nics", ()))
+        if state == ARRIVED:
+            await attempt.check()
+            await system.resume_domain(machine["uuid"], state)
+    elif work["port"] or former != machine["directory"]:
+        if await system.exists(path := store.path(CHECKPOINT)):
+            await attempt.check()
+            libvirt = system.facet(MIGRATIONS)
+            await libvirt.relocate_checkpoint(path, former, work["port"], attempt.lock)
+            await system.sync(path)
+    for name in await system.names(machine["directory"]):
+        if name.startswith(_INCOMING):
+            await system.remove(store.path(name))
+            await system.sync(machine["directory"])
+    return {"outcome": "done"}
+
+
+async def probe(attempt: Attempt, work: Arrival) -> Result:
+    state = await _state(attempt, work["machine"])
+    return {"outcome": "done", "details": {"moved": state.startswith("running")}}
+
+
+async def discard(attempt: Attempt, work: Arrival) -> Result:
+    if await _is_ours(attempt, work):
+        await storage.of(attempt, work["machine"]).delete_all()
+    return {"outcome": "done"}
+
+
+async def _claim(attempt: Attempt, work: Receive, source: Location) -> None:
+    system, directory = attempt.system, work["machine"]["directory"]
+    if not await system.exists(f"{source['path']}/{directories.OWNER}", source["host"]):
+        raise Failed(f"{disks.display(source)} is missing. Check that its datastore is mounted")
+    if not await _is_ours(attempt, work):
+        raise Failed(
+            f"The target already has files of this VM in {directory}. If the hosts share this"
+            " directory, its datastore needs TM_MAD = shared. If it is an old copy, move it away"
+        )
+    await storage.of(attempt, work["machine"]).claim()
+    await system.write(f"{directory}/{_INCOMING}{work['migration']}", b"")
+    await system.sync(directory)
+
+
+async def _is_ours(attempt: Attempt, work: Receive | Arrival) -> bool:
+    """False if the directory has files of the VM from elsewhere. They may be the only copy."""
+    directory = work["machine"]["directory"]
+    if not await directories.is_owned(attempt, directory):
+        return True
+    names = await attempt.system.names(directory)
+    is_empty = all(it.startswith(".") and not it.startswith(_INCOMING) for it in names)
+    return is_empty or f"{_INCOMING}{work['migration']}" in names
+
+
+async def _copy(attempt: Attempt, source: Location, path: str) -> None:
+    async def write(temporary: str) -> None:
+        await attempt.say(f"Copying {disks.display(source)} to {path}")
+        await attempt.system.copy(source, disks.local(temporary), attempt.lock)
+
+    if not await disks.is_published(attempt.system, path):
+        await disks.publish(attempt, disks.local(path), write)
+
+
+async def _create_blank(attempt: Attempt, machine: Machine, source: Location, disk: Disk) -> None:
+    store, create = storage.of(attempt, machine), attempt.system.facet(MIGRATIONS).create_blank
+    if disk.get("kind", "copy") != "copy":
+        await store.create(disk)
+    elif not await disks.is_published(attempt.system, path := store.path(disk["name"])):
+        like = _inside(source, disk["name"])
+        write = partial(create, like, disk_format=disk["format"], lock=attempt.lock)
+        await disks.publish(attempt, disks.local(path), write)
+
+
+async def _state(attempt: Attempt, machine: Machine) -> str:
+    """Empty if the VM has no domain here."""
+    try:
+        return await attempt.system.facet(MIGRATIONS).state(machine["uuid"])
+    except Failed:
+        if await machines.is_running(attempt.system, machine):
+            raise
+        return ""
+
+
+def _inside(directory: Location, name: str) -> Location:
+    return {"host": directory["host"], "path": f"{directory['path']}/{name}"}
