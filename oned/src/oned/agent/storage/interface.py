@@ -25,9 +25,6 @@ class Store(Protocol):
     async def create(self, disk: Disk) -> None:
         """Create an empty volume or clone an image. An existing volume stays as it is."""
 
-    async def resize(self, disk: Disk) -> None:
-        """Grow a volume that no guest uses to ``size_mb``. It never shrinks."""
-
     async def delete(self, name: str) -> None:
         """Delete a volume and its unfinished copies, but never its image."""
 

@@ -29,13 +29,6 @@ class LocalStore:
         await self.require()
         await disks.create(self._attempt, self._directory, disk)
 
-    async def resize(self, disk: Disk) -> None:
-        await self.require()
-        await self._attempt.check()
-        path = self.path(disk["name"])
-        await self._system.grow_disk(path, disk["format"], disk["size_mb"], self._attempt.lock)
-        await self._system.sync(path)
-
     async def delete(self, name: str) -> None:
         await self.require()
         await disks.delete(self._attempt, self.path(name))
