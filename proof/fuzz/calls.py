@@ -47,6 +47,7 @@ _OTHERS = (
     "SELECT * FROM acl ORDER BY oid",
     "SELECT * FROM system_attributes ORDER BY name",
     "SELECT * FROM document_pool WHERE uid = 0 ORDER BY oid",
+    "SELECT * FROM object_references ORDER BY 1, 2, 3",
     "SELECT * FROM cluster_pool ORDER BY oid",
     "SELECT * FROM datastore_pool ORDER BY oid",
 )

@@ -15,6 +15,7 @@ from oned.model.accounts.groups import Group
 from oned.model.accounts.quotas import USERS, QuotaError, Quotas
 from oned.model.accounts.users import LoginToken, User
 from oned.model.pools.names import check_name
+from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables import counters
 from oned.model.tables.entry import decode, encode
 from oned.model.zones import Zone, peer_endpoint, server_fault
@@ -56,7 +57,7 @@ OBJECTS = [
         tokens=[LoginToken("a<b", -1, -1), LoginToken("c", 5, 100)],
         template=template('A="1"'),
     ),
-    Group(oid=100, gid=100, name="lab", gname="lab", users={2, 10, 3}, admins={2}),
+    Group(oid=100, gid=100, name="lab", gname="lab", users=ReferenceSet({2, 10, 3}), admins={2}),
     Zone(
         oid=0,
         name="OpenNebula",

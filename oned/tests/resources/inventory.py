@@ -5,6 +5,7 @@ from decisions import ALICE, ONEADMIN, Known, new_call
 
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.pools.encryption import AttributeCipher
+from oned.resources.catalogue import LATEST
 from oned.resources.vms import work
 from oned.resources.vms.model import HistoryRecord, Vm
 from oned.template import Template
@@ -21,8 +22,8 @@ class Inventory(Known):
 
     cipher = AttributeCipher("k" * 32)
 
-    def __init__(self, image_format="qcow2") -> None:
-        super().__init__()
+    def __init__(self, image_format="qcow2", level=LATEST) -> None:
+        super().__init__(level)
         storage_zone.prepared(self)
         self(ONEADMIN, "one.host.allocate", "node1", "qemu", "qemu", -1)
         self.network(LAN)

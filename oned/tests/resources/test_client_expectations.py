@@ -44,8 +44,8 @@ def test_a_size_option_is_rounded_with_a_warning(capsys):
 
 
 def test_the_short_vm_pool_has_the_order_of_the_schema(inventory):
-    vm = inventory.vm("GRAPHICS=[TYPE=VNC] NIC=[NETWORK_ID=0] DISK=[IMAGE_ID=0] VCPU=2")
+    inventory.vm("GRAPHICS=[TYPE=VNC] NIC=[NETWORK_ID=0] DISK=[IMAGE_ID=0] VCPU=2")
     pool = inventory(ALICE, "one.vmpool.info", -2, -1, -1, -1, "")
-    shown = etree.fromstring(pool.show([(vm.oid, vm.body())]))
+    shown = etree.fromstring(pool.show(inventory.rows(*pool.chosen.objects())))
     names = [child.tag for child in shown.find("TEMPLATE")]
     assert names == ["CPU", "MEMORY", "VCPU", "DISK", "NIC", "GRAPHICS"]

@@ -80,7 +80,7 @@ def test_references_and_quotas_agree_after_every_step(known):
     for _ in range(STEPS):
         with suppress(Failure):
             act(zone, pick, [image.oid for image in images], held)
-            images = [Image.parse(body) for (body,) in zone.rows("SELECT body FROM image_pool")]
+            images = [Image.load(zone, oid) for (oid,) in zone.rows("SELECT oid FROM image_pool")]
             check(zone, images, held)
             seen |= {image.state for image in images}
     assert seen == set(State)

@@ -2,16 +2,13 @@
 
 import pytest
 from decisions import ALICE, ONEADMIN
-from hypothesis import given, settings
-from hypothesis import strategies as st
 from inventory import LAN
 from pyone import bindings
 
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.clusters import Cluster
-from oned.resources.networks import Network, ranges
-from oned.resources.networks.ranges import Range
+from oned.resources.networks import Network
 
 NIC = "NIC=[NETWORK_ID=0]"
 
@@ -129,35 +126,3 @@ def test_the_size_of_a_range_costs_nothing(inventory):
     vm = inventory.vm(f"NIC=[NETWORK_ID={oid}, IP=10.255.255.255] NIC=[NETWORK_ID={oid}]")
     assert [nic["IP"] for nic in vm.spec.vectors("NIC")] == ["10.255.255.255", "10.0.0.0"]
     assert len(Network.load(inventory, oid).body()) < 2000
-
-
-SMALL = st.integers(0, 5)
-
-
-@settings(deadline=None, max_examples=100)
-@given(
-    st.lists(st.tuples(SMALL, st.none() | SMALL, st.integers(1, 4)), min_size=2, max_size=4),
-    st.lists(st.tuples(st.sampled_from(["next", "ip", "release"]), SMALL), min_size=8, max_size=30),
-)
-def test_overlapping_ranges_give_every_free_address_and_none_twice(shapes, steps):
-    made = [Range(id=at, mac=mac, ip=ip, size=size) for at, (mac, ip, size) in enumerate(shapes)]
-    network, owners = Network(name="a", ranges=made), {}
-    for step, vm in steps:
-        pool = network.ranges
-        free = [each.address(index) for each in pool for index in range(each.size)]
-        free = [each for each in free if owners.keys().isdisjoint(each.values())]
-        if step == "release":
-            ranges.release(pool, vm)
-            owners = {text: owner for text, owner in owners.items() if owner != vm}
-            continue
-        if step == "ip":
-            free = [each for each in free if each.get("IP") == f"0.0.0.{vm}"]
-            lease = ranges.take(pool, vm, ranges.matching(pool, {"IP": f"0.0.0.{vm}"}))
-        else:
-            lease = ranges.take_next(pool, vm)
-        assert bool(lease) == bool(free)
-        if lease:
-            taken = lease.range.address(lease.offset)
-            assert taken in free
-            owners |= dict.fromkeys(taken.values(), vm)
-        network = Network.parse(network.body())

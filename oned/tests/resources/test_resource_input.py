@@ -143,7 +143,8 @@ def test_nothing_about_ranges_is_dropped(inventory):
 
 def test_releasing_a_vms_address_changes_nothing(inventory):
     vm = inventory.vm("NIC=[NETWORK_ID=0]")
-    assert send(inventory, "vn.release", "LEASES=[IP=10.0.0.10]").ranges[0].leases == {0: vm.oid}
+    send(inventory, "vn.release", "LEASES=[IP=10.0.0.10]")
+    assert f"<VM>{vm.oid}</VM>" in inventory(ONEADMIN, "one.vn.info", 0, False)
 
 
 @pytest.mark.parametrize(
@@ -266,7 +267,7 @@ def test_the_overlap_check_is_bounded_and_skips_leases(inventory, monkeypatch, l
     monkeypatch.setattr(overlaps, limit, value)
     text = "VN_MAD=bridge BRIDGE=br0 AR=[TYPE=IP4, IP=10.9.0.0, SIZE=9999]"
     full = Network.load(inventory, inventory.network(f"NAME=full {text}"))
-    full.ranges[0].leases = dict.fromkeys(range(9999), -1)
+    full.ranges[0].inline = dict.fromkeys(range(9999), -1)
     inventory.write([full.update()])
     inventory(ONEADMIN, "one.vn.chown", 0, ALICE.uid, -1)
     assert send(inventory, "vn.update_ar", "AR=[AR_ID=0, SIZE=5]", caller=ALICE).ranges[0].size == 5

@@ -41,9 +41,9 @@ MUTANTS = (
         "An address that is in use is not leased again.",
         (
             Edit(
-                "oned.resources.networks.ranges",
-                "if each.mac + index not in macs and (",
-                "if True or (",
+                "oned.resources.networks.leases",
+                "if run := self._editors[other.id].skip_run(at) - at:",
+                "if run := 0:",
             ),
         ),
         runs=CLOUD,

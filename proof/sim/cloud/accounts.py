@@ -89,7 +89,8 @@ def _leases(tables: Tables) -> Findings:
             yield "leases are unique", f"{count} NICs have {address}"
     for oid, network in tables.networks.items():
         pairs = network.findtext("AR_POOL/AR/ALLOCATED", "").split()  # of an index and a VM
-        holders = sorted(map(int, pairs[1::2]))
+        in_rows = [str(vm) for owner, vm in tables.leases if owner == oid]
+        holders = sorted(map(int, pairs[1::2] + in_rows))
         vms = [vm.oid for vm in tables.live_vms for it in vm.nics if it["NETWORK_ID"] == str(oid)]
         if holders != vms:
             yield "each lease has its NIC", f"network {oid} has leases of {holders}, not of {vms}"
@@ -102,7 +103,12 @@ def _references(tables: Tables) -> Findings:
             users.setdefault(int(disk["IMAGE_ID"]), set()).add(vm.oid)
     for oid in sorted(users.keys() | tables.images.keys()):
         image, vms = tables.images.get(oid), users.get(oid, set())
-        if image is None or ids(image, "VMS") != vms or (vms and image_state(image) == "DELETE"):
+        in_rows = {vm for owner, vm in tables.image_users if owner == oid}
+        if (
+            image is None
+            or ids(image, "VMS") | in_rows != vms
+            or (vms and image_state(image) == "DELETE")
+        ):
             yield "an image knows its VMs", f"image {oid} is used by {sorted(vms)}"
         elif number(image, "PERSISTENT") and len(vms) > 1:
             yield "a persistent image has one VM", f"image {oid} is used by {sorted(vms)}"

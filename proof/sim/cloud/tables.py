@@ -107,6 +107,10 @@ class Tables:
         self.images = read("image_pool")
         self.datastores = read("datastore_pool")
         self.networks = read("network_pool")
+        self.leases = reference.rows("SELECT network_id, vm_id FROM leases")
+        self.image_users = reference.rows(
+            "SELECT owner_id, member_id FROM object_references WHERE relation = 'IMAGE/VMS'"
+        )
         self.quotas = {
             "UID": read("user_quotas", "user_oid"),
             "GID": read("group_quotas", "group_oid"),

@@ -13,6 +13,9 @@ from oned.model.tables.entry import Reader, Row
 LIST_MAX = 256 * 2**20
 """Maximum characters of a list, for methods that support ranges or pages."""
 
+CHUNK = PIECE * 3 // 4
+"""Characters of rows that are rendered at a time. The margin lets most chunks fit one piece."""
+
 
 class LongList:
     """A streamed list. Each iteration reads it again, from one consistent snapshot."""
@@ -29,28 +32,33 @@ class LongList:
         listing = self._listing
         root = listing.chosen.kind.pool_root
         yield f"<{root}>"
-        found: list[Row] = []
-        size = 0
         with closing(self._reader.scan(*listing.chosen.objects())) as rows:
-            for row in rows:
-                found.append(row)
-                size += len(str(row[1]))
-                if size >= PIECE:
-                    yield listing.show(found)
-                    found, size = [], 0
-        yield f"{listing.show(found)}{listing.ending}</{root}>"
+            is_last = False
+            while not is_last:
+                found, is_last = _chunk(rows)
+                yield listing.show(found)
+        yield f"{listing.ending}</{root}>"
 
     def short(self) -> str | None:
-        """Return the whole list, or None if it is longer than one chunk."""
-        parts = []
-        size = 0
-        with closing(self.parts()) as reading:
-            for part in reading:
-                parts.append(part)
-                size += len(part)
-                if size > PIECE:
-                    return None
-        return "".join(parts)
+        """Return the whole list, or None if its rows are longer than one chunk."""
+        listing = self._listing
+        with closing(self._reader.scan(*listing.chosen.objects())) as rows:
+            found, is_last = _chunk(rows)
+        if not is_last:
+            return None
+        root = listing.chosen.kind.pool_root
+        return f"<{root}>{listing.show(found)}{listing.ending}</{root}>"
+
+
+def _chunk(rows: Iterator[Row]) -> tuple[list[Row], bool]:
+    """Read rows until they fill a chunk. Also return whether they ran out first."""
+    found, size = [], 0
+    for row in rows:
+        found.append(row)
+        size += len(str(row[1]))
+        if size >= CHUNK:
+            return found, False
+    return found, True
 
 
 def read(listing: Listing, reader: Reader) -> str | LongList:

@@ -22,14 +22,16 @@ from oned.model.tables.row_changes import RowChange
 from oned.raft.types import Term
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
+from oned.resources.images import Image
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import scheduling
 from oned.resources.vms.scheduler.offers import Offers
 from oned.transactions.changes import Changes
 
 _HOSTS, _DATASTORES, _VMS = Host.KIND.table, Datastore.KIND.table, Vm.KIND.table
+_IMAGES = Image.KIND.table
 
-FOLLOWED = frozenset({orders.TABLE, _HOSTS, _DATASTORES, _VMS, PROGRESS.name})
+FOLLOWED = frozenset({orders.TABLE, _HOSTS, _DATASTORES, _IMAGES, _VMS, PROGRESS.name})
 """The tables whose changes ``Controller.changed`` must get."""
 
 
@@ -69,6 +71,9 @@ class _Leadership:
         elif change.table == PROGRESS.name:
             if change.before is None:  # the level was raised
                 self._migrator.resume()
+        elif change.table == _IMAGES:
+            if (row := change.before or after) and not (change.before and after):
+                self._monitor.measure_again(Image.parse(str(row["body"])).datastore_id)
         else:
             self._follow(change.table, change.key, str(after.get("body", "")))
 

@@ -47,7 +47,7 @@ class Monitor:
         self._reports = changes.services.observed.hosts
         self._watched: dict[int, tuple[str, str]] = {}
         self._ids: dict[str, int] = {}
-        self._measured: dict[int, object] = {}
+        self._measured: dict[int, Datastore] = {}
         self._turns: Counter[int] = Counter()
         """Failed measurements by datastore. After each, another host is asked."""
         self._without_halts: set[int] = set()
@@ -69,16 +69,19 @@ class Monitor:
             self._tasks.start(("host", oid), partial(self._watch, host))
 
     def follow_datastore(self, oid: int, datastore: Datastore | None) -> None:
-        """A datastore was written, or deleted. It is measured when more than its space changed."""
+        """A datastore was written, or deleted. It is measured when its template has changed."""
         if datastore is None or not datastore.has_own_space:
             self._measured.pop(oid, None)
             del self._turns[oid]
             self._tasks.cancel(("datastore", oid))
-        elif self._measured.get(oid) != (
-            content := (measurements.settings(datastore), datastore.images)
-        ):
-            self._measured[oid] = content
-            self._tasks.start(("datastore", oid), partial(self._measure, oid))
+        elif oid not in self._measured or self._measured[oid].template != datastore.template:
+            self._measured[oid] = datastore
+            self.measure_again(oid)
+
+    def measure_again(self, oid: int) -> None:
+        """Measure an image datastore now, for example because it has gained or lost an image."""
+        if datastore := self._measured.get(oid):
+            self._tasks.start(("datastore", oid), partial(self._measure, datastore))
 
     def order_closed(self, target: Target) -> None:
         """Reports are ignored for a VM with an open order, so the last one is looked at again."""

@@ -12,10 +12,11 @@ from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.registry import Registry, Where, integer, string
-from oned.model.common import verbs
+from oned.model.common import joins, verbs
 from oned.model.common.resource import Resource, system_stays
-from oned.model.pools.elements import ID, NAME, TEMPLATE, ids
+from oned.model.pools.elements import ID, NAME, TEMPLATE, references
 from oned.model.pools.objects import Kind, PoolObject
+from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables.levels import Level
 from oned.resources import host_settings
 from oned.template import Template
@@ -35,25 +36,32 @@ class Cluster(PoolObject):
     KIND: ClassVar[Kind] = Kind(
         type=ObjectType.CLUSTER,
         root="CLUSTER",
-        elements=(ID, NAME, ids("hosts"), ids("datastores"), ids("vnets"), TEMPLATE),
+        elements=(
+            ID,
+            NAME,
+            references("hosts"),
+            references("datastores"),
+            references("vnets"),
+            TEMPLATE,
+        ),
         taken_by="CLUSTER",
         last_id=99,
         last_counts=True,
         level=Level.HOSTS,
     )
 
-    hosts: set[int] = field(default_factory=set)
-    datastores: set[int] = field(default_factory=set)
-    vnets: set[int] = field(default_factory=set)
+    hosts: ReferenceSet = field(default_factory=ReferenceSet)
+    datastores: ReferenceSet = field(default_factory=ReferenceSet)
+    vnets: ReferenceSet = field(default_factory=ReferenceSet)
     template: Template = field(default_factory=nothing_reserved)
 
     @classmethod
     def first(cls) -> tuple[Self, ...]:
         return (cls(oid=DEFAULT, name="default"),)
 
-    def members(self, kind: Kind) -> set[int]:
+    def members(self, kind: Kind) -> ReferenceSet:
         """Its hosts, datastores or networks, to read or change."""
-        found: set[int] = getattr(self, IN_CLUSTERS[kind.type])
+        found: ReferenceSet = getattr(self, IN_CLUSTERS[kind.type])
         return found
 
 
@@ -84,6 +92,8 @@ RESOURCE: Resource[Cluster] = Resource(
     delete_right=Right.ADMIN,
     delete_blocker=_delete_blocker,
 )
+
+MIGRATION = joins.migration(Cluster)
 
 
 def register(registry: Registry) -> None:

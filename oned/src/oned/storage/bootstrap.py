@@ -15,6 +15,7 @@ from oned.model.accounts.disclosure import TOKEN_PASSWORD
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User, stored_password
 from oned.model.calls.migrations import PROGRESS
+from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables import counters, levels, orders, recognition, zone_history
 from oned.model.tables.entry import Change, Reader, Statement
 from oned.model.tables.levels import Level
@@ -83,7 +84,7 @@ def bootstrap_change(
             gid=ONEADMIN,
             name=ONEADMIN_GROUP_NAME,
             gname=ONEADMIN_GROUP_NAME,
-            users={user.oid for user in users},
+            users=ReferenceSet(user.oid for user in users),
         ),
         Group(
             oid=USERS_GROUP,
@@ -150,7 +151,7 @@ def _for_vms(config: Config, content: _Content) -> Iterator[Statement]:
     yield counters.start(orders.TABLE, 0)
     cluster = content.default_cluster or Cluster.first()[0]
     for datastore in first_datastores(config, content.oneadmin, ONEADMIN_GROUP_NAME):
-        cluster.datastores.add(datastore.oid)
+        cluster.datastores.inline.add(datastore.oid)
         yield datastore.insert()
     yield cluster.update()
     wanted = [rule for gid in content.groups for rule in group_rules(config, gid)]

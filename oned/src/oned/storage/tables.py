@@ -35,6 +35,12 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "vm_history": ("oid", "body"),
     "vm_log": ("oid", "body"),
     "data_migrations": ("name", "last_key", "done", "total"),
+    "lease_cursors": ("network_id", "range_id", "next_index"),
+    "lease_gaps": ("network_id", "range_id", "address_index"),
+    "leases": ("network_id", "range_id", "address_index", "vm_id"),
+    "object_references": ("relation", "owner_id", "member_id"),
+    "vm_short_forms": ("oid", "body"),
+    "vm_spellings": ("oid", "stored_xml", "shown_xml"),
     "pool_control": ("tablename", "last_oid"),
     "db_versioning": ("oid", "version", "timestamp", "comment"),
     "system_attributes": ("name", "body"),
@@ -53,11 +59,22 @@ LEVELS: dict[str, int] = {
     "vm_history": 3,
     "vm_log": 3,
     "data_migrations": 4,
+    "lease_cursors": 4,
+    "lease_gaps": 4,
+    "leases": 4,
+    "object_references": 4,
+    "vm_short_forms": 4,
+    "vm_spellings": 4,
     "open_orders": 3,
 }
 """From which level on a zone has a table, if that is not the first one."""
 
-KEY_WIDTHS: dict[str, int] = {}
+KEY_WIDTHS: dict[str, int] = {
+    "lease_cursors": 2,
+    "lease_gaps": 3,
+    "leases": 3,
+    "object_references": 3,
+}
 """The number of leading columns in each primary key that has more than one."""
 
 CREATE: tuple[str, ...] = (
@@ -180,6 +197,28 @@ CREATE: tuple[str, ...] = (
 )""",
     """CREATE INDEX IF NOT EXISTS image_pool_access
     ON image_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
+    """CREATE TABLE IF NOT EXISTS lease_cursors (
+    network_id INTEGER NOT NULL,
+    range_id INTEGER NOT NULL,
+    next_index INTEGER NOT NULL,
+    PRIMARY KEY (network_id, range_id)
+)
+ WITHOUT ROWID""",
+    """CREATE TABLE IF NOT EXISTS lease_gaps (
+    network_id INTEGER NOT NULL,
+    range_id INTEGER NOT NULL,
+    address_index INTEGER NOT NULL,
+    PRIMARY KEY (network_id, range_id, address_index)
+)
+ WITHOUT ROWID""",
+    """CREATE TABLE IF NOT EXISTS leases (
+    network_id INTEGER NOT NULL,
+    range_id INTEGER NOT NULL,
+    address_index INTEGER NOT NULL,
+    vm_id INTEGER NOT NULL,
+    PRIMARY KEY (network_id, range_id, address_index)
+)
+ WITHOUT ROWID""",
     """CREATE TABLE IF NOT EXISTS logdb (
     log_index INTEGER NOT NULL,
     term INTEGER NOT NULL,
@@ -205,6 +244,13 @@ CREATE: tuple[str, ...] = (
 )""",
     """CREATE INDEX IF NOT EXISTS network_pool_access
     ON network_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
+    """CREATE TABLE IF NOT EXISTS object_references (
+    relation VARCHAR(128) NOT NULL,
+    owner_id INTEGER NOT NULL,
+    member_id INTEGER NOT NULL,
+    PRIMARY KEY (relation, owner_id, member_id)
+)
+ WITHOUT ROWID""",
     """CREATE TABLE IF NOT EXISTS open_orders (
     name VARCHAR(128) NOT NULL,
     body TEXT NOT NULL,
@@ -285,6 +331,17 @@ CREATE: tuple[str, ...] = (
 )""",
     """CREATE INDEX IF NOT EXISTS vm_pool_access
     ON vm_pool (oid, uid, gid, group_u, other_u, state, lcm_state, length(CAST(body AS BLOB)))""",
+    """CREATE TABLE IF NOT EXISTS vm_short_forms (
+    oid INTEGER NOT NULL,
+    body TEXT NOT NULL,
+    PRIMARY KEY (oid)
+)""",
+    """CREATE TABLE IF NOT EXISTS vm_spellings (
+    oid INTEGER NOT NULL,
+    stored_xml TEXT NOT NULL,
+    shown_xml TEXT NOT NULL,
+    PRIMARY KEY (oid)
+)""",
     """CREATE TABLE IF NOT EXISTS zone_pool (
     oid INTEGER NOT NULL,
     name VARCHAR(128) NOT NULL,
@@ -481,6 +538,42 @@ MYSQL: tuple[str, ...] = (
     done BIGINT NOT NULL,
     total BIGINT NOT NULL,
     PRIMARY KEY (name)
+)""",
+    """CREATE TABLE IF NOT EXISTS lease_cursors (
+    network_id BIGINT NOT NULL,
+    range_id BIGINT NOT NULL,
+    next_index BIGINT NOT NULL,
+    PRIMARY KEY (network_id, range_id)
+)""",
+    """CREATE TABLE IF NOT EXISTS lease_gaps (
+    network_id BIGINT NOT NULL,
+    range_id BIGINT NOT NULL,
+    address_index BIGINT NOT NULL,
+    PRIMARY KEY (network_id, range_id, address_index)
+)""",
+    """CREATE TABLE IF NOT EXISTS leases (
+    network_id BIGINT NOT NULL,
+    range_id BIGINT NOT NULL,
+    address_index BIGINT NOT NULL,
+    vm_id BIGINT NOT NULL,
+    PRIMARY KEY (network_id, range_id, address_index)
+)""",
+    """CREATE TABLE IF NOT EXISTS object_references (
+    relation VARCHAR(128) NOT NULL,
+    owner_id BIGINT NOT NULL,
+    member_id BIGINT NOT NULL,
+    PRIMARY KEY (relation, owner_id, member_id)
+)""",
+    """CREATE TABLE IF NOT EXISTS vm_short_forms (
+    oid BIGINT NOT NULL,
+    body LONGTEXT NOT NULL,
+    PRIMARY KEY (oid)
+)""",
+    """CREATE TABLE IF NOT EXISTS vm_spellings (
+    oid BIGINT NOT NULL,
+    stored_xml LONGTEXT NOT NULL,
+    shown_xml LONGTEXT NOT NULL,
+    PRIMARY KEY (oid)
 )""",
     """CREATE TABLE IF NOT EXISTS pool_control (
     tablename VARCHAR(32) NOT NULL,

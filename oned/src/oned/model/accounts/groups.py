@@ -8,13 +8,14 @@ from typing import ClassVar
 from oned.model.access.acl import ObjectType
 from oned.model.access.callers import ONEADMIN
 from oned.model.access.permissions import MEMBERS_USE, Permissions
-from oned.model.pools.elements import ID, NAME, TEMPLATE, ids
+from oned.model.pools.elements import ID, NAME, TEMPLATE, ids, references
 from oned.model.pools.objects import Kind, PoolObject
+from oned.model.pools.reference_sets import ReferenceSet
 
 KIND = Kind(
     type=ObjectType.GROUP,
     root="GROUP",
-    elements=(ID, NAME, TEMPLATE, ids("users"), ids("admins")),
+    elements=(ID, NAME, TEMPLATE, references("users"), ids("admins")),
     same=(("gid", "oid"), ("gname", "name")),
     taken_by="GROUP",
     last_id=99,
@@ -29,7 +30,7 @@ class Group(PoolObject):
 
     uid: int = ONEADMIN
     permissions: Permissions = MEMBERS_USE
-    users: set[int] = field(default_factory=set)
+    users: ReferenceSet = field(default_factory=ReferenceSet)
     admins: set[int] = field(default_factory=set)
 
     def remove_user(self, uid: int) -> None:

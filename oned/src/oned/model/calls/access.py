@@ -122,7 +122,7 @@ def visible(
 
 def _members(reader: Reader, kind: Kind, cluster_id: int) -> set[int]:
     cluster = MODELS[ObjectType.CLUSTER].load(reader, cluster_id)
-    return getattr(cluster, IN_CLUSTERS[kind.type]) if cluster else set()
+    return set(getattr(cluster, IN_CLUSTERS[kind.type])) if cluster else set()
 
 
 def numbers(ids: frozenset[int]) -> str:

@@ -10,10 +10,11 @@ from oned.agent.protocol import Order, Work
 from oned.model.calls.call import Call
 from oned.model.calls.failures import not_found
 from oned.model.pools.objects import PoolObject
+from oned.model.pools.reference_sets import REFERENCES, Reference
 from oned.model.tables import counters, orders
 from oned.model.tables.entry import Row, Statement, Value
 from oned.model.tables.orders import OpenOrder, Target
-from oned.model.tables.table import Layout, Table, Write
+from oned.model.tables.table import UNREAD, Layout, Table, Write
 
 T = TypeVar("T", bound=PoolObject)
 R = TypeVar("R", bound=Row)
@@ -40,9 +41,6 @@ UPDATED = Reactions()
 
 RENAMED = Reactions()
 """An object got a new name."""
-
-WRITTEN = Reactions()
-"""An object is about to be rendered. A reaction may modify it and put rows, and may run twice."""
 
 REMOVED = Reactions()
 """An object is deleted."""
@@ -91,7 +89,7 @@ class Draft:
         for value, write in list(self._rows.values()):
             self._statements += write(value) or ()
         for (model, oid), found in self._objects.items():
-            WRITTEN.run(self, found)
+            self._set_references(found)
             self._set(model.KIND.rows, (oid,), found.row())
             self._set_derived(model, oid, found)
         writes = [each for table in self._writes.values() for each in table.values()]
@@ -166,6 +164,19 @@ class Draft:
         """Delete a row, if it exists."""
         self._set(table, key, None)
 
+    def overwrite(self, table: Table[R], row: R) -> None:
+        """Replace a row that is known to exist, without waiting for its changes in flight."""
+        key = row[: len(table.key)]
+        self._writes[table][key] = Write(table, key, UNREAD, row)
+
+    def clear(self, table: Table[R], *prefix: Value) -> None:
+        """Delete the rows whose key begins with ``prefix``, without reading or waiting for them.
+
+        The draft must not use these rows again. Readers of a single row do not wait for a shorter
+        prefix, so their owner must change in the same draft.
+        """
+        self._writes[table][prefix] = Write(table, prefix, UNREAD, None)
+
     def row(
         self, key: Hashable, read: Callable[[], V], write: Callable[[V], Iterable[Statement] | None]
     ) -> V:
@@ -183,6 +194,16 @@ class Draft:
         else:
             before = None if is_new else table.read(self.call.reader, key)
         writes[key] = Write(table, key, before, after)
+
+    def _set_references(self, owner: PoolObject) -> None:
+        for relation, members in owner.reference_sets().items():
+            if not self.call.has(REFERENCES.level):
+                members.inline |= members.added
+                continue
+            for member in sorted(members.added):
+                self.put(REFERENCES, Reference(relation, owner.oid, member), is_new=True)
+            for member in sorted(members.removed):
+                self.delete(REFERENCES, relation, owner.oid, member)
 
     def _set_derived(self, model: type[PoolObject], oid: int, found: PoolObject | None) -> None:
         for table, build in _DERIVED.get(model, ()):

@@ -20,13 +20,18 @@ FROM_START = TO_END = -1
 
 
 class Chosen(NamedTuple):
-    """The selection of a list: a subquery on the index, with its parameters."""
+    """The selection of a list: a subquery on the index, with its parameters.
+
+    Attributes:
+        source: a table with another form of the bodies, to read instead of the pool.
+    """
 
     kind: Kind
     condition: str
     page: str
     order: str
     parameters: tuple[Value, ...]
+    source: str = ""
 
     def objects(self) -> Statement:
         """Build the query for ids and bodies. It streams rows without sorting or buffering."""
@@ -35,7 +40,7 @@ class Chosen(NamedTuple):
         return Statement(
             f"SELECT each.oid, each.body FROM (SELECT oid AS id FROM {table} "  # noqa: S608
             f"INDEXED BY {table}_access{self.condition} ORDER BY oid {self.order}{self.page}) "
-            f"CROSS JOIN {table} AS each ON each.oid = id{order}",
+            f"CROSS JOIN {self.source or table} AS each ON each.oid = id{order}",
             self.parameters,
         )
 
@@ -61,7 +66,7 @@ class Listing:
         chosen: selects the objects.
         show: renders rows of id and stored body.
         ending: text after the last object.
-        has_parts: its caller can ask for a range or a page of it instead.
+        has_parts: it is refused if it is too long, since its caller can ask for ranges or pages.
     """
 
     chosen: Chosen

@@ -89,16 +89,27 @@ def shown(call: Call, model: type[T], body: str, *, clear: bool = False) -> str:
     What was stored before there was a key is encrypted on the way out.
     """
     paths = encrypted_paths(call, model.KIND)
-    if not any(f"<{path.rpartition('/')[2]}>" in body for path in paths):
+    values = [it for path in paths for it in _values_in(body, path.rpartition("/")[2])]
+    if not any(values):
         return body
     cipher = call.reader.cipher
     if cipher is None or not _fits(cipher, attributes.read(call.reader, _MARK)):
         return body
-    found = model.parse(body)
     change = encryption.unseal if clear and call.caller.is_admin else encryption.seal
-    values = [getattr(found, each.name, None) for each in model.KIND.elements]
-    changed = [change(value, paths, cipher) for value in values if isinstance(value, Template)]
+    if change is encryption.seal and all(cipher.open(it) is not None for it in values if it):
+        return body
+    found = model.parse(body)
+    parts = [getattr(found, each.name, None) for each in model.KIND.elements]
+    changed = [change(part, paths, cipher) for part in parts if isinstance(part, Template)]
     return found.body() if any(changed) else body
+
+
+def _values_in(body: str, name: str) -> list[str]:
+    """Find the values of all elements called ``name``, and any text that looks like one."""
+    return [
+        text.removeprefix("<![CDATA[") if end else text
+        for text, end, _ in (rest.partition("]]>") for rest in body.split(f"<{name}>")[1:])
+    ]
 
 
 def unseal(call: Call, kind: Kind, template: Template) -> None:

@@ -28,7 +28,7 @@ from oned.model.calls.failures import (
 )
 from oned.model.calls.registry import Parameter, Registry, Type, Where, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, lists, sealing
+from oned.model.common import checks, joins, lists, sealing
 from oned.model.common.lists import Listing
 from oned.model.common.resource import Resource
 from oned.model.pools import names, objects
@@ -88,6 +88,7 @@ def register_info(
             header.cluster_ids = resource.model.parse(body).cluster_ids
         call.authorize(needs(Right.USE, header, resource.kind, lock=False))
         body = resource.show(call, oid, sealing.shown(call, resource.model, body, clear=decrypt))
+        body = joins.joined(call.reader, resource.kind, oid, body)
         if resource.side_table is None:
             return body
         end = body.rindex("</")
@@ -107,10 +108,12 @@ def register_info(
 def show_pool(call: Call, resource: Resource[T], found: list[Row]) -> str:
     """Render objects for a list."""
     oids = [int(oid or 0) for oid, _ in found]
-    shown = [
-        resource.show(call, oid, sealing.shown(call, resource.model, str(row[1])))
-        for oid, row in zip(oids, found, strict=True)
-    ]
+    kind, shown = resource.kind, [str(body) for _, body in found]
+    if sealing.encrypted_paths(call, kind):
+        shown = [sealing.shown(call, resource.model, body) for body in shown]
+    shown = list(map(partial(resource.show, call), oids, shown))
+    if kind.relations:
+        shown = list(map(partial(joins.joined, call.reader, kind), oids, shown))
     if resource.side_table is not None:
         behind = resource.side_table.in_list(call, oids)
         shown = [part for pair in zip(shown, behind, strict=True) for part in pair]

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from oned.model.access.permissions import Lock, Permissions
 from oned.model.pools import xml
+from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.pools.xml import Body
 
 
@@ -19,6 +20,7 @@ class Element(NamedTuple):
         write: the whole element for a value.
         read: the value in a body.
         is_column: it also has a column of its own, which lists are chosen by. A number.
+        has_rows: its value is a ``ReferenceSet``.
     """
 
     name: str
@@ -26,6 +28,7 @@ class Element(NamedTuple):
     write: Callable[[Any], str]
     read: Callable[[Body], Any]
     is_column: bool = False
+    has_rows: bool = False
 
 
 def number(name: str, tag: str = "", *, column: bool = False) -> Element:
@@ -66,9 +69,21 @@ def quoted(name: str, tag: str = "", *, default: str = "") -> Element:
 
 
 def ids(name: str, tag: str = "") -> Element:
-    """A set of ids of other objects."""
+    """A set of ids of other objects that stays small."""
     tag = tag or name.upper()
     return Element(name, tag, lambda value: xml.ids(tag, value), lambda body: body.integers(tag))
+
+
+def references(name: str) -> Element:
+    """A set of ids that grows with the cloud. Its members are rows of their own."""
+    tag = name.upper()
+    return Element(
+        name,
+        tag,
+        lambda value: xml.ids(tag, value.inline),
+        lambda body: ReferenceSet(body.integers(tag)),
+        has_rows=True,
+    )
 
 
 def constant(tag: str, content: str = "") -> Element:

@@ -14,6 +14,7 @@ from typing import ClassVar, Self
 from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import OWNER_MANAGES, Lock, Permissions
 from oned.model.pools.elements import Element
+from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.pools.xml import Body
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader, Row, Statement
@@ -95,6 +96,11 @@ class Kind:
         return Layout(self.table, columns, key=1, lookups=[("name",)], level=self.level)
 
     @cached_property
+    def relations(self) -> dict[str, Element]:
+        """The elements that are reference sets, by the name under which their rows are stored."""
+        return {f"{self.root}/{each.tag}": each for each in self.elements if each.has_rows}
+
+    @cached_property
     def tags(self) -> frozenset[str]:
         """The names of the XML elements that this release knows."""
         return frozenset(element.tag for element in self.elements)
@@ -167,6 +173,9 @@ class PoolObject:
             values[name] = values[other]
         return cls(**values, unknown_xml=body.other_than(kind.tags))
 
+    def reference_sets(self) -> dict[str, ReferenceSet]:
+        return {name: getattr(self, each.name) for name, each in self.KIND.relations.items()}
+
     def row(self) -> Row:
         """Return the columns of its row."""
         mode = self.permissions.mode
@@ -196,13 +205,20 @@ class PoolObject:
     @classmethod
     def load(cls, reader: Reader, oid: int) -> Self | None:
         found = cls.KIND.rows.read(reader, (oid,))
-        return cls.parse(str(found[2])) if found else None
+        return cls._loaded(reader, str(found[2])) if found else None
 
     @classmethod
     def load_all(cls, reader: Reader, oids: Collection[int]) -> list[Self]:
         """With one read, in the order of their ids."""
         found = reader.rows(*rows.select_all(cls.KIND.table)(str(sorted(oids)))) if oids else []
-        return [cls.parse(str(body)) for _, body in found]
+        return [cls._loaded(reader, str(body)) for _, body in found]
+
+    @classmethod
+    def _loaded(cls, reader: Reader, body: str) -> Self:
+        found = cls.parse(body)
+        for relation, members in found.reference_sets().items():
+            members.bind(reader, relation, found.oid)
+        return found
 
 
 def exists(reader: Reader, kind: Kind, oid: int) -> bool:

@@ -10,10 +10,15 @@ from collections.abc import Iterable, Mapping
 
 from lxml import etree
 
-from oned.template import Attribute, Template, Vector
+from oned.template import Template
 
 _PARSER = etree.XMLParser(
-    resolve_entities=False, no_network=True, huge_tree=True, collect_ids=False, remove_comments=True
+    resolve_entities=False,
+    no_network=True,
+    huge_tree=True,
+    collect_ids=False,
+    remove_comments=True,
+    strip_cdata=False,
 )
 
 
@@ -120,18 +125,9 @@ class Body:
         return [{str(item.tag): item.text or "" for item in child} for child in found[0]]
 
     def template(self, name: str = "TEMPLATE") -> Template:
-        """The attributes in ``name``."""
+        """The attributes in ``name``, which are parsed when they are first read."""
         found = self._children.get(name)
-        return Template.stored(_attributes(found[0])) if found else Template()
-
-
-def _attributes(element: etree._Element) -> list[Attribute]:
-    attributes = []
-    for child in element:
-        value = (
-            Vector.stored({str(item.tag): item.text or "" for item in child})
-            if len(child)
-            else child.text or ""
-        )
-        attributes.append(Attribute(str(child.tag), value))
-    return attributes
+        if not found or not len(found[0]):
+            return Template()
+        text = etree.tostring(found[0], encoding="unicode", with_tail=False)
+        return Template.from_stored_xml(text[text.index(">") + 1 : text.rindex("<")])

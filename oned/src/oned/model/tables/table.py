@@ -43,7 +43,10 @@ class Layout:
         self._insert = self._form(
             f"INSERT INTO {name} ({', '.join(columns)}) VALUES ({marks})", columns
         )
-        self._delete = self._form(f"DELETE FROM {name}{where}", self.key)
+        self._deletes = {
+            end: self._form(f"DELETE FROM {name}{_where(columns[:end])}", columns[:end])
+            for end in range(1, key + 1)
+        }
         assignments = ", ".join(f"{column} = ?" for column in rest)
         self._update = self._form(f"UPDATE {name} SET {assignments}{where}", rest + self.key)
         self._body_at = columns.index("body") if "body" in rest else 0
@@ -72,7 +75,11 @@ class Layout:
         return Statement(self._update.sql, row[width:] + row[:width])
 
     def delete(self, key: Row) -> Statement:
-        return Statement(self._delete.sql, key)
+        return Statement(self._deletes[len(key)].sql, key)
+
+
+UNREAD: Row = ()
+"""``Write.before`` of a row that the decision did not read, so as not to wait for it."""
 
 
 class Write(NamedTuple):
@@ -157,6 +164,10 @@ class Table(Layout, Generic[R]):
     def count(self, reader: Reader, *prefix: Value) -> int:
         """Count the rows whose key begins with ``prefix``."""
         return int(reader.rows(self._counters[len(prefix)].sql, prefix)[0][0] or 0)
+
+    def query(self, sql: str, *, prefix: int) -> Form:
+        """Declare a SELECT of the rows whose key begins with its first ``prefix`` parameters."""
+        return self._lookup(sql, self.key[:prefix])
 
     def of(self, columns: Mapping[str, Value]) -> R:
         """Build a row from one side of a ``RowChange``."""

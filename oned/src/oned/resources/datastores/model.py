@@ -18,8 +18,10 @@ from oned.model.pools.elements import (
     ids,
     number,
     quoted,
+    references,
 )
 from oned.model.pools.objects import Kind
+from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables import orders
 from oned.resources.clusters import Member
 from oned.resources.datastores.backends import BY_TM_MAD, Backend
@@ -54,7 +56,13 @@ class Datastore(Member):
             *(ID, *OWNER, NAME, PERMISSIONS),
             *(quoted("ds_mad"), quoted("tm_mad"), quoted("base_path")),
             *(number("type"), constant("DISK_TYPE", "0"), number("state"), ids("clusters")),
-            *(number("total_mb"), number("free_mb"), number("used_mb"), ids("images"), TEMPLATE),
+            *(
+                number("total_mb"),
+                number("free_mb"),
+                number("used_mb"),
+                references("images"),
+                TEMPLATE,
+            ),
         ),
         taken_by="DATASTORE",
         last_id=99,
@@ -70,7 +78,7 @@ class Datastore(Member):
     total_mb: int = 0
     free_mb: int = 0
     used_mb: int = 0
-    images: set[int] = field(default_factory=set)
+    images: ReferenceSet = field(default_factory=ReferenceSet)
 
     @property
     def is_system(self) -> bool:

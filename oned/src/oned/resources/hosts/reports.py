@@ -48,13 +48,13 @@ def with_sample(call: Call, oid: int, body: str) -> str:
     if oid not in call.reader.observed.hosts:
         return body
     time, report = call.reader.observed.hosts[oid]
-    capacity = {
-        "FREE_CPU": report["total_cpu"] - report["used_cpu"],
-        "FREE_MEMORY": report["total_memory_kb"] - report["used_memory_kb"],
-        "USED_CPU": report["used_cpu"],
-        "USED_MEMORY": report["used_memory_kb"],
-    }
-    sample = f"<TIMESTAMP>{time}</TIMESTAMP><ID>{oid}</ID>{xml.record('CAPACITY', capacity)}"
+    cpu, memory = report["used_cpu"], report["used_memory_kb"]
+    sample = (
+        f"<TIMESTAMP>{time}</TIMESTAMP><ID>{oid}</ID><CAPACITY>"
+        f"<FREE_CPU>{report['total_cpu'] - cpu}</FREE_CPU>"
+        f"<FREE_MEMORY>{report['total_memory_kb'] - memory}</FREE_MEMORY>"
+        f"<USED_CPU>{cpu}</USED_CPU><USED_MEMORY>{memory}</USED_MEMORY></CAPACITY>"
+    )
     return f"<MONITORING>{sample}</MONITORING>".join(body.rsplit("<MONITORING/>", 1))
 
 

@@ -10,10 +10,12 @@ from oned.model.calls.draft import RENAMED, Draft, save
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, boolean, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import ownership, verbs
+from oned.model.common import joins, ownership, verbs
 from oned.resources.datastores import Datastore
 from oned.resources.images import creation, files
 from oned.resources.images.model import RESOURCE, Image, State, Type, parse_type
+
+MIGRATIONS = joins.migration(Image), joins.migration(Datastore)
 
 
 def register(registry: Registry) -> None:

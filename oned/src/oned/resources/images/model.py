@@ -20,15 +20,16 @@ from oned.model.pools.elements import (
     OWNER,
     PERMISSIONS,
     TEMPLATE,
-    Element,
     constant,
     flag,
     ids,
     number,
     quoted,
+    references,
     text,
 )
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
+from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables import orders
 from oned.resources.images import attributes, urls
 from oned.template import Template, types
@@ -64,9 +65,14 @@ class State(IntEnum):
     LOCKED_USED_PERS = 10
 
 
-def _count(name: str, tag: str) -> Element:
-    """The size of a set of ids."""
-    return ids(name)._replace(tag=tag, write=lambda value: f"<{tag}>{len(value)}</{tag}>")
+_RUNNING_VMS = references("vms")._replace(
+    tag="RUNNING_VMS",
+    write=lambda vms: f"<RUNNING_VMS>{len(vms.inline)}</RUNNING_VMS>",
+    has_rows=False,
+)
+_CLONING_OPS = ids("clones")._replace(
+    tag="CLONING_OPS", write=lambda clones: f"<CLONING_OPS>{len(clones)}</CLONING_OPS>"
+)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -90,9 +96,9 @@ class Image(PoolObject):
             *(flag("persistent"), number("regtime"), number("modtime")),
             *(quoted("source"), quoted("path"), quoted("format"), quoted("fs"), number("size")),
             *(number("state"), number("state", "PREV_STATE")),
-            *(_count("vms", "RUNNING_VMS"), _count("clones", "CLONING_OPS"), number("cloning_id")),
+            *(_RUNNING_VMS, _CLONING_OPS, number("cloning_id")),
             *(constant("TARGET_SNAPSHOT", "-1"), number("datastore_id"), text("datastore")),
-            *(ids("vms"), ids("clones"), constant("APP_CLONES"), TEMPLATE),
+            *(references("vms"), ids("clones"), constant("APP_CLONES"), TEMPLATE),
             constant("SNAPSHOTS", _NO_SNAPSHOTS),
             *(constant("BACKUP_INCREMENTS"), constant("BACKUP_DISK_IDS")),
         ),
@@ -114,7 +120,7 @@ class Image(PoolObject):
     cloning_id: int = NO_OID
     datastore_id: int = NO_OID
     datastore: str = ""
-    vms: set[int] = field(default_factory=set)
+    vms: ReferenceSet = field(default_factory=ReferenceSet)
     clones: set[int] = field(default_factory=set)
 
     def __post_init__(self) -> None:

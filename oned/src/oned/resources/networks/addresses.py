@@ -7,12 +7,13 @@ from hashlib import sha256
 
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
-from oned.model.calls.draft import save
+from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error, not_supported
 from oned.model.calls.registry import Parameter, Registry, Type, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, verbs
-from oned.resources.networks import attributes, overlaps, ranges
+from oned.resources.networks import attributes, leases, overlaps, ranges
+from oned.resources.networks.lease_rows import LeaseEditor
 from oned.resources.networks.model import SIZE_MAX, Network, check_size
 from oned.resources.networks.ranges import HELD, Lease, Range
 from oned.template import Attribute, Template, Vector, types
@@ -36,10 +37,10 @@ def register(registry: Registry) -> None:
         def change(call: Call, oid: int, *arguments: object) -> int:
             network = call.load_authorized(Network, oid, right)
             before = overlaps.extents(network)
-            handler(call, network, *arguments)
-            check_size(network)
-            overlaps.check(call, network, before)
-            save(call, network)
+            with Draft(call) as draft:
+                handler(draft, draft.update(network), *arguments)
+                check_size(network)
+                overlaps.check(call, network, before)
             return oid
 
         rights = verbs.needed(right, Network.KIND)
@@ -79,7 +80,7 @@ def add_range(call: Call, network: Network, vector: Vector) -> None:
         mac = ranges.parse_mac(f"{call.config.mac_prefix}:00:00:00:00")
         mac += chance if ip is None else ip
     added = Range(id=range_id, mac=mac, ip=ip, size=0, attributes=_attributes(vector, {}))
-    _resize(added, vector)
+    _resize(added, vector, highest_lease=-1)
     network.ranges.append(added)
 
 
@@ -127,11 +128,11 @@ def _attributes(vector: Mapping[str, str], stored: Mapping[str, str]) -> dict[st
     return values
 
 
-def _resize(changed: Range, vector: Vector) -> None:
+def _resize(changed: Range, vector: Vector, *, highest_lease: int) -> None:
     with checks.within("Wrong SIZE for address range"):
         most = min(types.INT_MAX, 2**32 - (changed.ip or 0))
         size = checks.required(vector, "SIZE", types.Integer(1, most))
-    if size <= max(changed.leases, default=0):
+    if size <= highest_lease:
         raise internal_error(
             "New SIZE cannot be applied. There are used leases that would fall outside the range."
         )
@@ -140,8 +141,6 @@ def _resize(changed: Range, vector: Vector) -> None:
             "The range has multicast MAC addresses: the first byte of MAC must be even"
         )
     changed.size = size
-    if changed.next_index >= size:
-        changed.next_index = 0
 
 
 def _vectors(network: Network, given: TemplateArgument) -> list[Vector]:
@@ -168,20 +167,25 @@ def _as_template(values: Mapping[str, str]) -> Template:
     return Template([Attribute("AR", Vector(values))])
 
 
-def _add(call: Call, network: Network, given: TemplateArgument) -> None:
+def _add(draft: Draft, network: Network, given: TemplateArgument) -> None:
     for vector in _vectors(network, given):
-        verbs.check_restricted_over(call, Network.KIND, _as_template(vector), Template())
-        add_range(call, network, vector)
+        verbs.check_restricted_over(draft.call, Network.KIND, _as_template(vector), Template())
+        add_range(draft.call, network, vector)
 
 
-def _update(call: Call, network: Network, given: TemplateArgument) -> None:
+def _update(draft: Draft, network: Network, given: TemplateArgument) -> None:
     changed: set[int] = set()
     for vector in _vectors(network, given):
         found = _find(network, checks.required(vector, "AR_ID", attributes.RANGE_ID))
         if found.id in changed:
             raise internal_error(f"Address range {found.id} is given twice")
         changed.add(found.id)
-        _update_range(call, found, vector)
+        _update_range(draft.call, found, vector)
+        if vector.get("SIZE"):
+            editor = LeaseEditor.of(draft, network.oid, found)
+            _resize(found, vector, highest_lease=editor.highest())
+            if editor.cursor() >= found.size:
+                editor.move_cursor(0)
 
 
 def _update_range(call: Call, found: Range, vector: Vector) -> None:
@@ -195,14 +199,14 @@ def _update_range(call: Call, found: Range, vector: Vector) -> None:
     verbs.check_restricted_over(call, Network.KIND, _as_template(new), _as_template(old))
     restricted = verbs.restricted(call, Network.KIND)
     found.attributes = new | {key: old[key] for key in old if f"AR/{key}" in restricted}
-    if vector.get("SIZE"):
-        _resize(found, vector)
 
 
-def _remove(_call: Call, network: Network, range_id: int, force: bool = False) -> None:
+def _remove(draft: Draft, network: Network, range_id: int, force: bool = False) -> None:
     found = _find(network, range_id)
-    if found.leases and not force:
+    editor = LeaseEditor.of(draft, network.oid, found)
+    if not force and editor.highest() >= 0:
         raise internal_error("Address Range has leases in use")
+    editor.clear()
     network.ranges.remove(found)
 
 
@@ -221,13 +225,10 @@ def _named(network: Network, given: TemplateArgument) -> list[Lease]:
     return ranges.matching(network.ranges, wanted)
 
 
-def _hold(_call: Call, network: Network, given: TemplateArgument) -> None:
-    if ranges.take(network.ranges, HELD, _named(network, given)) is None:
-        raise internal_error("Address is not part of the address range or in use.")
+def _hold(draft: Draft, network: Network, given: TemplateArgument) -> None:
+    leases.hold(draft, network, _named(network, given))
 
 
-def _release(_call: Call, network: Network, given: TemplateArgument) -> None:
+def _release(draft: Draft, network: Network, given: TemplateArgument) -> None:
     """A VM keeps its lease, and that is no error: Cluster API releases addresses blindly."""
-    for each, index in _named(network, given):
-        if each.leases.get(index) == HELD:
-            del each.leases[index]
+    leases.free(draft, network, _named(network, given), HELD)

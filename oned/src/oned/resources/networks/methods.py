@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
-from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, internal_error
@@ -14,11 +12,10 @@ from oned.model.calls.registry import Parameter, Registry, Type, integer, templa
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, ownership, sealing, verbs
 from oned.model.common.resource import Resource
-from oned.model.pools.objects import MODELS
 from oned.resources import clusters
-from oned.resources.networks import addresses, attributes, overlaps
+from oned.resources.networks import addresses, attributes, overlaps, views
+from oned.resources.networks.lease_rows import LeaseEditor, StoredLeases
 from oned.resources.networks.model import Network, check_size
-from oned.resources.networks.ranges import HELD
 from oned.template import Template
 
 _RECOVERIES = ("failure", "success", "delete", "retry")
@@ -55,32 +52,27 @@ def _check_bridge(call: Call, network: Network, former: Template) -> None:
     overlaps.check(call, network, overlaps.extents(replace(network, bridge=former.get("BRIDGE"))))
 
 
-def _delete_blocker(_call: Call, network: Network) -> str | None:
-    return "Can not remove a virtual network with leases in use" if network.used_leases else None
+def _delete_blocker(call: Call, network: Network) -> str | None:
+    is_used = any(StoredLeases(call, network.oid, each).highest() >= 0 for each in network.ranges)
+    return "Can not remove a virtual network with leases in use" if is_used else None
 
 
-def _with_leases(call: Call, _oid: int, body: str) -> str:
-    """The caller sees addresses on hold, and the leases of VMs that it may see."""
-    network, vms = Network.parse(body), MODELS[ObjectType.VM].KIND
-    may_see = access.visible(call.caller, vms, call.rules, call.reader)
-    if not may_see.sql:
-        return network.shown(lambda _vm: True)
-    oids = ", ".join(map(str, network.vms))
-    sql = f"SELECT oid FROM {vms.table} WHERE oid IN ({oids}) AND ({may_see.sql})"  # noqa: S608  # integers
-    visible = {oid for (oid,) in call.reader.rows(sql, may_see.parameters)}
-    return network.shown(lambda vm: vm == HELD or vm in visible)
+def _cascade(draft: Draft, network: Network) -> None:
+    clusters.leave_all(draft, network)
+    for each in network.ranges:
+        LeaseEditor.of(draft, network.oid, each).clear()
 
 
 RESOURCE: Resource[Network] = Resource(
     noun="vn",
     model=Network,
     delete_blocker=_delete_blocker,
-    cascade=clusters.leave_all,
+    cascade=_cascade,
     schema=attributes.NETWORK,
     before_update=_complete,
     after_update=_check_bridge,
     normalize_template=_normalize,
-    show=lambda _call, _oid, body: Network.parse(body).shown(None),
+    show=views.in_list,
 )
 
 
@@ -100,7 +92,7 @@ def register(registry: Registry) -> None:
         rights=verbs.needed(Right.MANAGE, Network.KIND),
         summary="Always refused: a virtual network is READY from the start",
     )
-    verbs.register_info(registry, replace(RESOURCE, show=_with_leases))
+    verbs.register_info(registry, replace(RESOURCE, show=views.with_leases))
     verbs.register_filtered_pool_info(registry, RESOURCE)
     verbs.register_update(registry, RESOURCE)
     verbs.register_rename(registry, RESOURCE)

@@ -1,14 +1,12 @@
-"""A virtual network as it is stored, and as clients see it."""
+"""A virtual network as it is stored."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import ClassVar
 
 from oned.model.access.acl import ObjectType
 from oned.model.calls.failures import internal_error
-from oned.model.pools import xml
 from oned.model.pools.elements import (
     ID,
     LOCK,
@@ -25,7 +23,7 @@ from oned.model.pools.objects import Kind
 from oned.model.tables import orders
 from oned.resources.clusters import Member
 from oned.resources.networks.attributes import LINK, NETWORK_ADDRESS
-from oned.resources.networks.ranges import HELD, Range
+from oned.resources.networks.ranges import DERIVED, Range
 
 _READY = "1"
 """The only state: a bridge is created on a host when the first VM needs it there."""
@@ -70,15 +68,6 @@ class Network(Member):
     phydev: str = ""
     ranges: list[Range] = field(default_factory=list)
 
-    @property
-    def used_leases(self) -> int:
-        return sum(len(each.leases) for each in self.ranges)
-
-    @property
-    def vms(self) -> set[int]:
-        """Those that have a lease."""
-        return {vm for each in self.ranges for vm in each.leases.values()} - {HELD}
-
     def find_range(self, range_id: int) -> Range | None:
         return next((each for each in self.ranges if each.id == range_id), None)
 
@@ -89,31 +78,16 @@ class Network(Member):
             address = self._given(range_id, "NETWORK_ADDRESS")
             if "/" in address and (subnet := NETWORK_ADDRESS.read(address, None)):
                 return str(subnet.netmask)
-        return LINK.canonical({name: text})[name]
+        return LINK.canonical({name: text})[name] if text else ""
 
     def _given(self, range_id: int, name: str) -> str:
         found = self.find_range(range_id)
-        return (found.values().get(name) if found else "") or self.template.get(name)
-
-    def shown(self, is_visible: Callable[[int], bool] | None) -> str:
-        """The body for a client, with the leases of the visible VMs; with no leases for None."""
-        ranges = "".join([each.shown(is_visible) for each in self.ranges])
-        computed = {
-            "USED_LEASES": f"<USED_LEASES>{self.used_leases}</USED_LEASES>",
-            "UPDATED_VMS": xml.ids(
-                "UPDATED_VMS", filter(is_visible, self.vms) if is_visible else ()
-            ),
-            "AR_POOL": f"<AR_POOL>{ranges}</AR_POOL>",
-        }
-        parts = [
-            computed.get(each.tag) or each.write(getattr(self, each.name, None))
-            for each in self.KIND.elements
-        ]
-        return f"<VNET>{''.join(parts)}</VNET>"
+        values = (found.values() if name in DERIVED else found.attributes) if found else {}
+        return values.get(name) or self.template.get(name)
 
 
 def check_size(network: Network) -> None:
-    """Limit what users write into a network. Leases do not count: they have their own limit."""
+    """Limit what users write into a network. Leases do not count."""
     texts = [key + value for each in network.ranges for key, value in each.attributes.items()]
     if network.template.count() + len(texts) > ATTRIBUTES_MAX:
         raise internal_error(f"A virtual network has {ATTRIBUTES_MAX} attributes at most")

@@ -10,7 +10,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error, not_supported
 from oned.model.common import checks, references
-from oned.resources.networks import ranges
+from oned.resources.networks import leases
 from oned.resources.networks.model import Network
 from oned.resources.vms import attributes
 from oned.resources.vms.attributes import OF_HOST
@@ -37,14 +37,14 @@ def resolve(draft: Draft, vm: Vm) -> list[dict[str, str]]:
         name = nic.get("NAME", "")
         nic["NAME"] = f"_{name}" if re.fullmatch(r"NIC[0-9]+", name) else name or f"NIC{number}"
         nic |= {"NIC_ID": str(number), "TARGET": f"one-{vm.oid}-{number}"}
-        nics.append(_leased(network, vm, nic))
+        nics.append(_leased(draft, network, vm, nic))
     return nics
 
 
 def release(draft: Draft, vm: Vm) -> None:
     """Free the leases."""
-    for network in networks(draft.call, vm):
-        ranges.release(draft.edit(Network, network.oid).ranges, vm.oid)
+    for nic in vm.spec.vectors("NIC"):
+        leases.release(draft, vm.oid, nic)
 
 
 def networks(call: Call, vm: Vm) -> list[Network]:
@@ -61,13 +61,8 @@ def _network(draft: Draft, vm: Vm, nic: dict[str, str]) -> Network:
     return network
 
 
-def _leased(network: Network, vm: Vm, nic: dict[str, str]) -> dict[str, str]:
-    if "IP" in nic or "MAC" in nic:
-        lease = ranges.take(network.ranges, vm.oid, ranges.matching(network.ranges, nic))
-    else:
-        lease = ranges.take_next(network.ranges, vm.oid)
-    if lease is None:
-        raise internal_error(f"Cannot get IP/MAC lease from virtual network {network.oid}.")
+def _leased(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dict[str, str]:
+    lease = leases.take(draft, network, vm.oid, nic)
     inherited = {key: network.attribute(lease.range.id, key) for key in (*OF_HOST, *_INHERITED)}
     return {
         **checks.given(inherited),

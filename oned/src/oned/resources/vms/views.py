@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
 
@@ -12,39 +11,18 @@ from oned.model.calls.access import Condition
 from oned.model.calls.call import Call
 from oned.model.calls.failures import not_supported, wrong_parameter
 from oned.model.calls.registry import Parameter, Registry, Type, Where, boolean, integer, string
-from oned.model.common import lists, verbs
+from oned.model.common import lists, sealing, verbs
 from oned.model.common.lists import Listing
 from oned.model.observed import Progress
 from oned.model.pools import xml
 from oned.model.tables import orders, series
 from oned.model.vm_states import State
-from oned.resources.vms import written
+from oned.resources.vms import display
 from oned.resources.vms.allocation import RESOURCE
 from oned.resources.vms.model import Vm
-from oned.template import Attribute, Template, Vector
-from oned.template.xml import element
 
 _ANY, _NOT_DONE, _LAST_STATE = -2, -1, 11
 _RECORDS = "<HISTORY_RECORDS>"
-
-_SHORT_HEAD = (
-    *("ID", "UID", "GID", "UNAME", "GNAME", "NAME", "LAST_POLL", "STATE", "LCM_STATE"),
-    *("RESCHED", "STIME", "ETIME", "DEPLOY_ID", "LOCK"),
-)
-_SHORT_SPEC = {
-    **dict.fromkeys(("CPU", "MEMORY", "VCPU"), ()),
-    "DISK": (
-        *("DISK_ID", "DATASTORE", "DATASTORE_ID", "IMAGE", "IMAGE_ID", "SIZE", "TYPE", "CLONE"),
-        *("CLONE_TARGET", "LN_TARGET", "DISK_SNAPSHOT_TOTAL_SIZE"),
-    ),
-    "NIC": ("IP", "EXTERNAL_IP", "MAC", "NETWORK", "NETWORK_ID", "NIC_ID", "SECURITY_GROUPS"),
-    "GRAPHICS": (),
-}
-"""In the order of OpenNebula's schema, which is not alphabetical here."""
-_SHORT_TEMPLATE = dict.fromkeys(
-    ("LABELS", "ERROR", "SCHED_MESSAGE", "SCHED_REQUIREMENTS", "SCHED_DS_REQUIREMENTS"), ()
-)
-_SHORT_RECORD = ("oid", "seq", "hostname", "hid", "cid", "ds_id", "vm_mad", "tm_mad", "action")
 
 
 def register(registry: Registry) -> None:
@@ -82,7 +60,7 @@ def register(registry: Registry) -> None:
 
 
 def _with_history(call: Call, oid: int, body: str) -> str:
-    body = written.shown(body)
+    body = display.full(call, oid, body)
     return (_RECORDS + series.HISTORY.read(call.reader, oid)).join(body.rsplit(_RECORDS, 1))
 
 
@@ -107,39 +85,20 @@ def _set(call: Call, ids: str, extended: bool) -> Listing:
 
 
 def _listing(call: Call, chosen: lists.Chosen, *, extended: bool) -> Listing:
-    resource = replace(RESOURCE, show=_full if extended else _short)
+    if not extended and _has_short_forms(call):
+        return Listing(chosen._replace(source=display.SHORT_FORMS.name))
+    resource = replace(RESOURCE, show=display.full if extended else _short)
     return Listing(chosen, partial(verbs.show_pool, call, resource), has_parts=True)
 
 
-def _full(_call: Call, _oid: int, body: str) -> str:
-    return written.shown(body)
+def _has_short_forms(call: Call) -> bool:
+    # A value that was stored before oned.conf made it a secret is encrypted when it is shown.
+    secrets = sealing.encrypted_paths(call, Vm.KIND)
+    return display.MIGRATION.is_done(call) and not display.short_has_any(secrets)
 
 
 def _short(_call: Call, _oid: int, body: str) -> str:
-    vm = written.restore(Vm.parse(body))
-    head = [
-        it.write(getattr(vm, it.name, None)) for it in vm.KIND.elements if it.tag in _SHORT_HEAD
-    ]
-    record = ""
-    if vm.record:
-        record = xml.record("HISTORY", {name: getattr(vm.record, name) for name in _SHORT_RECORD})
-    spec = "".join([element(name, value) for name, value, _ in _part(vm.spec, _SHORT_SPEC)])
-    return (
-        f"<VM>{''.join(head)}<TEMPLATE>{spec}</TEMPLATE><MONITORING/>"
-        f"{_part(vm.template, _SHORT_TEMPLATE).to_xml('USER_TEMPLATE')}"
-        f"{_RECORDS}{record}</HISTORY_RECORDS></VM>"
-    )
-
-
-def _part(template: Template, wanted: Mapping[str, tuple[str, ...]]) -> Template:
-    """Some attributes; of vectors, the items that are named, if any are."""
-    return Template.stored(
-        Attribute(name, Vector({item: value[item] for item in items if item in value}))
-        if items and isinstance(value, Vector)
-        else Attribute(name, value)
-        for name, items in wanted.items()
-        for value in template.values(name)
-    )
+    return display.short(Vm.parse(body))
 
 
 def _orders(call: Call, oid: int) -> str:

@@ -38,9 +38,9 @@ def record(vm: Vm, given: Template, secrets: Collection[str]) -> None:
     vm.spec.set("OS", Vector(checks.given(system)))
 
 
-def shown(body: str) -> str:
-    """A VM's stored XML with the recorded spellings."""
-    return restore(Vm.parse(body)).body() if f"<{_KEY}>" in body else body
+def has_spellings(xml: str) -> bool:
+    """Whether a VM's stored XML may have recorded spellings."""
+    return f"<{_KEY}>" in xml
 
 
 def restore(vm: Vm) -> Vm:

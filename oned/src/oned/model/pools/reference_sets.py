@@ -1,0 +1,101 @@
+"""Sets of ids that grow with the cloud, such as the VMs of an image: one row for each member.
+
+A resource declares ``elements.references(name)`` and a field of type ``ReferenceSet``. ``Draft``
+writes the rows, and ``oned.model.common.joins`` puts them into the XML that clients get.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, MutableSet
+from typing import NamedTuple
+
+from oned.model.tables import rows
+from oned.model.tables.entry import Reader
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+
+
+class Reference(NamedTuple):
+    """One member of a set. ``relation`` is the set's path in the XML, such as ``IMAGE/VMS``."""
+
+    relation: str
+    owner_id: int
+    member_id: int
+
+
+REFERENCES = Table("object_references", Reference, key=3, level=Level.OPERATIONS)
+
+_OF_OWNER = "SELECT member_id FROM object_references WHERE relation = ? AND owner_id = ?"
+_ALL = REFERENCES.query(_OF_OWNER, prefix=2)
+_NEWEST = rows.loose(REFERENCES.name, f"{_OF_OWNER} ORDER BY member_id DESC LIMIT ?")
+
+
+def members(reader: Reader, relation: str, owner_id: int) -> set[int]:
+    """Return the members that have a row."""
+    return {int(member or 0) for (member,) in reader.rows(*_ALL(relation, owner_id))}
+
+
+class ReferenceSet(MutableSet[int]):
+    """A set that reads only the rows that it needs.
+
+    ``add``, ``discard``, ``in`` and truth tests take constant time, and calls about different
+    members do not wait for each other. ``len`` and iteration wait for every change of the set.
+    An object that was parsed rather than loaded knows only the members in its XML.
+
+    Attributes:
+        inline: the members in the owner's body, where zones below level 4 keep them.
+        added: the members that need a row.
+        removed: the members whose row is to be deleted.
+    """
+
+    __slots__ = ("_owner", "_reader", "added", "inline", "removed")
+
+    def __init__(self, inline: Iterable[int] = ()) -> None:
+        self.inline = set(inline)
+        self.added: set[int] = set()
+        self.removed: set[int] = set()
+        self._reader: Reader | None = None
+        self._owner = ("", -1)
+
+    def bind(self, reader: Reader, relation: str, owner_id: int) -> None:
+        """Include the rows of a stored owner."""
+        self._reader, self._owner = reader, (relation, owner_id)
+
+    def __contains__(self, member: object) -> bool:
+        if member in self.added or member in self.inline:
+            return True
+        if self._reader is None or member in self.removed or not isinstance(member, int):
+            return False
+        return REFERENCES.get(self._reader, *self._owner, member) is not None
+
+    def __bool__(self) -> bool:
+        if self.added or self.inline:
+            return True
+        if self._reader is None:
+            return False
+        # One remaining member settles it, so the decision depends on that row alone.
+        newest = self._reader.rows(*_NEWEST(*self._owner, len(self.removed) + 1))
+        return any(member in self for (member,) in newest) or len(self) > 0
+
+    def __iter__(self) -> Iterator[int]:
+        return iter(sorted(self._all()))
+
+    def __len__(self) -> int:
+        return len(self._all())
+
+    def _all(self) -> set[int]:
+        stored = set() if self._reader is None else members(self._reader, *self._owner)
+        return (stored - self.removed) | self.added | self.inline
+
+    def add(self, value: int) -> None:
+        if value in self.removed:
+            self.removed.remove(value)
+        elif value not in self:
+            self.added.add(value)
+
+    def discard(self, value: int) -> None:
+        if value in self.added or value in self.inline:
+            self.added.discard(value)
+            self.inline.discard(value)
+        elif value in self:
+            self.removed.add(value)

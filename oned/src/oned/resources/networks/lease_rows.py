@@ -1,0 +1,169 @@
+"""Stores the leases of one address range, so that taking one costs the same however many exist.
+
+Zones below level 4 keep leases and the cursor in the network's body (``Range``). Those leases stay
+valid until the migration has moved them to rows.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.tables import rows
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+from oned.resources.networks.ranges import Range
+
+
+class LeaseRow(NamedTuple):
+    """An address in use, by its index in the range. ``vm_id`` is -1 while it is on hold."""
+
+    network_id: int
+    range_id: int
+    address_index: int
+    vm_id: int
+
+
+class Gap(NamedTuple):
+    """An index without a lease row that follows one with a row: it ends a run of leases."""
+
+    network_id: int
+    range_id: int
+    address_index: int
+
+
+class Cursor(NamedTuple):
+    """A range's NEXT_INDEX. It overrides the one in the network's body."""
+
+    network_id: int
+    range_id: int
+    next_index: int
+
+
+LEASES = Table("leases", LeaseRow, key=3, level=Level.OPERATIONS)
+GAPS = Table("lease_gaps", Gap, key=3, level=Level.OPERATIONS)
+CURSORS = Table("lease_cursors", Cursor, key=2, level=Level.OPERATIONS)
+
+# ruff: noqa: S608  # the statements are made of constants
+_IN_RANGE = "WHERE network_id = ? AND range_id = ?"
+_HIGHEST = LEASES.query(f"SELECT max(address_index) FROM leases {_IN_RANGE}", prefix=2)
+_NEXT_GAP = GAPS.query(
+    f"SELECT min(address_index) FROM lease_gaps {_IN_RANGE} AND address_index > ?", prefix=2
+)
+_CURSOR = rows.loose(CURSORS.name, f"SELECT next_index FROM lease_cursors {_IN_RANGE}")
+
+
+class StoredLeases:
+    """Reads the leases that a range had before the call."""
+
+    def __init__(self, call: Call, network_id: int, of: Range) -> None:
+        self.range = of
+        self._call = call
+        self._key = network_id, of.id
+
+    def all(self) -> dict[int, int]:
+        """Return the VM of each index that is in use."""
+        found = LEASES.find(self._call.reader, network_id=self._key[0], range_id=self._key[1])
+        return self.range.inline | {each.address_index: each.vm_id for each in found}
+
+    def count(self) -> int:
+        # A list may have read the body before a batch of the migration, so both may have a lease.
+        return len(self.all()) if self.range.inline else LEASES.count(self._call.reader, *self._key)
+
+    def highest(self) -> int:
+        """Return the highest index in use, or -1."""
+        ((index,),) = self._call.reader.rows(*_HIGHEST(*self._key))
+        return max([-1 if index is None else int(index), *self.range.inline])
+
+    def next_index(self) -> int:
+        found = self._call.reader.rows(*_CURSOR(*self._key))
+        return int(found[0][0] or 0) if found else self.range.next_index
+
+
+class LeaseEditor(StoredLeases):
+    """Changes the leases of a range whose network is in the draft."""
+
+    def __init__(self, draft: Draft, network_id: int, of: Range) -> None:
+        super().__init__(draft.call, network_id, of)
+        self._draft = draft
+        self._has_rows = draft.call.has(LEASES.level)
+        self._changed: dict[int, int | None] = {}
+        self._counter = f"{CURSORS.name}/{network_id}/{of.id}"
+
+    @classmethod
+    def of(cls, draft: Draft, network_id: int, of: Range) -> LeaseEditor:
+        """Return the draft's editor for a range."""
+        return draft.row((cls, network_id, of.id), lambda: cls(draft, network_id, of), cls._write)
+
+    def holder(self, index: int) -> int | None:
+        """Return the VM that has an index; None if it is free."""
+        return self.range.inline[index] if index in self.range.inline else self._in_rows(index)
+
+    def skip_run(self, index: int) -> int:
+        """Return ``index`` if it is free, else a later index with no free one before it."""
+        start = index
+        while index in self.range.inline or self._changed.get(index) is not None:
+            index += 1
+        if index > start or self._in_rows(index) is None:
+            return index
+        ((gap,),) = self._call.reader.rows(*_NEXT_GAP(*self._key, index))
+        freed = [at for at, vm_id in self._changed.items() if vm_id is None and at > index]
+        return min([int(gap or index + 1), *freed])
+
+    def take(self, index: int, vm_id: int) -> None:
+        (self._changed if self._has_rows else self.range.inline)[index] = vm_id
+
+    def free(self, index: int) -> None:
+        if self.range.inline.pop(index, None) is None:
+            self._changed[index] = None
+
+    def cursor(self) -> int:
+        """Return the index at which the search for a free address begins.
+
+        The leader remembers it like an id counter, ahead of the changes in flight, so concurrent
+        calls try different addresses. It is only a hint: the lease rows decide.
+        """
+        index = self._call.ids.get(self._counter, self._call.reader.last_id(self._counter))
+        return self.next_index() if index is None else index
+
+    def move_cursor(self, index: int) -> None:
+        if not self._has_rows:
+            self.range.next_index = index
+            return
+        self._call.ids[self._counter] = index
+        # The row is deleted only with its range, and the call has read the network.
+        exists = self._call.reader.rows(*_CURSOR(*self._key))
+        (self._draft.overwrite if exists else self._draft.put)(CURSORS, Cursor(*self._key, index))
+
+    def clear(self) -> None:
+        """Delete all rows of a range that is removed. The next range may get its id."""
+        if self._has_rows:
+            self._call.ids[self._counter] = 0
+            for table in (LEASES, GAPS, CURSORS):
+                self._draft.clear(table, *self._key)
+
+    def _stored(self, index: int) -> int | None:
+        found = LEASES.get(self._call.reader, *self._key, index)
+        return found.vm_id if found else None
+
+    def _in_rows(self, index: int) -> int | None:
+        return self._changed[index] if index in self._changed else self._stored(index)
+
+    def _write(self) -> None:
+        for index, vm_id in self._changed.items():
+            if vm_id is None:
+                self._draft.delete(LEASES, *self._key, index)
+            else:
+                self._draft.put(LEASES, LeaseRow(*self._key, index, vm_id))
+        for index in sorted({at + step for at in self._changed for step in (0, 1)}):
+            self._write_gap(index)
+
+    def _write_gap(self, index: int) -> None:
+        """Update one gap, without reading the lease before a new one: that may be in flight."""
+        if self._in_rows(index) is None and self._in_rows(index - 1) is not None:
+            self._draft.put(GAPS, Gap(*self._key, index))
+        elif index - 1 in self._changed:
+            self._draft.delete(GAPS, *self._key, index)
+        elif self._stored(index) is None:
+            self._draft.clear(GAPS, *self._key, index)

@@ -1,0 +1,138 @@
+"""The forms in which clients see a VM. They are stored with it, so that reading parses nothing.
+
+A VM without these rows, below level 4 or before the migration, is rendered from its body.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+from typing import NamedTuple
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft, derive
+from oned.model.calls.migrations import Migration
+from oned.model.pools import xml
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+from oned.resources.vms import written
+from oned.resources.vms.model import Vm
+from oned.template import Template, Vector
+from oned.template.xml import element
+
+
+class ShortForm(NamedTuple):
+    """A VM as ``one.vmpool.info`` lists it."""
+
+    oid: int
+    body: str
+
+
+class Spelling(NamedTuple):
+    """The replacement in a VM's body that restores its owner's spellings: see ``written``."""
+
+    oid: int
+    stored_xml: str
+    shown_xml: str
+
+
+SHORT_FORMS = Table("vm_short_forms", ShortForm, level=Level.OPERATIONS)
+SPELLINGS = Table("vm_spellings", Spelling, level=Level.OPERATIONS)
+
+_HEAD_TAGS = (
+    *("ID", "UID", "GID", "UNAME", "GNAME", "NAME", "LAST_POLL", "STATE", "LCM_STATE"),
+    *("RESCHED", "STIME", "ETIME", "DEPLOY_ID", "LOCK"),
+)
+_HEAD = [each for each in Vm.KIND.elements if each.tag in _HEAD_TAGS]
+_SPEC = {
+    **dict.fromkeys(("CPU", "MEMORY", "VCPU"), ()),
+    "DISK": (
+        *("DISK_ID", "DATASTORE", "DATASTORE_ID", "IMAGE", "IMAGE_ID", "SIZE", "TYPE", "CLONE"),
+        *("CLONE_TARGET", "LN_TARGET", "DISK_SNAPSHOT_TOTAL_SIZE"),
+    ),
+    "NIC": ("IP", "EXTERNAL_IP", "MAC", "NETWORK", "NETWORK_ID", "NIC_ID", "SECURITY_GROUPS"),
+    "GRAPHICS": (),
+}
+"""In the order of OpenNebula's schema, which is not alphabetical here."""
+_TEMPLATE = dict.fromkeys(
+    ("ERROR", "LABELS", "SCHED_DS_REQUIREMENTS", "SCHED_MESSAGE", "SCHED_REQUIREMENTS"), ()
+)
+_RECORD = ("oid", "seq", "hostname", "hid", "cid", "ds_id", "vm_mad", "tm_mad", "action")
+
+
+def full(call: Call, oid: int, body: str) -> str:
+    """Return a VM's body with its owner's spellings."""
+    if not written.has_spellings(body):
+        return body
+    found = SPELLINGS.get(call.reader, oid)
+    # The row does not fit a body that was decrypted, or read before the VM's last change.
+    if found and found.stored_xml in body:
+        return body.replace(found.stored_xml, found.shown_xml, 1)
+    return written.restore(Vm.parse(body)).body()
+
+
+def short(vm: Vm) -> str:
+    """Render the short form. A change of it needs a migration that rewrites the stored ones."""
+    head = "".join([each.write(getattr(vm, each.name, None)) for each in _HEAD])
+    record = ""
+    if vm.record:
+        record = xml.record("HISTORY", {name: getattr(vm.record, name) for name in _RECORD})
+    return (
+        f"<VM>{head}<TEMPLATE>{_part(_shown_spec(vm), _SPEC)}</TEMPLATE><MONITORING/>"
+        f"<USER_TEMPLATE>{_part(vm.template, _TEMPLATE)}</USER_TEMPLATE>"
+        f"<HISTORY_RECORDS>{record}</HISTORY_RECORDS></VM>"
+    )
+
+
+def short_has_any(paths: Iterable[str]) -> bool:
+    """Whether the short form includes one of these paths, ``NAME`` or ``VECTOR/ITEM``."""
+    listed = _SPEC | _TEMPLATE
+    return any(
+        name in listed and (not listed[name] or item in listed[name])
+        for name, _, item in (path.partition("/") for path in paths)
+    )
+
+
+def _part(template: Template, wanted: Mapping[str, tuple[str, ...]]) -> str:
+    """Render some attributes; of vectors, only the named items if any are named."""
+    parts = [
+        element(name, Vector.stored({key: it for key, it in value.items() if key in items}))
+        if items and isinstance(value, Vector)
+        else element(name, value)
+        for name, items in wanted.items()
+        for value in template.values(name)
+    ]
+    return "".join(parts)
+
+
+def _shown_spec(vm: Vm) -> Template:
+    if not written.has_spellings(vm.spec.to_xml()):
+        return vm.spec
+    return written.restore(replace(vm, spec=vm.spec.copy())).spec
+
+
+def _spelling(_call: Call, vm: Vm) -> Spelling | None:
+    stored, shown = vm.spec.to_xml(), _shown_spec(vm).to_xml()
+    if stored == shown:
+        return None
+    start = _common_length(stored, shown)
+    end = -_common_length(stored[start:][::-1], shown[start:][::-1])
+    old, new = stored[start:end], shown[start:end]
+    is_unambiguous = written.has_spellings(old) and stored.replace(old, new, 1) == shown
+    return Spelling(vm.oid, old, new) if is_unambiguous else Spelling(vm.oid, stored, shown)
+
+
+def _common_length(one: str, other: str) -> int:
+    """Return the length of the common prefix, up to its last angle bracket."""
+    same = bisect_left(range(len(one)), True, key=lambda at: not other.startswith(one[: at + 1]))
+    return max(one.rfind("<", 0, same), 0)
+
+
+def _derive_rows(draft: Draft, oid: int) -> None:
+    draft.edit(Vm, oid)
+
+
+derive(Vm, SHORT_FORMS, lambda _call, vm: ShortForm(vm.oid, short(vm)))
+derive(Vm, SPELLINGS, _spelling)
+MIGRATION = Migration("vm_short_forms", Level.OPERATIONS, Vm.KIND.rows, _derive_rows)
