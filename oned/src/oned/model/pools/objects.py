@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import dataclass, field
-from functools import cached_property
-from typing import ClassVar, Self
+from functools import cached_property, lru_cache
+from typing import Any, ClassVar, Self
 
 from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import OWNER_MANAGES, Lock, Permissions
@@ -28,6 +28,7 @@ MODELS: dict[ObjectType, type[PoolObject]] = {}
 """Every model that was imported; ``oned.resources.catalogue`` imports all."""
 
 _COLUMNS = ("name", "body", "uid", "gid", "owner_u", "group_u", "other_u")
+_CACHED_LENGTH_MAX = 16 * 1024
 _HEADER = ("oid", "uid", "gid", "owner_u", "group_u", "other_u")
 
 
@@ -48,6 +49,7 @@ class Kind:
         level: from which level on a zone has it: one more than the last release had, see
             ``oned.model.tables.levels``.
         has_sizes: what an owner's objects hold can be summed up without reading them.
+        is_read_mostly: many calls load the same body, so it is cached in parsed form.
         called: how messages name it, unless that is its root.
         stored_in: its table, unless that is named after its root.
         configured_as: what its settings in oned.conf begin with, unless that is its root.
@@ -63,6 +65,7 @@ class Kind:
     last_counts: bool = False
     level: int = 1
     has_sizes: bool = False
+    is_read_mostly: bool = False
     called: str = ""
     stored_in: str = ""
     configured_as: str = ""
@@ -167,8 +170,12 @@ class PoolObject:
     @classmethod
     def parse(cls, text: str) -> Self:
         """The object in a body; a ``ValueError`` or ``KeyError`` when it is none."""
-        body, kind = Body(text), cls.KIND
-        values = {each.name: each.read(body) for each in kind.elements if each.name}
+        kind = cls.KIND
+        if kind.is_read_mostly and len(text) <= _CACHED_LENGTH_MAX:
+            body, fixed, others = _parse_shared(cls, text)
+        else:
+            body, fixed, others = Body(text), {}, kind.elements
+        values = fixed | {each.name: each.read(body) for each in others if each.name}
         for name, other in kind.same:
             values[name] = values[other]
         return cls(**values, unknown_xml=body.other_than(kind.tags))
@@ -219,6 +226,17 @@ class PoolObject:
         for relation, members in found.reference_sets().items():
             members.bind(reader, relation, found.oid)
         return found
+
+
+@lru_cache(maxsize=64)
+def _parse_shared(
+    model: type[PoolObject], text: str
+) -> tuple[Body, dict[str, Any], tuple[Element, ...]]:
+    """Return a parsed body, its immutable values, and the elements that each copy must read."""
+    body, named = Body(text), {each.name: each for each in model.KIND.elements if each.name}
+    values = {name: each.read(body) for name, each in named.items()}
+    fixed = {name: it for name, it in values.items() if isinstance(it, int | str | Permissions)}
+    return body, fixed, tuple(each for name, each in named.items() if name not in fixed)
 
 
 def exists(reader: Reader, kind: Kind, oid: int) -> bool:

@@ -64,6 +64,7 @@ class Datastore(Member):
                 TEMPLATE,
             ),
         ),
+        is_read_mostly=True,
         taken_by="DATASTORE",
         last_id=99,
         last_counts=True,

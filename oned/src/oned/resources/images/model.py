@@ -102,6 +102,7 @@ class Image(PoolObject):
             constant("SNAPSHOTS", _NO_SNAPSHOTS),
             *(constant("BACKUP_INCREMENTS"), constant("BACKUP_DISK_IDS")),
         ),
+        is_read_mostly=True,
         taken_by="IMAGE",
         per_owner=True,
         level=orders.LEVEL,

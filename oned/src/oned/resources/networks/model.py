@@ -56,6 +56,7 @@ class Network(Member):
             *(constant("VROUTERS"), constant("UPDATED_VMS"), constant("OUTDATED_VMS")),
             *(constant("UPDATING_VMS"), constant("ERROR_VMS"), TEMPLATE, _RANGES),
         ),
+        is_read_mostly=True,
         taken_by="NET",
         per_owner=True,
         called="virtual network",

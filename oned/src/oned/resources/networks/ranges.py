@@ -82,8 +82,8 @@ class Range:
         numbers = map(int, stored["ALLOCATED"].split())
         return cls(
             id=int(stored["AR_ID"]),
-            mac=parse_mac(stored["MAC"]),
-            ip=parse_ip(stored["IP"]) if "IP" in stored else None,
+            mac=int(stored["MAC"].replace(":", ""), 16),
+            ip=int.from_bytes(map(int, stored["IP"].split("."))) if "IP" in stored else None,
             size=int(stored["SIZE"]),
             next_index=int(stored["NEXT_INDEX"]),
             inline=dict(zip(numbers, numbers, strict=True)),

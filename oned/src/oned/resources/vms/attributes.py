@@ -253,12 +253,13 @@ VM = Schema(
 def validate(vm: Vm, old: Template) -> None:
     """Check the values of ``vm.template`` that are neither in ``old`` nor in ``vm.spec``."""
     new = vm.template
-    names = {name for name in new.names() if new.values(name) != old.values(name)}
+    owner = Schema({"AS_UID": Unsupported(str(vm.uid)), "AS_GID": Unsupported(str(vm.gid))})
+    checked = [name for name in new.names() if name in owner.fields or VM.concerns(name)]
+    names = {name for name in checked if new.values(name) != old.values(name)}
     for name in sorted(names & VECTORS.keys()):
         if len(new.values(name)) > REPEATS_MAX:
             raise internal_error(f"Too many {name} attributes: more than {REPEATS_MAX}")
     changed = Template.stored(attribute for attribute in new if attribute.name in names)
-    owner = Schema({"AS_UID": Unsupported(str(vm.uid)), "AS_GID": Unsupported(str(vm.gid))})
     for schema in (VM, owner):
         checks.validate(schema, changed, old, vm.spec)
 

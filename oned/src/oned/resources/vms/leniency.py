@@ -69,8 +69,13 @@ class Review:
     def __init__(self, template: Template) -> None:
         self.faults: list[Fault] = []
         self._nics = template.vectors("NIC")[: attributes.REPEATS_MAX]
-        repaired, usable = [], []
+        repaired, usable = list[Attribute](), list[Attribute]()
         for name in template.names():
+            if not attributes.VM.concerns(name):
+                own = template.attributes(name)
+                usable += own
+                repaired += own
+                continue
             values = template.values(name)
             is_inert = self._is_inert_fault(name, values)
             for number, value in enumerate(values if is_inert else self._effective(name, values)):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import asdict, dataclass, field, fields
+from dataclasses import dataclass, field, fields
 from typing import Any, ClassVar
 
 from oned.model.access.acl import ObjectType
@@ -68,7 +68,7 @@ class HistoryRecord:
         return HistoryRecord(stime=now, **{name: getattr(self, name) for name in place})
 
     def to_xml(self) -> str:
-        return xml.record("HISTORY", asdict(self))
+        return xml.record("HISTORY", {it.name: getattr(self, it.name) for it in fields(self)})
 
 
 def _write_record(record: HistoryRecord | None) -> str:
