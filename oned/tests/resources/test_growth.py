@@ -11,6 +11,7 @@ from oned.api import listings
 from oned.model.accounts.groups import Group
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import usage
 from oned.model.pools.reference_sets import REFERENCES
 from oned.model.tables import rows
 from oned.model.tables.entry import Change, Statement, encode
@@ -107,6 +108,9 @@ def fill(zone, count) -> None:
     """Give a zone of level 3 many references, and a range that is full up to its last addresses."""
     many = range(1000, 1000 + count)
     with zone.draft() as draft:
+        usage.charge(
+            draft, ALICE.uid, ALICE.gid, {("IMAGE", str(it), "RVMS"): 1 for it in many[:1100]}
+        )
         (only,) = draft.edit(Network, 0).ranges
         only.size, only.inline = count + 4, dict(enumerate(many))
         for model, oid in ((Image, 0), (Datastore, 1), (Cluster, 0), (Group, 1)):
@@ -117,6 +121,7 @@ def test_a_large_zone_migrates_in_batches_and_then_costs_as_much_as_an_empty_one
     fill(old, 20_000)
     before = old(ONEADMIN, "one.vn.info", 0, False), old(ONEADMIN, "one.image.info", 0, False)
     old.raise_level()
+    old.entries.clear()
     old.migrate()
     assert max(old.entries) < 400_000
     assert LEASES.count(old) == 20_000

@@ -12,6 +12,7 @@ Findings = Iterator[tuple[str, str]]
 """Each rule that does not hold, with what was seen."""
 
 _AT_REST = ("RUNNING", "UNKNOWN", "POWEROFF", "PROLOG_FAILURE", "BOOT_FAILURE", "EPILOG_FAILURE")
+_QUOTA_TABLES = {"UID": "user_quotas", "GID": "group_quotas"}
 
 
 def check(tables: Tables) -> Findings:
@@ -65,6 +66,12 @@ def _quotas(tables: Tables) -> Findings:
                     # A VM that is terminated while it is off counts as running again.
                     if 0 <= float(item.findtext(metric, "")) < amount and "RUNNING" not in metric:
                         yield "quotas are enforced", f"{owner} {oid} uses {amount:g} {metric}"
+            for holder, owner_id, kind, item_id, count in tables.usage:
+                if (holder, owner_id) == (_QUOTA_TABLES[owner], oid):
+                    metric, amount = "RVMS" if kind == "IMAGE" else "LEASES", int(count or 0)
+                    shown[f"{kind}/{item_id}/{metric}"] += 100 * amount
+                    if 0 <= int(quotas.findtext(f"*/{kind}[ID='{item_id}']/{metric}", -1)) < amount:
+                        yield "quotas are enforced", f"{owner} {oid} uses {amount} {metric}"
             if oid != 0 and shown != (counted := _usage(tables, owner, oid)):
                 wrong = sorted((shown - counted) + (counted - shown))
                 yield "quota usage is the sum over VMs", f"{owner} {oid}: {', '.join(wrong)}"

@@ -111,6 +111,9 @@ class Tables:
         self.image_users = reference.rows(
             "SELECT owner_id, member_id FROM object_references WHERE relation = 'IMAGE/VMS'"
         )
+        self.usage = reference.rows(
+            "SELECT holder, owner_id, item, item_id, amount FROM quota_usage"
+        )
         self.quotas = {
             "UID": read("user_quotas", "user_oid"),
             "GID": read("group_quotas", "group_oid"),

@@ -39,6 +39,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "lease_gaps": ("network_id", "range_id", "address_index"),
     "leases": ("network_id", "range_id", "address_index", "vm_id"),
     "object_references": ("relation", "owner_id", "member_id"),
+    "quota_usage": ("holder", "owner_id", "item", "item_id", "amount"),
     "vm_short_forms": ("oid", "body"),
     "vm_spellings": ("oid", "stored_xml", "shown_xml"),
     "pool_control": ("tablename", "last_oid"),
@@ -63,6 +64,7 @@ LEVELS: dict[str, int] = {
     "lease_gaps": 4,
     "leases": 4,
     "object_references": 4,
+    "quota_usage": 4,
     "vm_short_forms": 4,
     "vm_spellings": 4,
     "open_orders": 3,
@@ -74,6 +76,7 @@ KEY_WIDTHS: dict[str, int] = {
     "lease_gaps": 3,
     "leases": 3,
     "object_references": 3,
+    "quota_usage": 4,
 }
 """The number of leading columns in each primary key that has more than one."""
 
@@ -261,6 +264,15 @@ CREATE: tuple[str, ...] = (
     last_oid BIGINT NOT NULL,
     PRIMARY KEY (tablename)
 )""",
+    """CREATE TABLE IF NOT EXISTS quota_usage (
+    holder VARCHAR(128) NOT NULL,
+    owner_id INTEGER NOT NULL,
+    item VARCHAR(128) NOT NULL,
+    item_id INTEGER NOT NULL,
+    amount INTEGER NOT NULL,
+    PRIMARY KEY (holder, owner_id, item, item_id)
+)
+ WITHOUT ROWID""",
     """CREATE TABLE IF NOT EXISTS raft_state (
     name VARCHAR(32) NOT NULL,
     value TEXT NOT NULL,
@@ -563,6 +575,14 @@ MYSQL: tuple[str, ...] = (
     owner_id BIGINT NOT NULL,
     member_id BIGINT NOT NULL,
     PRIMARY KEY (relation, owner_id, member_id)
+)""",
+    """CREATE TABLE IF NOT EXISTS quota_usage (
+    holder VARCHAR(128) NOT NULL,
+    owner_id BIGINT NOT NULL,
+    item VARCHAR(128) NOT NULL,
+    item_id BIGINT NOT NULL,
+    amount BIGINT NOT NULL,
+    PRIMARY KEY (holder, owner_id, item, item_id)
 )""",
     """CREATE TABLE IF NOT EXISTS vm_short_forms (
     oid BIGINT NOT NULL,

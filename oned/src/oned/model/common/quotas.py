@@ -18,6 +18,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Code, Failure, action_error, unauthorized
 from oned.model.calls.registry import Registry, Where, integer, template
 from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import usage_rows
 from oned.model.common.resource import Resource
 from oned.model.pools import objects
 from oned.model.pools.objects import MODELS, PoolObject
@@ -36,20 +37,21 @@ class Limits:
         return self.own(call, oid) + self.at_end(call)
 
     def own(self, call: Call, oid: int) -> str:
-        return (self.holder.load(call.reader, oid) or Quotas()).to_xml()
+        body = self.holder.table.body(call.reader, oid)
+        return usage_rows.joined(call.reader, self.holder, oid, body).to_xml()
 
     def in_list(self, call: Call, oids: Sequence[int]) -> list[str]:
         stored = self.holder.table.read_all(call.reader, oids)
-        none = Quotas()
         return [
-            quotas.body(oid, Quotas.parse(stored[oid]) if oid in stored else none) for oid in oids
+            quotas.body(oid, usage_rows.joined(call.reader, self.holder, oid, stored.get(oid)))
+            for oid in oids
         ]
 
     def at_end(self, call: Call) -> str:
         return self.holder.defaults_xml(self.holder.load_defaults(call.reader))
 
     def cascade(self, draft: Draft, oid: int) -> None:
-        draft.delete(self.holder.table, oid)
+        usage_rows.remove(draft, self.holder, oid)
 
 
 def register(registry: Registry, resource: Resource[T], holder: Holder) -> None:

@@ -8,12 +8,21 @@ from oned.model.access.callers import ONEADMIN
 from oned.model.accounts.groups import Group
 from oned.model.accounts.quotas import GROUPS, USERS, Holder, Quotas, Usage
 from oned.model.accounts.users import User
+from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import unauthorized
+from oned.model.common import usage_rows
 from oned.model.pools import objects
 from oned.model.pools.objects import NO_OID
 
-__all__ = ["Usage", "charge", "move", "refund"]
+__all__ = ["Usage", "charge", "move", "refund", "wait_for_quotas"]
+
+
+def wait_for_quotas(call: Call) -> None:
+    """Read the caller's quotas first, so that a costly decision is not repeated for their sake."""
+    for holder, oid in ((GROUPS, call.caller.gid), (USERS, call.caller.uid)):
+        if oid != ONEADMIN:
+            holder.table.body(call.reader, oid)
 
 
 def charge(draft: Draft, uid: int, gid: int, usage: Usage, *, check: bool = True) -> None:
@@ -26,7 +35,7 @@ def charge(draft: Draft, uid: int, gid: int, usage: Usage, *, check: bool = True
     """
     if not any(usage.values()):
         return
-    call, accounts = draft.call, list(_accounts(draft, uid, gid))
+    call, accounts = draft.call, list(_accounts(draft, uid, gid, usage))
     if check and max(usage.values()) > 0:
         for owner, holder, quotas in accounts:
             if reason := quotas.refusal(usage, holder.load_defaults(call.reader) or Quotas()):
@@ -50,15 +59,9 @@ def move(draft: Draft, usage: Usage, *, old: tuple[int, int], new: tuple[int, in
     refund(draft, old_uid, old_gid, usage)
 
 
-def _accounts(draft: Draft, uid: int, gid: int) -> Iterator[tuple[str, Holder, Quotas]]:
+def _accounts(
+    draft: Draft, uid: int, gid: int, usage: Usage
+) -> Iterator[tuple[str, Holder, Quotas]]:
     for kind, holder, oid in ((User.KIND, USERS, uid), (Group.KIND, GROUPS, gid)):
         if oid not in (NO_OID, ONEADMIN) and objects.exists(draft.call.reader, kind, oid):
-            yield f"{kind.word} [{oid}]", holder, _edit(draft, holder, oid)
-
-
-def _edit(draft: Draft, holder: Holder, oid: int) -> Quotas:
-    return draft.row(
-        (holder, oid),
-        lambda: holder.load(draft.call.reader, oid) or Quotas(),
-        lambda quotas: draft.put(holder.table, holder.row(oid, quotas)),
-    )
+            yield f"{kind.word} [{oid}]", holder, usage_rows.edit(draft, holder, oid, usage)

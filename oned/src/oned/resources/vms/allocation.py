@@ -6,7 +6,7 @@ from oned.model.calls.access import create
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
-from oned.model.common import checks
+from oned.model.common import checks, usage
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools import names
 from oned.resources.images import Image
@@ -32,6 +32,7 @@ def allocate(draft: Draft, template: Template, *, hold: bool, origin: Origin | N
     """
     call, origin = draft.call, origin or Origin()
     call.authorize(create(Vm.KIND))
+    usage.wait_for_quotas(call)
     vm = draft.insert(call.own(Vm(name="", stime=call.now, template=template)))
     vm.name = template.get("NAME") or f"{template.get('TEMPLATE_NAME')[:100] or 'one'}-{vm.oid}"
     if fault := names.check_name(vm.name):

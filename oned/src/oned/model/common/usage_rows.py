@@ -1,0 +1,94 @@
+"""Keeps the quota usage of each image and network in a row of its own.
+
+A group may use thousands of persistent images, and each new VM rewrites the group's quotas. Below
+level 4 all usage is in their body; an amount moves to a row when it changes or is migrated.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from functools import partial
+from typing import NamedTuple
+
+from oned.model.accounts.quotas import GROUPS, USERS, Holder, Quotas
+from oned.model.calls.draft import Draft
+from oned.model.calls.migrations import Migration
+from oned.model.tables.entry import Reader
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+
+BATCH = 1000
+"""The amounts that one entry of a migration moves."""
+
+_METRICS = {"IMAGE": "RVMS", "NETWORK": "LEASES"}
+
+
+class Used(NamedTuple):
+    """The use of one image or network. ``holder`` is the table of the owner's quotas."""
+
+    holder: str
+    owner_id: int
+    item: str
+    item_id: int
+    amount: int
+
+
+USAGE = Table("quota_usage", Used, key=4, level=Level.OPERATIONS)
+
+
+def joined(reader: Reader, holder: Holder, oid: int, body: str | None) -> Quotas:
+    """Return the quotas in a stored body with all their usage, for display."""
+    if body is None:
+        return Quotas()
+    quotas = Quotas.parse(body)
+    for row in USAGE.find(reader, holder=holder.table.name, owner_id=oid):
+        quotas.used[row.item, str(row.item_id), _METRICS[row.item]] = row.amount
+    return quotas
+
+
+def edit(draft: Draft, holder: Holder, oid: int, metrics: Iterable[tuple[str, str, str]]) -> Quotas:
+    """Return quotas to modify. Their usage is complete only for ``metrics``."""
+    quotas, in_rows = draft.row(
+        (holder, oid),
+        lambda: (holder.load(draft.call.reader, oid) or Quotas(), set[tuple[str, str]]()),
+        lambda edited: _write(draft, holder, oid, *edited),
+    )
+    for item, key, metric in metrics if draft.call.has(USAGE.level) else ():
+        if item in _METRICS and (item, key) not in in_rows:
+            in_rows.add((item, key))
+            if row := draft.get(USAGE, holder.table.name, oid, item, int(key)):
+                quotas.used[item, key, metric] = row.amount
+    return quotas
+
+
+def _write(
+    draft: Draft, holder: Holder, oid: int, quotas: Quotas, in_rows: set[tuple[str, str]]
+) -> None:
+    rest = dict(quotas.used)
+    for item, item_id in sorted(in_rows):
+        key = holder.table.name, oid, item, int(item_id)
+        if amount := rest.pop((item, item_id, _METRICS[item]), 0):
+            draft.put(USAGE, Used(*key, int(amount)))
+        else:
+            draft.delete(USAGE, *key)
+    draft.put(holder.table, holder.row(oid, replace(quotas, used=rest)))
+
+
+def remove(draft: Draft, holder: Holder, oid: int) -> None:
+    """Delete the quotas of a user or group."""
+    draft.delete(holder.table, oid)
+    if draft.call.has(USAGE.level):
+        draft.clear(USAGE, holder.table.name, oid)
+
+
+def _move_to_rows(holder: Holder, draft: Draft, oid: int) -> bool:
+    inline = [metric for metric in edit(draft, holder, oid, ()).used if metric[0] in _METRICS]
+    edit(draft, holder, oid, inline[:BATCH])
+    return len(inline) > BATCH
+
+
+MIGRATIONS = [
+    Migration(each.table.name, Level.OPERATIONS, each.table, partial(_move_to_rows, each))
+    for each in (USERS, GROUPS)
+]
