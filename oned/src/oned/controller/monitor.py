@@ -80,8 +80,8 @@ class Monitor:
 
     def measure_again(self, oid: int) -> None:
         """Measure an image datastore now, for example because it has gained or lost an image."""
-        if datastore := self._measured.get(oid):
-            self._tasks.start(("datastore", oid), partial(self._measure, datastore))
+        if oid in self._measured:
+            self._tasks.start(("datastore", oid), partial(self._measure, oid))
 
     def order_closed(self, target: Target) -> None:
         """Reports are ignored for a VM with an open order, so the last one is looked at again."""
