@@ -47,7 +47,7 @@ class Monitor:
         self._reports = changes.services.observed.hosts
         self._watched: dict[int, tuple[str, str]] = {}
         self._ids: dict[str, int] = {}
-        self._measured: dict[int, Datastore] = {}
+        self._measured: dict[int, object] = {}
         self._turns: Counter[int] = Counter()
         """Failed measurements by datastore. After each, another host is asked."""
         self._without_halts: set[int] = set()
@@ -69,17 +69,17 @@ class Monitor:
             self._tasks.start(("host", oid), partial(self._watch, host))
 
     def follow_datastore(self, oid: int, datastore: Datastore | None) -> None:
-        """A datastore was written, or deleted. It is measured when its template has changed."""
+        """A datastore was written, or deleted. It is measured when its settings have changed."""
         if datastore is None or not datastore.has_own_space:
             self._measured.pop(oid, None)
             del self._turns[oid]
             self._tasks.cancel(("datastore", oid))
-        elif oid not in self._measured or self._measured[oid].template != datastore.template:
-            self._measured[oid] = datastore
+        elif self._measured.get(oid) != (settings := measurements.settings(datastore)):
+            self._measured[oid] = settings
             self.measure_again(oid)
 
     def measure_again(self, oid: int) -> None:
-        """Measure an image datastore now, for example because it has gained or lost an image."""
+        """Measure a datastore now, for example because it has gained or lost an image."""
         if oid in self._measured:
             self._tasks.start(("datastore", oid), partial(self._measure, oid))
 

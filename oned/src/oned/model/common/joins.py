@@ -45,7 +45,7 @@ def _span(kind: Kind, element: Element, body: str) -> tuple[int, int]:
 
 def migration(model: type[PoolObject]) -> Migration:
     """Declare the migration for a resource whose sets were in its body before level 4."""
-    name = f"{model.KIND.root.lower()}_references"
+    name = f"{model.KIND.root.lower()}-references"
     return Migration(name, Level.OPERATIONS, model.KIND.rows, partial(_move_to_rows, model))
 
 

@@ -89,6 +89,6 @@ def _move_to_rows(holder: Holder, draft: Draft, oid: int) -> bool:
 
 
 MIGRATIONS = [
-    Migration(each.table.name, Level.OPERATIONS, each.table, partial(_move_to_rows, each))
-    for each in (USERS, GROUPS)
+    Migration(name, Level.OPERATIONS, each.table, partial(_move_to_rows, each))
+    for name, each in (("user-usage", USERS), ("group-usage", GROUPS))
 ]

@@ -135,4 +135,4 @@ def _derive_rows(draft: Draft, oid: int) -> None:
 
 derive(Vm, SHORT_FORMS, lambda _call, vm: ShortForm(vm.oid, short(vm)))
 derive(Vm, SPELLINGS, _spelling)
-MIGRATION = Migration("vm_short_forms", Level.OPERATIONS, Vm.KIND.rows, _derive_rows)
+MIGRATION = Migration("vm-short-forms", Level.OPERATIONS, Vm.KIND.rows, _derive_rows)
