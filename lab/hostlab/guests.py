@@ -5,8 +5,10 @@ from __future__ import annotations
 import hashlib
 import json
 import os
+import shlex
 import subprocess
 import tempfile
+from base64 import b64decode
 from contextlib import closing
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
@@ -48,17 +50,25 @@ def tiny_boots(disk: Path) -> int:
         return int.from_bytes(file.read(2), "little")
 
 
-def page(address: str) -> dict[str, Any]:
+def page(address: str, path: str = "/") -> dict[str, Any]:
     """What the Linux guest says about itself; empty if it does not answer."""
     # A short timeout to connect: the kernel would only retry once a second.
     with closing(HTTPConnection(address, timeout=0.1)) as connection:
         try:
             connection.connect()
             connection.sock.settimeout(10)
-            connection.request("GET", "/")
+            connection.request("GET", path)
             return dict(json.load(connection.getresponse()))
         except (OSError, HTTPException, ValueError):
             return {}
+
+
+def details(address: str) -> dict[str, Any]:
+    """The Linux guest's CPUs, memory, disks, NICs and context; empty if it does not answer."""
+    if found := page(address, "/cgi-bin/details"):
+        assignments = shlex.split(b64decode(found["context"]).decode(), comments=True)
+        found["context"] = dict(each.split("=", 1) for each in assignments)
+    return found
 
 
 def wait_for_page(address: str, seconds: float = 120) -> dict[str, Any]:
