@@ -162,11 +162,16 @@ async def save(attempt: Attempt, work: Save) -> Result:
         raise Failed(f"{machine['domain']} is running, so its disks cannot be saved")
     await storage.of(attempt, machine).require()
     for name, image in work["disks"].items():
-        if not attempt.noted(f"saved {name}"):
-            path = f"{machine['directory']}/{name}"
-            await disks.publish(attempt, image, partial(_copy_back, attempt, path, image))
-            await attempt.note(f"saved {name}", True)
+        await save_disk(attempt, machine, name, image)
     return {"outcome": "done"}
+
+
+async def save_disk(attempt: Attempt, machine: Machine, name: str, image: Location) -> None:
+    """Replace a persistent image with a copy of a disk that no guest has open."""
+    if not attempt.noted(f"saved {name}"):
+        path = f"{machine['directory']}/{name}"
+        await disks.publish(attempt, image, partial(_copy_back, attempt, path, image))
+        await attempt.note(f"saved {name}", True)
 
 
 async def _copy_back(attempt: Attempt, path: str, image: Location, temporary: str) -> None:

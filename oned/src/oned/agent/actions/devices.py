@@ -1,0 +1,188 @@
+"""Actions that change the devices of a running guest. They do nothing if the domain is gone."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from posixpath import basename
+from typing import Literal, TypedDict
+from xml.etree import ElementTree as ET
+
+from oned.agent import context, files, machines, network, storage
+from oned.agent.action import Action
+from oned.agent.attempt import Attempt, clock
+from oned.agent.errors import Failed
+from oned.agent.facets.devices import DEVICES
+from oned.agent.protocol import Machine, Nic, Result
+
+_POLL_SECONDS = 1
+_REQUEST_SECONDS = 6
+"""Between requests to unplug. On PCI Express, a second one within 5 seconds cancels the first."""
+
+
+class Hotplug(TypedDict):
+    """Act on one disk or NIC.
+
+    plug    add it to the domain
+    unplug  ask the guest to release it, and wait for that until the order's time is over
+    find    report it as ``attached`` or not in ``details``, if the domain runs
+
+    Attributes:
+        device: its XML.
+        controllers: the XML of those that it needs, and that the domain may lack.
+        nics: the device again, if it is a NIC.
+    """
+
+    action: Literal["plug", "unplug", "find"]
+    machine: Machine
+    device: str
+    controllers: list[str]
+    nics: list[Nic]
+
+
+class ChangeContext(TypedDict):
+    """Replace the CD in the drive ``device``. The other keys are those of ``Boot``."""
+
+    action: Literal["context"]
+    machine: Machine
+    device: str
+    context_disk: str
+    context: dict[str, str]
+
+
+async def plug(attempt: Attempt, work: Hotplug) -> Result:
+    machine = work["machine"]
+    if (present := await _devices(attempt, machine)) is None:
+        return {"outcome": "done", "running": False}
+    await attempt.say(f"Adding {_target(work)} to {machine['domain']}")
+    await network.before(attempt, work["nics"])
+    for xml in (*work["controllers"], work["device"]):
+        if _match(present, xml) is None:
+            await _attach(attempt, machine, _fitted(present, xml))
+    await network.after(attempt, work["nics"])
+    return {"outcome": "done"}
+
+
+async def _attach(attempt: Attempt, machine: Machine, xml: str) -> None:
+    await attempt.check()
+    try:
+        await attempt.system.facet(DEVICES).attach(machine["uuid"], xml, attempt.lock)
+    except Failed as error:
+        if "No more available PCI slots" in str(error):
+            raise Failed(f"{error}. Power the VM off, and attach the device then") from error
+        raise
+
+
+async def unplug(attempt: Attempt, work: Hotplug) -> Result:
+    machine, next_request, refusal = work["machine"], clock(), ""
+    await attempt.say(f"Waiting for the guest to release {_target(work)}")
+    while (found := _match(await _devices(attempt, machine), work["device"])) is not None:
+        if attempt.is_overdue:
+            raise Failed(
+                f"The guest did not release {_target(work)} within"
+                f" {attempt.order['timeout_seconds']} seconds{refusal}, so the VM keeps it."
+                " Detach it again, or power the VM off first"
+            )
+        if clock() < next_request:
+            await attempt.pause(_POLL_SECONDS)
+            continue
+        # A guest that is still booting misses the request.
+        await attempt.check()
+        try:
+            await attempt.system.facet(DEVICES).detach(machine["uuid"], _text(found), attempt.lock)
+        except Failed as error:  # also if an earlier request is pending, or has just succeeded
+            refusal = f" ({error})"
+        next_request = clock() + _REQUEST_SECONDS
+    await network.clean(attempt, work["nics"])
+    return {"outcome": "done"}
+
+
+async def find(attempt: Attempt, work: Hotplug) -> Result:
+    """Also completes the network's part of a plug or an unplug that was interrupted."""
+    present = await _devices(attempt, work["machine"])
+    is_attached = _match(present, work["device"]) is not None
+    await (network.after if is_attached else network.clean)(attempt, work["nics"])
+    if present is None:
+        return {"outcome": "done", "running": False}
+    return {"outcome": "done", "running": True, "details": {"attached": is_attached}}
+
+
+async def change_context(attempt: Attempt, work: ChangeContext) -> Result:
+    system, machine = attempt.system, work["machine"]
+    if not await machines.is_running(system, machine):
+        return {"outcome": "done", "running": False}
+    store, devices = storage.of(attempt, machine), system.facet(DEVICES)
+    await store.require()
+    await attempt.say(f"Changing the context CD of {machine['domain']}")
+    # QEMU keeps the old file open, so a full datastore leaves the guest with its old CD.
+    await attempt.check()
+    await files.replace(system, store.path(work["context_disk"]), context.build_cd(work["context"]))
+    empty = _parse(work["device"])
+    empty[:] = [child for child in empty if child.tag not in ("source", "backingStore")]
+    await attempt.check()
+    await devices.change_media(machine["uuid"], _text(empty), attempt.lock)
+    await devices.change_media(machine["uuid"], work["device"], attempt.lock)
+    return {"outcome": "done"}
+
+
+async def _devices(attempt: Attempt, machine: Machine) -> list[ET.Element] | None:
+    """The devices that the domain has now; None if it does not run."""
+    if not await machines.is_running(attempt.system, machine):
+        return None
+    xml = await attempt.system.facet(DEVICES).domain_xml(machine["uuid"])
+    return _parse(xml).findall("devices/*")
+
+
+def _match(present: list[ET.Element] | None, xml: str) -> ET.Element | None:
+    wanted = _identity(_parse(xml))
+    return next((device for device in present or () if _identity(device) == wanted), None)
+
+
+def _identity(device: ET.Element) -> tuple[str, ...]:
+    """The target is not enough: after a restore, it may belong to a device that nobody knows."""
+    if device.tag == "controller":
+        return device.tag, device.get("type", ""), device.get("index", "")
+    source, mac = _value(device, "source", "file"), _value(device, "mac", "address")
+    return device.tag, _value(device, "target", "dev"), basename(source), mac.lower()
+
+
+def _fitted(present: list[ET.Element], xml: str) -> str:
+    """Leave a PCI address to libvirt if the domain cannot provide it.
+
+    This happens in domains that were started without fixed addresses and spare ports.
+    """
+    device = _parse(xml)
+    taken = {slot for each in present for slot in _pci_slots(each)}
+    buses = {int(each.get("index", "0")) for each in present if each.get("type") == "pci"}
+    if any((bus, slot) in taken or bus not in {0, *buses} for bus, slot in _pci_slots(device)):
+        device[:] = [child for child in device if child.tag != "address"]
+    return _text(device)
+
+
+def _pci_slots(device: ET.Element) -> Iterator[tuple[int, int]]:
+    for address in device.iterfind("address[@type='pci']"):
+        yield int(address.get("bus", "0"), 0), int(address.get("slot", "0"), 0)
+
+
+def _target(work: Hotplug) -> str:
+    return _value(_parse(work["device"]), "target", "dev")
+
+
+def _value(device: ET.Element, tag: str, attribute: str) -> str:
+    child = device.find(tag)
+    return "" if child is None else child.get(attribute, "")
+
+
+def _parse(xml: str) -> ET.Element:
+    return ET.fromstring(xml)  # noqa: S314 (written by the leader or by libvirt)
+
+
+def _text(device: ET.Element) -> str:
+    return ET.tostring(device, encoding="unicode")
+
+
+ACTIONS = {
+    "plug": Action(plug, lambda work: [] if work["nics"] else storage.mounts(work["machine"])),
+    "unplug": Action(unplug),
+    "find": Action(find),
+    "context": Action(change_context, lambda work: storage.mounts(work["machine"])),
+}

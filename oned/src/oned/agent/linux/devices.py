@@ -1,0 +1,38 @@
+"""Hotplug, through virsh."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from oned.agent.facets.devices import Devices
+from oned.agent.linux import libvirt
+from oned.agent.system import Lock
+
+_ANSWER_SECONDS = 45
+"""libvirt waits up to 30 seconds for a busy domain, and a few more for the guest."""
+
+
+class _Devices:
+    async def domain_xml(self, uuid: str) -> str:
+        return await libvirt.query("dumpxml", "--domain", uuid)
+
+    async def attach(self, uuid: str, xml: str, lock: Lock) -> None:
+        await _change("attach-device", uuid, text=xml, lock=lock, outlives_agent=True)
+
+    async def detach(self, uuid: str, xml: str, lock: Lock) -> None:
+        await _change("detach-device", uuid, text=xml, lock=lock, seconds=_ANSWER_SECONDS)
+
+    async def change_media(self, uuid: str, xml: str, lock: Lock) -> None:
+        # A guest that has mounted the CD keeps the tray locked.
+        await _change(
+            "update-device", uuid, "--force", text=xml, lock=lock, seconds=_ANSWER_SECONDS
+        )
+
+
+def facet() -> Devices:
+    return _Devices()
+
+
+async def _change(command: str, uuid: str, *flags: str, **options: Any) -> None:
+    arguments = ("--domain", uuid, "--file", "/proc/self/fd/0", "--live", *flags)
+    await libvirt.change(command, *arguments, **options)
