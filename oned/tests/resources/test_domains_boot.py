@@ -1,6 +1,7 @@
 """A real libvirt validates the domains, and QEMU boots the right disk of each."""
 
 from contextlib import closing
+from xml.etree import ElementTree as ET
 
 import pytest
 from inventory import Inventory
@@ -8,6 +9,8 @@ from inventory import Inventory
 from lab.hostlab import guests
 from lab.hostlab.lab import temporary
 from lab.processes import wait_until
+from oned.resources.vms import addresses
+from oned.template import Vector
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 
@@ -57,3 +60,36 @@ def test_the_second_disk_boots(lab, name):
         wait_until(lambda: guests.tiny_boots(host.path(f"{directory}/disk.1")) == 1, "booted")
     finally:
         host.virsh("destroy", boot["machine"]["domain"])
+
+
+@pytest.mark.parametrize("machine", ["pc", "q35"])
+@pytest.mark.parametrize(
+    "devices",
+    [
+        "DISK=[IMAGE=linux, TARGET=vdb] DISK=[IMAGE=linux, TARGET=vda] GRAPHICS=[TYPE=vnc]",
+        "DISK=[IMAGE=linux, TARGET=sdc] DISK=[IMAGE=linux, TARGET=vda] INPUT=[BUS=virtio]",
+        "FEATURES=[GUEST_AGENT=NO] VIDEO=[TYPE=none] NIC=[NETWORK_ID=0, MODEL=e1000e]",
+        "VIDEO=[TYPE=virtio] NIC=[NETWORK_ID=0, MODEL=e1000] DISK=[IMAGE=linux, TARGET=vda]",
+        "OS=[SD_DISK_BUS=sata] DISK=[IMAGE=linux, TARGET=sdb] DISK=[IMAGE=linux, TARGET=vda]",
+    ],
+)
+def test_storing_the_addresses_of_a_vm_of_release_0_2_moves_no_device(lab, machine, devices):
+    with closing(Inventory()) as zone:
+        vm = zone.vm(f"{devices} NIC=[NETWORK_ID=0] CONTEXT=[NETWORK=YES]")
+        system = {**vm.spec.vector("OS"), "MACHINE": machine}
+        del system["HARDWARE_VERSION"]
+        vm.spec.set("OS", Vector(system))
+        before = zone.work(vm)["xml"]
+        addresses.store(vm, addresses.current(vm))
+        after = zone.work(vm)["xml"]
+    assert 'type="pci"' not in before
+    assert ('type="pci"' in after) == (machine == "pc" or "e1000]" not in devices)
+    assert placed(lab.hosts[0], before) <= placed(lab.hosts[0], after)
+
+
+def placed(host, xml) -> set[str]:
+    """The devices of a domain, after libvirt has given each an address."""
+    host.path("/var/tmp/domain.xml").write_text(xml)
+    found = host.virsh("--quiet", "define /var/tmp/domain.xml; dumpxml one-0; undefine one-0")
+    devices = ET.fromstring(found).iterfind("devices/*")
+    return {" ".join(ET.tostring(device, "unicode").split()) for device in devices}

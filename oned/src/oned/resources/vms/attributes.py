@@ -93,7 +93,7 @@ OF_HOST = ("VN_MAD", "BRIDGE", "BRIDGE_TYPE", "PHYDEV")
 """A NIC always has its network's: the right to use one network opens no other bridge."""
 
 _QUEUES = Pattern(r"auto|[0-9]{1,2}", "auto or a number below 100", lower=True)
-_TRANSFER_MODE = Unsupported("ssh", "local")
+_TRANSFER_MODE = Unsupported("ssh", "local", "shared", "qcow2")
 _DEV_PREFIX = Pattern(r"[hsv]d", "hd, sd or vd", lower=True)
 _TARGET = Pattern(r"[hsv]d[a-z]", "hd, sd or vd and one letter, such as vda", lower=True)
 

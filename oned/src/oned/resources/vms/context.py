@@ -1,12 +1,14 @@
-"""A new VM's CONTEXT: the variables that its guest reads from a CD-ROM."""
+"""A VM's CONTEXT: the variables that its guest reads from a CD-ROM."""
 
 from __future__ import annotations
+
+from collections.abc import Mapping
 
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.common import checks
 from oned.resources.networks import Network
-from oned.resources.vms import attributes
+from oned.resources.vms import attributes, hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.variables import Variables
@@ -57,8 +59,43 @@ def resolve(
         return Vector({key: variables.context_item(key) for key in given | network})
 
 
+def describes_nics(vm: Vm) -> bool:
+    return checks.is_yes(hardware.section(vm, "CONTEXT"), "NETWORK")
+
+
+def add_nic(draft: Draft, vm: Vm, nic: Mapping[str, str]) -> None:
+    """Add the settings of a NIC that was added to the VM. The other NICs keep theirs."""
+    if describes_nics(vm):
+        settings = checks.given(_settings(draft, nic))
+        items = {f"ETH{nic['NIC_ID']}_{key}": value for key, value in settings.items()}
+        _replace(vm, {**hardware.section(vm, "CONTEXT"), **items})
+
+
+def remove_nic(vm: Vm, nic: Mapping[str, str]) -> None:
+    """Remove the settings of a NIC that was removed from the VM."""
+    if describes_nics(vm):
+        prefix, items = f"ETH{nic['NIC_ID']}_", hardware.section(vm, "CONTEXT").items()
+        _replace(vm, {key: value for key, value in items if not key.startswith(prefix)})
+
+
+def _replace(vm: Vm, items: dict[str, str]) -> None:
+    """Store a context. Whether it names the addresses of the NICs depends on all of them."""
+    nics = {
+        nic["NIC_ID"]: {
+            key: items.pop(f"ETH{nic['NIC_ID']}_{key}", nic.get("IP", "") if key == "IP" else "")
+            for key in (*_OF_NIC, *_OF_NETWORK)
+        }
+        for nic in vm.spec.vectors("NIC")
+    }
+    vm.spec.set("CONTEXT", Vector(items | _as_items(nics)))
+
+
 def _network_items(draft: Draft, vm: Vm) -> dict[str, str]:
-    nics = {nic["NIC_ID"]: _settings(draft, nic) for nic in vm.spec.vectors("NIC")}
+    return _as_items({nic["NIC_ID"]: _settings(draft, nic) for nic in vm.spec.vectors("NIC")})
+
+
+def _as_items(nics: dict[str, dict[str, str]]) -> dict[str, str]:
+    """Turn the settings of all NICs, by NIC_ID, into items of the context."""
     if all(it["METHOD"] == "dhcp" or not it["IP"] for it in nics.values()):
         # cloud-init ignores METHOD. Any ETHn_IP* variable, even an empty one, makes it configure
         # every NIC statically, if need be with an address that it derives from the MAC.
@@ -69,7 +106,7 @@ def _network_items(draft: Draft, vm: Vm) -> dict[str, str]:
     return {f"ETH{number}_{key}": value for number, it in nics.items() for key, value in it.items()}
 
 
-def _settings(draft: Draft, nic: Vector) -> dict[str, str]:
+def _settings(draft: Draft, nic: Mapping[str, str]) -> dict[str, str]:
     network, range_id = draft.edit(Network, int(nic["NETWORK_ID"])), int(nic["AR_ID"])
     return {key: nic.get(key, "") for key in _OF_NIC} | {
         key: nic.get(name) or network.attribute(range_id, name) for key, name in _OF_NETWORK.items()

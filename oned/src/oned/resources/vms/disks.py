@@ -1,4 +1,4 @@
-"""A new VM's disks: from images or volatile, and their names in the guest."""
+"""Resolves a VM's disks, from images or volatile, and assigns their names in the guest."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from oned.template.types import BOOLEAN, bare
 
 _DERIVED = (
     *("DISK_ID", "ORDER", "SOURCE", "CLONE", "SAVE", "PERSISTENT", "CLONING", "IMAGE_STATE"),
-    *("DATASTORE", "DATASTORE_ID", "CLUSTER_ID", "TM_MAD", "DISK_TYPE"),
+    *("DATASTORE", "DATASTORE_ID", "CLUSTER_ID", "TM_MAD", "DISK_TYPE", "ATTACH", "VOLUME_TYPE"),
     *("CLONE_TARGET", "LN_TARGET", "ORIGINAL_SIZE", "SIZE_PREV", "DISK_SNAPSHOT_TOTAL_SIZE"),
 )
 """Only the server sets these. They are dropped, not refused: clients copy disks from other VMs."""
@@ -29,7 +29,7 @@ _IDE_LETTERS = "abcd"
 def resolve(
     draft: Draft, vm: Vm, context: dict[str, str] | None, origin: Origin
 ) -> list[dict[str, str]]:
-    """Take the images; the disks. The context, if there is one, gets DISK_ID and TARGET."""
+    """Take the images of a new VM and return its disks. The context gets DISK_ID and TARGET."""
     disks = []
     written = [disk for disk in vm.template.vectors("DISK") if attributes.items("DISK", disk)]
     for number, given in enumerate(attributes.take(vm, "DISK")):
@@ -43,22 +43,62 @@ def resolve(
         cdroms.append(context)
     _assign_targets(vm, [*system, *cdroms, *others])
     for disk in cdroms:
-        if disk["TARGET"].startswith("vd"):
-            raise internal_error(f"A CD-ROM cannot be {disk['TARGET']}: use a TARGET with hd or sd")
+        _check_cdrom(disk)
     for disk in (*system, *others):
-        source = _read_only_source(draft, disk, written[int(disk["DISK_ID"])], origin)
-        spelling = source.get("READONLY", "")
-        if bare(spelling) and BOOLEAN.read(spelling, None) is None:
-            origin.warnings.append(
-                f"READONLY of the image of {disk['TARGET']} is ignored: it must be YES or NO"
-            )
-        if is_read_only(disk) and bus(vm, disk) in {"ide", "sata"}:
-            fault = f"The read-only disk {disk['TARGET']} needs virtio: set DEV_PREFIX=vd"
-            if not stays_writable(source):
-                raise internal_error(fault)
-            disk["READONLY"] = "NO"
-            origin.warnings.append(f"READONLY is ignored: {fault}")
+        _check_read_only(draft, vm, disk, written[int(disk["DISK_ID"])], origin)
     return disks
+
+
+def resolve_another(
+    draft: Draft, vm: Vm, written: Mapping[str, str], origin: Origin
+) -> dict[str, str]:
+    """Resolve a validated DISK for an existing VM, and take its image."""
+    present = [dict(disk) for disk in with_context(vm)]
+    number = max((int(disk["DISK_ID"]) for disk in present), default=-1) + 1
+    given = checks.given(attributes.items("DISK", written), without=_DERIVED)
+    disk = _disk(draft, vm, number, given)
+    if "CLONING" in disk:
+        raise internal_error(f"Cannot acquire image {disk['IMAGE_ID']}, it is locked")
+    if any(other["TARGET"] == disk.get("TARGET") for other in present):
+        raise internal_error(f"Target {disk['TARGET']} is already in use.")
+    _assign_targets(vm, [*present, disk])
+    if is_cdrom(disk):
+        _check_cdrom(disk)
+    else:
+        _check_read_only(draft, vm, disk, written, origin)
+    return disk
+
+
+def context_disk(context: Mapping[str, str]) -> dict[str, str]:
+    """Describe the context CD as a DISK."""
+    return {"TYPE": "CDROM", "DISK_ID": context["DISK_ID"], "TARGET": context["TARGET"]}
+
+
+def with_context(vm: Vm) -> list[Mapping[str, str]]:
+    """All disks of a resolved VM, including its context CD."""
+    return [*vm.spec.vectors("DISK"), *map(context_disk, vm.spec.vectors("CONTEXT"))]
+
+
+def _check_cdrom(disk: Mapping[str, str]) -> None:
+    if disk["TARGET"].startswith("vd"):
+        raise internal_error(f"A CD-ROM cannot be {disk['TARGET']}: use a TARGET with hd or sd")
+
+
+def _check_read_only(
+    draft: Draft, vm: Vm, disk: dict[str, str], written: Mapping[str, str], origin: Origin
+) -> None:
+    source = _read_only_source(draft, disk, written, origin)
+    spelling = source.get("READONLY", "")
+    if bare(spelling) and BOOLEAN.read(spelling, None) is None:
+        origin.warnings.append(
+            f"READONLY of the image of {disk['TARGET']} is ignored: it must be YES or NO"
+        )
+    if is_read_only(disk) and bus(vm, disk) in {"ide", "sata"}:
+        fault = f"The read-only disk {disk['TARGET']} needs virtio: set DEV_PREFIX=vd"
+        if not stays_writable(source):
+            raise internal_error(fault)
+        disk["READONLY"] = "NO"
+        origin.warnings.append(f"READONLY is ignored: {fault}")
 
 
 def _read_only_source(

@@ -30,6 +30,9 @@ _VERSION = "HARDWARE_VERSION"
 The default CPU model cannot be stored as CPU_MODEL/MODEL: Terraform would plan to remove it.
 """
 
+ADDRESSES, BOOT_DISKS = "BUS_ADDRESSES", "BOOT_DISKS"
+"""Items of OS that preserve the bus addresses and the boot order when devices come and go."""
+
 
 def check_capacity(given: Template) -> None:
     """Require MEMORY and CPU. The errors begin like OpenNebula's."""
@@ -73,6 +76,22 @@ def section(vm: Vm, name: str) -> Vector:
     return vm.spec.vector(name) or Vector()
 
 
+def set_item(vm: Vm, name: str, key: str, value: str) -> None:
+    vm.spec.set(name, Vector({**section(vm, name), key: value}))
+
+
+def has_guest_agent(vm: Vm) -> bool:
+    return checks.is_yes(section(vm, "FEATURES"), "GUEST_AGENT", default=True)
+
+
+def has_video(vm: Vm) -> bool:
+    """Whether the domain has a video device, which libvirt adds by itself for a console."""
+    model = section(vm, "VIDEO").get("TYPE", "auto")
+    if model == "auto":
+        return not is_legacy(vm) or bool(section(vm, "GRAPHICS"))
+    return model != "none"
+
+
 def vcpus(vm: Vm) -> int:
     return int(vm.spec.get("VCPU", "1"))
 
@@ -88,6 +107,8 @@ def is_legacy(vm: Vm) -> bool:
 
 
 def _os(values: dict[str, str], uuid: UUID) -> None:
+    for key in (ADDRESSES, BOOT_DISKS):  # clients copy OS from other VMs
+        values.pop(key, None)
     values |= {"UUID": str(uuid), _VERSION: "2"}
 
 

@@ -1,8 +1,9 @@
-"""A new VM's network interfaces, each with a lease."""
+"""Resolves a VM's network interfaces, each with a lease."""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 
 from oned.model.access.permissions import Right
 from oned.model.calls.access import needs
@@ -12,33 +13,41 @@ from oned.model.calls.failures import internal_error, not_supported
 from oned.model.common import checks, references
 from oned.resources.networks import leases
 from oned.resources.networks.model import Network
-from oned.resources.vms import attributes
+from oned.resources.vms import attributes, hardware
 from oned.resources.vms.attributes import OF_HOST
 from oned.resources.vms.model import Vm
 from oned.template import Vector
 
 _NAMING = ("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME")
+_DERIVED = (*OF_HOST, "ORDER", "PARENT_NETWORK_ID", "ATTACH")
 _INHERITED = ("MTU", "METRIC", "METHOD", "GATEWAY", "DNS")
 
 
 def resolve(draft: Draft, vm: Vm) -> list[dict[str, str]]:
-    """Take the leases; the NICs."""
+    """Take the leases of a new VM and return its NICs."""
     defaults = next(iter(attributes.take(vm, "NIC_DEFAULT")), {})
     for key in _NAMING:
         if key in defaults:
             raise internal_error(f"Attribute {key} is not allowed inside NIC_DEFAULT.")
     if defaults:
         vm.spec.set("NIC_DEFAULT", Vector(defaults))
-    nics = []
-    for number, given in enumerate(attributes.take(vm, "NIC")):
-        nic = checks.given(defaults | given, without=(*OF_HOST, "ORDER", "PARENT_NETWORK_ID"))
-        with checks.within(f"NIC {number}"):
-            network = _network(draft, vm, nic)
-        name = nic.get("NAME", "")
-        nic["NAME"] = f"_{name}" if re.fullmatch(r"NIC[0-9]+", name) else name or f"NIC{number}"
-        nic |= {"NIC_ID": str(number), "TARGET": f"one-{vm.oid}-{number}"}
-        nics.append(_leased(draft, network, vm, nic))
-    return nics
+    return [_nic(draft, vm, number, nic) for number, nic in enumerate(attributes.take(vm, "NIC"))]
+
+
+def resolve_another(draft: Draft, vm: Vm, written: Mapping[str, str]) -> dict[str, str]:
+    """Resolve a validated NIC for an existing VM, and take its lease."""
+    number = max((int(nic["NIC_ID"]) for nic in vm.spec.vectors("NIC")), default=-1) + 1
+    return _nic(draft, vm, number, attributes.items("NIC", written))
+
+
+def _nic(draft: Draft, vm: Vm, number: int, given: dict[str, str]) -> dict[str, str]:
+    nic = checks.given({**hardware.section(vm, "NIC_DEFAULT"), **given}, without=_DERIVED)
+    with checks.within(f"NIC {number}"):
+        network = _network(draft, vm, nic)
+    name = nic.get("NAME", "")
+    nic["NAME"] = f"_{name}" if re.fullmatch(r"NIC[0-9]+", name) else name or f"NIC{number}"
+    nic |= {"NIC_ID": str(number), "TARGET": f"one-{vm.oid}-{number}"}
+    return _leased(draft, network, vm, nic)
 
 
 def release(draft: Draft, vm: Vm) -> None:

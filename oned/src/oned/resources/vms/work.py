@@ -11,6 +11,7 @@ from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import Host
 from oned.resources.vms import attributes, disks, domain, hardware, volumes
+from oned.resources.vms.device_xml import Drive
 from oned.resources.vms.model import Vm
 from oned.template import Vector
 
@@ -50,7 +51,7 @@ def boot(call: Call, vm: Vm) -> Boot:
         for nic in vm.spec.vectors("NIC")
         if nic["VN_MAD"] == "bridge"
     }
-    drives = [_drive(call, disk) for disk in vm.spec.vectors("DISK")]
+    drives = [drive(call, disk) for disk in vm.spec.vectors("DISK")]
     host = call.load(Host, vm.current_history.hid)
     return Boot(
         action="boot",
@@ -85,7 +86,7 @@ def save(call: Call, vm: Vm) -> Save | None:
     return Save(action="save", machine=machine(call, vm), disks=targets) if targets else None
 
 
-def _drive(call: Call, disk: Vector) -> domain.Drive:
-    if image := volumes.image_of(call, disk):
-        return domain.Drive(disk, image.format, is_system=image.type == images.Type.OS)
-    return domain.Drive(disk, disk["FORMAT"])
+def drive(call: Call, disk: Mapping[str, str]) -> Drive:
+    image = volumes.image_of(call, disk)
+    is_system = image is not None and image.type == images.Type.OS
+    return Drive(disk, volumes.reference(call, disk), is_system)

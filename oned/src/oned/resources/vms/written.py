@@ -8,6 +8,7 @@ always shown in canonical form, because clients calculate with them.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from urllib.parse import parse_qsl, urlencode
@@ -31,9 +32,43 @@ def record(vm: Vm, given: Template, secrets: Collection[str]) -> None:
         if name not in attributes.SECTIONS:
             vectors = [vector for vector in vectors if attributes.items(name, vector)]
         for number, (vector, stored) in enumerate(zip(vectors, _stored(vm, name), strict=False)):
-            for key, text in vector.items():
-                if f"{name}/{key}" not in secrets and _is_spelling(name, key, text, stored):
-                    spellings[f"{name}.{number}.{key}"] = text
+            spellings |= _spellings(name, number, vector, stored, secrets)
+    _store(vm, spellings)
+
+
+def record_last(vm: Vm, name: str, given: Vector, secrets: Collection[str]) -> None:
+    """Record how ``given`` spells the DISK or NIC that was just appended."""
+    *others, stored = vm.spec.vectors(name)
+    _store(vm, _recorded(vm) | _spellings(name, len(others), given, stored, secrets))
+
+
+def forget(vm: Vm, name: str, position: int) -> None:
+    """Drop the spellings of a removed DISK or NIC, and renumber those of the later ones."""
+    kept = {}
+    for path, text in _recorded(vm).items():
+        found = re.fullmatch(rf"{name}\.([0-9]{{1,4}})\.(.*)", path)
+        if not found or int(found[1]) < position:
+            kept[path] = text
+        elif int(found[1]) > position:
+            kept[f"{name}.{int(found[1]) - 1}.{found[2]}"] = text
+    _store(vm, kept)
+
+
+def _spellings(
+    name: str, position: int, given: Vector, stored: Vector, secrets: Collection[str]
+) -> dict[str, str]:
+    return {
+        f"{name}.{position}.{key}": text
+        for key, text in given.items()
+        if f"{name}/{key}" not in secrets and _is_spelling(name, key, text, stored)
+    }
+
+
+def _recorded(vm: Vm) -> dict[str, str]:
+    return dict(parse_qsl(hardware.section(vm, "OS").get(_KEY, ""), keep_blank_values=True))
+
+
+def _store(vm: Vm, spellings: dict[str, str]) -> None:
     system = {**hardware.section(vm, "OS"), _KEY: urlencode(spellings)}
     vm.spec.set("OS", Vector(checks.given(system)))
 

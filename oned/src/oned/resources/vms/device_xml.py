@@ -1,0 +1,118 @@
+"""libvirt's XML for one disk, NIC or controller. Boot, attach and detach all use it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from lxml import etree
+from lxml.etree import _Element as Node
+
+from oned.agent.protocol import Disk, Machine
+from oned.resources.vms import addresses, disks, hardware, volumes
+from oned.resources.vms.addresses import Address, Layout
+from oned.resources.vms.hardware import section
+from oned.resources.vms.model import Vm
+
+_DEFAULT_NIC_QUEUES_MAX = 8
+"""Each queue takes a thread and two file descriptors on the host."""
+
+
+class Drive(NamedTuple):
+    """A DISK, its volume, and whether its image is an operating system."""
+
+    disk: Mapping[str, str]
+    volume: Disk
+    is_system: bool = False
+
+
+def add(parent: Node, tag: str, text: str | None = None, **attributes: str | int | None) -> Node:
+    """Append a child, without the attributes that are None."""
+    given = {key: str(value) for key, value in attributes.items() if value is not None}
+    child = etree.SubElement(parent, tag, given)
+    child.text = text
+    return child
+
+
+def to_text(node: Node) -> str:
+    return etree.tostring(node, encoding="unicode")
+
+
+def add_address(node: Node, vm: Vm, address: Address | None) -> None:
+    match address:
+        case ("sata", port):
+            controller, unit = divmod(port, addresses.SATA_PORTS)
+            add(node, "address", type="drive", controller=controller, unit=unit)
+        case ("scsi", target):
+            add(node, "address", type="drive", controller=0, target=target, unit=0)
+        case ("pci", number):
+            bus, slot = (number, 0) if hardware.is_q35(vm) else (0, number)
+            add(node, "address", type="pci", bus=bus, slot=slot)
+        case _:
+            pass
+
+
+def build_drive(vm: Vm, drive: Drive, machine: Machine, layout: Layout) -> Node:
+    disk, is_cdrom, bus = drive.disk, disks.is_cdrom(drive.disk), disks.bus(vm, drive.disk)
+    node = etree.Element("disk", device="cdrom" if is_cdrom else "disk")
+    queues = disk.get("VIRTIO_BLK_QUEUES") or section(vm, "FEATURES").get("VIRTIO_BLK_QUEUES")
+    add(
+        node,
+        "driver",
+        name="qemu",
+        type=drive.volume["format"],
+        cache=None if disk.get("CACHE") == "default" else disk.get("CACHE"),
+        io=disk.get("IO"),
+        # Pause on a full datastore, so that no write is lost.
+        error_policy=None if is_cdrom else "enospace",
+        discard=None if is_cdrom else disk.get("DISCARD", "unmap"),
+        queues=_queues(vm, queues) if bus == "virtio" else None,
+    )
+    volumes.add_source(node, machine, drive.volume)
+    add(node, "target", dev=disk["TARGET"], bus=bus)
+    if is_cdrom or disks.is_read_only(disk):
+        add(node, "readonly")
+    if "SERIAL" in disk:
+        add(node, "serial", disk["SERIAL"])
+    add_address(node, vm, layout.get(addresses.name("DISK", disk)))
+    return node
+
+
+def context_drive(context: Mapping[str, str]) -> Drive:
+    name = disks.file_name(context)
+    volume = Disk(name=name, source=None, format="raw", size_mb=0, filesystem="")
+    return Drive(disks.context_disk(context), volume)
+
+
+def build_nic(vm: Vm, nic: Mapping[str, str], layout: Layout) -> Node:
+    node, model = etree.Element("interface", type="bridge"), nic.get("MODEL", "virtio")
+    add(node, "source", bridge=nic["BRIDGE"])
+    add(node, "mac", address=nic["MAC"])
+    add(node, "target", dev=nic["TARGET"])
+    add(node, "model", type=model)
+    if model == "virtio" and (queues := _nic_queues(vm, nic)):
+        add(node, "driver", queues=queues)
+    if "ORDER" in nic:
+        add(node, "boot", order=nic["ORDER"])
+    else:
+        add(node, "rom", enabled="no")  # the firmware for network boot delays every start
+    add_address(node, vm, layout.get(addresses.name("NIC", nic)))
+    return node
+
+
+def build_scsi_controller(vm: Vm, layout: Layout) -> Node:
+    node = etree.Element("controller", type="scsi", index="0", model="virtio-scsi")
+    if queues := _queues(vm, section(vm, "FEATURES").get("VIRTIO_SCSI_QUEUES")):
+        add(node, "driver", queues=queues)
+    add_address(node, vm, layout.get(addresses.SCSI))
+    return node
+
+
+def _queues(vm: Vm, value: str | None) -> int | None:
+    return hardware.vcpus(vm) if value == "auto" else int(value or 0) or None
+
+
+def _nic_queues(vm: Vm, nic: Mapping[str, str]) -> int | None:
+    if "VIRTIO_QUEUES" in nic or hardware.is_legacy(vm) or hardware.vcpus(vm) == 1:
+        return _queues(vm, nic.get("VIRTIO_QUEUES"))
+    return min(hardware.vcpus(vm), _DEFAULT_NIC_QUEUES_MAX)
