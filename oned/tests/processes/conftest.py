@@ -1,12 +1,13 @@
 """Lets the tests of this folder import the zone beside them, and run again with another backend."""
 
+import functools
 import os
 import sys
 from pathlib import Path
 
 import pytest
 
-from lab import mariadb
+from lab import history, mariadb
 
 sys.path.insert(0, str(Path(__file__).parent))
 
@@ -22,3 +23,19 @@ def backend():
     with mariadb.in_memory() as server:
         LocalZone.databases = [server]
         yield
+
+
+@pytest.fixture(scope="module")
+def source_of(tmp_path_factory):
+    """A former release's source, from this repository's history."""
+
+    @functools.cache
+    def extract(commit: str) -> str:
+        directory = tmp_path_factory.mktemp("former")
+        try:
+            history.extract(commit, directory, "oned/src")
+        except history.UnknownCommit as error:
+            pytest.skip(str(error))
+        return str(directory / "oned" / "src")
+
+    return extract

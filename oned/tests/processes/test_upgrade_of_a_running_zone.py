@@ -2,21 +2,12 @@
 
 from __future__ import annotations
 
-import contextlib
 import functools
-import os
-import signal
-import subprocess
-import sys
 import time
 import xmlrpc.client
-from collections.abc import Callable, Iterator
-from pathlib import Path
 
 import pytest
-from local_zone import LocalZone, Writer
-
-from lab import history
+from mixed_zone import PRESENT, MixedZone, written_to
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 
@@ -29,103 +20,8 @@ FORMER = "9ca5bcc"
 OLDER = "451b6f1"
 """A release that abandons its database for an entry that it does not know."""
 
-PRESENT = str(history.ROOT / "oned" / "src")
-SECONDS = 60
 PAUSE_SECONDS = 10.0
 """Without an acknowledged write: far above any election, on a machine that does much else."""
-
-
-@pytest.fixture(scope="module")
-def source_of(tmp_path_factory):
-    """A former release's source, from this repository's history."""
-
-    @functools.cache
-    def extract(commit: str) -> str:
-        directory = tmp_path_factory.mktemp("former")
-        try:
-            history.extract(commit, directory, "oned/src")
-        except history.UnknownCommit as error:
-            pytest.skip(str(error))
-        return str(directory / "oned" / "src")
-
-    return extract
-
-
-class MixedZone(LocalZone):
-    """Servers of two releases."""
-
-    def start_missing(self, source: str) -> None:
-        """Start what is down, from a release's source."""
-        done = subprocess.run(
-            [sys.executable, "-m", "oned", "zone", "up", "--servers", "3", "--dir", self.directory],
-            env=os.environ | {"PYTHONPATH": source},
-            capture_output=True,
-            text=True,
-            timeout=2 * SECONDS,
-            check=False,
-        )
-        assert done.returncode == 0, done.stdout + done.stderr
-
-    def replace(self, name: str, source: str, while_stopped: Callable[[], object] = int) -> None:
-        """Stop a server and start it from another release's source, once it has what all have."""
-        server = self.named(name)
-        process = os.pidfd_open(server["pid"])
-        signal.pidfd_send_signal(process, signal.SIGTERM)
-        os.close(process)
-        self.until(lambda: not Path(f"/proc/{server['pid']}").exists(), f"{name} stops")
-        while_stopped()
-        self.start_missing(source)
-        self.until(self.is_whole, f"{name} is back")
-
-    def named(self, name: str) -> dict:
-        return next(each for each in self.listed() if each["name"] == name)
-
-    def order(self, leaders_turn: int) -> list[str]:
-        """The servers' names, the leader at this place."""
-        leader = self.leader()["name"]
-        names = [each["name"] for each in self.listed() if each["name"] != leader]
-        return [*names[:leaders_turn], leader, *names[leaders_turn:]]
-
-    def call(self, name: str, *arguments: object) -> object:
-        """A call with oneadmin's rights; its error is raised."""
-        with xmlrpc.client.ServerProxy(self.leader()["endpoint"]) as client:
-            done, answer, *_ = getattr(client, name)(self.session, *arguments)
-        if not done:
-            raise RuntimeError(answer)
-        return answer
-
-    def is_whole(self) -> bool:
-        """Whether the leader hears three voters."""
-        members = (self.status(self.leader()) or {"members": []})["members"]
-        return sum(
-            each["voter"] and (each["last_contact_seconds"] or 0) < 1 for each in members
-        ) == len(self.listed())
-
-    @staticmethod
-    def until(condition: Callable[[], object], what: str) -> None:
-        end = time.monotonic() + SECONDS
-        while not condition():
-            assert time.monotonic() < end, f"not in time: {what}"
-            time.sleep(0.05)
-
-
-@contextlib.contextmanager
-def written_to(zone: MixedZone) -> Iterator[Writer]:
-    """A client writes all along; what it was told is there on all servers afterwards."""
-    writer = Writer(zone, 1)
-    writer.start()
-    try:
-        yield writer
-        writer.stop()
-        assert writer.failure is None
-        assert writer.acknowledged
-    finally:
-        writer.stopping.set()
-        zone.down()
-    tables = [zone.tables(each["name"]) for each in zone.listed()]
-    assert tables[0] == tables[1] == tables[2]
-    kept = {row[0] for row in tables[0]["document_pool"]}
-    assert writer.acknowledged.keys() <= kept
 
 
 @pytest.mark.parametrize("leaders_turn", [0, 1, 2])
@@ -199,10 +95,6 @@ def test_leaders_of_both_releases_operate_each_others_vms(tmp_path, source_of):
             zone.call("one.vm.action", action, vm)
             reach(vm, state)
 
-    def promote(name):
-        zone.call("one.zone.transferleader", 0, zone.status(zone.named(name))["server_id"])
-        assert zone.leader()["name"] == name
-
     with written_to(zone):
         zone.call("one.host.allocate", "host-1", "dummy", "dummy", -1)
         zone.call("one.datastore.update", 1, "DS_MAD=dummy", 1)
@@ -211,10 +103,10 @@ def test_leaders_of_both_releases_operate_each_others_vms(tmp_path, source_of):
         old = create("MEMORY=64 GRAPHICS=[TYPE=vnc, RANDOM_PASSWD=maybe]")
         first, second, third = zone.order(2)
         zone.replace(first, PRESENT)
-        promote(first)
+        zone.promote(first)
         restart_and_terminate(old)
         new = create('MEMORY="1 GB" GRAPHICS=[TYPE=vnc, RANDOM_PASSWD=true]')
-        promote(third)
+        zone.promote(third)
         restart_and_terminate(new)
         with xmlrpc.client.ServerProxy(zone.named(first)["endpoint"]) as follower:
             assert "<STATE>6<" in follower.one.vm.info(zone.session, new)[1]

@@ -1,0 +1,80 @@
+"""The leader's data migrations, beside calls that change the same rows."""
+
+import asyncio
+from dataclasses import replace
+
+import pytest
+
+from oned.api.services import Services
+from oned.config.settings import DEFAULT_ENCRYPTED
+from oned.controller.migrator import Migrator
+from oned.controller.tasks import Tasks
+from oned.model.calls.draft import Draft
+from oned.model.calls.migrations import BATCH_ROWS, PROGRESS
+from oned.model.tables.entry import Change
+from oned.resources.catalogue import MIGRATIONS
+from oned.resources.documents import Document
+from oned.template import Template
+from oned.transactions.changes import Changes
+
+COUNT = BATCH_ROWS + 8
+
+
+@pytest.fixture
+def key(tmp_path):
+    path = tmp_path / "one_key"
+    path.write_text("k" * 64)
+    return path
+
+
+@pytest.fixture
+def changes(database, config, key):
+    template = Template.parse("PROVISION_BODY=top-secret")
+    documents = [Document(oid=oid, name="d", type=0, template=template) for oid in range(COUNT)]
+    database.apply(Change(tuple(each.insert() for each in documents)))
+    for name in ("document-secrets", "user-secrets"):
+        database.apply(Change((PROGRESS.insert(MIGRATIONS[name].start(database)),)))
+    config = replace(config, encrypted_attributes=DEFAULT_ENCRYPTED)
+    return Changes(Services(database, config, keys=[key]))
+
+
+def lead(changes) -> Tasks:
+    Migrator(changes, tasks := Tasks()).resume()
+    return tasks
+
+
+def in_clear_text(database) -> int:
+    return len(database.rows("SELECT oid FROM document_pool WHERE body LIKE '%top-secret%'"))
+
+
+async def test_busy_rows_are_converted_and_lose_no_write(database, changes):
+    def increment(call, oid):
+        with Draft(call) as draft:
+            draft.edit(Document, oid).type += 1
+
+    async def write(oid):
+        count = 0
+        while PROGRESS.find(database):
+            await changes.decide(increment, oid)
+            count += 1
+        return count
+
+    tasks, busy = lead(changes), range(0, COUNT, 10)
+    counts = await asyncio.gather(*map(write, busy))
+    await tasks.ended()
+    assert [each.type for each in Document.load_all(database, busy)] == counts
+    assert in_clear_text(database) == 0
+
+
+async def test_a_missing_key_blocks_one_migration_until_a_leader_has_it(database, changes, key):
+    hidden = key.rename(key.with_name("hidden"))
+    tasks = lead(changes)
+    while PROGRESS.get(database, "user-secrets"):
+        await asyncio.sleep(0)
+    tasks.cancel_all()
+    await tasks.ended()
+    assert in_clear_text(database) == COUNT
+    hidden.rename(key)
+    await lead(changes).ended()
+    assert in_clear_text(database) == 0
+    assert not PROGRESS.find(database)
