@@ -8,6 +8,7 @@ import time
 
 import pytest
 
+from oned.model.pools.reference_sets import REFERENCES, Reference
 from oned.model.tables.entry import Change, Statement, encode
 from oned.raft.types import Configuration, Entry, Index, ServerId
 from oned.raft.writes import Write
@@ -47,11 +48,14 @@ def add(store: Store, *names: str) -> None:
 def test_one_look_covers_every_row_once(store, monkeypatch):
     monkeypatch.setattr(digests, "RANGE_ROWS", 3)
     add(store, *(f"key-{number}" for number in range(8)))
+    for number in range(8):
+        row = Reference(f"IMAGE/{number % 2}", number % 3, number)
+        write(store, REFERENCES.insert(row).sql, *row)
     seen, which = [], None
     while which is None or not which.is_last:
         with store.read_back() as back:
             which = back.following(which)
-            seen += [(which.table, row[0]) for row in back._rows(which)]
+            seen += [(which.table, row) for row in back._rows(which)]
     assert len(seen) == len(set(seen))
     expected = sum(store.rows(f"SELECT COUNT(*) FROM {table}")[0][0] for table in tables.REPLICATED)
     assert len(seen) == expected

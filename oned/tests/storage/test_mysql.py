@@ -12,10 +12,11 @@ from lab import mariadb
 from lab.mariadb import PASSWORD, USER, MariaDB
 from oned.config.settings import DatabaseSettings
 from oned.errors import DatabaseFailed, DatabaseFull, StorageError
+from oned.model.pools.reference_sets import REFERENCES
 from oned.model.tables.entry import Change, Statement, encode
 from oned.raft.types import Configuration, Entry, Index, Member, ServerId, Term
 from oned.raft.writes import Write
-from oned.storage import mysql, tables
+from oned.storage import digests, mysql, tables
 from oned.storage.backends import open_store
 from oned.storage.digests import Range
 from oned.storage.mirror import Mirror
@@ -355,3 +356,23 @@ def test_schema_that_cannot_hold_a_zone_is_refused(server, schema, tmp_path, mon
             open_store(tmp_path / "one.db", settings(server, "mysql", **wrong), "a", solo=True)
         assert not isinstance(refused.value, DatabaseFailed)  # waiting does not help
         assert "wrong" not in str(refused.value)
+
+
+def test_a_schema_of_an_earlier_level_gains_tables_with_composite_keys(schema):
+    found(schema.open()).close()
+    latest = max(tables.LEVELS.values())
+    schema.run(
+        "; ".join(f"DROP TABLE {name}" for name, it in tables.LEVELS.items() if it == latest)
+    )
+    store = schema.open()
+    for row in itertools.product(("A/B", "A_B", "a"), (2, 10), (-1, 1 << 48)):
+        write(store, (REFERENCES.insert(row).sql, *row))
+    write(store, (REFERENCES.delete(row).sql, *row))
+    assert_equal(store, schema)
+    part = digests.Range(REFERENCES.name, '["A/B", 2, -1]', '["a", 2, -1]')
+    copy = MySQL(settings(schema.server, schema.name)).read(as_bytes=True)
+    with store.read_back() as back:
+        assert list(digests._rows(copy, part)) == list(back._rows(part))
+        assert len(list(back._rows(part))) == 8
+    copy.close()
+    store.close()

@@ -23,6 +23,9 @@ LOG_FORMATS: dict[tuple[int, int], int] = {(0, 1): 1, (0, 2): 2, (0, 3): 2}
 """The format of log and database that a minor version writes. A server goes back to an older minor
 version only within one format; a version that is not listed is taken to have one of its own."""
 
+ZONE_LEVELS: dict[tuple[int, int], int] = {(0, 2): 3, (0, 3): 4}
+"""The highest zone level that a minor version can open."""
+
 LAST_MINORS: dict[int, int] = {}
 """The last minor version of each major one: from it, and only from it, the next major one follows.
 A major version without an entry has no path out of it yet."""
@@ -102,7 +105,20 @@ def find_blocked(zone: OneZone, observed: ObservedZone) -> str | None:
         reason = judge_path(running, wanted)
         if reason is not None:
             return reason
-    return None
+    return _judge_level(observed, wanted)
+
+
+def _judge_level(observed: ObservedZone, wanted: Version) -> str | None:
+    """Refuse a release that cannot open the level which the zone has reached."""
+    release = _RELEASE_0_2 if wanted == _AMBIGUOUS else wanted
+    known = ZONE_LEVELS.get((release.major, release.minor))
+    reached = max((it.level.zone for it in observed.reports.values() if it.level), default=0)
+    if known is None or reached <= known:
+        return None
+    return (
+        f"the zone has level {reached}, and {wanted} supports at most level {known}: "
+        "restore a backup from before the upgrade into a new zone instead"
+    )
 
 
 def hold_image(zone: OneZone, observed: ObservedZone) -> OneZone:
