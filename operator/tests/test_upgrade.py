@@ -123,6 +123,18 @@ def test_release_0_2_is_recognised_although_it_reports_0_1(reported, has_level, 
     assert (blocked is not None) == is_blocked
 
 
+@pytest.mark.parametrize("tag", ["0.1.0", "0.2.0"])
+def test_a_rollback_is_blocked_once_the_level_has_risen(tag):
+    zone, observed = asked(f"example.org/other:{tag}", versions=("0.3.0",) * 3)
+
+    def blocked(level):
+        reports = {name: replace(each, level=level) for name, each in observed.reports.items()}
+        return upgrade.find_blocked(zone, replace(observed, reports=reports))
+
+    assert blocked(ReportedLevel(3, 4)) is None
+    assert "the zone has level 4" in blocked(ReportedLevel(4, 4))
+
+
 def test_blocked_image_is_not_written():
     zone, observed = asked(REFUSED)
     step = plan(zone, observed, NOW)

@@ -11,8 +11,9 @@ import yaml
 from hatchling.builders.wheel import WheelBuilder
 
 from oned import __version__
+from oned.model.tables.levels import LATEST
 from onezone_operator.config import Settings
-from onezone_operator.reconcile.upgrade import LOG_FORMATS, Version
+from onezone_operator.reconcile.upgrade import LOG_FORMATS, ZONE_LEVELS, Version
 
 ROOT = Path(__file__).resolve().parents[2]
 CHART = ROOT / "charts" / "onezone-operator"
@@ -35,6 +36,7 @@ def test_chart_and_default_image():
 def test_the_operator_knows_this_release():
     version = Version.parse(__version__)
     assert (version.major, version.minor) in LOG_FORMATS
+    assert ZONE_LEVELS[version.major, version.minor] == LATEST
 
 
 @pytest.mark.parametrize("folder", ["oned", "operator"])
