@@ -25,7 +25,7 @@ _MODE = "TM_MAD_SYSTEM"
 
 def bind(draft: Draft, vm: Vm, datastore: Datastore) -> None:
     """Decide how each disk is created, when a VM is deployed. This may change its quota usage."""
-    if reason := _wrong_mode([vm.spec], datastore):
+    if reason := _wrong_mode(vm, datastore):
         raise action_error(reason)
     if _MODE not in vm.spec:  # OpenNebula's schema requires it
         vm.spec.set(_MODE, "local" if datastore.tm_mad == DUMMY else datastore.tm_mad)
@@ -38,8 +38,6 @@ def bind(draft: Draft, vm: Vm, datastore: Datastore) -> None:
 
 def bind_disk(draft: Draft, disk: MutableMapping[str, str], datastore: Datastore) -> None:
     """Record on a new DISK how it is created, so that later settings cannot reinterpret it."""
-    if reason := _wrong_mode([disk], datastore):
-        raise action_error(reason)
     call, backend = draft.call, datastore.backend
     disk.pop("VOLUME_TYPE", None)
     if "IMAGE_ID" in disk:
@@ -58,7 +56,7 @@ def bind_disk(draft: Draft, disk: MutableMapping[str, str], datastore: Datastore
 def refusal(vm: Vm, datastore: Datastore) -> str:
     """Why a system datastore cannot take a VM now; empty if it can."""
     disks = vm.spec.vectors("DISK")
-    return _wrong_mode([vm.spec, *disks], datastore) or lack_of_space(disks, datastore)
+    return _wrong_mode(vm, datastore) or lack_of_space(disks, datastore)
 
 
 def lack_of_space(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> str:
@@ -76,20 +74,19 @@ def lack_of_space(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> s
 
 
 def is_native(vm: Vm, datastore: Datastore) -> bool:
-    """Whether all images of a VM have the backend of this system datastore."""
-    drivers = (disk["TM_MAD"] for disk in vm.spec.vectors("DISK") if "IMAGE_ID" in disk)
-    return all(BY_TM_MAD.get(driver) == datastore.backend for driver in drivers)
+    """Whether each disk prefers this backend: by its TM_MAD_SYSTEM, or its image's TM_MAD."""
+    drivers = (disk.get(_MODE) or disk.get("TM_MAD", "") for disk in vm.spec.vectors("DISK"))
+    return all(_suits(driver, datastore) for driver in drivers)
 
 
-def _wrong_mode(holders: Iterable[checks.Values], datastore: Datastore) -> str:
-    for holder in holders:
-        mode = holder.get(_MODE, "").lower()
-        if BY_TM_MAD.get(mode, datastore.backend) != datastore.backend:
-            return (
-                f"{_MODE} is {mode}, but system datastore {datastore.oid} has"
-                f" TM_MAD {datastore.tm_mad}"
-            )
-    return ""
+def _wrong_mode(vm: Vm, datastore: Datastore) -> str:
+    if _suits(mode := vm.spec.get(_MODE), datastore):
+        return ""
+    return f"{_MODE} is {mode}, but system datastore {datastore.oid} has TM_MAD {datastore.tm_mad}"
+
+
+def _suits(driver: str, datastore: Datastore) -> bool:
+    return BY_TM_MAD.get(driver.lower(), datastore.backend) == datastore.backend
 
 
 def is_in_place(disk: Mapping[str, str]) -> bool:
