@@ -169,7 +169,7 @@ class Draft:
         key = row[: len(table.key)]
         self._writes[table][key] = Write(table, key, UNREAD, row)
 
-    def clear(self, table: Table[R], *prefix: Value) -> None:
+    def clear(self, table: Layout, *prefix: Value) -> None:
         """Delete the rows whose key begins with ``prefix``, without reading or waiting for them.
 
         The draft must not use these rows again. Readers of a single row do not wait for a shorter

@@ -172,7 +172,7 @@ class PoolObject:
         """The object in a body; a ``ValueError`` or ``KeyError`` when it is none."""
         kind = cls.KIND
         if kind.is_read_mostly and len(text) <= _CACHED_LENGTH_MAX:
-            body, fixed, others = _parse_shared(cls, text)
+            body, fixed, others = _parse_shared(kind.type, text)
         else:
             body, fixed, others = Body(text), {}, kind.elements
         values = fixed | {each.name: each.read(body) for each in others if each.name}
@@ -229,11 +229,9 @@ class PoolObject:
 
 
 @lru_cache(maxsize=64)
-def _parse_shared(
-    model: type[PoolObject], text: str
-) -> tuple[Body, dict[str, Any], tuple[Element, ...]]:
+def _parse_shared(of: ObjectType, text: str) -> tuple[Body, dict[str, Any], tuple[Element, ...]]:
     """Return a parsed body, its immutable values, and the elements that each copy must read."""
-    body, named = Body(text), {each.name: each for each in model.KIND.elements if each.name}
+    body, named = Body(text), {each.name: each for each in MODELS[of].KIND.elements if each.name}
     values = {name: each.read(body) for name, each in named.items()}
     fixed = {name: it for name, it in values.items() if isinstance(it, int | str | Permissions)}
     return body, fixed, tuple(each for name, each in named.items() if name not in fixed)
