@@ -83,7 +83,7 @@ def test_leadership_goes_where_a_task_says(zone: onezones.Zone, writer: Writer) 
     assert zone.leader() == wanted
     zone.wait_until_routed_to(wanted)
     writer.wait_for_writes(20, timeouts.FAILOVER)
-    kube.step(f"  hand-over: longest gap between two writes {writer.longest_gap * 1000:.0f} ms")
+    kube.step(f"  transfer: longest gap between two writes {writer.longest_gap * 1000:.0f} ms")
     assert writer.longest_gap <= timeouts.HAND_OVER
     writer.assert_nothing_lost()
     task.delete()

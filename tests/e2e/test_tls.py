@@ -62,7 +62,7 @@ def rotate_authority(zone: onezones.Zone, client: Client) -> None:
         return alone and fingerprint(values["tls.crt"]) != before and plan["step"] == "Nothing"
 
     seen: set[str] = set()
-    kube.wait_until("the authority is another one", is_replaced, 4 * STAGE)
+    kube.wait_until("the CA is replaced", is_replaced, 4 * STAGE)
     peers = secret(zone, f"{zone.name}-peers")
     wanted = {server: fingerprint(peers[f"{server}.crt"]) for server in zone.pods()}
     assert all_use(zone, "peer", wanted)
