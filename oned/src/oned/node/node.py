@@ -95,6 +95,7 @@ class Node:
         self._reads = PendingReads()
         self.roles = RoleChanges(
             self._replica,
+            self._status,
             self._steps,
             mailbox=self.mailbox,
             proposals=self._proposals,

@@ -13,9 +13,11 @@ from oned.node.metrics import Metrics
 from oned.node.pending_proposals import PendingProposals
 from oned.node.pending_reads import PendingReads
 from oned.node.replica import Replica
+from oned.node.server_status import ServerStatus
 from oned.node.settings import Observers
 from oned.node.steps import Steps
 from oned.raft.errors import NotLeading
+from oned.raft.leader_state import Ending, Leadership
 from oned.raft.messages import TimeoutNow
 from oned.raft.types import Role, ServerId, Term
 
@@ -32,6 +34,7 @@ class RoleChanges:
     def __init__(
         self,
         replica: Replica,
+        status: ServerStatus,
         steps: Steps,
         *,
         mailbox: Mailbox,
@@ -42,6 +45,7 @@ class RoleChanges:
         metrics: Metrics,
     ) -> None:
         self._replica = replica
+        self._status = status
         self._steps = steps
         self._mailbox = mailbox
         self._proposals = proposals
@@ -52,6 +56,7 @@ class RoleChanges:
         self._now = steps.now
         self.changed = asyncio.Event()
         self._led_term: Term | None = None
+        self._leadership: Leadership | None = None
         self._announced: tuple[bool, Term] | None = None
         self._standing_since: float | None = None
 
@@ -60,6 +65,9 @@ class RoleChanges:
         core = self._replica.core
         led_term = core.term if core.is_leading else None
         if led_term != self._led_term:
+            if self._leadership is not None:
+                self._log_end(self._leadership)
+            self._leadership = core.leadership
             self._led_term = led_term
             self._reads.fail()
             self._proposals.fail(
@@ -78,6 +86,18 @@ class RoleChanges:
         elif core.role is Role.FOLLOWER and (self._announced is None or self._announced[0]):
             self._announced = (False, core.term)
             self._observers.following(core.term)
+
+    def _log_end(self, leadership: Leadership) -> None:
+        """Log why this server stepped down. Late heartbeats mean that it was too busy to lead."""
+        ending = leadership.ending
+        log = _log.info if ending in (Ending.TRANSFERRED, Ending.REMOVED) else _log.warning
+        log(
+            "stepped down",
+            reason=ending.value,
+            led_term=leadership.term,
+            database=self._status.database,
+            heartbeat_late_seconds=round(max(self._now() - leadership.next_heartbeat, 0), 3),
+        )
 
     def _note_election(self, *, won: bool) -> None:
         """Record the start or the end of this server's candidacy."""

@@ -3,17 +3,21 @@
 from __future__ import annotations
 
 from oned.raft import quorum
+from oned.raft.leader_state import Ending
 from oned.raft.messages import VoteReply, VoteRequest
 from oned.raft.state import State
 from oned.raft.timing import NOT_YET
 from oned.raft.types import NO_SERVER, Role, ServerId, Term
 
 
-def become_follower(state: State, now: float, term: Term) -> None:
+def become_follower(state: State, now: float, term: Term, why: Ending) -> None:
     """Lead and stand no more, in a term that is this one or has just been heard of."""
     if term > state.term:
         state.term, state.voted_for = term, NO_SERVER
         state.writes.messages = []  # acknowledgements of a former term are nobody's business
+    if (leadership := state.leadership) is not None:
+        is_asked = why is Ending.HIGHER_TERM and leadership.transfer and leadership.transfer.told
+        leadership.ending = Ending.TRANSFERRED if is_asked else why
     if state.leadership is not None and state.serving:
         state.reads.fresh_at = max(state.reads.fresh_at, state.leadership.lease_start)
     state.role = Role.FOLLOWER
@@ -81,7 +85,7 @@ def on_vote_request(state: State, now: float, request: VoteRequest) -> None:
     if state.is_bound(now) and not request.transfer and request.term > state.term:
         return  # a server that hears its leader helps nobody to depose it
     if not request.pre and request.term > state.term:
-        become_follower(state, now, request.term)
+        become_follower(state, now, request.term, Ending.HIGHER_TERM)
     current = request.term > state.term if request.pre else request.term == state.term
     # A promise to a leader outlives the news of a later term.
     may_vote = state.voted_for == NO_SERVER and (request.transfer or not state.is_bound(now))

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass
+from enum import Enum
 
 from oned.raft import quorum
 from oned.raft.log import Log
@@ -26,6 +27,17 @@ BATCH_BYTES = 1 << 20
 
 CLOCK_DRIFT = 0.1
 """How much faster than ours a voter's clock may run: a lease ends this much early."""
+
+
+class Ending(Enum):
+    """Why a leader stepped down."""
+
+    NO_QUORUM = "no majority answered within the election timeout"
+    HIGHER_TERM = "another server has a higher term"
+    TRANSFERRED = "leadership was transferred"
+    REMOVED = "this server is no longer a voter"
+    DATABASE = "the database is stuck or has failed"
+    RESTARTED = "Raft was restarted from the database"
 
 
 @dataclass(slots=True)
@@ -54,6 +66,7 @@ class Leadership:
         term_start: index of the no-op of this term; when it is applied the leader serves.
         round_wanted: a round that reads wait for; it begins when the one under way is answered.
         questions: read index requests that wait, one a server at most.
+        ending: why it is over, once it is. The default holds if the whole core is discarded.
     """
 
     def __init__(
@@ -75,6 +88,7 @@ class Leadership:
         self.lease = options.lease
         self.next_heartbeat = now
         self.tell_commit_at = NEVER
+        self.ending = Ending.RESTARTED
         self.round = 0
         self.term_start = Index(log.last_index + 1)
         self.progress: dict[ServerId, Progress] = {}

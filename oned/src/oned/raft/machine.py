@@ -22,7 +22,7 @@ from collections.abc import Sequence
 
 from oned.raft import elections, following, replication
 from oned.raft.errors import NotLeading
-from oned.raft.leader_state import Transfer
+from oned.raft.leader_state import Ending, Transfer
 from oned.raft.messages import (
     AppendReply,
     AppendRequest,
@@ -123,7 +123,7 @@ class Raft(State):
             self._count(now, message)
             return
         if message.term > self.term:
-            elections.become_follower(self, now, message.term)
+            elections.become_follower(self, now, message.term, Ending.HIGHER_TERM)
         if message.term < self.term:
             if isinstance(message, AppendRequest | SnapshotOffer):
                 following.reply(self, message, success=False, index=Index(0))
@@ -232,7 +232,7 @@ class Raft(State):
     def step_down(self, now: float) -> None:
         """Stop leading, in the same term: this server cannot do its work."""
         if self.leadership is not None:
-            elections.become_follower(self, now, self.term)
+            elections.become_follower(self, now, self.term, Ending.DATABASE)
 
     def unreachable(self, peer: ServerId) -> None:
         """The connection to ``peer`` broke: what was in flight is lost."""

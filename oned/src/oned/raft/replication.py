@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from oned.raft import elections, quorum
 from oned.raft.errors import ChangePending, UnsafeChange
-from oned.raft.leader_state import Leadership, Question
+from oned.raft.leader_state import Ending, Leadership, Question
 from oned.raft.messages import AppendReply, ReadIndexReply, ReadIndexRequest, TimeoutNow
 from oned.raft.state import State
 from oned.raft.timing import NEVER
@@ -37,7 +37,7 @@ def tick(state: State, leadership: Leadership, now: float) -> None:
     silence = now - leadership.quorum_contact(now, state.voters)
     if state.voters != {state.server_id} and silence > state.options.election_timeout:
         # Check-quorum: others may have a leader by now.
-        elections.become_follower(state, now, state.term)
+        elections.become_follower(state, now, state.term, Ending.NO_QUORUM)
         return
     if leadership.transfer is not None and now >= leadership.transfer.deadline:
         leadership.give_up_transfer()
@@ -137,7 +137,7 @@ def advance_commit(state: State, leadership: Leadership, now: float) -> None:
         return
     state.commit_to(index)
     if state.server_id not in state.voters and not state.change_pending:
-        elections.become_follower(state, now, state.term)  # we led our own removal to its end
+        elections.become_follower(state, now, state.term, Ending.REMOVED)
         return
     if state.options.commit_delay:
         leadership.tell_commit_at = min(leadership.tell_commit_at, now + state.options.commit_delay)
