@@ -272,7 +272,7 @@ class Engine:
         connection.deserialize(self._disk.newest.content)
         return connection
 
-    def forget_cache(self) -> None:
+    def forget_cache(self, *, restart: bool) -> None:
         pass
 
     def sync(self) -> None:

@@ -206,8 +206,8 @@ def test_no_flipped_bit_of_a_stored_record_is_read_as_one():
     ]
     rows = []
     for original in originals:
-        index, term, data, members, checksum, _ = records.row(original)
-        rows.append((index, term, data.encode(), members.encode(), checksum))
+        index, term, data, members, checksum, *_ = records.row(original, 0)
+        rows.append((index, term, data, members.encode(), checksum))
         assert records.entry(rows[-1]) == original
     for _ in range(RECORD_FLIPS):
         row = list(chance.choice(rows))

@@ -12,7 +12,7 @@ from oned.model.tables.entry import Change, Statement, decode, encode
 from oned.raft.types import Configuration, Entry, HardState, Index, Member, ServerId, Term
 from oned.raft.writes import Write
 from oned.storage import export
-from oned.storage.store import Store
+from oned.storage.store import PURGE_BYTES, Store
 
 MEMBER = Member(ServerId(0), "server-0", "http://a:2633/RPC2", "a:2635", "disk", voter=True)
 INSERT = "INSERT INTO system_attributes (name, body) VALUES (?, ?)"
@@ -280,7 +280,7 @@ async def test_snapshot_of_no_database_says_why(tmp_path):
 
 def test_large_records_do_not_fill_the_disk(store, monkeypatch):
     """A user who writes a large object again and again leaves a record of it each time."""
-    monkeypatch.setattr("oned.storage.store.LARGE_RECORDS", 1_000_000)
+    monkeypatch.setattr("oned.storage.log_outline.LARGE_RECORDS", 1_000_000)
     first = store.state.applied + 1
     for number in range(first, first + 40):
         store.write(write(entry(number, "x" * 100_000), apply_to=number))
@@ -288,10 +288,30 @@ def test_large_records_do_not_fill_the_disk(store, monkeypatch):
     assert store.retained(5) == 5
     kept = store.retained(250_000)
     assert 8 <= kept <= 10
+    assert store.purge(retention=kept, limit=1000) == first + PURGE_BYTES // 100_000
     assert store.purge(retention=kept, limit=1000) == first + 39 - kept
     assert not store.wants_purge
     assert store.retained(250_000) == 250_000
     store.close()
     again = Store(store.path)
-    assert list(again._large) == list(store._large)
+    assert vars(again._outline) == vars(store._outline)
     again.close()
+
+
+def test_applying_a_large_record_does_not_write_it_again(store):
+    deletion = "DELETE FROM system_attributes WHERE name = ? AND body = ?"
+    store.write(write(entry(2, "x" * 500_000, sql=deletion), apply_to=1))
+    store.checkpoint()
+    store.write(write(apply_to=2))
+    ((_, pages, _),) = store.rows("PRAGMA wal_checkpoint")
+    assert pages <= 3
+    assert store.rows("SELECT applied, typeof(sqlcmd) FROM logdb") == [(1, "text")]
+
+
+def test_truncation_after_a_failover_does_not_scan_the_log(store):
+    undone = Entry(Index(2000), Term(1), b"", Configuration())
+    store.write(write(*map(entry, range(2, 2000)), undone, apply_to=1999))
+    assert [index for index, _ in store.configurations()] == [1, 2000]
+    store._reader.set_progress_handler(lambda: True, 1000)  # aborts a longer statement
+    store.write(write(entry(2000, term=2), truncate_from=2000, apply_to=1999))
+    assert store.configurations() == [(1, Configuration((MEMBER,)))]

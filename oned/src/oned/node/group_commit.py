@@ -7,8 +7,8 @@ long as the disk does.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import asynccontextmanager, contextmanager, suppress
 from functools import partial
 from typing import TypeVar
 
@@ -18,7 +18,7 @@ from oned.errors import DatabaseDamaged, DatabaseFailed, NewerRelease, Nondeterm
 from oned.node.database_jobs import DatabaseJobs
 from oned.node.metrics import Metrics
 from oned.node.replica import Replica
-from oned.node.server_status import ServerStatus
+from oned.node.server_status import ServerStatus, State
 from oned.node.settings import Settings
 from oned.node.steps import Steps
 from oned.raft.timing import NEVER
@@ -34,8 +34,11 @@ Including the loop's delay, this is detected within a second.
 CHECKPOINT_SECONDS = 5.0
 """The same for a checkpoint that writes wait for: a slow disk takes its time for megabytes."""
 
-PURGE_RECORDS = 5_000
-"""Log records deleted per batch. A batch blocks writes for about 20 ms."""
+CHECKPOINT_PASSES = 4
+"""Maximum passes alongside writes. Each copies what was written during the one before."""
+
+PURGE_RECORDS = 1_000
+"""Maximum log records deleted in one step. The store also limits their bytes."""
 
 Found = TypeVar("Found")
 
@@ -76,7 +79,9 @@ class GroupCommit:
         self._database_failed = database_failed
         self._under_way: asyncio.Future[None] | None = None
         self._paused = 0
-        self._checkpointing = self._rest_to_checkpoint = self._purging = False
+        self._exclusive = asyncio.Lock()
+        self._purging = False
+        self._checkpointing = asyncio.Lock()
 
     @property
     def is_writing(self) -> bool:
@@ -105,7 +110,7 @@ class GroupCommit:
         if not (write.must_sync or self._replica.store.must_sync_applied):
             self._written(write, applied, self._now() - started)
             return
-        self._status.stuck_at = started + STUCK_SECONDS
+        self._status.stuck_at = self._now() + STUCK_SECONDS
         self._under_way = self._jobs.write(self._sync)
         self._under_way.add_done_callback(lambda done: self._ended(write, applied, started, done))
 
@@ -114,10 +119,6 @@ class GroupCommit:
         store, started = self._replica.store, self._now()
         store.sync()
         self._metrics.sync(self._now() - started)
-        if self._rest_to_checkpoint:
-            # No write is running, so this checkpoint can complete.
-            self._status.stuck_at = self._now() + CHECKPOINT_SECONDS
-            self._rest_to_checkpoint = not store.checkpoint()
         # Reset in this thread, so that a slow loop is not mistaken for a slow disk.
         self._status.stuck_at = NEVER
 
@@ -139,21 +140,30 @@ class GroupCommit:
             return
         self._written(write, applied, now - started)
         store = self._replica.store
-        if store.wants_checkpoint and not self._checkpointing:
+        if store.wants_checkpoint and not self._checkpointing.locked():
             self._steps.spawn(self._checkpoint())
-        if store.wants_purge and not self._purging:
+        if not self._purging and store.wants_purge:
             self._steps.spawn(self.purge())
         self._steps.schedule()
 
     async def _checkpoint(self) -> None:
-        """Checkpoint the write-ahead log alongside writes. The next sync finishes any remainder."""
-        self._checkpointing, self._rest_to_checkpoint = True, False
-        try:
-            self._rest_to_checkpoint = not await self._jobs.beside(self._replica.store.checkpoint)
-        except StorageError as error:
-            self._database_failed(error)
-        finally:
-            self._checkpointing = False
+        """Checkpoint the write-ahead log if it is due. Writes wait only for a small remainder."""
+        store = self._replica.store
+        async with self._checkpointing:
+            if not store.wants_checkpoint:
+                return
+            try:
+                for _ in range(CHECKPOINT_PASSES):
+                    if self._status.state is not State.RUNNING:
+                        return
+                    is_whole = await self._jobs.beside(store.checkpoint)
+                    if is_whole and store.is_nearly_checkpointed:
+                        break
+                # A reader may hold back any amount, and release it at any moment.
+                if is_whole:
+                    await self.exclusively(store.rewind, seconds=CHECKPOINT_SECONDS)
+            except StorageError as error:
+                self._database_failed(error)
 
     # --- between writes --------------------------------------------------------------
 
@@ -177,30 +187,37 @@ class GroupCommit:
         Raises:
             StorageError: the database failed, before or by this.
         """
-        status = self._status
+        async with self._idle():
+            return await self._run(work, seconds=seconds)
 
+    @asynccontextmanager
+    async def _idle(self) -> AsyncIterator[None]:
+        """Wait until nothing else writes, and keep it so. Raises the database's error, if any."""
+        with self.pause():
+            async with self._exclusive:
+                while self._under_way is not None:
+                    await asyncio.wait([self._under_way])
+                if self._status.trouble is not None:
+                    raise self._status.trouble
+                try:
+                    yield
+                except (DatabaseFailed, DatabaseDamaged, NewerRelease, Nondeterminism) as error:
+                    self._database_failed(error)
+                    raise
+
+    def _run(self, work: Callable[[], Found], *, seconds: float) -> asyncio.Future[Found]:
         def bounded() -> Found:
             try:
                 return work()
             finally:
-                if seconds != NEVER:
-                    # Reset in this thread, so that a slow loop is not mistaken for a slow disk.
-                    status.stuck_at = NEVER
+                # Reset in this thread, so that a slow loop is not mistaken for a slow disk.
+                self._status.stuck_at = NEVER
 
-        with self.pause():
-            while self._under_way is not None:
-                await asyncio.wait([self._under_way])
-            if status.trouble is not None:
-                raise status.trouble
-            try:
-                status.stuck_at = min(status.stuck_at, self._now() + seconds)
-                return await self._jobs.write(bounded)
-            except (DatabaseFailed, DatabaseDamaged, NewerRelease, Nondeterminism) as error:
-                self._database_failed(error)
-                raise
+        self._status.stuck_at = self._now() + seconds
+        return self._jobs.write(bounded)
 
     async def purge(self) -> None:
-        """Delete old log records, if there are any, and with pauses for the writes that wait."""
+        """Delete old log records, if there are any, in short steps between writes."""
         if self._purging:
             return  # purges would pile up behind a stuck disk
         self._purging = True
@@ -211,14 +228,26 @@ class GroupCommit:
             self._purging = False
 
     async def _purge(self, limit: int) -> None:
-        replica, store = self._replica, self._replica.store
+        store = self._replica.store
         retention = store.retained(self._settings.log_retention)
-        while limit > 0 and store.has_records_beyond(retention):
-            count = min(limit, PURGE_RECORDS)
-            limit -= count
-            base = await self.exclusively(
-                partial(store.purge, retention=retention, limit=count), seconds=STUCK_SECONDS
-            )
-            if base is not None:
-                replica.core.log.compact(base, store.state.base_term)
-                _log.info("log purged", up_to=base)
+        if not store.has_records_beyond(retention):
+            return
+        # Fixed now, or the purge would follow new writes a few records at a time.
+        last = min(store.state.applied - retention, store.state.base_index + limit)
+        while self._status.state is State.RUNNING:
+            async with self._idle():
+                count, started = min(last - store.state.base_index, PURGE_RECORDS), self._now()
+                base = store.purge_target(retention=retention, limit=count)
+                if base is None:
+                    break
+                # First, or Raft might look for a deleted record and take that for damage.
+                self._replica.core.log.compact(base, store.term_at(base))
+                await self._run(
+                    partial(store.purge, retention=retention, limit=count), seconds=STUCK_SECONDS
+                )
+            if base >= last:
+                break
+            # Leave half of the time to writes. A follower's heartbeat replies wait with them.
+            await asyncio.sleep(self._now() - started)
+            await self._checkpoint()
+        _log.info("log purged", up_to=store.state.base_index)

@@ -64,7 +64,7 @@ class ReadBack:
     def __init__(
         self,
         connection: Connection,
-        forget_cache: Callable[[], None],
+        forget_cache: Callable[..., None],
         compare: Compare | None = None,
     ) -> None:
         self._connection = connection
@@ -98,8 +98,7 @@ class ReadBack:
         """
         if which.table not in tables.REPLICATED:
             return ""
-        if which.is_first:
-            self._forget_cache()
+        self._forget_cache(restart=which.is_first)
         self._digested = which
         return _digest(self._rows(which))
 

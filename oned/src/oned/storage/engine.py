@@ -32,6 +32,9 @@ CHECKPOINT_BYTES = 8 << 20
 WAL_BYTES = 2 * CHECKPOINT_BYTES
 """Size of the write-ahead log from the start: there is a rest while a checkpoint runs."""
 
+REFRESH_BYTES = 16 << 20
+"""Bytes of the database file that are dropped from the page cache at a time."""
+
 RejectedByTables = sqlite3.IntegrityError
 """Raised when a statement contradicts rows that are there: the same on every server."""
 
@@ -135,7 +138,7 @@ class Engine(Protocol):
     def open(self) -> sqlite3.Connection: ...
     def connect(self) -> sqlite3.Connection: ...
     def read_back(self) -> sqlite3.Connection: ...
-    def forget_cache(self) -> None: ...
+    def forget_cache(self, *, restart: bool) -> None: ...
     def sync(self) -> None: ...
     def checkpoint(self) -> bool: ...
     def close(self) -> None: ...
@@ -159,6 +162,7 @@ class SQLiteEngine:
         self.path = path
         self.doubtful = False
         self._lock = self._wal = self._data = -1
+        self._refreshed = 0
         self._connections: list[sqlite3.Connection] = []
 
     def open(self) -> sqlite3.Connection:
@@ -277,12 +281,20 @@ class SQLiteEngine:
             raise
         return connection
 
-    def forget_cache(self) -> None:
-        """Have the system fetch the database file from the disk again, too, when it is next read.
+    def forget_cache(self, *, restart: bool) -> None:
+        """Have the system read the next slice of the database file from the disk again.
 
-        Once for each look at all tables: more often would slow down everybody who reads.
+        At the end of the file it does nothing until ``restart`` is set. Dropping the whole file at
+        once would make calls wait for the disk, on the event loop.
         """
-        os.posix_fadvise(self._data, 0, 0, os.POSIX_FADV_DONTNEED)
+        if self._refreshed >= os.fstat(self._data).st_size:
+            if not restart:
+                return
+            self._refreshed = 0
+        start, self._refreshed = self._refreshed, self._refreshed + REFRESH_BYTES
+        os.posix_fadvise(self._data, start, REFRESH_BYTES, os.POSIX_FADV_DONTNEED)
+        for offset in range(start, start + REFRESH_BYTES, _BLOCK_BYTES):
+            os.posix_fadvise(self._data, offset, _BLOCK_BYTES, os.POSIX_FADV_WILLNEED)
 
     def sync(self) -> None:
         """Return once everything that was committed is on the disk.
@@ -290,19 +302,27 @@ class SQLiteEngine:
         Raises:
             OSError: it may or may not be.
         """
+        self._sync(self._wal)
+
+    def _sync(self, descriptor: int) -> None:
         try:
-            _sync_data(self._wal)
+            _sync_data(descriptor)
         except OSError:
             self.doubtful = True
             raise
 
     def checkpoint(self) -> bool:
-        """Copy what was written ahead into the database file; whether all of it was copied.
+        """Copy the write-ahead log into the database file; False if a reader held some back.
 
-        Writes may go on meanwhile, but then there is always a rest. After a checkpoint without a
-        rest the next commit starts the write-ahead log from its beginning.
+        Commits made meanwhile are neither copied nor reported. The log restarts only after a
+        complete checkpoint during which nothing was committed.
+
+        Raises:
+            OSError: the database file cannot be synced.
         """
         _, frames, copied = self._checkpointer.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchone()
+        # SQLite syncs only in the last checkpoint before a restart, for which writes have to wait.
+        self._sync(self._data)
         return bool(frames == copied)
 
     def close(self) -> None:

@@ -13,6 +13,7 @@ from oned.model.tables.entry import Row, Value
 from oned.raft.types import Configuration, Entry, Index, Term
 from oned.storage import records
 from oned.storage.engine import Connection, DriverError, Engine, translated
+from oned.storage.log_outline import LogOutline
 from oned.storage.server_state import ServerState
 
 
@@ -28,6 +29,7 @@ class Reading:
     trouble: Callable[[StorageError], object]
     _reader: Connection
     _engine: Engine
+    _outline: LogOutline
     _spare: list[Connection]
     """Connections of scans that have ended."""
 
@@ -121,11 +123,8 @@ class Reading:
 
     def configurations(self) -> list[tuple[Index, Configuration]]:
         """The base's configuration, and those that the log holds after it."""
-        found = self._read(
-            f"SELECT {records.COLUMNS} FROM logdb WHERE members<>'' ORDER BY log_index"  # noqa: S608
-        )
-        entries = [records.entry(row) for row in found]
-        logged = [(e.index, e.configuration) for e in entries if e.configuration is not None]
+        entries = [self._entry("WHERE log_index=?", at) for at in self._outline.configurations]
+        logged = [(e.index, e.configuration) for e in entries if e and e.configuration is not None]
         return [(self.state.base_index, self.state.base_configuration), *logged]
 
 

@@ -12,6 +12,7 @@ from typing import Any
 
 from oned.errors import DatabaseDamaged
 from oned.raft.types import Entry, Index, Term
+from oned.storage.log_outline import LogOutline
 from oned.storage.server_state import decode_configuration, encode_configuration
 
 COLUMNS = "log_index, term, CAST(sqlcmd AS BLOB), CAST(members AS BLOB), checksum"
@@ -19,8 +20,11 @@ COLUMNS = "log_index, term, CAST(sqlcmd AS BLOB), CAST(members AS BLOB), checksu
 
 INSERT = (
     "INSERT INTO logdb (log_index, term, sqlcmd, members, checksum, timestamp, fed_index, applied)"
-    " VALUES (?, ?, ?, ?, ?, 0, ?, 0)"
+    " VALUES (?, ?, CAST(? AS TEXT), ?, ?, ?, ?, 0)"
 )
+
+MARK_APPLIED = "UPDATE logdb SET applied=1 WHERE log_index>? AND log_index<=?"
+"""The row keeps its size, so SQLite writes one page instead of the whole record."""
 
 NOT_FEDERATED = -1
 """``fed_index`` of a record that no federation shares (unsigned in OpenNebula)."""
@@ -31,15 +35,16 @@ def checksum(index: int, term: int, data: bytes, members: bytes) -> int:
     return zlib.crc32(data, zlib.crc32(b"%d %d %b " % (index, term, members)))
 
 
-def row(entry: Entry) -> tuple[int, int, str, str, int, int]:
+def row(entry: Entry, timestamp: int) -> tuple[int, int, bytes, str, int, int, int]:
     """The parameters of ``INSERT``."""
     members = encode_configuration(entry.configuration) if entry.configuration else ""
     return (
         entry.index,
         entry.term,
-        entry.data.decode(),
+        entry.data,
         members,
         checksum(entry.index, entry.term, entry.data, members.encode()),
+        timestamp,
         NOT_FEDERATED,
     )
 
@@ -63,26 +68,27 @@ def entry(stored: tuple[Any, ...]) -> Entry:
     return Entry(Index(index), Term(term), data, configuration)
 
 
-def check(rows: Iterable[tuple[Any, ...]], base: Index) -> Index:
-    """Look through all records of a log, which follow each other from ``base`` on; the last index.
+def check(rows: Iterable[tuple[Any, ...]], base: Index) -> tuple[Index, LogOutline]:
+    """Verify all records of a log that starts after ``base``. Return its last index and outline.
 
     About a second for half a million of them.
 
     Raises:
         DatabaseDamaged: one is missing, or not what was written.
     """
-    expected = int(base)
+    expected, outline = int(base), LogOutline()
     for index, term, data, members, noted in rows:
         expected += 1
         if index != expected:
             raise DatabaseDamaged(f"log entry {expected} is missing, the next is {index}")
         try:
             if noted == checksum(index, term, data, members):
+                outline.append(index, len(data), has_configuration=bool(members))
                 continue
         except TypeError:
             pass  # it is no number or no text any more
         raise DatabaseDamaged(f"log entry {index} is not what was written")
-    return Index(expected)
+    return Index(expected), outline
 
 
 def look_through(rows: Iterable[tuple[Any, ...]], base: Index) -> Iterator[Entry]:

@@ -6,7 +6,6 @@ applied index. So a crash leaves all of it or none, and replay is exactly once.
 
 from __future__ import annotations
 
-import math
 from collections import Counter, deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -37,6 +36,7 @@ from oned.storage.engine import (
     SQLiteEngine,
     translated,
 )
+from oned.storage.log_outline import LogOutline
 from oned.storage.mirror import Mirror
 from oned.storage.mirror_schema import Step
 from oned.storage.reading import Reading
@@ -46,15 +46,12 @@ BOOTSTRAP_INDEX = Index(1)
 """A new zone counts as a snapshot that ends here: it is in no log, so others must be sent it."""
 
 PAGE = 4096
-"""About what an entry adds to the write-ahead log beside its data."""
+"""The unit in which the write-ahead log grows."""
 
-LARGE_RECORD = 64 * 1024
-"""Bytes from which on a record of the log counts as large."""
+PURGE_BYTES = 2 << 20
+"""Bytes of large records that end one step of a purge.
 
-LARGE_RECORDS = 256 << 20
-"""Bytes of large records that the log keeps, whatever LOG_RETENTION says.
-
-A user who writes a large object again and again would fill every server's disk with them.
+Deleting costs as much as writing: SQLite follows each record's pages, and may zero them.
 """
 
 ATTRIBUTES = "system_attributes"
@@ -165,17 +162,14 @@ class Store(Reading):
                 f" that was put here on purpose, remove {self.path}.synced"
             )
         execute, select = self._writer.execute, f"SELECT {records.COLUMNS} FROM logdb"  # noqa: S608
-        last = records.check(execute(f"{select} ORDER BY log_index"), state.base_index)
+        last, self._outline = records.check(
+            execute(f"{select} ORDER BY log_index"), state.base_index
+        )
         rows = execute(f"{select} WHERE log_index>? ORDER BY log_index", (state.applied,))
         self._unapplied = deque(records.look_through(rows, state.applied))
         if last < state.applied:
             raise DatabaseDamaged(f"log entry {state.applied} is applied, and is missing")
         self._others = self._others_vote()
-        found = execute(
-            "SELECT log_index, length(sqlcmd) FROM logdb WHERE length(sqlcmd)>? ORDER BY log_index",
-            (LARGE_RECORD,),
-        )
-        self._large = deque((Index(index), int(size)) for index, size in found)
 
     def _others_vote(self) -> bool:
         configuration = self.configurations()[-1][1]
@@ -264,24 +258,25 @@ class Store(Reading):
         before = self.state
         after = before if write.hard_state is None else before.with_hard_state(write.hard_state)
         pending = deque(self._unapplied)
+        size = 2 * PAGE  # the server's state, and the end of the log
         with self._transaction(sync=False):
             if write.truncate_from is not None:
                 self._writer.execute("DELETE FROM logdb WHERE log_index>=?", (write.truncate_from,))
                 while pending and pending[-1].index >= write.truncate_from:
                     pending.pop()
             if write.entries:
-                self._writer.executemany(records.INSERT, map(records.row, write.entries))
+                now = int(self._sources.wall())
+                rows = (records.row(entry, now) for entry in write.entries)
+                self._writer.executemany(records.INSERT, rows)
                 pending.extend(write.entries)
             if write.apply_to > before.applied:
                 while pending and pending[0].index <= write.apply_to:
                     entry = pending.popleft()
                     statements = apply_entry(self._writer, entry, self.followed, applied)
+                    size += len(entry.data) + PAGE
                     if self._mirror is not None:
                         steps.append(Step(entry.index, entry.term, entry.configuration, statements))
-                self._writer.execute(
-                    "UPDATE logdb SET applied=1, timestamp=? WHERE log_index>? AND log_index<=?",
-                    (int(self._sources.wall()), before.applied, write.apply_to),
-                )
+                self._writer.execute(records.MARK_APPLIED, (before.applied, write.apply_to))
                 after = after._replace(applied=write.apply_to)
                 if ATTRIBUTES in applied.tables:
                     after = self._levelled(after)
@@ -290,16 +285,21 @@ class Store(Reading):
         if self._mirror is not None:
             self._must_sync |= write.must_sync
             self._mirror.add(steps)
+        self._ahead += size
+        self._track_log(write)
+        self.table_versions.update(applied.tables)
+        return applied
+
+    def _track_log(self, write: Write) -> None:
+        """Update what is kept in memory about the log, after a committed write."""
+        if write.truncate_from is not None:
+            self._outline.truncate(write.truncate_from)
+        for entry in write.entries:
+            size, has_configuration = len(entry.data), entry.configuration is not None
+            self._outline.append(entry.index, size, has_configuration=has_configuration)
+            self._ahead += size
         if write.truncate_from is not None or any(e.configuration for e in write.entries):
             self._others = self._others_vote()
-        while self._large and self._large[-1][0] >= (write.truncate_from or math.inf):
-            self._large.pop()
-        self._large.extend(
-            [(e.index, len(e.data)) for e in write.entries if len(e.data) > LARGE_RECORD]
-        )
-        self.table_versions.update(applied.tables)
-        self._ahead += sum(len(entry.data) + PAGE for entry in write.entries)
-        return applied
 
     def sync(self) -> None:
         """Return once everything that was written is durable.
@@ -348,8 +348,16 @@ class Store(Reading):
         """Whether so much is written ahead that ``checkpoint`` should be called."""
         return self._ahead > CHECKPOINT_BYTES
 
+    @property
+    def is_nearly_checkpointed(self) -> bool:
+        """Whether little was written since the last checkpoint began."""
+        return self._ahead <= CHECKPOINT_BYTES // 8
+
     def checkpoint(self) -> bool:
-        """Copy what was written ahead to its place; False while there is a rest.
+        """Copy the write-ahead log into the database file. Writes may continue meanwhile.
+
+        Returns:
+            False if a reader's snapshot kept some of it from being copied.
 
         Raises:
             DatabaseFailed: the database cannot be written.
@@ -357,10 +365,22 @@ class Store(Reading):
         self._ahead = 0
         try:
             whole = self._engine.checkpoint()
-        except DriverError as error:
+        except (DriverError, OSError) as error:
             raise _failure(error) from error
         self._note_file.sync()
         return whole
+
+    def rewind(self) -> None:
+        """Finish a checkpoint while nothing else writes, and restart the write-ahead log.
+
+        Raises:
+            DatabaseFailed: the database cannot be written.
+        """
+        if self.checkpoint():
+            # The next commit syncs the log's header, so it should not run on the event loop.
+            with self._transaction(sync=False):
+                after = self._save(self.state)
+            self.state = after
 
     def read_back(self) -> ReadBack:
         """The tables as they are now, for a reader that trusts no memory.
@@ -434,7 +454,7 @@ class Store(Reading):
         )
         with self._transaction():
             self._writer.execute("DELETE FROM logdb")
-            self._large.clear()
+            self._outline = LogOutline()
             for statement in change.statements:
                 self._writer.execute(statement.sql, statement.parameters)
             after = self._save(self._begun(after))
@@ -459,46 +479,45 @@ class Store(Reading):
 
     def retained(self, retention: int) -> int:
         """How many applied records to keep: ``retention``, or fewer if they are large."""
-        size = 0
-        for index, length in reversed(self._large):
-            size += length
-            if size > LARGE_RECORDS:
-                return min(retention, max(self.state.applied - index, 1))
-        return retention
+        excess = self._outline.last_excess()
+        return retention if excess is None else min(retention, max(self.state.applied - excess, 1))
 
     @property
     def wants_purge(self) -> bool:
         """Whether large records fill the log, so that ``purge`` should not wait for its time."""
-        return sum(size for _, size in self._large) > 2 * LARGE_RECORDS
+        return self._outline.is_overfull
 
     def has_records_beyond(self, retention: int) -> bool:
         """Whether ``purge`` would find anything to delete."""
         return self.state.applied - retention > self.state.base_index
 
+    def purge_target(self, *, retention: int, limit: int) -> Index | None:
+        """Return the last record that ``purge`` would delete now, if any."""
+        target = Index(min(self.state.applied - retention, self.state.base_index + limit))
+        target = min(target, self._outline.index_at(PURGE_BYTES) or target)
+        return target if target > self.state.base_index else None
+
     def purge(self, *, retention: int, limit: int) -> Index | None:
-        """Delete up to ``limit`` of the oldest applied records beyond ``retention`` of them.
+        """Delete the oldest applied records beyond ``retention``, up to ``limit`` or PURGE_BYTES.
 
         Returns:
             The new base index, or None when there was nothing to delete.
         """
-        target = Index(min(self.state.applied - retention, self.state.base_index + limit))
-        if target <= self.state.base_index:
+        target = self.purge_target(retention=retention, limit=limit)
+        if target is None:
             return None
         term = self.term_at(target)
-        # Looked for in what goes, not in the whole log, which can be many times as long.
-        change = self._entry(
-            "WHERE members<>'' AND log_index<=? ORDER BY log_index DESC LIMIT 1", target
-        )
-        configuration = (change and change.configuration) or self.state.base_configuration
+        configuration = [each for index, each in self.configurations() if index <= target][-1]
         after = self.state._replace(
             base_index=target, base_term=term, base_configuration=configuration
         )
         with self._transaction(sync=False):
-            self._writer.execute("DELETE FROM logdb WHERE log_index<=?", (target,))
+            deleted = self._writer.execute(
+                "DELETE FROM logdb WHERE log_index<=?", (target,)
+            ).rowcount
             after = self._save(after)
         self.state = after
-        while self._large and self._large[0][0] <= target:
-            self._large.popleft()
+        self._ahead += self._outline.compact(target) + deleted * PAGE // 4
         return target
 
     # --- snapshots -----------------------------------------------------------------
@@ -540,6 +559,10 @@ class Store(Reading):
             after = self._save(self._levelled(after))
         kept = [e for e in self._unapplied if e.index > header.index] if agrees else []
         self._unapplied = deque(kept)
-        self._large = deque(e for e in self._large if agrees and e[0] > header.index)
+        if agrees:
+            self._outline.compact(header.index)
+        else:
+            self._outline = LogOutline()
+        self._ahead += CHECKPOINT_BYTES
         self._content_replaced(after)
         return header

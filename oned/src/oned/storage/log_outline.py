@@ -1,0 +1,70 @@
+"""An in-memory summary of the stored log, so that a running server never has to scan it."""
+
+from __future__ import annotations
+
+from collections import deque
+
+from oned.raft.types import Index
+
+LARGE_RECORD = 4 * 1024
+"""Records with more bytes are limited by their total size as well as by their number."""
+
+LARGE_RECORDS = 256 << 20
+"""Bytes of large records that a purge keeps, whatever LOG_RETENTION says."""
+
+_RUN_BYTES = 64 * 1024
+"""Large records are counted in runs of at least this size, which bounds the outline's memory."""
+
+
+class LogOutline:
+    """Locates the log's large records and membership changes. Sizes may be off by one run.
+
+    Attributes:
+        configurations: indexes of the records that hold a configuration.
+        size: bytes of all large records.
+    """
+
+    def __init__(self) -> None:
+        self.configurations: list[Index] = []
+        self.size = 0
+        self._runs: deque[tuple[Index, int]] = deque()  # last index, bytes
+
+    def append(self, index: Index, size: int, *, has_configuration: bool) -> None:
+        if has_configuration:
+            self.configurations.append(index)
+        if size > LARGE_RECORD:
+            self.size += size
+            if self._runs and self._runs[-1][1] < _RUN_BYTES:
+                size += self._runs.pop()[1]
+            self._runs.append((index, size))
+
+    def truncate(self, first: Index) -> None:
+        """Forget the records from ``first`` on."""
+        self.configurations = [index for index in self.configurations if index < first]
+        while self._runs and self._runs[-1][0] >= first:
+            self.size -= self._runs.pop()[1]
+
+    def compact(self, last: Index) -> int:
+        """Forget the records up to ``last``, and return the bytes of the large ones."""
+        self.configurations = [index for index in self.configurations if index > last]
+        before = self.size
+        while self._runs and self._runs[0][0] <= last:
+            self.size -= self._runs.popleft()[1]
+        return before - self.size
+
+    def index_at(self, offset: int) -> Index | None:
+        """Return the index at which the large records reach ``offset`` bytes, if they do."""
+        for index, size in self._runs.copy():  # another thread may be installing a snapshot
+            offset -= size
+            if offset <= 0:
+                return index
+        return None
+
+    def last_excess(self) -> Index | None:
+        """Return the newest record that must go to meet ``LARGE_RECORDS``, if any."""
+        return self.index_at(self.size - LARGE_RECORDS) if self.size > LARGE_RECORDS else None
+
+    @property
+    def is_overfull(self) -> bool:
+        """Whether a purge should start ahead of its schedule."""
+        return self.size > 2 * LARGE_RECORDS
