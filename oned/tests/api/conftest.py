@@ -86,6 +86,15 @@ class Database:
             last_index=index,
         )
 
+    def leads(self, *, is_confirmed=False) -> bool:
+        """It has no lease, so each confirmation takes a read barrier."""
+        status = self.status()
+        return not is_confirmed and status.serving and status.role in (Role.LEADER, Role.SOLO)
+
+    @property
+    def term(self) -> Term:
+        return self.state.term
+
     def configuration(self) -> Configuration:
         return self.members
 

@@ -40,7 +40,7 @@ MUTANTS = (
     Mutant(
         "rejected-entry-half-applied",
         "An entry's statements are applied all or not at all.",
-        (Edit(APPLYING, '        execute("ROLLBACK TO entry")\n', ""),),
+        (Edit(APPLYING, 'execute("ROLLBACK TO entry")', "pass"),),
     ),
     Mutant(
         "applied-again-after-a-restart",

@@ -7,7 +7,6 @@ are OpenNebula's, except that a change with an unknown outcome is never reported
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
 from contextlib import nullcontext, suppress
 from typing import Any
 
@@ -104,7 +103,7 @@ class Dispatcher:
         self.changes = Changes(services)
         self._long_answers = LongAnswers()
         self._heavy_seconds = services.config.raft.election_timeout_ms / 2000
-        self._in_progress: Counter[int] = Counter()
+        self._in_progress: dict[int, int] = {}
         self.is_stopping = False
         self._logs_calls = services.config.log.debug_level >= _DEBUG_LEVEL
 
@@ -134,7 +133,8 @@ class Dispatcher:
         name, outcome = UNKNOWN_METHOD, "fault"
         answer: bytes | LongAnswer
         try:
-            parsed = await _parse(envelope.body)
+            body = envelope.body
+            parsed = parse_call(body) if len(body) <= PIECE else await _parse_long(body)
             if parsed.name in INTROSPECTION:
                 name = parsed.name
                 answer = write_answer(self._registry.introspect(name, parsed.parameters))
@@ -183,28 +183,43 @@ class Dispatcher:
     async def _run(
         self, method: Method, parsed: MethodCall, envelope: Envelope
     ) -> bytes | LongAnswer:
+        # The usual case needs neither waiting nor routing.
+        is_local = self._services.database.leads(is_confirmed=method.linearizable)
         try:
             # First, because the session is checked against the same tables.
-            tables = await self._catch_up(method, parsed, envelope)
+            tables = None if is_local else await self._catch_up(method, parsed, envelope)
             caller = self._authenticate(method, parsed, envelope.work)
         except StorageError as error:
             raise internal_error(failures.NO_DATABASE) from error
-        if self._in_progress[caller.uid] >= CALLS_EACH and not caller.is_admin:
+        uid, in_progress = caller.uid, self._in_progress
+        count = in_progress.get(uid, 0)
+        if count >= CALLS_EACH and not caller.is_admin:
             raise internal_error(
                 f"Cannot process request, you have {CALLS_EACH} calls in progress, try again"
             )
-        self._in_progress[caller.uid] += 1
+        in_progress[uid] = count + 1
         try:
-            return await self._route(method, parsed, envelope, caller, tables)
+            if tables is not None:
+                forwarded = await self._route(method, envelope, caller, tables)
+                if forwarded is not None:
+                    return forwarded
+            return await self._execute(method, parsed, envelope, caller)
+        except NotLeader:
+            # Nothing was changed, so the next leader may run the call, unless it is so expensive
+            # that it may have cost this server its leadership.
+            if envelope.work.seconds > self._heavy_seconds:
+                raise internal_error(failures.TOO_HEAVY) from None
+            return await self._forward(method, envelope, wait=SUCCESSOR_TIMEOUT_SECONDS)
+        except PassToNewLeader:
+            return await self._forward(method, envelope, wait=SUCCESSOR_TIMEOUT_SECONDS)
         finally:
-            self._in_progress[caller.uid] -= 1
-            if not self._in_progress[caller.uid]:
-                del self._in_progress[caller.uid]
+            if count := in_progress.pop(uid) - 1:
+                in_progress[uid] = count
 
     async def _route(
-        self, method: Method, parsed: MethodCall, envelope: Envelope, caller: Caller, tables: Tables
-    ) -> bytes | LongAnswer:
-        """Execute the call here, or forward it to the leader."""
+        self, method: Method, envelope: Envelope, caller: Caller, tables: Tables
+    ) -> bytes | None:
+        """Forward the call and return the leader's answer; None if it is to run here."""
         must = _must_be_true_now(method, envelope)
         status = self._services.database.status()
         if status.role is Role.FOLLOWER and method.where is Where.LEADER:
@@ -217,16 +232,7 @@ class Dispatcher:
         elif tables is Tables.BEHIND:
             with suppress(Failure):  # an unreachable leader counts as none
                 return await self._forward(method, envelope, wait=0)
-        try:
-            return await self._execute(method, parsed, envelope, caller)
-        except NotLeader:
-            # Nothing was changed, so the next leader may run the call, unless it is so expensive
-            # that it may have cost this server its leadership.
-            if envelope.work.seconds > self._heavy_seconds:
-                raise internal_error(failures.TOO_HEAVY) from None
-            return await self._forward(method, envelope, wait=SUCCESSOR_TIMEOUT_SECONDS)
-        except PassToNewLeader:
-            return await self._forward(method, envelope, wait=SUCCESSOR_TIMEOUT_SECONDS)
+        return None
 
     async def _until_decided(self) -> None:
         """Wait briefly while an election is in progress or a new leader is not ready."""
@@ -369,14 +375,12 @@ class Dispatcher:
             await asyncio.sleep(_POLL_SECONDS)
 
 
-async def _parse(body: bytes) -> MethodCall:
-    """Parse a call, yielding to the event loop if the body is long.
+async def _parse_long(body: bytes) -> MethodCall:
+    """Parse a long call, yielding to the event loop.
 
     Raises:
         Fault: the body is not a valid call.
     """
-    if len(body) <= PIECE:
-        return parse_call(body)
     steps = parse_in_pieces(body)
     while True:
         try:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import resource
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import structlog
-from aiohttp import web
+from aiohttp import HttpVersion11, web
 
 from oned.api import backups
 from oned.api.answers import LongAnswer
@@ -27,6 +27,7 @@ from oned.api.forwarding import (
 )
 from oned.api.metrics import Metrics
 from oned.api.services import Services
+from oned.api.short_response import ShortResponse
 from oned.api.xmlrpc import write_fault
 from oned.config import Config
 from oned.errors import StorageError
@@ -220,12 +221,11 @@ class ApiServer:
     def _request(
         self, message: Any, payload: Any, protocol: Any, writer: Any, task: Any
     ) -> web.BaseRequest:
-        return web.BaseRequest(message, payload, protocol, writer, task, asyncio.get_running_loop())
+        return web.BaseRequest(message, payload, protocol, writer, task, task.get_loop())
 
     async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
         if request.path == backups.PATH:
-            with self._at_work(request):
-                return await self._backups.answer(request)
+            return await self._backup(request)
         if request.path != PATH:
             return web.Response(status=404, text=f"Calls are taken at {PATH}\n", headers=_NOT_RUN)
         if request.method != "POST":
@@ -237,7 +237,8 @@ class ApiServer:
         task = request.task
         # It keeps running if the client disconnects.
         self._under_way.add(task)
-        work = Work(self._turns.account(request.remote), address=request.remote or "")
+        remote = request.remote
+        work = Work(self._turns.account(remote), address=remote or "")
         try:
             response = await self._turns.run(work, self._answer(request, work))
         finally:
@@ -275,7 +276,10 @@ class ApiServer:
         """Answer a request that has arrived."""
         headers = request.headers
         consistency = headers.get(CONSISTENCY_HEADER, "").lower()
-        with self._at_work(request):
+        listener, protocol = self._listener, request.protocol
+        assert listener is not None
+        listener.is_at_work(protocol, at_work=True)
+        try:
             answer = await self._dispatcher.answer(
                 Envelope(
                     body,
@@ -287,15 +291,17 @@ class ApiServer:
             )
             if isinstance(answer, LongAnswer):
                 return await self._send(request, answer)
+            if request.version == HttpVersion11:
+                return ShortResponse(answer)
             return web.Response(body=answer, content_type=_CONTENT_TYPE)
+        finally:
+            listener.is_at_work(protocol, at_work=False)
 
-    @contextmanager
-    def _at_work(self, request: web.BaseRequest) -> Iterator[None]:
-        """Protect a connection from eviction while its request is handled."""
+    async def _backup(self, request: web.BaseRequest) -> web.StreamResponse:
         assert self._listener is not None
         self._listener.is_at_work(request.protocol, at_work=True)
         try:
-            yield
+            return await self._backups.answer(request)
         finally:
             self._listener.is_at_work(request.protocol, at_work=False)
 

@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 
 from lxml import etree
 
+from oned.api import plain_calls
 from oned.model.calls.values import Answer, Fault, FaultCode, Int64, Unsupported, Value
 from oned.template.markup import has_more_tags
 
@@ -75,6 +76,8 @@ def parse_call(body: bytes, limits: Limits = LIMITS) -> MethodCall:
     Raises:
         Fault: PARSE, TYPE or LIMIT; nothing else.
     """
+    if limits is LIMITS and (plain := plain_calls.read(body, limits.parameters)):
+        return MethodCall(*plain)
     _check(body, limits)
     try:
         root = etree.fromstring(body, _PARSER)
@@ -277,7 +280,9 @@ def write_success_in_pieces(text: Iterable[str]) -> Generator[bytes, None, None]
     yield f"{_SUCCESS}<value><string>".encode()
     for part in text:
         for start in range(0, len(part), PIECE):
-            yield _escape(part[start : start + PIECE]).encode()
+            # As ``_escape`` does, but bytes are faster.
+            piece = part[start : start + PIECE].encode().replace(b"&", b"&amp;")
+            yield piece.replace(b"<", b"&lt;").replace(b">", b"&gt;").replace(b"\r", b"&#13;")
     yield f"</string></value>{_SUCCESS_END}".encode()
 
 

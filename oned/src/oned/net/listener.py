@@ -13,7 +13,7 @@ import ipaddress
 import resource
 import socket
 import ssl
-from collections import Counter, OrderedDict
+from collections import Counter, OrderedDict, defaultdict
 from collections.abc import Awaitable, Callable, Hashable
 from contextlib import suppress
 from typing import Any, TypeAlias
@@ -115,7 +115,9 @@ class Listener:
         self._total = 0
         # Those that may make way, the one that has waited longest first.
         self._waiting: OrderedDict[_Connection, None] = OrderedDict()
-        self._waiting_by_address: dict[Hashable, OrderedDict[_Connection, None]] = {}
+        self._waiting_by_address: dict[Hashable, OrderedDict[_Connection, None]] = defaultdict(
+            OrderedDict
+        )
         self._lost = server.connection_lost
         server.connection_lost = self._connection_lost  # type: ignore[method-assign,assignment]
 
@@ -228,15 +230,11 @@ class Listener:
 
     def _keep(self, connection: _Connection) -> None:
         self._waiting.pop(connection, None)
-        of_address = self._waiting_by_address.get(connection.address)
-        if of_address is not None:
-            of_address.pop(connection, None)
-            if not of_address:
-                del self._waiting_by_address[connection.address]
+        self._waiting_by_address[connection.address].pop(connection, None)
 
     def _may_make_way(self, connection: _Connection) -> None:
         self._waiting[connection] = None
-        self._waiting_by_address.setdefault(connection.address, OrderedDict())[connection] = None
+        self._waiting_by_address[connection.address][connection] = None
 
     def _accept(self, listening: socket.socket) -> None:
         for _ in range(ACCEPTS_IN_ROUND):
@@ -347,6 +345,6 @@ class Listener:
         self._keep(connection)
         self._count[connection.address] -= 1
         if not self._count[connection.address]:
-            del self._count[connection.address]
+            del self._count[connection.address], self._waiting_by_address[connection.address]
         self._total -= 1
         connection.address = None

@@ -296,6 +296,17 @@ class Node:
     def status(self) -> RaftStatus:
         return self._report.of_raft()
 
+    def leads(self, *, is_confirmed: bool = False) -> bool:
+        """See ``oned.transactions.database.ReplicatedDatabase.leads``."""
+        core = self._replica.core
+        if is_confirmed and not (core.applied >= core.commit and core.lease_read(self._now())):
+            return False
+        return core.is_leading and self._report.serves()
+
+    @property
+    def term(self) -> Term:
+        return self._replica.core.term
+
     @property
     def is_removed(self) -> bool:
         return self._removal.is_removed

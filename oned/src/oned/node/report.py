@@ -45,7 +45,8 @@ class Report:
         self._name = name
         self._now = now
 
-    def _serves(self) -> bool:
+    def serves(self) -> bool:
+        """Whether this server may answer from its tables."""
         is_usable = self._status.database == "ok" and not self._removal.is_removed
         return self._replica.core.serving and is_usable
 
@@ -62,7 +63,7 @@ class Report:
             applied_index=core.applied,
             last_index=core.log.last_index,
             last_term=core.log.last_term,
-            serving=self._serves(),
+            serving=self.serves(),
             configuration=core.configuration,
         )
 
@@ -93,7 +94,7 @@ class Report:
         """What ``/status`` shows: see docs/reference/admin-api.md."""
         core, state, now = self._replica.core, self._replica.store.state, self._now()
         database, staleness = self._status.database, core.staleness(now)
-        serves = self._serves()
+        serves = self.serves()
         return {
             "version": __version__,
             "zone_uuid": state.zone_uuid,

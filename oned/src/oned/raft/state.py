@@ -88,7 +88,7 @@ class State:
     @property
     def is_leading(self) -> bool:
         """Whether writes may be proposed here: as leader, or solo."""
-        return self.role in (Role.LEADER, Role.SOLO)
+        return self.leadership is not None or self.role is Role.SOLO
 
     @property
     def serving(self) -> bool:

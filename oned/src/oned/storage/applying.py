@@ -53,9 +53,10 @@ def apply_entry(
         return ()
     execute = writer.execute
     tables, rows = set(), []
-    execute("SAVEPOINT entry")
     try:
         statements = decode(entry.data).statements
+        if has_savepoint := len(statements) > 1:  # one statement is atomic by itself
+            execute("SAVEPOINT entry")
         for statement in statements:
             row = subject(statement.sql)
             if row is None or row.table not in REPLICATED:
@@ -68,9 +69,10 @@ def apply_entry(
                 execute(statement.sql, statement.parameters)
             tables.add(row.table)
     except RejectedByTables as error:
-        execute("ROLLBACK TO entry")
+        if has_savepoint:
+            execute("ROLLBACK TO entry")
         applied.rejected[entry.index] = Rejected(str(error))
-        statements = ()
+        statements, tables, rows = (), set(), []
     except (DriverError, ValueError) as error:
         if not is_by_statement(error):
             raise
@@ -79,10 +81,10 @@ def apply_entry(
                 f"log entry {entry.index} does not fit the tables of this release ({error})"
             ) from error
         raise Nondeterminism(f"log entry {entry.index} cannot be applied here: {error}") from error
-    else:
-        applied.tables |= tables
-        applied.rows += rows
-    execute("RELEASE entry")
+    applied.tables |= tables
+    applied.rows += rows
+    if has_savepoint:
+        execute("RELEASE entry")
     return statements
 
 

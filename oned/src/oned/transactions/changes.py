@@ -26,7 +26,7 @@ from oned.model.tables import rows
 from oned.model.tables.entry import Change
 from oned.model.tables.orders import Target
 from oned.model.tables.rows import Key
-from oned.raft.types import Role, Term
+from oned.raft.types import Term
 from oned.transactions import templates
 from oned.transactions.effects import Effects
 from oned.transactions.facts import Bulky, Contended, Current, NeedsHostQuery, TrackedReader
@@ -74,6 +74,7 @@ class Changes:
         self.ask: Callable[[Target, Query, int], Awaitable[Result]] = _no_hosts
         self._effects = Effects(services.database, services.sources.now)
         self._pending = Pending()
+        self._zone = Key(zones.KIND.table, "oid", services.config.federation.zone_id)
         self._room = WriteBudget()
         rate = services.config.xmlrpc.bulk_write_rate * 1024
         self._throttle = Throttle(rate, services.sources.now, services.count_rejection)
@@ -121,7 +122,8 @@ class Changes:
             if hold.is_throttled and (size := characters(arguments)) > BULK:
                 await hold.admit(size)
                 caller = authenticate()
-            if await templates.read(method, arguments):
+            for position in templates.parse_short(method, arguments):
+                arguments[position] = await templates.parse_long(arguments[position])
                 caller = authenticate()
             for _ in range(ROUNDS_MAX):
                 decision = self._decide(method, arguments, caller, hold, replies)
@@ -162,14 +164,13 @@ class Changes:
     ) -> Decision | Key | NeedsHostQuery | Bulky:
         """Run the handler once. Return its decision, or the reason to wait and retry."""
         services = self.services
-        status = services.database.status()
-        if not status.serving or status.role not in (Role.LEADER, Role.SOLO):
+        if not services.database.leads():
             raise NotLeader("leadership was lost while the call waited")
-        zone = Key(zones.KIND.table, "oid", services.config.federation.zone_id)
+        term, zone = services.database.term, self._zone
         if (level_change := services.database.level_change()) is not None:
             self._pending.touch([zone], level_change)  # every decision rests on this row
             return zone
-        if (current := (status.term, services.level)) != self._ids_valid_in:
+        if (current := (term, services.level)) != self._ids_valid_in:
             # Earlier ids are either applied or lost by now. Raising the level also allocates ids.
             self._ids_valid_in, self._ids = current, {}
         changing = partial(self._pending.first, mine=hold.row)
@@ -195,10 +196,10 @@ class Changes:
         except Bulky as bulky:
             return bulky.with_traceback(None)  # the traceback would keep the object alive
         except (Failure, TemplateError, ProposalError) as error:
-            return Decision(call.again(), status.term, error=error)
+            return Decision(call.again(), term, error=error)
         if hold.is_throttled and size > BULK:
             return Bulky(size)
-        return Decision(call, status.term, answer, size)
+        return Decision(call, term, answer, size)
 
     def _propose(self, decision: Decision) -> asyncio.Future[None] | None:
         """Queue the change of a decision, if it has one.
@@ -217,7 +218,7 @@ class Changes:
         self._ids |= call.ids
         self._throttle.record(call.caller, decision.size)
         # Not a set: waiters wake in this order, which must be deterministic.
-        touched = dict.fromkeys(key for each in call.changes for key in rows.written(each))
+        touched = {key: None for each in call.changes for key in rows.written(each)}
         self._pending.touch(touched, change)
         return change
 

@@ -27,6 +27,16 @@ class ReplicatedDatabase(Protocol):
 
     def status(self) -> RaftStatus: ...
 
+    def leads(self, *, is_confirmed: bool = False) -> bool:
+        """Whether this server leads and serves. Cheaper than ``status``.
+
+        With ``is_confirmed``, also whether ``read_barrier`` would return at once.
+        """
+        ...
+
+    @property
+    def term(self) -> Term: ...
+
     def configuration(self) -> Configuration:
         """The latest configuration in the log, committed or not."""
         ...

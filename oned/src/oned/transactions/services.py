@@ -12,7 +12,7 @@ from oned.model.access import rules
 from oned.model.access.callers import Caller
 from oned.model.access.rules import Rules
 from oned.model.calls.call import Call, Facts
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import level_too_low
 from oned.model.calls.registry import Method
 from oned.model.calls.values import Answer
 from oned.model.observed import Observed
@@ -104,15 +104,8 @@ class TransactionServices:
         Raises:
             Failure: its text names the servers to upgrade.
         """
-        if method.level <= self.level:
-            return
-        lagging = ", ".join(self.database.lagging(method.level))
-        reason = (
-            f"these run a former release, or are not connected: {lagging}"
-            if lagging
-            else "the zone's level is held, see 'onezone level --help'"
-        )
-        raise action_error(f"{method.name} works once all servers of the zone know it: {reason}")
+        if method.level > levels.FIRST and method.level > self.level:
+            raise level_too_low(method.name, self.database.lagging(method.level))
 
     def now(self) -> int:
         """Seconds since the epoch."""
@@ -127,5 +120,6 @@ class TransactionServices:
             servers=self.database,
             config=self.config,
             now=self.now(),
+            level=self.level,
             fresh=self.sources.token(32),
         )

@@ -19,23 +19,20 @@ LONG = 4096
 ATTRIBUTES_IN_TURN = 256
 
 
-async def read(method: Method, arguments: list[Any]) -> bool:
-    """Replace each template argument with its parsed form.
-
-    Returns:
-        Whether it yielded to the event loop.
-    """
-    has_paused = False
+def parse_short(method: Method, arguments: list[Any]) -> list[int]:
+    """Replace short template arguments with their parsed form. Return where the long ones are."""
+    long = []
     for position, parameter in enumerate(method.parameters):
         if parameter.is_template:
-            text = arguments[position]
-            is_long = len(text) > LONG
-            arguments[position] = await _in_turns(text) if is_long else TemplateArgument.parse(text)
-            has_paused |= is_long
-    return has_paused
+            if len(text := arguments[position]) > LONG:
+                long.append(position)
+            else:
+                arguments[position] = TemplateArgument.parse(text)
+    return long
 
 
-async def _in_turns(text: str) -> TemplateArgument:
+async def parse_long(text: str) -> TemplateArgument:
+    """Parse a template in several turns."""
     template = Template()
     await pause()
     try:

@@ -27,7 +27,11 @@ WAIT_SECONDS = 5.0
 
 def characters(values: Iterable[object]) -> int:
     """The size of a row or of parameters: numbers hardly count."""
-    return sum([len(value) for value in values if isinstance(value, str)])
+    size = 0
+    for value in values:
+        if isinstance(value, str):
+            size += len(value)
+    return size
 
 
 class Schedule:

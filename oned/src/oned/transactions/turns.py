@@ -68,7 +68,7 @@ class Account:
         return self.turn > ROUND_SECONDS or now < self.greedy_until
 
     def used_at(self, now: float) -> float:
-        return float(self.used * 0.5 ** ((now - self.at) / HALF_LIFE_SECONDS))
+        return self.used * math.exp2((self.at - now) / HALF_LIFE_SECONDS)
 
     def add(self, seconds: float, now: float, weight: int = 1) -> None:
         self.used = self.used_at(now) + weight * seconds
@@ -213,7 +213,7 @@ class Turns:
         rank = math.log2(max(account.used_at(now), _SHORTEST)) + now / HALF_LIFE_SECONDS
         queue = self._greedy if account.is_greedy(now) else self._modest
         while True:
-            turn: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+            turn: asyncio.Future[None] = asyncio.Future()
             account.waiting += 1
             heapq.heappush(queue.waiting, (rank, number, turn, account))
             self._end_round()
