@@ -8,7 +8,7 @@ import pytest
 from oned.errors import Busy
 from oned.model.tables.rows import Key
 from oned.transactions import changes, holds
-from oned.transactions.pending import Pending
+from oned.transactions.pending import NO_TICKET, Pending
 
 ROW, OTHER = Key("t", "oid", 1), Key("t", "oid", 2)
 
@@ -162,8 +162,8 @@ async def test_those_who_wait_for_a_row_take_turns():
 
     async def decide(name: str) -> None:
         await pending.turn(ROW)
-        assert pending.first([ROW], mine=ROW) is None
-        assert pending.first([ROW], mine=None) == ROW
+        assert pending.first([ROW], ticket=0) is None
+        assert pending.first([ROW], ticket=NO_TICKET) == ROW
         order.append(name)
         pending.leave(ROW)
 

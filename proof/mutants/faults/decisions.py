@@ -17,7 +17,7 @@ MUTANTS = (
         (
             Edit(
                 CHANGES,
-                "        changing = partial(self._pending.first, mine=hold.row)\n",
+                "        changing = partial(self._pending.first, ticket=hold.ticket)\n",
                 "        changing = lambda keys: None\n",
             ),
         ),

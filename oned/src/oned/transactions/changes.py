@@ -8,7 +8,7 @@ so the reads are still current when it is applied.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Hashable
 from functools import partial
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
@@ -31,7 +31,7 @@ from oned.transactions import templates
 from oned.transactions.effects import Effects
 from oned.transactions.facts import Bulky, Contended, Current, NeedsHostQuery, TrackedReader
 from oned.transactions.holds import CHANGE_MAX, Hold, WriteBudget, change_limit
-from oned.transactions.pending import Pending
+from oned.transactions.pending import NO_TICKET, Pending
 from oned.transactions.services import TransactionServices
 from oned.transactions.throttle import BULK, Throttle, characters
 
@@ -126,8 +126,10 @@ class Changes:
                 arguments[position] = await templates.parse_long(arguments[position])
                 caller = authenticate()
             for _ in range(ROUNDS_MAX):
-                decision = self._decide(method, arguments, caller, hold, replies)
+                hot_row = self._hot_row(method, arguments, caller, hold)
+                decision = hot_row or self._decide(method, arguments, caller, hold, replies)
                 if isinstance(decision, Key):
+                    self._pending.note_conflict(_kind(method, arguments, caller), decision)
                     await hold.wait_for(decision)
                 elif isinstance(decision, NeedsHostQuery):
                     hold.release()
@@ -154,6 +156,14 @@ class Changes:
             return decision.answer if answer is None else self.services.encode(answer)
         return decision.answer
 
+    def _hot_row(
+        self, method: Method, arguments: list[Any], caller: Caller, hold: Hold
+    ) -> Key | None:
+        """Return the row for which similar calls queue: deciding now would be wasted."""
+        if not self._pending.has_queues or hold.ticket != NO_TICKET or caller is SERVER:
+            return None
+        return self._pending.likely_conflict(_kind(method, arguments, caller))
+
     def _decide(
         self,
         method: Method,
@@ -173,7 +183,7 @@ class Changes:
         if (current := (term, services.level)) != self._ids_valid_in:
             # Earlier ids are either applied or lost by now. Raising the level also allocates ids.
             self._ids_valid_in, self._ids = current, {}
-        changing = partial(self._pending.first, mine=hold.row)
+        changing = partial(self._pending.first, ticket=hold.ticket)
         facts = TrackedReader(
             services, self._ids, changing, replies, is_throttled=hold.is_throttled
         )
@@ -221,6 +231,11 @@ class Changes:
         touched = {key: None for each in call.changes for key in rows.written(each)}
         self._pending.touch(touched, change)
         return change
+
+
+def _kind(method: Method, arguments: list[Any], caller: Caller) -> Hashable:
+    """Group the calls that probably need the same rows: same method, user and object ids."""
+    return method.name, caller.uid, *[each for each in arguments if isinstance(each, int)]
 
 
 async def _outcome(change: asyncio.Future[None]) -> None:

@@ -11,7 +11,7 @@ from oned.model.access.callers import Caller
 from oned.model.tables.rows import Key
 from oned.template.headroom import ceiling
 from oned.transactions.budget import Budget
-from oned.transactions.pending import Pending
+from oned.transactions.pending import NO_TICKET, Pending
 from oned.transactions.throttle import Throttle
 
 CHANGE_MAX = 2 * 2**20
@@ -85,6 +85,7 @@ class Hold:
 
     Attributes:
         row: the row that this call has locked.
+        ticket: its place in the queue of any row.
         size: characters reserved for its change.
         is_throttled: it must be admitted before it makes a bulk write.
     """
@@ -94,6 +95,7 @@ class Hold:
     ) -> None:
         self.is_throttled = not caller.is_admin
         self.row: Key | None = None
+        self.ticket = NO_TICKET
         self.size = LARGE_CHANGE
         self._pending = pending
         self._room = room
@@ -118,7 +120,8 @@ class Hold:
             Busy: too many calls wait.
         """
         self._leave_row()
-        await self._pending.turn(row)
+        self.ticket = min(self.ticket, self._pending.new_ticket())
+        await self._pending.turn(row, self.ticket)
         self.row = row
 
     def try_room(self, size: int) -> bool:
@@ -164,4 +167,5 @@ class Hold:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.release()
+        if self.row is not None or self.size > LARGE_CHANGE:
+            self.release()

@@ -2,14 +2,21 @@
 
 A call that reads such a row waits for the change and is decided again. Waiters lock the row in
 order of arrival. Each decides without awaiting, then passes the lock on unless it changed the row.
+
+A call keeps its ticket when it moves to another row's queue, and ignores the locks of later calls.
+Otherwise, calls that need the same two rows would keep sending each other to the back.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections import deque
-from collections.abc import Collection
+import math
+from bisect import insort
+from collections.abc import Collection, Hashable, Iterable
 from dataclasses import dataclass, field
+from functools import partial
+from itertools import count
+from operator import itemgetter
 
 from oned.errors import Busy
 from oned.model.tables.rows import Key
@@ -17,52 +24,81 @@ from oned.model.tables.rows import Key
 WAITING_MAX = 4096
 """Calls that may wait for rows; further ones are refused as busy."""
 
+NO_TICKET = math.inf
+"""The ticket of a call that has not waited yet."""
+
 
 @dataclass(slots=True)
-class _Touched:
-    """A row or table that has a pending change or is locked by a call.
+class _Queue:
+    """The calls that wait for one row or table.
 
     Attributes:
-        count: number of changes and calls that hold it.
-        waiting: the calls queued for it.
+        holder: the ticket of the call that has the lock, if any.
+        waiting: the other calls, ordered by ticket.
     """
 
-    count: int = 0
-    waiting: deque[asyncio.Future[None]] = field(default_factory=deque)
+    holder: float | None = None
+    waiting: list[tuple[float, asyncio.Future[None]]] = field(default_factory=list)
 
 
 class Pending:
     """The rows that changes in flight touch."""
 
     def __init__(self, waiting_max: int = WAITING_MAX) -> None:
-        self._touched: dict[Key, _Touched] = {}
+        self._changes: dict[Key, int] = {}
+        self._queues: dict[Key, _Queue] = {}
+        self._conflicts: dict[Hashable, Key] = {}
+        self._tickets = count()
         self._waiting_max = waiting_max
         self._waiting = 0
 
-    def first(self, keys: Collection[Key], *, mine: Key | None) -> Key | None:
-        """Return the first busy key, ignoring the caller's own lock on ``mine``."""
-        if self._touched:
-            for key in keys:
-                touched = self._touched.get(key)
-                if touched is not None and (key != mine or touched.count > 1):
+    def new_ticket(self) -> int:
+        return next(self._tickets)
+
+    def first(self, keys: Iterable[Key], *, ticket: float) -> Key | None:
+        """Return the first key that has a pending change, or is locked by an earlier call."""
+        changes, queues = self._changes, self._queues
+        for key in keys:
+            if key in changes:
+                return key
+            if queues and key in queues:
+                holder = queues[key].holder
+                if holder is not None and holder < ticket:
                     return key
         return None
 
+    @property
+    def has_queues(self) -> bool:
+        return bool(self._queues)
+
+    def note_conflict(self, kind: Hashable, key: Key) -> None:
+        """Remember that a call of this kind has to wait for ``key``."""
+        if len(self._conflicts) >= self._waiting_max:
+            self._conflicts.clear()
+        self._conflicts[kind] = key
+
+    def likely_conflict(self, kind: Hashable) -> Key | None:
+        """Return the key that this kind of call last waited for, if it has a queue now."""
+        key = self._conflicts.get(kind)
+        return key if key in self._queues else None
+
     def touch(self, keys: Collection[Key], change: asyncio.Future[None]) -> None:
         """Remember what a change touches until it has an outcome, even if the call is cancelled."""
+        changes = self._changes
         for key in keys:
-            if key not in self._touched:
-                self._touched[key] = _Touched()
-            self._touched[key].count += 1
-        change.add_done_callback(lambda _: self._release(keys, change))
+            changes[key] = changes.get(key, 0) + 1
+        change.add_done_callback(partial(self._release, keys))
 
     def _release(self, keys: Collection[Key], change: asyncio.Future[None]) -> None:
         if not change.cancelled():
             change.exception()  # its caller may be gone, and asyncio would log it as an error
         for key in keys:
-            self.leave(key)
+            if left := self._changes.pop(key) - 1:
+                self._changes[key] = left
+            elif key in self._queues:
+                self._wake(key)
 
-    async def turn(self, key: Key) -> None:
+    async def turn(self, key: Key, ticket: float = 0) -> None:
         """Wait until ``key`` is free, and lock it. Release it with ``leave``.
 
         Raises:
@@ -71,33 +107,38 @@ class Pending:
         if self._waiting >= self._waiting_max:
             raise Busy("too many calls wait for objects")
         turn: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        waiting = self._touched[key].waiting
-        waiting.append(turn)
+        waiting = self._queues.setdefault(key, _Queue()).waiting
+        insort(waiting, (ticket, turn), key=itemgetter(0))
         self._waiting += 1
+        self._wake(key)
         try:
             await turn
         except asyncio.CancelledError:
             if turn.done() and not turn.cancelled():
                 self.leave(key)  # granted just before the cancellation
-            elif turn in waiting:  # unless `leave` has skipped it already
-                waiting.remove(turn)
+            elif (ticket, turn) in waiting:  # unless `_wake` has skipped it already
+                waiting.remove((ticket, turn))
             raise
         finally:
             self._waiting -= 1
 
     def leave(self, key: Key) -> None:
-        """Release one hold on ``key``. After the last one, wake the next waiter."""
-        touched = self._touched[key]
-        touched.count -= 1
-        if touched.count:
+        """Release the lock on ``key``."""
+        self._queues[key].holder = None
+        self._wake(key)
+
+    def _wake(self, key: Key) -> None:
+        """Give the lock to the next waiter, if the key is free."""
+        queue = self._queues[key]
+        if queue.holder is not None or key in self._changes:
             return
-        while touched.waiting:
-            turn = touched.waiting.popleft()
+        while queue.waiting:
+            ticket, turn = queue.waiting.pop(0)
             if not turn.done():
-                touched.count = 1
+                queue.holder = ticket
                 turn.set_result(None)
                 return
-        del self._touched[key]
+        del self._queues[key]
 
     def __len__(self) -> int:
-        return len(self._touched)
+        return len(self._changes.keys() | self._queues.keys())
