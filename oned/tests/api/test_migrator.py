@@ -32,7 +32,7 @@ def changes(database, config, key):
     template = Template.parse("PROVISION_BODY=top-secret")
     documents = [Document(oid=oid, name="d", type=0, template=template) for oid in range(COUNT)]
     database.apply(Change(tuple(each.insert() for each in documents)))
-    for name in ("document_secrets", "user_secrets"):
+    for name in ("document-secrets", "user-secrets"):
         database.apply(Change((PROGRESS.insert(MIGRATIONS[name].start(database)),)))
     config = replace(config, encrypted_attributes=DEFAULT_ENCRYPTED)
     return Changes(Services(database, config, keys=[key]))
@@ -69,7 +69,7 @@ async def test_busy_rows_are_converted_and_lose_no_write(database, changes):
 async def test_a_missing_key_blocks_one_migration_until_a_leader_has_it(database, changes, key):
     hidden = key.rename(key.with_name("hidden"))
     tasks = lead(changes)
-    while PROGRESS.get(database, "user_secrets"):
+    while PROGRESS.get(database, "user-secrets"):
         await asyncio.sleep(0)
     tasks.cancel_all()
     await tasks.ended()

@@ -124,7 +124,7 @@ def onedb(environment, *arguments) -> None:
 def kill_the_leader_during_the_migration(zone) -> None:
     leader = zone.leader()
     zone.call("one.zone.holdlevel", 0, False)
-    zone.until(lambda: unfinished(zone).get("document_secrets"), "the first batch is committed")
+    zone.until(lambda: unfinished(zone).get("document-secrets"), "the first batch is committed")
     zone.kill(leader)
     assert 0 < str(stored(zone, leader["name"])["document_pool"]).count(SECRET) < DOCUMENTS
     wait_until_migrated(zone)

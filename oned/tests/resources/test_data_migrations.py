@@ -18,7 +18,7 @@ from oned.resources.catalogue import MIGRATIONS
 from oned.resources.documents import Document
 from oned.template import Template
 
-DOCUMENTS = MIGRATIONS["document_secrets"]
+DOCUMENTS = MIGRATIONS["document-secrets"]
 KEY = AttributeCipher("k" * 32)
 
 
@@ -88,7 +88,7 @@ def test_progress_is_stored_with_each_batch(old):
     old.raise_level()
     old.decide(DOCUMENTS.advance)
     assert in_clear_text(old) == 2
-    progress = f"document_secrets</NAME><DONE>{BATCH_ROWS}</DONE><TOTAL>{BATCH_ROWS + 2}<"
+    progress = f"document-secrets</NAME><DONE>{BATCH_ROWS}</DONE><TOTAL>{BATCH_ROWS + 2}<"
     assert progress in old(ONEADMIN, "one.zone.migrations", 0)
     old(ONEADMIN, "one.document.delete", BATCH_ROWS - 1)
     old.decide(DOCUMENTS.advance)

@@ -26,7 +26,7 @@ def _encrypt(model: type[PoolObject], draft: Draft, oid: int) -> None:
 
 MIGRATIONS = [
     Migration(
-        f"{each.KIND.word}_secrets", Level.OPERATIONS, each.KIND.rows, partial(_encrypt, each)
+        f"{each.KIND.word}-secrets", Level.OPERATIONS, each.KIND.rows, partial(_encrypt, each)
     )
     for each in (User, Group, Document, Zone)
 ]
