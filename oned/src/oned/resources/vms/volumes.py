@@ -23,6 +23,12 @@ from oned.template import Vector
 _MODE = "TM_MAD_SYSTEM"
 
 
+def check_mode(call: Call, vm: Vm) -> None:
+    """Refuse a new VM whose TM_MAD_SYSTEM a leader of an earlier release would ignore."""
+    if backend := BY_TM_MAD.get(mode := vm.spec.get(_MODE).lower()):
+        call.require(backend.level, f"{_MODE} {mode}")
+
+
 def bind(draft: Draft, vm: Vm, datastore: Datastore) -> None:
     """Decide how each disk is created, when a VM is deployed. This may change its quota usage."""
     if reason := _wrong_mode(vm, datastore):
@@ -77,6 +83,11 @@ def is_native(vm: Vm, datastore: Datastore) -> bool:
     """Whether each disk prefers this backend: by its TM_MAD_SYSTEM, or its image's TM_MAD."""
     drivers = (disk.get(_MODE) or disk.get("TM_MAD", "") for disk in vm.spec.vectors("DISK"))
     return all(_suits(driver, datastore) for driver in drivers)
+
+
+def rank(vm: Vm, datastore: Datastore) -> tuple[bool, bool, int]:
+    """Sort the best system datastore first, for a deployment that names none."""
+    return bool(_wrong_mode(vm, datastore)), not is_native(vm, datastore), datastore.oid
 
 
 def _wrong_mode(vm: Vm, datastore: Datastore) -> str:
