@@ -10,7 +10,7 @@ from oned.agent.facets.migrations import MIGRATIONS
 from oned.agent.migration import target
 from oned.agent.migration.handover import Handover
 from oned.agent.migration.mirrors import DiskMove
-from oned.agent.migration.protocol import Send
+from oned.agent.migration.protocol import Send, Vacate
 from oned.agent.migration.source import DomainMove
 from oned.agent.protocol import HALTED, Result, Work
 
@@ -32,6 +32,14 @@ async def send(attempt: Attempt, work: Send) -> Result:
         return {"outcome": "done", "details": {"moved": has_moved}}
     message = attempt.noted("error") or "The migration was interrupted on its source host"
     return {"outcome": "failed", "message": message, "details": {"moved": False}}
+
+
+async def vacate(attempt: Attempt, work: Vacate) -> Result:
+    store = storage.of(attempt, work["machine"])
+    for name in await attempt.system.names(work["machine"]["directory"]):
+        await disks.require_unused(attempt.system, store.path(name))
+    await store.delete_all()
+    return {"outcome": "done"}
 
 
 async def _require_movable(attempt: Attempt, work: Send) -> None:
@@ -57,5 +65,6 @@ ACTIONS = {
     "recall": Action(send, _mounts),
     "probe": Action(target.probe),
     "adopt": Action(target.adopt, _mounts),
+    "vacate": Action(vacate, _mounts),
     "discard": Action(target.discard, _mounts),
 }

@@ -9,6 +9,7 @@ import re
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from glob import glob
+from typing import Any
 from urllib.parse import quote
 from xml.etree import ElementTree as ET
 
@@ -30,6 +31,7 @@ _FLAGS = (
 _THEN_RENAME = 'from=$1 to=$2; shift 2; "$@" || exit; mv -T -- "$from" "$to" || true'
 _STDIN = "/proc/self/fd/0"
 _ANSWER_SECONDS = 20
+_ABORT_SECONDS = 3
 _EXIT_POLL_SECONDS = 0.005
 
 
@@ -51,11 +53,14 @@ class _Shell:
         assert writer is not None
         # virsh echoes its input, so only the output may contain the word.
         writer.write(f"{command}\necho AN''SWERED\n".encode())
+        answer = asyncio.ensure_future(reader.readuntil(b"ANSWERED"))
         try:
-            answer = await asyncio.wait_for(reader.readuntil(b"ANSWERED"), _ANSWER_SECONDS)
-        except (asyncio.TimeoutError, EOFError, asyncio.LimitOverrunError) as error:
-            raise Unavailable(f"libvirt on {self._host} does not answer") from error
-        return answer.decode(errors="replace")
+            await asyncio.wait([answer], timeout=_ANSWER_SECONDS)
+            if not answer.done() or answer.exception():
+                raise Unavailable(f"libvirt on {self._host} does not answer")
+            return answer.result().decode(errors="replace")
+        finally:
+            answer.cancel()
 
 
 class _Migrations:
@@ -91,7 +96,7 @@ class _Migrations:
             raise Failed(f"virsh migrate: {str(error).removeprefix('error: ')}") from error
 
     async def wait_until_exited(self, uuid: str) -> None:
-        """libvirt notices only 200 ms later, and after QEMU has freed all of its memory."""
+        """Poll /proc: libvirt notices up to 200 ms later, after QEMU has freed its memory."""
         argument = f"\0-uuid\0{uuid.lower()}\0".encode()
         found = await asyncio.to_thread(
             lambda: [it for it in glob("/proc/[0-9]*/cmdline") if argument in _command_line(it)]
@@ -111,7 +116,16 @@ class _Migrations:
         return Progress(*sizes, *rest) if stats.get("type") else None
 
     async def abort(self, uuid: str) -> None:
-        await _ask("domjobabort", uuid)
+        try:
+            await _ask("domjobabort", uuid)
+        except Unavailable:
+            await _close_disk_connections(uuid)
+            raise
+        for _ in range(_ABORT_SECONDS):
+            if await self.progress(uuid) is None:
+                return
+            await asyncio.sleep(1)
+        await _close_disk_connections(uuid)
 
     async def state(self, uuid: str) -> str:
         return (await _ask("domstate", uuid, "--reason")).strip()
@@ -176,6 +190,18 @@ def relocated(xml: str, directories: dict[str, str], port: int) -> str:
 
 async def _ask(*arguments: str) -> str:
     return await libvirt.change(*arguments, seconds=_ANSWER_SECONDS)
+
+
+async def _close_disk_connections(uuid: str) -> None:
+    """Free a copy that hangs on a silent target. QEMU would wait until TCP gives up."""
+
+    async def monitor(command: str, **arguments: object) -> Any:
+        request = json.dumps({"execute": command, "arguments": arguments})
+        return json.loads(await _ask("qemu-monitor-command", uuid, request)).get("return", [])
+
+    found = await monitor("query-yank")
+    if copies := [it for it in found if it.get("node-name", "").startswith("migration-")]:
+        await monitor("yank", instances=copies)
 
 
 async def _disks(uuid: str) -> dict[str, ET.Element]:

@@ -6,6 +6,8 @@ from typing import Literal, TypedDict
 
 from oned.agent.protocol import Disk, Location, Machine
 
+CHECKPOINT = "checkpoint"
+
 
 class Receive(TypedDict):
     """Prepare the target: its networks, and the VM's directory.
@@ -52,6 +54,13 @@ class Adopt(TypedDict):
     machine: Machine
     former_directory: str
     port: int
+
+
+class Vacate(TypedDict):
+    """Delete the directory that a VM has left. The VM may run on this host, from another one."""
+
+    action: Literal["vacate"]
+    machine: Machine
 
 
 class Arrival(TypedDict):

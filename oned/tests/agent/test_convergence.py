@@ -1,0 +1,32 @@
+"""When a live migration is given up."""
+
+import pytest
+
+from oned.agent.errors import Failed
+from oned.agent.facets.migrations import Progress
+from oned.agent.migration.convergence import Convergence, describe
+
+
+@pytest.mark.parametrize(
+    ("sample", "second", "reason"),
+    [
+        (lambda _: None, 30, "sent nothing"),
+        (lambda now: Progress(min(now, 100), 1, 1), 130, "sent nothing"),
+        (lambda now: Progress(now, 1, 1, now, min(now, 99)), 109, "does not converge"),
+        (lambda now: Progress(now, 1, 1, now // 60, 99), 180, "does not converge"),
+    ],
+    ids=["no job", "dead link", "short passes", "long passes"],
+)
+def test_a_hopeless_migration_is_given_up_and_no_sooner(sample, second, reason):
+    judge = Convergence(0)
+    for now in range(second):
+        judge.check(sample(now), now)
+    with pytest.raises(Failed, match=reason):
+        judge.check(sample(second), second)
+
+
+def test_progress_is_one_line():
+    assert describe(Progress(0, 0, 0)) == "0%, 0 of 0 MiB left"
+    assert describe(Progress(9 << 30, 1 << 30, 4 << 30, 3, 40)) == (
+        "75%, 1024 of 4096 MiB left, pass 3, guest throttled by 40%"
+    )

@@ -1,0 +1,94 @@
+"""The orders of a live migration on real hosts, without a zone."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import closing
+
+import pytest
+
+from lab.hostlab.lab import Lab
+from oned.agent.protocol import Order, Result
+from oned.controller.drivers.interface import Connection
+from oned.controller.drivers.ssh.driver import SshDriver
+from proof.orders import Vm
+from tests.cloud.contract_hosts import do, send, until
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
+
+DISK = {"name": "disk.0", "source": None, "format": "raw", "size_mb": 1, "filesystem": ""}
+
+
+class Move:
+    """A VM that runs on the first host, with a blank disk waiting on the second."""
+
+    def __init__(self, lab: Lab, source: Connection, target: Connection) -> None:
+        self.vm, self.source, self.target = Vm(), source, target
+        self.here, self.there = lab.hosts
+
+    async def prepare(self, image: str) -> None:
+        vm = self.vm
+        await do(self.source, vm.prepare(image))
+        with self.here.path(vm.disk).open("ab") as disk:
+            disk.write(b"data" * (10 << 20))
+        boot = vm.boot()
+        console = "<graphics type='vnc' port='5910' passwd='secret'/></devices>"
+        boot["work"]["xml"] = boot["work"]["xml"].replace("</devices>", console)
+        await do(self.source, boot)
+        source = {"host": self.here.name, "path": vm.directory}
+        files = {"source": source, "copies": [], "blanks": [DISK], "is_patient": False}
+        await do(self.target, vm.order("receive", migration="m", **files))
+
+    def order(self, action: str, port: int = 0) -> Order:
+        target = {"host": self.there.name, "path": self.vm.directory}
+        return self.vm.order(action, migration="m", target=target, mirrors={"vda": DISK}, port=port)
+
+    async def begin_slowly(self) -> asyncio.Task[Result]:
+        self.here.virsh("migrate-setspeed", self.vm.domain, "2")
+        lines: list[str] = []
+        sending = send(self.source, self.order("send"), lines)
+        await until(lambda: "of 41 MiB left" in "".join(lines) or sending.done())
+        return sending
+
+
+@pytest.fixture
+async def move(lab: Lab, tiny_image: str) -> AsyncIterator[Move]:
+    driver, token = SshDriver(lab.ssh_directory), {"history": "zone", "term": 1}
+    source, target = [await driver.connect(host.address, token) for host in lab.hosts]
+    with closing(source), closing(target):
+        move = Move(lab, source, target)
+        await move.prepare(tiny_image)
+        yield move
+        lab.heal_links()
+        for connection in (source, target):
+            await do(connection, move.vm.order("cleanup"))
+
+
+async def test_the_source_resumes_the_guest_on_the_target(move: Move) -> None:
+    vm, moved = move.vm, {"outcome": "done", "running": False, "details": {"moved": True}}
+    assert await send(move.source, move.order("send", port=5911)) == moved
+    assert move.there.virsh("domstate", vm.domain).strip() == "running"
+    xml = move.there.virsh("dumpxml", "--security-info", vm.domain)
+    assert "port='5911'" in xml
+    assert "passwd='secret'" in xml
+    assert move.there.path(vm.disk).read_bytes()[-8:] == b"datadata"
+    assert await send(move.source, move.order("recall")) == moved
+
+
+async def test_a_copy_that_hangs_on_a_dead_link_can_be_recalled(move: Move, lab: Lab) -> None:
+    sending = await move.begin_slowly()
+    lab.cut_link(move.here, move.there)
+    queues = ("ss", "-Htn", "dport", ">=", ":49152", "and", "dst", move.there.address)
+    await until(lambda: any(int(it.split()[2]) for it in move.here.run(*queues).splitlines()))
+    result = await send(move.source, move.order("recall"))
+    assert result == {"outcome": "done", "running": True, "details": {"moved": False}}
+    assert (await sending)["outcome"] == "cancelled"
+    assert move.here.virsh("domstate", move.vm.domain).strip() == "running"
+
+
+async def test_a_guest_that_dies_on_its_way_has_not_moved(move: Move) -> None:
+    sending = await move.begin_slowly()
+    move.here.virsh("destroy", move.vm.domain)
+    result = await sending
+    assert (result["running"], result["details"]) == (False, {"moved": False})
