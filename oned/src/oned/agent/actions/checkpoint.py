@@ -1,0 +1,100 @@
+"""Saves a guest's memory to a checkpoint, and continues from it.
+
+Memory that is older than the disks would corrupt them. So a guest is restored paused, and runs only
+after its checkpoint is durably deleted.
+"""
+
+from __future__ import annotations
+
+from typing import Literal, TypedDict
+
+from oned.agent import disks, files, machines, network, storage
+from oned.agent.action import Action
+from oned.agent.attempt import Attempt
+from oned.agent.errors import Failed
+from oned.agent.facets.checkpoints import CHECKPOINTS
+from oned.agent.migration.protocol import CHECKPOINT
+from oned.agent.protocol import Machine, Result
+
+Verb = Literal["save", "restore", "inspect"]
+
+
+class Checkpoint(TypedDict):
+    """``inspect`` only completes an interrupted save or restore.
+
+    In the result's details, ``saved`` says whether the VM has a checkpoint.
+    """
+
+    action: Literal["checkpoint"]
+    verb: Verb
+    machine: Machine
+
+
+async def run(attempt: Attempt, work: Checkpoint) -> Result:
+    system, machine = attempt.system, work["machine"]
+    store = storage.of(attempt, machine)
+    await (store.activate() if work["verb"] == "restore" else store.require())
+    path, is_running = store.path(CHECKPOINT), await machines.is_running(system, machine)
+    if work["verb"] == "save" and is_running:
+        await _save(attempt, machine, path)
+    elif is_running or work["verb"] == "restore":
+        if not is_running:
+            await _restore(attempt, machine, path)
+        await _continue(attempt, machine, path)
+        return {"outcome": "done", "details": {"saved": False}}
+    is_saved = await _publish(attempt, path)
+    await network.clean(attempt, machine.get("nics", ()))
+    if work["verb"] == "save" and not is_saved:
+        raise Failed(f"{machine['domain']} stopped before its memory was saved")
+    return {"outcome": "done", "running": False, "details": {"saved": is_saved}}
+
+
+async def _save(attempt: Attempt, machine: Machine, path: str) -> None:
+    await attempt.say(f"Saving the memory of {machine['domain']}")
+    await disks.delete(attempt, path)
+    # A file that libvirt creates belongs to root, and could not be copied to another host.
+    await attempt.system.write(_partial(path), b"")
+    await attempt.system.sync(machine["directory"])
+    await attempt.check()
+    await attempt.system.facet(CHECKPOINTS).save(machine["uuid"], _partial(path), attempt.lock)
+
+
+async def _publish(attempt: Attempt, path: str) -> bool:
+    """Give a complete checkpoint its name, or delete a partial one. Return whether there is one."""
+    system, partial = attempt.system, _partial(path)
+    if await system.exists(partial):
+        if await system.facet(CHECKPOINTS).is_complete(partial):
+            await system.sync(partial)
+            await attempt.check()
+            await files.rename(system, partial, path)
+        else:
+            await disks.delete(attempt, path)
+    return await disks.is_published(system, path)
+
+
+async def _restore(attempt: Attempt, machine: Machine, path: str) -> None:
+    if not await _publish(attempt, path):
+        raise Failed(f"{path} is missing, so the guest's memory is lost. Its disks are unchanged")
+    await attempt.say(f"Restoring the memory of {machine['domain']}")
+    await network.before(attempt, machine.get("nics", ()))
+    await attempt.check()
+    await attempt.system.facet(CHECKPOINTS).restore(path, attempt.lock)
+
+
+async def _continue(attempt: Attempt, machine: Machine, path: str) -> None:
+    await network.after(attempt, machine.get("nics", ()))
+    await disks.delete(attempt, path)
+    await attempt.check()
+    try:
+        await attempt.system.resume_domain(machine["uuid"], "paused")
+    except Failed as error:
+        if "already running" not in str(error):
+            raise
+
+
+def _partial(path: str) -> str:
+    """Named like an unfinished copy, so that ``disks.delete`` removes it too."""
+    return f"{path}.part-save"
+
+
+ACTIONS = {"checkpoint": Action(run, lambda work: storage.mounts(work["machine"]))}

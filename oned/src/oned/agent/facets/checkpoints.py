@@ -1,0 +1,23 @@
+"""Primitives that move a guest's memory to a file and back."""
+
+from __future__ import annotations
+
+from typing import Protocol
+
+from oned.agent.system import Facet, Lock
+
+
+class Checkpoints(Protocol):
+    """A save or a restore is never cancelled: libvirt might still carry it out."""
+
+    async def save(self, uuid: str, path: str, lock: Lock) -> None:
+        """Write a domain to an existing file, and stop it. After a failure it still runs."""
+
+    async def is_complete(self, path: str) -> bool:
+        """Whether libvirt has finished writing this existing file."""
+
+    async def restore(self, path: str, lock: Lock) -> None:
+        """Start a domain from a file, paused."""
+
+
+CHECKPOINTS = Facet[Checkpoints]("checkpoints")
