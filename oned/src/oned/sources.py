@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+import os
 import random
-import secrets
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from uuid import UUID
+
+
+def _token(size: int) -> str:
+    """Like ``secrets.token_hex``, without its layers: every call takes one."""
+    return os.urandom(size).hex()
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,7 +29,7 @@ class Sources:
     now: Callable[[], float] = time.monotonic
     wall: Callable[[], float] = time.time
     random: Callable[[], float] = random.random
-    token: Callable[[int], str] = secrets.token_hex
+    token: Callable[[int], str] = _token
 
     def uuid(self) -> str:
         """A random UUID."""

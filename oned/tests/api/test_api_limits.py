@@ -238,6 +238,29 @@ async def test_a_round_is_filled_and_not_overrun_when_long_turns_follow_short_on
     assert BATCH_SECONDS - seconds <= longest <= BATCH_SECONDS + ROUND_SECONDS + 2 * seconds
 
 
+async def test_a_lone_user_gets_long_rounds_until_another_one_calls():
+    now = 0.0
+    turns = Turns(clock=lambda: now)
+
+    async def call() -> None:
+        nonlocal now
+        now += 0.001
+
+    async def first_round(*users: str) -> float:
+        started = now
+        works = [Work(turns.account(user), is_authenticated=True) for user in users]
+        done = asyncio.gather(*[wrap(turns.run(work, call())) for work in works])
+        await asyncio.sleep(0)
+        seconds = now - started
+        await done
+        return seconds
+
+    await first_round("a")
+    now += 1
+    assert await first_round(*"a" * 30) == pytest.approx(BATCH_SECONDS, abs=0.0011)
+    assert await first_round("b", *"a" * 30) <= ROUND_SECONDS + 0.001
+
+
 async def wrap(call):
     return await call
 

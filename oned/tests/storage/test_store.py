@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gzip
+import os
 import sqlite3
 
 import pytest
@@ -315,3 +316,14 @@ def test_truncation_after_a_failover_does_not_scan_the_log(store):
     store._reader.set_progress_handler(lambda: True, 1000)  # aborts a longer statement
     store.write(write(entry(2000, term=2), truncate_from=2000, apply_to=1999))
     assert store.configurations() == [(1, Configuration((MEMBER,)))]
+
+
+def test_the_page_cache_is_refreshed_in_slices_once_for_each_pass(store, monkeypatch):
+    size, advice = 64 * 1024, []
+    monkeypatch.setattr("oned.storage.engine.REFRESH_BYTES", size)
+    monkeypatch.setattr(os, "posix_fadvise", lambda _, *given: advice.append(given))
+    starts = range(0, store.path.stat().st_size, size)
+    for restart in [True, True, *[False] * len(starts), True]:
+        store._engine.forget_cache(restart=restart)
+    dropped = [(start, length) for start, length, how in advice if how == os.POSIX_FADV_DONTNEED]
+    assert dropped == [(start, size) for start in (*starts, 0)]

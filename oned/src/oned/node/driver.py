@@ -74,11 +74,15 @@ class Driver:
             self._roles.resign()
             return
         self._mailbox.deliver(now)
-        if not self._commits.is_writing:
+        if is_gathering := self._proposals.is_gathering(now):
+            self._steps.schedule()  # no timer: the batch goes as soon as the loop has no more calls
+        elif not self._commits.is_writing:
             # Group commit: proposals that queued during a write go to followers in one frame and
             # one transaction. That adds at most one sync of latency, and only under load.
             self._proposals.append_to(core)
-        if now >= core.deadline():
+        # The coming batch carries the commit index, so only a heartbeat cannot wait for it.
+        leadership = core.leadership
+        if now >= (leadership.next_heartbeat if leadership and is_gathering else core.deadline()):
             core.tick(now)
         if core.leadership is not None:
             if core.serving:

@@ -28,6 +28,10 @@ from oned.raft.types import Configuration, Index, Term
 MAX_PROPOSALS = 4096
 """Proposals that may wait, queued or in flight; further ones are refused as busy."""
 
+GATHER_ENTRIES = 48
+GATHER_SECONDS = 0.05
+"""Limits on holding back a batch that is still growing. A batch costs as much as ten calls."""
+
 FATE_SECONDS = 3.0
 """How long a caller waits for the outcome of a change after leadership is lost.
 
@@ -72,6 +76,7 @@ class PendingProposals:
         self._now = now
         self._loop = asyncio.get_running_loop()
         self._queue: deque[Proposal] = deque()
+        self._arrivals = 0
         self._in_flight: dict[Index, Proposal] = {}
         self._undecided: dict[Index, list[Proposal]] = {}
 
@@ -87,7 +92,14 @@ class PendingProposals:
             raise Busy("too many changes wait already, try again")
         done: asyncio.Future[None] = self._loop.create_future()
         self._queue.append(Proposal(data, configuration, term, done, self._now()))
+        self._arrivals += 1
         return done
+
+    def is_gathering(self, now: float) -> bool:
+        """Whether the batch should wait: several proposals have arrived since the last check."""
+        arrivals, self._arrivals = self._arrivals, 0
+        is_growing = arrivals > 1 and 0 < len(self._queue) < GATHER_ENTRIES
+        return is_growing and now < self._queue[0].since + GATHER_SECONDS
 
     async def wait_until_decided(self) -> None:
         """Return when each change that is queued or in flight now has an outcome."""

@@ -20,6 +20,8 @@ from oned.model.tables.rows import Key
 from oned.transactions.services import TransactionServices
 from oned.transactions.throttle import BULK, characters
 
+_ALL_RULES = Key(RULES)
+
 
 class Current:
     """The tables at the moment of each read, for a call that changes nothing."""
@@ -101,7 +103,7 @@ class TrackedReader:
         self._services = services
         self._rules = services.rules
         self._ids = ids
-        self._answers: dict[Statement, list[Row]] = {}
+        self._answers: dict[tuple[str, Row], list[Row]] = {}
 
     def rest_on(self, *keys: Key) -> None:
         """Raise ``Contended`` if any of these rows has a pending change."""
@@ -109,10 +111,10 @@ class TrackedReader:
             raise Contended(key)
 
     def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:
-        question = Statement(sql, parameters)
-        answer = self._answers.get(question)
+        answer = self._answers.get((sql, parameters))
         if answer is None:
-            answer = self._services.database.reader.rows(*question)
+            question = Statement(sql, parameters)
+            answer = self._services.database.reader.rows(sql, parameters)
             if self._is_throttled and answer and (size := characters(answer[0])) > BULK:
                 raise Bulky(size)
             self.rest_on(*rows.read(question, answer))
@@ -129,7 +131,7 @@ class TrackedReader:
 
     @property
     def rules(self) -> Rules:
-        self.rest_on(Key(RULES))
+        self.rest_on(_ALL_RULES)
         return self._rules
 
     @cached_property

@@ -8,6 +8,7 @@ than a few milliseconds must call ``pause``.
 Priority alone is not enough for a write, which needs a dozen iterations for peers and disk, and
 would wait for a heavy turn in each. So while a light ("modest") user is active, heavy ("greedy")
 callers get only a share of the loop. FQ-CoDel favours sparse flows for the same reason.
+None of this slows down a user who is the only caller.
 """
 
 from __future__ import annotations
@@ -122,6 +123,8 @@ class Turns:
         self._modest, self._greedy = _Queue(), _Queue()
         self._favour_until = self._rest_until = -math.inf
         self._rest: asyncio.TimerHandle | None = None
+        self._last_payer: Account | None = None
+        self._shared_until = -math.inf
         self._number = 0
         self._spent = 0.0
         self._round_ends = False
@@ -174,7 +177,8 @@ class Turns:
             await self._wait(account, now)
 
     def _must_wait(self, account: Account, now: float) -> bool:
-        if self._modest.waiting or self._spent >= ROUND_SECONDS:
+        limit = ROUND_SECONDS if now < self._shared_until else BATCH_SECONDS
+        if self._modest.waiting or self._spent >= limit:
             return True
         return (bool(self._greedy.waiting) or now < self._rest_until) and account.is_greedy(now)
 
@@ -189,11 +193,14 @@ class Turns:
             work.account.add(seconds, now)
         if work.seconds > LONG_CALL_SECONDS:
             work.account.greedy_until = now + GREEDY_SECONDS
-        if work.account.is_greedy(now):
+        if work.account is not self._last_payer or not work.is_authenticated:
+            self._last_payer, self._shared_until = work.account, now + FAVOUR_SECONDS
+        if not work.account.is_greedy(now):
+            if work.is_authenticated:
+                self._favour_until = now + FAVOUR_SECONDS
+        elif started < self._shared_until:
             rested = max(self._rest_until, started) + weight * seconds / GREEDY_SHARE
             self._rest_until = min(rested, self._favour_until)
-        elif work.is_authenticated:
-            self._favour_until = now + FAVOUR_SECONDS
         self._spent += seconds
         self._end_round()
         return seconds
@@ -235,7 +242,7 @@ class Turns:
         if (rest := self._rest_until - now) > 0:
             self._rest = asyncio.get_running_loop().call_later(rest, self._end_rest)
             return
-        if now >= self._favour_until:
+        if now >= min(self._favour_until, self._shared_until):
             left += BATCH_SECONDS - ROUND_SECONDS
         self._greedy.wake(max(left, _SHORTEST))  # at least one: nobody starves
         self._end_round()

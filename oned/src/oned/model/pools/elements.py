@@ -3,12 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 from oned.model.access.permissions import Lock, Permissions
 from oned.model.pools import xml
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.pools.xml import Body
+from oned.template import Template
+
+
+class Plain(NamedTuple):
+    """The usual form of an element: a pattern with one group, and the reader of that group."""
+
+    pattern: str
+    read: Callable[[str], Any]
 
 
 class Element(NamedTuple):
@@ -21,6 +30,7 @@ class Element(NamedTuple):
         read: the value in a body.
         is_column: it also has a column of its own, which lists are chosen by. A number.
         has_rows: its value is a ``ReferenceSet``.
+        plain: lets ``plain_bodies`` read it, with the same result as ``read``.
     """
 
     name: str
@@ -29,12 +39,18 @@ class Element(NamedTuple):
     read: Callable[[Body], Any]
     is_column: bool = False
     has_rows: bool = False
+    plain: Plain | None = None
 
 
 def number(name: str, tag: str = "", *, column: bool = False) -> Element:
     tag = tag or name.upper()
     return Element(
-        name, tag, lambda value: f"<{tag}>{value}</{tag}>", lambda body: body.integer(tag), column
+        name,
+        tag,
+        lambda value: f"<{tag}>{value}</{tag}>",
+        lambda body: body.integer(tag),
+        column,
+        plain=Plain(f"<{tag}>(-?[0-9]++)</{tag}>", int),
     )
 
 
@@ -53,7 +69,11 @@ def text(name: str, tag: str = "") -> Element:
     """With entities: of names, which OpenNebula writes so."""
     tag = tag or name.upper()
     return Element(
-        name, tag, lambda value: f"<{tag}>{xml.escape(value)}</{tag}>", lambda body: body.text(tag)
+        name,
+        tag,
+        lambda value: f"<{tag}>{xml.escape(value)}</{tag}>",
+        lambda body: body.text(tag),
+        plain=Plain(f"<{tag}>([^<&\r]*+)</{tag}>", str),
     )
 
 
@@ -96,14 +116,39 @@ def _read_permissions(body: Body) -> Permissions:
     return Permissions.from_fields(body.fields("PERMISSIONS") or {})
 
 
+@lru_cache(maxsize=512)
+def _parse_permissions(element: str) -> Permissions:
+    return _read_permissions(Body(f"<BODY>{element}</BODY>"))
+
+
 def _read_lock(body: Body) -> Lock | None:
     fields = body.fields("LOCK")
     return Lock.from_fields(fields) if fields else None
 
 
+_PERMISSIONS_LENGTH = 9 * len("<OWNER_U>1</OWNER_U>")
+
 ID = number("oid", "ID")
 NAME = text("name")
 OWNER = (number("uid"), number("gid"), text("uname"), text("gname"))
-PERMISSIONS = Element("permissions", "PERMISSIONS", Permissions.to_xml, _read_permissions)
-LOCK = Element("lock", "LOCK", lambda lock: lock.to_xml() if lock else "", _read_lock)
-TEMPLATE = Element("template", "TEMPLATE", lambda value: value.to_xml(), Body.template)
+PERMISSIONS = Element(
+    "permissions",
+    "PERMISSIONS",
+    Permissions.to_xml,
+    _read_permissions,
+    plain=Plain(f"(<PERMISSIONS>.{{{_PERMISSIONS_LENGTH}}}</PERMISSIONS>)", _parse_permissions),
+)
+LOCK = Element(
+    "lock",
+    "LOCK",
+    lambda lock: lock.to_xml() if lock else "",
+    _read_lock,
+    plain=Plain("()", lambda _: None),
+)
+TEMPLATE = Element(
+    "template",
+    "TEMPLATE",
+    lambda value: value.to_xml(),
+    Body.template,
+    plain=Plain("<TEMPLATE>(.*)</TEMPLATE>", Template.from_stored_xml),
+)

@@ -14,6 +14,7 @@ from typing import Any, ClassVar, Self
 from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import OWNER_MANAGES, Lock, Permissions
 from oned.model.pools.elements import Element
+from oned.model.pools.plain_bodies import PlainBodies
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.pools.xml import Body
 from oned.model.tables import rows
@@ -78,6 +79,10 @@ class Kind:
     @cached_property
     def table(self) -> str:
         return self.stored_in or f"{self.root.lower()}_pool"
+
+    @cached_property
+    def plain_bodies(self) -> PlainBodies:
+        return PlainBodies(self.root, self.elements)
 
     @property
     def setting_prefix(self) -> str:
@@ -171,6 +176,8 @@ class PoolObject:
     def parse(cls, text: str) -> Self:
         """The object in a body; a ``ValueError`` or ``KeyError`` when it is none."""
         kind = cls.KIND
+        if not kind.same and (plain := kind.plain_bodies.read(text)):
+            return cls(**plain)
         if kind.is_read_mostly and len(text) <= _CACHED_LENGTH_MAX:
             body, fixed, others = _parse_shared(kind.type, text)
         else:
@@ -181,7 +188,9 @@ class PoolObject:
         return cls(**values, unknown_xml=body.other_than(kind.tags))
 
     def reference_sets(self) -> dict[str, ReferenceSet]:
-        return {name: getattr(self, each.name) for name, each in self.KIND.relations.items()}
+        if not (relations := self.KIND.relations):
+            return {}
+        return {name: getattr(self, each.name) for name, each in relations.items()}
 
     def row(self) -> Row:
         """Return the columns of its row."""
