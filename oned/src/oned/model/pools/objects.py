@@ -181,7 +181,8 @@ class PoolObject:
         if kind.is_read_mostly and len(text) <= _CACHED_LENGTH_MAX:
             body, fixed, others = _parse_shared(kind.type, text)
         else:
-            body, fixed, others = Body(text), {}, kind.elements
+            body = Body(text, has_vm_templates="USER_TEMPLATE" in kind.tags)
+            fixed, others = {}, kind.elements
         values = fixed | {each.name: each.read(body) for each in others if each.name}
         for name, other in kind.same:
             values[name] = values[other]

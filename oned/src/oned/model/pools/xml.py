@@ -7,6 +7,7 @@ what comes from outside is parsed in ``oned.template`` and ``oned.api.xmlrpc``.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 
 from lxml import etree
 
@@ -66,15 +67,40 @@ def record(name: str, fields: Mapping[str, object]) -> str:
     return f"<{name}>{''.join(inner)}</{name}>"
 
 
+def _split_templates(text: str) -> tuple[str, dict[str, str]]:
+    """Replace each template whose tags occur only once by a marked, empty element."""
+    contents = {}
+    for name in ("USER_TEMPLATE", "TEMPLATE"):
+        head, *others = text.split(f"<{name}>", 2)
+        if len(others) == 1 and len(parts := others[0].split(f"</{name}>", 2)) == 2:  # noqa: PLR2004
+            contents[name], text = parts[0], f'{head}<{name} cut=""/>{parts[1]}'
+    return text, contents
+
+
+def _parse_around_templates(text: str) -> tuple[etree._Element, dict[str, str]]:
+    """Parse a body, but return its templates as text: most decisions never read them."""
+    rest, contents = _split_templates(text)
+    with suppress(etree.XMLSyntaxError):
+        root = etree.fromstring(rest, _PARSER)
+        # Otherwise the tags were part of a user's text, or of a nested element.
+        if all(root.find(f"{name}[@cut]") is not None for name in contents):
+            return root, contents
+    return etree.fromstring(text, _PARSER), {}
+
+
 class Body:
     """The children of a parsed body's root, by name. A missing one reads as empty."""
 
-    __slots__ = ("_children",)
+    __slots__ = ("_children", "_templates")
 
-    def __init__(self, text: str) -> None:
+    def __init__(self, text: str, *, has_vm_templates: bool = False) -> None:
         """Parse ``text``; a ``ValueError`` says that it is no XML."""
         try:
-            root = etree.fromstring(text, _PARSER)
+            root, self._templates = (
+                _parse_around_templates(text)
+                if has_vm_templates
+                else (etree.fromstring(text, _PARSER), {})
+            )
         except etree.XMLSyntaxError as error:
             raise ValueError(f"body is not XML: {error}") from error
         self._children: dict[str, list[etree._Element]] = {}
@@ -126,6 +152,8 @@ class Body:
 
     def template(self, name: str = "TEMPLATE") -> Template:
         """The attributes in ``name``, which are parsed when they are first read."""
+        if content := self._templates.get(name):
+            return Template.from_stored_xml(content)
         found = self._children.get(name)
         if not found or not len(found[0]):
             return Template()
