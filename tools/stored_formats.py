@@ -1,0 +1,75 @@
+"""Records what the newest zone level stores: .venv/bin/python tools/stored_formats.py.
+
+tests/releases/levels has one file for each level since release 0.2. A line is a group, a colon, and
+its names. The file of a released level is never rewritten.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from dataclasses import fields
+
+import commands
+
+from oned.agent.action import declared as host_actions
+from oned.model.tables.levels import FIRST, LATEST
+from oned.model.vm_states import State
+from oned.resources.catalogue import MIGRATIONS, MODELS
+from oned.resources.datastores import model as datastores
+from oned.resources.images import model as images
+from oned.resources.vms.model import HistoryRecord
+from oned.storage import tables
+
+RECORDS = commands.ROOT / "tests" / "releases" / "levels"
+VERSIONS = commands.ROOT / "docs" / "reference" / "versions.md"
+
+Formats = dict[str, list[str]]
+
+
+def present() -> Formats:
+    """Return the formats of this checkout, by group."""
+    return {group: sorted(names) for group, names in _groups()}
+
+
+def _groups() -> Iterator[tuple[str, Iterable[str]]]:
+    for table, columns in tables.REPLICATED.items():
+        yield f"table {table}", (f"level={tables.LEVELS.get(table, FIRST)}", *columns)
+    for model in MODELS:
+        yield f"elements of {model.KIND.root}", model.KIND.tags
+    yield "elements of HISTORY", (each.name.upper() for each in fields(HistoryRecord))
+    yield "VM states", (f"{each.name}={each.value[0]}/{each.value[1]}" for each in State)
+    for group, numbers in (
+        ("image states", images.State),
+        ("image types", images.Type),
+        ("datastore types", datastores.Type),
+    ):
+        yield group, (f"{each.name}={each.value}" for each in numbers)
+    yield "orders", host_actions()
+    yield "data migrations", MIGRATIONS
+
+
+def recorded(level: int) -> Formats:
+    """Return the recorded formats of a level; none if it has no file yet."""
+    path = RECORDS / f"{level}.txt"
+    lines = [line.split(":") for line in path.read_text().splitlines()] if path.exists() else []
+    return {group: names.split() for group, names in lines}
+
+
+def last_released() -> int:
+    """Return the highest level of the releases that the docs list with a commit."""
+    found = re.findall(r"^\|[^|]+\| [0-9a-f]{7,} \|.*\| (\d+) \|$", VERSIONS.read_text(), re.MULTILINE)
+    return max(map(int, found))
+
+
+def record() -> None:
+    """Rewrite the file of the newest level, unless it is released."""
+    if last_released() >= LATEST:
+        commands.fail(f"level {LATEST} is released: add the next to oned.model.tables.levels.Level")
+    lines = [" ".join((f"{group}:", *names)) for group, names in sorted(present().items())]
+    (RECORDS / f"{LATEST}.txt").write_text("\n".join(lines) + "\n")
+    commands.say(f"recorded level {LATEST}")
+
+
+if __name__ == "__main__":
+    record()
