@@ -18,6 +18,7 @@ from oned.model.vm_states import State
 from oned.resources.catalogue import MIGRATIONS, MODELS
 from oned.resources.datastores import model as datastores
 from oned.resources.images import model as images
+from oned.resources.vms import actions, lifecycle
 from oned.resources.vms.model import HistoryRecord
 from oned.storage import tables
 
@@ -45,6 +46,10 @@ def _groups() -> Iterator[tuple[str, Iterable[str]]]:
         ("datastore types", datastores.Type),
     ):
         yield group, (f"{each.name}={each.value}" for each in numbers)
+    yield "VM actions", actions.names()
+    for name, kind in lifecycle.KINDS.items():
+        yield f"operation {name}", (f"level={kind.KIND.level}", *kind.STEPS)
+        yield f"arguments of {name}", kind.__struct_fields__
     yield "orders", host_actions()
     yield "data migrations", MIGRATIONS
 
@@ -58,7 +63,9 @@ def recorded(level: int) -> Formats:
 
 def last_released() -> int:
     """Return the highest level of the releases that the docs list with a commit."""
-    found = re.findall(r"^\|[^|]+\| [0-9a-f]{7,} \|.*\| (\d+) \|$", VERSIONS.read_text(), re.MULTILINE)
+    found = re.findall(
+        r"^\|[^|]+\| [0-9a-f]{7,} \|.*\| (\d+) \|$", VERSIONS.read_text(), re.MULTILINE
+    )
     return max(map(int, found))
 
 

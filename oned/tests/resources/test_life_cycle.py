@@ -1,24 +1,25 @@
 """A VM's life, decided without a server: calls and results of hosts in, rows and orders out."""
 
-from contextlib import suppress
+from contextlib import closing, suppress
 from functools import partial
 from itertools import product
 
 import pytest
-from decisions import ALICE, ONEADMIN
+from decisions import ALICE, ONEADMIN, Known
 from lxml import etree
 
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.tables import orders
+from oned.model.tables import levels, orders
+from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources import results
 from oned.resources.datastores import Datastore, measurements
 from oned.resources.hosts import Host, reports
 from oned.resources.images import Image
 from oned.resources.vms import halts, monitoring
-from oned.resources.vms.lifecycle import WATCHED
 from oned.resources.vms.model import Vm
+from oned.resources.vms.monitoring import WATCHED
 from oned.resources.vms.scheduler import scheduling
 
 SMALL = "CPU=0.5\nMEMORY=128\nGRAPHICS=[TYPE=vnc]\n"
@@ -70,6 +71,13 @@ class Cloud:
         assert row.order["work"]["action"] == action
         self.known.decide(results.finish, row, {"outcome": outcome, **values})
 
+    def clean_up(self, outcome="done", *, oid=0):
+        if levels.of(self.known) < Level.OPERATIONS:
+            self.answer("cleanup", outcome, oid=oid, running=False)
+        else:
+            self.answer("release", oid=oid, running=False)
+            self.answer("delete", outcome, oid=oid, running=False)
+
     def create(self, text=SMALL) -> int:
         return self.known(ALICE, "one.vm.allocate", TemplateArgument.parse(text), False)
 
@@ -102,9 +110,10 @@ class Cloud:
         return float(self.xml("user.info", 2, False).findtext(f"VM_QUOTA/VM/{metric}_USED") or 0)
 
 
-@pytest.fixture
-def cloud(known):
-    return Cloud(known)
+@pytest.fixture(params=[3, 4], ids=["level-3", "level-4"])
+def cloud(request):
+    with closing(Known(level=request.param)) as known:
+        yield Cloud(known)
 
 
 def test_history_and_log_tell_a_whole_life(cloud):
@@ -116,7 +125,7 @@ def test_history_and_log_tell_a_whole_life(cloud):
     cloud.answer("boot", running=True)
     cloud.act("terminate-hard")
     cloud.answer("destroy", running=False)
-    cloud.answer("cleanup", running=False)
+    cloud.clean_up()
     records = cloud.xml("vm.info", 0, False).findall("HISTORY_RECORDS/HISTORY")
     assert [(it.findtext("SEQ"), it.findtext("ACTION")) for it in records] == [
         ("0", "19"),
@@ -125,7 +134,7 @@ def test_history_and_log_tell_a_whole_life(cloud):
     assert all(int(it.findtext("ETIME")) and int(it.findtext("RETIME")) for it in records)
     log = cloud.xml("vm.log", 0).xpath("ENTRY/MESSAGE/text()")
     assert log[0] == "created by alice; new state is PENDING"
-    assert log[-1] == "cleanup on node-0: order done; new state is DONE"
+    assert log[-1].endswith(" on node-0: order done; new state is DONE")
 
 
 def test_the_result_of_a_replaced_order_changes_nothing(cloud):
@@ -149,9 +158,9 @@ def test_a_disk_that_was_not_saved_is_not_deleted_by_terminate(cloud, readonly):
     assert "SAVE: No space" in cloud.vm().template.get("ERROR")
     cloud.act("terminate-hard")
     cloud.answer("save", running=False)
-    cloud.answer("cleanup", "failed", running=False)
+    cloud.clean_up("failed")
     cloud.act("terminate")
-    cloud.answer("cleanup", running=False)
+    cloud.clean_up()
     assert not Image.load(cloud.known, 0).has_failed
 
 
@@ -168,7 +177,7 @@ def test_a_vm_is_recreated_only_after_its_host_has_confirmed(cloud):
     cloud.admin("vm.recover", 0, 4)
     with pytest.raises(Failure, match="not available for state CLEANUP_RESUBMIT"):
         cloud.admin("vm.deploy", 0, 1, False, -1, "")
-    cloud.answer("cleanup", running=False)
+    cloud.clean_up()
     cloud.admin("vm.deploy", 0, 1, False, -1, "")
     assert (cloud.host(0).vms, cloud.host(1).vms) == (set(), {0})
 
@@ -365,11 +374,14 @@ def _explore(cloud, seen: set) -> None:
 def test_in_every_state_an_order_is_open_where_one_is_awaited_and_the_books_are_right(cloud):
     cloud.create()
     _explore(cloud, seen := set())
-    unseen = set(State) - {state for state, _ in seen}
-    assert unseen == {State.INIT, State.CLONING, State.CLONING_FAILURE}
+    assert " ".join(sorted({state.name for state, _ in seen})) == (
+        "BOOT BOOT_FAILURE BOOT_POWEROFF BOOT_UNKNOWN CLEANUP_DELETE CLEANUP_RESUBMIT DONE EPILOG"
+        " EPILOG_FAILURE HOLD PENDING POWEROFF PROLOG PROLOG_FAILURE RUNNING SHUTDOWN"
+        " SHUTDOWN_POWEROFF UNKNOWN"
+    )
 
 
-@pytest.mark.parametrize("call", [("vm.action", "suspend", 0), ("vm.migrate",), ("secgroup.info",)])
+@pytest.mark.parametrize("call", [("vm.action", "undeploy", 0), ("vm.resize",), ("secgroup.info",)])
 def test_what_is_missing_says_so(cloud, call):
     cloud.create()
     with pytest.raises(Failure, match="is not supported yet"):

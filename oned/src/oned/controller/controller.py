@@ -17,6 +17,7 @@ from oned.errors import NotLeader
 from oned.model.calls.migrations import PROGRESS
 from oned.model.tables import levels, orders, rows, zone_history
 from oned.model.tables.entry import Value
+from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder, Target
 from oned.model.tables.row_changes import RowChange
 from oned.raft.types import Term
@@ -141,7 +142,7 @@ class Controller:
 
     async def _begin(self) -> None:
         reader = self._services.database.reader
-        if self._term is None or levels.of(reader) < orders.LEVEL:
+        if self._term is None or levels.of(reader) < Level.VMS:
             return
         token = Token(history=zone_history.read(reader), term=self._term)
         links = Links(self._drivers, token, self._tasks)

@@ -49,7 +49,7 @@ class Sender:
             return
         if former := self.open.pop(name, None):
             self._tasks.cancel(("order", name))
-            del self._progress[former.order["id"]]
+            self._progress.pop(former.order["id"], None)
             self._closed(former.target)
         if row is not None:
             self.open[name] = row

@@ -7,46 +7,87 @@ something back, or give it back twice.
 from __future__ import annotations
 
 from enum import Enum
+from typing import Any, NamedTuple, Self, cast
 
 ACTIVE = 3
 
 
+class Holds(NamedTuple):
+    """The resources of a VM in a state.
+
+    Attributes:
+        quota: it counts in quotas, and has its leases and images.
+        running_quota: it counts in the RUNNING_* quotas.
+        host: it has capacity, a VNC port and files on a host.
+    """
+
+    quota: bool
+    running_quota: bool
+    host: bool
+
+
+_NOTHING = Holds(quota=False, running_quota=False, host=False)
+_WAITING = Holds(quota=True, running_quota=True, host=False)
+_STARTED = Holds(quota=True, running_quota=True, host=True)
+_STOPPED = Holds(quota=True, running_quota=False, host=True)
+
+
 class State(Enum):
-    """OpenNebula's STATE and LCM_STATE."""
+    """Its value is OpenNebula's STATE and LCM_STATE. Each state declares what it holds."""
 
-    INIT = 0, 0
-    PENDING = 1, 0
-    HOLD = 2, 0
-    DONE = 6, 0
-    POWEROFF = 8, 0
-    CLONING = 10, 0
-    CLONING_FAILURE = 11, 0
-    PROLOG = ACTIVE, 1
-    BOOT = ACTIVE, 2
-    RUNNING = ACTIVE, 3
-    EPILOG = ACTIVE, 11
-    SHUTDOWN = ACTIVE, 12
-    CLEANUP_RESUBMIT = ACTIVE, 15
-    UNKNOWN = ACTIVE, 16
-    SHUTDOWN_POWEROFF = ACTIVE, 18
-    BOOT_UNKNOWN = ACTIVE, 19
-    BOOT_POWEROFF = ACTIVE, 20
-    CLEANUP_DELETE = ACTIVE, 23
-    BOOT_FAILURE = ACTIVE, 36
-    PROLOG_FAILURE = ACTIVE, 39
-    EPILOG_FAILURE = ACTIVE, 40
+    INIT = 0, 0, _NOTHING
+    PENDING = 1, 0, _WAITING
+    HOLD = 2, 0, _WAITING
+    SUSPENDED = 5, 0, _STOPPED
+    DONE = 6, 0, _NOTHING
+    POWEROFF = 8, 0, _STOPPED
+    CLONING = 10, 0, _WAITING
+    CLONING_FAILURE = 11, 0, _WAITING
+    PROLOG = ACTIVE, 1, _STARTED
+    BOOT = ACTIVE, 2, _STARTED
+    RUNNING = ACTIVE, 3, _STARTED
+    MIGRATE = ACTIVE, 4, _STARTED
+    SAVE_SUSPEND = ACTIVE, 6, _STARTED
+    SAVE_MIGRATE = ACTIVE, 7, _STARTED
+    PROLOG_MIGRATE = ACTIVE, 8, _STARTED
+    EPILOG = ACTIVE, 11, _STARTED
+    SHUTDOWN = ACTIVE, 12, _STARTED
+    CLEANUP_RESUBMIT = ACTIVE, 15, _STARTED
+    UNKNOWN = ACTIVE, 16, _STARTED
+    HOTPLUG = ACTIVE, 17, _STARTED
+    SHUTDOWN_POWEROFF = ACTIVE, 18, _STARTED
+    BOOT_UNKNOWN = ACTIVE, 19, _STARTED
+    BOOT_POWEROFF = ACTIVE, 20, _STARTED
+    BOOT_SUSPENDED = ACTIVE, 21, _STARTED
+    CLEANUP_DELETE = ACTIVE, 23, _STARTED
+    HOTPLUG_NIC = ACTIVE, 25, _STARTED
+    HOTPLUG_PROLOG_POWEROFF = ACTIVE, 33, _STOPPED
+    HOTPLUG_EPILOG_POWEROFF = ACTIVE, 34, _STOPPED
+    BOOT_MIGRATE = ACTIVE, 35, _STARTED
+    BOOT_FAILURE = ACTIVE, 36, _STARTED
+    BOOT_MIGRATE_FAILURE = ACTIVE, 37, _STARTED
+    PROLOG_MIGRATE_FAILURE = ACTIVE, 38, _STARTED
+    PROLOG_FAILURE = ACTIVE, 39, _STARTED
+    EPILOG_FAILURE = ACTIVE, 40, _STARTED
+    PROLOG_MIGRATE_POWEROFF = ACTIVE, 43, _STOPPED
+    PROLOG_MIGRATE_POWEROFF_FAILURE = ACTIVE, 44, _STOPPED
+    PROLOG_MIGRATE_SUSPEND = ACTIVE, 45, _STOPPED
+    PROLOG_MIGRATE_SUSPEND_FAILURE = ACTIVE, 46, _STOPPED
+
+    exists: bool
+    counts_as_running: bool
+    is_on_host: bool
+
+    def __new__(cls, *declared: Any) -> Self:
+        member = object.__new__(cls)
+        member._value_ = declared[:2]
+        member.exists, member.counts_as_running, member.is_on_host = declared[2]
+        return member
 
     @property
-    def exists(self) -> bool:
-        """Whether it counts in quotas, and has its leases and images."""
-        return self not in (State.INIT, State.DONE)
+    def value(self) -> tuple[int, int]:
+        return cast("tuple[int, int]", self._value_)
 
     @property
-    def counts_as_running(self) -> bool:
-        """Whether it counts in the RUNNING_* quotas."""
-        return self.exists and self is not State.POWEROFF
-
-    @property
-    def is_on_host(self) -> bool:
-        """Whether it has capacity, a VNC port and files on a host."""
-        return self.value[0] == ACTIVE or self is State.POWEROFF
+    def is_failure(self) -> bool:
+        return self.name.endswith("_FAILURE")

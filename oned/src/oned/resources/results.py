@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import copy
+from collections.abc import Sequence
 
 from oned.agent.protocol import Order, Result
 from oned.model.calls.call import Call
@@ -12,22 +12,30 @@ from oned.model.pools import xml
 from oned.model.tables import orders
 from oned.model.tables.orders import OpenOrder
 from oned.resources import images
-from oned.resources.vms import transitions
+from oned.resources.vms.lifecycle import engine
 from oned.resources.vms.model import Vm
 from oned.template import Attribute, Template, Vector
-
-_FINISH = {Vm.KIND.root: transitions.finish, images.Image.KIND.root: images.finish}
 
 
 def finish(call: Call, sent: OpenOrder, result: Result) -> None:
     """Close an order; the result of one that was finished or replaced changes nothing."""
-    row = orders.load(call.reader, sent.kind, sent.oid)
-    if row is None or row.order["id"] != sent.order["id"]:
-        return
-    message = xml.printable(result.get("message", result["outcome"]))
+    finish_all(call, [(sent, result)])
+
+
+def finish_all(call: Call, answered: Sequence[tuple[OpenOrder, Result]]) -> None:
+    """Close several orders in one entry."""
     with Draft(call) as draft:
-        draft.add(orders.delete(row.kind, row.oid))
-        _FINISH[row.kind](draft, row, {**result, "message": message})
+        for sent, result in answered:
+            message = xml.printable(result.get("message", result["outcome"]))
+            close = engine.finish if sent.kind == Vm.KIND.root else _finish_image
+            close(draft, sent, {**result, "message": message})
+
+
+def _finish_image(draft: Draft, sent: OpenOrder, result: Result) -> None:
+    stored = draft.get(orders.ROWS, orders.name(sent.kind, sent.oid))
+    if stored and (row := OpenOrder.parse(stored.body)).order["id"] == sent.order["id"]:
+        draft.delete(orders.ROWS, stored.name)
+        images.finish(draft, row, result)
 
 
 def copy_account(call: Call, row: OpenOrder) -> tuple[int, int]:
@@ -42,10 +50,9 @@ def decrypted(call: Call, order: Order) -> Order:
     Raises:
         Failure: it has some, and this server does not have the zone's key.
     """
-    order = copy.deepcopy(order)
     work = order["work"]
-    if work["action"] == "boot":
-        template = Template.stored([Attribute("CONTEXT", Vector(work["context"]))])
-        sealing.unseal(call, Vm.KIND, template)
-        work["context"] = dict(template.vector("CONTEXT") or {})
-    return order
+    if "context" not in work:
+        return order
+    template = Template.stored([Attribute("CONTEXT", Vector(work["context"]))])
+    sealing.unseal(call, Vm.KIND, template)
+    return {**order, "work": {**work, "context": dict(template.vector("CONTEXT") or {})}}

@@ -7,10 +7,10 @@ from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import RENAMED, UPDATED, Draft
 from oned.model.calls.registry import Registry, integer
-from oned.model.tables import orders
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.hosts import Host
 from oned.resources.vms import holdings
+from oned.resources.vms.lifecycle import Role, store
 from oned.resources.vms.model import Vm
 
 
@@ -40,14 +40,16 @@ def _update_hosts(draft: Draft, cluster: Cluster) -> None:
 
 
 @RENAMED.of(Host)
-def _rename_in_vms(draft: Draft, host: Host) -> None:
-    call = draft.call
-    for row in [orders.load(call.reader, Vm.KIND.root, oid) for oid in sorted(host.vms)]:
-        if row is not None:
-            moved = row._replace(target=row.target._replace(host=host.name))
-            draft.add(orders.delete(row.kind, row.oid), moved.insert())
-    for vm in Vm.load_all(call.reader, host.vms):
-        draft.update(vm).current_history.hostname = host.name
+def _update_vms(draft: Draft, host: Host) -> None:
+    """Copy a host's name and cluster into its placements, orders and history records."""
+    for vm in map(draft.update, Vm.load_all(draft.call.reader, host.vms)):
+        with store.editing(draft, vm) as run, holdings.recounted(draft, vm, check=False):
+            for placement in (each for each in run.placements if each.host_id == host.oid):
+                run.revise(placement._replace(hostname=host.name, cluster_id=host.cluster_id))
+                if placement.role == Role.HOME:
+                    vm.current_history.hostname, vm.current_history.cid = host.name, host.cluster_id
+            if row := run.orders.get(host.oid):
+                run.orders[host.oid] = row._replace(target=row.target._replace(host=host.name))
 
 
 def _administered(call: Call, oid: int, host_id: int) -> Host:
@@ -75,7 +77,4 @@ def _move(call: Call, host_id: int, cluster_id: int) -> None:
         draft.edit(Cluster, host.cluster_id).hosts.discard(host_id)
         cluster.hosts.add(host_id)
         host.follow(cluster)
-        for vm in Vm.load_all(call.reader, host.vms):
-            with holdings.recounted(draft, vm, check=False):
-                vm.current_history.cid = cluster_id
-            draft.update(vm)
+        _update_vms(draft, host)

@@ -22,7 +22,7 @@ from sqlalchemy import (
 )
 
 from oned.model.pools.objects import Kind
-from oned.model.tables import attributes, orders
+from oned.model.tables import attributes
 from oned.model.tables.levels import FIRST
 from oned.model.tables.table import Table as Declaration
 from oned.resources.catalogue import MODELS, TABLES
@@ -89,13 +89,6 @@ declared = {table.name: _declared(table) for table in TABLES}
 
 pools = tuple(_pool(model.KIND) for model in MODELS)
 
-open_orders = Table(
-    orders.TABLE,
-    metadata,
-    Column("name", String(128), primary_key=True),
-    Column("body", Text, nullable=False),
-)
-
 pool_control = Table(
     "pool_control",
     metadata,
@@ -117,7 +110,6 @@ system_attributes = declared.pop(attributes.TABLE)
 
 REPLICATED = (
     *pools,
-    open_orders,
     *declared.values(),
     pool_control,
     db_versioning,
@@ -125,7 +117,6 @@ REPLICATED = (
 )
 
 LEVELS = {table.name: int(table.level) for table in TABLES if table.level > FIRST}
-LEVELS[orders.TABLE] = 3
 """From which level on a zone has a table that is no pool, if that is not the first one."""
 
 logdb = Table(

@@ -27,11 +27,11 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "image_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "template_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "datastore_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
-    "open_orders": ("name", "body"),
     "acl": ("oid", "userset", "resource", "rights", "zone"),
     "group_quotas": ("group_oid", "body"),
     "user_quotas": ("user_oid", "body"),
     "group_vlans": ("group_oid", "body"),
+    "open_orders": ("name", "body"),
     "vm_history": ("oid", "body"),
     "vm_log": ("oid", "body"),
     "data_migrations": ("name", "last_key", "done", "total"),
@@ -39,6 +39,36 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "lease_gaps": ("network_id", "range_id", "address_index"),
     "leases": ("network_id", "range_id", "address_index", "vm_id"),
     "object_references": ("relation", "owner_id", "member_id"),
+    "operations": (
+        "vm",
+        "id",
+        "kind",
+        "step",
+        "began_in",
+        "arguments",
+        "since",
+        "uid",
+        "gid",
+        "uname",
+        "verdict",
+        "interrupted",
+    ),
+    "placements": (
+        "vm",
+        "epoch",
+        "role",
+        "host_id",
+        "hostname",
+        "cluster_id",
+        "vm_mad",
+        "ds_id",
+        "tm_mad",
+        "cpu",
+        "memory_kb",
+        "disk_mb",
+        "port",
+        "remaining",
+    ),
     "quota_usage": ("holder", "owner_id", "item", "item_id", "amount"),
     "vm_short_forms": ("oid", "body"),
     "vm_spellings": ("oid", "stored_xml", "shown_xml"),
@@ -57,6 +87,7 @@ LEVELS: dict[str, int] = {
     "template_pool": 3,
     "datastore_pool": 3,
     "group_vlans": 2,
+    "open_orders": 3,
     "vm_history": 3,
     "vm_log": 3,
     "data_migrations": 4,
@@ -64,10 +95,11 @@ LEVELS: dict[str, int] = {
     "lease_gaps": 4,
     "leases": 4,
     "object_references": 4,
+    "operations": 4,
+    "placements": 4,
     "quota_usage": 4,
     "vm_short_forms": 4,
     "vm_spellings": 4,
-    "open_orders": 3,
 }
 """From which level on a zone has a table, if that is not the first one."""
 
@@ -76,6 +108,7 @@ KEY_WIDTHS: dict[str, int] = {
     "lease_gaps": 3,
     "leases": 3,
     "object_references": 3,
+    "placements": 2,
     "quota_usage": 4,
 }
 """The number of leading columns in each primary key that has more than one."""
@@ -259,6 +292,39 @@ CREATE: tuple[str, ...] = (
     body TEXT NOT NULL,
     PRIMARY KEY (name)
 )""",
+    """CREATE TABLE IF NOT EXISTS operations (
+    vm INTEGER NOT NULL,
+    id INTEGER NOT NULL,
+    kind TEXT NOT NULL,
+    step TEXT NOT NULL,
+    began_in TEXT NOT NULL,
+    arguments TEXT NOT NULL,
+    since INTEGER NOT NULL,
+    uid INTEGER NOT NULL,
+    gid INTEGER NOT NULL,
+    uname TEXT NOT NULL,
+    verdict INTEGER NOT NULL,
+    interrupted TEXT NOT NULL,
+    PRIMARY KEY (vm)
+)""",
+    """CREATE TABLE IF NOT EXISTS placements (
+    vm INTEGER NOT NULL,
+    epoch INTEGER NOT NULL,
+    role TEXT NOT NULL,
+    host_id INTEGER NOT NULL,
+    hostname TEXT NOT NULL,
+    cluster_id INTEGER NOT NULL,
+    vm_mad TEXT NOT NULL,
+    ds_id INTEGER NOT NULL,
+    tm_mad TEXT NOT NULL,
+    cpu INTEGER NOT NULL,
+    memory_kb INTEGER NOT NULL,
+    disk_mb INTEGER NOT NULL,
+    port INTEGER NOT NULL,
+    remaining TEXT NOT NULL,
+    PRIMARY KEY (vm, epoch)
+)
+ WITHOUT ROWID""",
     """CREATE TABLE IF NOT EXISTS pool_control (
     tablename VARCHAR(32) NOT NULL,
     last_oid BIGINT NOT NULL,
@@ -505,11 +571,6 @@ MYSQL: tuple[str, ...] = (
     PRIMARY KEY (oid),
     CONSTRAINT datastore_name UNIQUE (name)
 )""",
-    """CREATE TABLE IF NOT EXISTS open_orders (
-    name VARCHAR(128) NOT NULL,
-    body LONGTEXT NOT NULL,
-    PRIMARY KEY (name)
-)""",
     """CREATE TABLE IF NOT EXISTS acl (
     oid BIGINT NOT NULL,
     userset BIGINT NOT NULL,
@@ -533,6 +594,11 @@ MYSQL: tuple[str, ...] = (
     group_oid BIGINT NOT NULL,
     body LONGTEXT NOT NULL,
     PRIMARY KEY (group_oid)
+)""",
+    """CREATE TABLE IF NOT EXISTS open_orders (
+    name VARCHAR(128) NOT NULL,
+    body LONGTEXT NOT NULL,
+    PRIMARY KEY (name)
 )""",
     """CREATE TABLE IF NOT EXISTS vm_history (
     oid BIGINT NOT NULL,
@@ -575,6 +641,38 @@ MYSQL: tuple[str, ...] = (
     owner_id BIGINT NOT NULL,
     member_id BIGINT NOT NULL,
     PRIMARY KEY (relation, owner_id, member_id)
+)""",
+    """CREATE TABLE IF NOT EXISTS operations (
+    vm BIGINT NOT NULL,
+    id BIGINT NOT NULL,
+    kind LONGTEXT NOT NULL,
+    step LONGTEXT NOT NULL,
+    began_in LONGTEXT NOT NULL,
+    arguments LONGTEXT NOT NULL,
+    since BIGINT NOT NULL,
+    uid BIGINT NOT NULL,
+    gid BIGINT NOT NULL,
+    uname LONGTEXT NOT NULL,
+    verdict BIGINT NOT NULL,
+    interrupted LONGTEXT NOT NULL,
+    PRIMARY KEY (vm)
+)""",
+    """CREATE TABLE IF NOT EXISTS placements (
+    vm BIGINT NOT NULL,
+    epoch BIGINT NOT NULL,
+    `role` LONGTEXT NOT NULL,
+    host_id BIGINT NOT NULL,
+    hostname LONGTEXT NOT NULL,
+    cluster_id BIGINT NOT NULL,
+    vm_mad LONGTEXT NOT NULL,
+    ds_id BIGINT NOT NULL,
+    tm_mad LONGTEXT NOT NULL,
+    cpu BIGINT NOT NULL,
+    memory_kb BIGINT NOT NULL,
+    disk_mb BIGINT NOT NULL,
+    port BIGINT NOT NULL,
+    remaining LONGTEXT NOT NULL,
+    PRIMARY KEY (vm, epoch)
 )""",
     """CREATE TABLE IF NOT EXISTS quota_usage (
     holder VARCHAR(128) NOT NULL,

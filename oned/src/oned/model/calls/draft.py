@@ -3,22 +3,22 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Hashable, Iterable
+from collections.abc import Callable, Hashable
 from typing import Any, Self, TypeVar, cast
 
-from oned.agent.protocol import Order, Work
 from oned.model.calls.call import Call
 from oned.model.calls.failures import not_found
 from oned.model.pools.objects import PoolObject
 from oned.model.pools.reference_sets import REFERENCES, Reference
-from oned.model.tables import counters, orders
+from oned.model.tables import counters
 from oned.model.tables.entry import Row, Statement, Value
-from oned.model.tables.orders import OpenOrder, Target
 from oned.model.tables.table import UNREAD, Layout, Table, Write
 
 T = TypeVar("T", bound=PoolObject)
 R = TypeVar("R", bound=Row)
 V = TypeVar("V")
+
+Reaction = Callable[["Draft", T], None]
 
 
 class Reactions:
@@ -27,9 +27,14 @@ class Reactions:
     def __init__(self) -> None:
         self._by_model: dict[type[PoolObject], list[Callable[[Draft, Any], None]]] = {}
 
-    def of(self, model: type[T]) -> Callable[[Callable[[Draft, T], None]], None]:
+    def of(self, model: type[T]) -> Callable[[Reaction[T]], Reaction[T]]:
         """Return a decorator that registers a reaction to this event for ``model``."""
-        return self._by_model.setdefault(model, []).append
+
+        def register(react: Reaction[T]) -> Reaction[T]:
+            self._by_model.setdefault(model, []).append(react)
+            return react
+
+        return register
 
     def run(self, draft: Draft, subject: PoolObject) -> None:
         for react in self._by_model.get(type(subject), ()):
@@ -41,9 +46,6 @@ UPDATED = Reactions()
 
 RENAMED = Reactions()
 """An object got a new name."""
-
-REMOVED = Reactions()
-"""An object is deleted."""
 
 _DERIVED: dict[type[PoolObject], list[tuple[Layout, Callable[[Call, Any], Row | None]]]] = {}
 
@@ -73,9 +75,8 @@ class Draft:
         self.call = call
         self._objects: dict[tuple[type[PoolObject], int], PoolObject] = {}
         self._writes: defaultdict[Layout, dict[Row, Write]] = defaultdict(dict)
-        self._rows: dict[Hashable, tuple[Any, Callable[[Any], Iterable[Statement] | None]]] = {}
+        self._rows: dict[Hashable, tuple[Any, Callable[[Any], None]]] = {}
         self._last_ids: dict[str, int] = {}
-        self._statements: list[Statement] = []
 
     def __enter__(self) -> Self:
         return self
@@ -87,7 +88,7 @@ class Draft:
     def changes(self) -> list[Write]:
         """Return the change of each row so far, without the rows that stay as they are."""
         for value, write in list(self._rows.values()):
-            self._statements += write(value) or ()
+            write(value)
         for (model, oid), found in self._objects.items():
             self._set_references(found)
             self._set(model.KIND.rows, (oid,), found.row())
@@ -102,7 +103,6 @@ class Draft:
         """Render the changes, and the counters of the allocated ids."""
         return (
             *[each.statement() for each in self.changes()],
-            *self._statements,
             *[counters.raise_to(table, oid) for table, oid in self._last_ids.items()],
         )
 
@@ -132,8 +132,7 @@ class Draft:
         return new
 
     def remove(self, found: PoolObject) -> None:
-        """Delete an object and its derived rows, and run the reactions to that."""
-        REMOVED.run(self, found)
+        """Delete an object and its derived rows."""
         self._objects.pop((type(found), found.oid), None)
         self._set(found.KIND.rows, (found.oid,), None)
         self._set_derived(type(found), found.oid, None)
@@ -177,9 +176,7 @@ class Draft:
         """
         self._writes[table][prefix] = Write(table, prefix, UNREAD, None)
 
-    def row(
-        self, key: Hashable, read: Callable[[], V], write: Callable[[V], Iterable[Statement] | None]
-    ) -> V:
+    def row(self, key: Hashable, read: Callable[[], V], write: Callable[[V], None]) -> V:
         """Return a mutable value that is read at its first use. ``write`` puts it at the end."""
         if key not in self._rows:
             self._rows[key] = read(), write
@@ -209,35 +206,6 @@ class Draft:
         for table, build in _DERIVED.get(model, ()):
             if self.call.has(table.level):
                 self._set(table, (oid,), None if found is None else build(self.call, found))
-
-    def add(self, *statements: Statement) -> None:
-        """Statements that follow those of the rows."""
-        self._statements += statements
-
-    def order(
-        self,
-        subject: PoolObject,
-        target: Target,
-        work: Work,
-        *,
-        created: int,
-        timeout_seconds: int,
-        purpose: str = "",
-    ) -> None:
-        """Order work from a host once this change is applied, replacing any open order.
-
-        ``created`` is the object's creation time, needed because a restored database reuses ids.
-        """
-        kind, sequence = subject.KIND.root, self.new_id(orders.TABLE)
-        order = Order(
-            id=f"{sequence}-{self.call.fresh[-12:]}",
-            subject=f"{orders.name(kind, subject.oid)}-{created}",
-            sequence=sequence,
-            timeout_seconds=timeout_seconds,
-            work=work,
-        )
-        row = OpenOrder(kind, subject.oid, target, self.call.now, order, purpose)
-        self.add(orders.delete(kind, subject.oid), row.insert())
 
     def new_id(self, table: str) -> int:
         """Allocate an id from a counter."""

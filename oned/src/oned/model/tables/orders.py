@@ -1,6 +1,6 @@
 """Open orders: what hosts have to do, written in the same entry as the state that waits for it.
 
-An object has one open order at most. Its row goes in the entry that records the result.
+An object has at most one open order for each host. The entry that records its result deletes it.
 """
 
 from __future__ import annotations
@@ -9,11 +9,13 @@ import json
 from typing import NamedTuple, Self
 
 from oned.agent.protocol import Order
-from oned.model.tables import rows
-from oned.model.tables.entry import Reader, Statement
+from oned.model.tables.attributes import Attribute
+from oned.model.tables.entry import Reader
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
 
 TABLE = "open_orders"
-LEVEL = 3
+ROWS = Table(TABLE, Attribute, level=Level.VMS)
 
 SSH, DUMMY = "ssh", "dummy"
 
@@ -33,6 +35,7 @@ class OpenOrder(NamedTuple):
         oid: its id.
         since: seconds since the epoch.
         purpose: what the result is for, where the object's state does not tell.
+        operation: the id of the VM's operation, with its ``step`` and the ``host_id``.
     """
 
     kind: str
@@ -41,15 +44,21 @@ class OpenOrder(NamedTuple):
     since: int
     order: Order
     purpose: str = ""
+    operation: int = 0
+    step: str = ""
+    host_id: int = -1
 
     @classmethod
     def parse(cls, body: str) -> Self:
         fields = json.loads(body)
         return cls(**fields | {"target": Target(*fields["target"])})
 
-    def insert(self) -> Statement:
-        body = json.dumps(self._asdict(), separators=(",", ":"))
-        return rows.insert(TABLE, "name", "body")(name(self.kind, self.oid), body)
+    def row(self, key: str) -> Attribute:
+        """Build its row. Release 0.2 refuses unknown fields, so unused ones are left out."""
+        fields = self._asdict()
+        if self.host_id < 0:
+            del fields["operation"], fields["step"], fields["host_id"]
+        return Attribute(key, json.dumps(fields, separators=(",", ":")))
 
 
 def name(kind: str, oid: int) -> str:
@@ -58,9 +67,5 @@ def name(kind: str, oid: int) -> str:
 
 
 def load(reader: Reader, kind: str, oid: int) -> OpenOrder | None:
-    found = reader.rows(*rows.select(TABLE, "body", by="name")(name(kind, oid)))
-    return OpenOrder.parse(str(found[0][0])) if found else None
-
-
-def delete(kind: str, oid: int) -> Statement:
-    return rows.delete(TABLE, by="name")(name(kind, oid))
+    found = ROWS.get(reader, name(kind, oid))
+    return OpenOrder.parse(found.body) if found else None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from oned.model.tables.entry import Reader, Statement
+from oned.model.tables.entry import Reader
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 
@@ -31,9 +31,6 @@ class Series:
 
     def row(self, oid: int, number: int, body: str) -> Piece:
         return Piece(oid * _NUMBERS + number, body)
-
-    def append(self, oid: int, number: int, body: str) -> Statement:
-        return self.rows.insert(self.row(oid, number, body))
 
     def read(self, reader: Reader, oid: int) -> str:
         """Those of a VM, the oldest first."""

@@ -23,6 +23,7 @@ from oned.template import Template
 _VM_LIKE = rows.search(
     "vm_pool", "SELECT oid FROM vm_pool WHERE state != ? AND body LIKE ? LIMIT 1"
 )
+_PLACED = rows.search("placements", "SELECT vm FROM placements WHERE ds_id = ? LIMIT 1")
 _ORDER_LIKE = rows.search(
     orders.TABLE, "SELECT name FROM open_orders WHERE body LIKE ? OR body LIKE ? LIMIT 1"
 )
@@ -34,7 +35,7 @@ def _in_use(call: Call, datastore: Datastore) -> str | None:
         return f"Datastore {datastore.oid} is not empty."
     if datastore.is_system:
         question = _VM_LIKE(State.DONE.value[0], f"%<DS_ID>{datastore.oid}</DS_ID>%")
-        for (vm_id,) in call.reader.rows(*question):
+        for (vm_id,) in call.reader.rows(*_PLACED(datastore.oid)) or call.reader.rows(*question):
             return f"Datastore {datastore.oid} has the disks of VM {vm_id}."
     return None
 

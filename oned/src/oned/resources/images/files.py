@@ -6,6 +6,7 @@ from pathlib import PurePosixPath
 
 from oned.agent.protocol import Remove, Result, Work
 from oned.model.access.permissions import Right
+from oned.model.calls import ordering
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, internal_error
@@ -36,9 +37,10 @@ def order(draft: Draft, image: Image, target: Target, work: Work, purpose: str =
     if draft.call.load(Datastore, image.datastore_id).needs_mount:
         work = {**work, "shared": True}
     seconds = min(_TIMEOUT_SECONDS + image.size, _TIMEOUT_MAX_SECONDS)
-    draft.order(
-        image, target, work, created=image.regtime, timeout_seconds=seconds, purpose=purpose
+    new = ordering.build(
+        draft, image, target, work, created=image.regtime, timeout_seconds=seconds, purpose=purpose
     )
+    draft.put(orders.ROWS, new.row(orders.name(new.kind, new.oid)))
 
 
 def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
@@ -115,4 +117,4 @@ def _drop(draft: Draft, image: Image) -> None:
     _end_cloning(draft, image)
     usage.refund(draft, image.uid, image.gid, image.usage())
     verbs.remove(draft, RESOURCE, image)
-    draft.add(orders.delete(Image.KIND.root, image.oid))
+    draft.delete(orders.ROWS, orders.name(Image.KIND.root, image.oid))

@@ -30,7 +30,7 @@ from oned.model.pools.elements import (
 )
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.model.pools.reference_sets import ReferenceSet
-from oned.model.tables import orders
+from oned.model.tables.levels import Level
 from oned.resources.images import attributes, urls
 from oned.template import Template, types
 
@@ -105,7 +105,7 @@ class Image(PoolObject):
         is_read_mostly=True,
         taken_by="IMAGE",
         per_owner=True,
-        level=orders.LEVEL,
+        level=Level.VMS,
     )
 
     type: int = Type.OS

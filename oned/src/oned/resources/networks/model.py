@@ -20,7 +20,7 @@ from oned.model.pools.elements import (
     quoted,
 )
 from oned.model.pools.objects import Kind
-from oned.model.tables import orders
+from oned.model.tables.levels import Level
 from oned.resources.clusters import Member
 from oned.resources.networks.attributes import LINK, NETWORK_ADDRESS
 from oned.resources.networks.ranges import DERIVED, Range
@@ -61,7 +61,7 @@ class Network(Member):
         per_owner=True,
         called="virtual network",
         stored_in="network_pool",
-        level=orders.LEVEL,
+        level=Level.VMS,
     )
 
     bridge: str = ""

@@ -3,18 +3,28 @@
 model        what is stored
 allocation   a new VM; ``spec`` resolves its template into disks, NICs and context
 attributes   the type of each attribute; ``written`` shows values as the client spelt them
-transitions  applies the table in ``lifecycle``; ``holdings`` books quotas and capacity with it
+operations   one module for each kind; ``steps`` has shared parts, and ``lifecycle`` runs them
+holdings     quota usage; ``transitions`` writes history and log
 work         what orders tell hosts; ``domain`` is the XML for libvirt
 scheduler    where a pending VM goes; ``deployment`` puts it there
 monitoring   what the reports of hosts lead to
-actions      the methods that change a VM; ``views`` are those that read
+actions      the methods that change a VM; ``views`` and ``progress`` are those that read
 """
 
+from importlib import import_module
+from pkgutil import iter_modules
+
 from oned.model.calls.registry import Registry
-from oned.resources.vms import actions, views
+from oned.resources.vms import actions, operations, progress, views
+
+_OPERATIONS = [
+    import_module(each.name)
+    for each in iter_modules(operations.__path__, f"{operations.__name__}.")
+]
 
 
 def register(registry: Registry) -> None:
     """Declare the methods of VMs."""
-    actions.register(registry)
-    views.register(registry)
+    for module in (actions, views, progress, *_OPERATIONS):
+        if hasattr(module, "register"):
+            module.register(registry)

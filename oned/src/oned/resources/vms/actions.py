@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 from oned.model.access.permissions import Right
-from oned.model.accounts.groups import Group
-from oned.model.accounts.users import User
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -15,28 +13,31 @@ from oned.model.common import ownership, sealing, verbs
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
-from oned.resources.vms import allocation, deployment, halts, transitions
+from oned.resources.vms import allocation, deployment, lifecycle, volumes
 from oned.resources.vms.allocation import RESOURCE
-from oned.resources.vms.lifecycle import Event
+from oned.resources.vms.lifecycle import engine, store
+from oned.resources.vms.lifecycle.declaration import is_idle
 from oned.resources.vms.model import Vm
+from oned.resources.vms.steps.power import UP
 from oned.template import Template
 
-_ACTIONS = (
-    *("hold", "release", "poweroff", "poweroff-hard", "resume"),
-    *("reboot", "reboot-hard", "terminate", "terminate-hard"),
-)
 _FORMER_NAMES = {"shutdown": "terminate", "shutdown-hard": "terminate-hard"}
 _LATER = ("stop", "suspend", "undeploy", "undeploy-hard", "resched", "unresched")
 
 _RECOVERIES = {
-    0: (Event.RECOVER_FAILURE, "recover"),
-    1: (Event.RECOVER_SUCCESS, "recover"),
-    2: (Event.RETRY, "retry"),
-    3: (Event.DELETE, "delete"),
-    4: (Event.RECREATE, "delete"),
-    5: (Event.DELETE_DB, "delete"),
+    0: ("failure", "recover"),
+    1: ("success", "recover"),
+    2: ("retry", "retry"),
+    3: ("delete", "delete"),
+    4: ("recreate", "delete"),
+    5: ("delete-db", "delete"),
 }
 """With their names in VM_*_OPERATIONS."""
+
+
+def names() -> list[str]:
+    """Return the actions of ``one.vm.action``."""
+    return sorted({name for each in lifecycle.KINDS.values() for name in each.KIND.actions})
 
 
 def register(registry: Registry) -> None:
@@ -53,7 +54,7 @@ def register(registry: Registry) -> None:
         _action,
         *(string("action"), integer("id")),
         rights=verbs.needed(Right.MANAGE, Vm.KIND),
-        summary=f"Act on a virtual machine: {', '.join(_ACTIONS)}",
+        summary=f"Act on a virtual machine: {', '.join(names())}",
     )
     registry.write(
         "one.vm.deploy",
@@ -71,8 +72,8 @@ def register(registry: Registry) -> None:
         rights=verbs.needed(Right.ADMIN, Vm.KIND),
         summary="Failure (0), success (1), retry (2), delete (3), recreate (4) or delete-db (5)",
     )
-    verbs.register_update(registry, RESOURCE, right=_right)
-    verbs.register_rename(registry, RESOURCE, right=_right)
+    verbs.register_update(registry, RESOURCE, right=lifecycle.right)
+    verbs.register_rename(registry, RESOURCE, right=lifecycle.right)
     ownership.register_chmod(registry, RESOURCE)
     ownership.register_chown(registry, RESOURCE)
     ownership.register_lock(registry, RESOURCE)
@@ -89,64 +90,79 @@ def _allocate(call: Call, given: TemplateArgument, hold: bool) -> int:
 def _action(call: Call, name: str, oid: int) -> int:
     name = _FORMER_NAMES.get(name, name)
     operation = name.removesuffix("-hard")
-    vm = call.load_authorized(Vm, oid, _right(call, operation))
-    if name in _LATER:
+    vm = call.load_authorized(Vm, oid, lifecycle.right(call, operation))
+    kinds = [each for each in lifecycle.KINDS.values() if name in each.KIND.actions]
+    if not kinds and name in _LATER:
         raise not_supported(f'Action "{name}"')
-    if name not in _ACTIONS:
+    if not kinds:
         raise action_error(f'Action "{name}" is not supported')
     if (vm.lifecycle_state, operation) != (State.DONE, "terminate"):
-        _fire(call, vm, Event(name))
+        with Draft(call) as draft:
+            _start(draft, draft.update(vm), name, *[it(**it.KIND.actions[name]) for it in kinds])
     return oid
+
+
+def _start(draft: Draft, vm: Vm, action: str, *candidates: lifecycle.Operation) -> None:
+    """Begin the one of an action's operations that the VM accepts."""
+    run = store.load(draft, vm)
+    operation = next((each for each in candidates if each.may_begin(run)), None)
+    if operation is None:
+        raise engine.wrong_state(action, vm)
+    lifecycle.start(draft, vm, operation, cause=f"{action} by {draft.call.caller.uname}")
 
 
 def _recover(call: Call, oid: int, code: int) -> int:
     if code not in _RECOVERIES:
         raise action_error("Wrong recovery operation code")
-    event, operation = _RECOVERIES[code]
-    _fire(call, call.load_authorized(Vm, oid, _right(call, operation)), event)
+    mode, operation = _RECOVERIES[code]
+    action = f"recover --{mode}"
+    with Draft(call) as draft:
+        vm = draft.update(call.load_authorized(Vm, oid, lifecycle.right(call, operation)))
+        if operation == "delete":
+            _start(draft, vm, action, lifecycle.create(mode))
+        elif operation == "retry":
+            _retry(draft, vm, action)
+        else:
+            _give_verdict(draft, vm, action, success=mode == "success")
     return oid
 
 
-def _fire(call: Call, vm: Vm, event: Event) -> None:
-    is_awake = vm.lifecycle_state is State.RUNNING and not halts.shown(vm)
-    if not transitions.accepts(vm, event) or (event is Event.RESUME and is_awake):
-        raise action_error(
-            f'Error performing action "{event.value}": This action is not available for state'
-            f" {vm.lifecycle_state.name}"
-        )
-    with Draft(call) as draft:
-        cause = f"{event.value} by {call.caller.uname}"
-        transitions.fire(draft, draft.edit(Vm, vm.oid), event, cause=cause)
+def _retry(draft: Draft, vm: Vm, action: str) -> None:
+    cause = f"{action} by {draft.call.caller.uname}"
+    with store.editing(draft, vm) as run, engine.transition(run, cause, check=True):
+        if not engine.retry(run) and run.state not in UP:
+            raise engine.wrong_state(action, vm)
+
+
+def _give_verdict(draft: Draft, vm: Vm, action: str, *, success: bool) -> None:
+    cause = f"{action} by {draft.call.caller.uname}"
+    if not is_idle(store.load(draft, vm)):
+        with store.editing(draft, vm) as run, engine.transition(run, cause):
+            engine.recover(run, success=success)
+    elif vm.lifecycle_state in UP:
+        _start(draft, vm, action, lifecycle.create("inspect"))
+    elif vm.lifecycle_state is State.CLONING_FAILURE:
+        allocation.submit(draft, vm, State.CLONING, cause=cause)
+    else:
+        raise engine.wrong_state(action, vm)
 
 
 def _deploy(call: Call, oid: int, host_id: int, enforce: bool, ds_id: int, extra: str) -> int:  # noqa: PLR0917
     with Draft(call) as draft:
         vm, host = draft.edit(Vm, oid), call.load(Host, host_id)
         call.authorize(
-            needs(_right(call, "deploy"), vm, Vm.KIND), needs(Right.MANAGE, host, Host.KIND)
+            needs(lifecycle.right(call, "deploy"), vm, Vm.KIND),
+            needs(Right.MANAGE, host, Host.KIND),
         )
         if extra.strip():
             raise not_supported("A template for NICs with NETWORK_MODE = auto")
         if ds_id < 0:
-            datastore = deployment.default_datastore(call, host)
+            datastore = deployment.default_datastore(call, vm, host)
         else:
             datastore = call.load_authorized(Datastore, ds_id, Right.USE)
         if enforce:
             deployment.check_capacity(vm, host)
+            if lack := volumes.lack_of_space(vm.spec.vectors("DISK"), datastore):
+                raise action_error(lack)
         deployment.deploy(draft, vm, host, datastore, by=call.caller.uname)
     return oid
-
-
-def _right(call: Call, operation: str) -> Right:
-    """What an operation needs, by VM_*_OPERATIONS of the user, of its group, or of oned.conf."""
-    rights = (Right.ADMIN, Right.MANAGE, Right.USE)
-    holders = User.load(call.reader, call.caller.uid), Group.load(call.reader, call.caller.gid)
-    configured = call.config.vm_operations
-    for lists in (
-        *([it.template.get(f"VM_{r.name}_OPERATIONS") for r in rights] for it in holders if it),
-        [configured.admin, configured.manage, configured.use],
-    ):
-        for right, names in zip(rights, lists, strict=True):
-            if operation in names.lower().replace(",", " ").split():
-                return right
-    return Right.MANAGE

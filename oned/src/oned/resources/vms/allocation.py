@@ -9,9 +9,9 @@ from oned.model.calls.failures import internal_error
 from oned.model.common import checks, usage
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools import names
+from oned.model.vm_states import State
 from oned.resources.images import Image
 from oned.resources.vms import holdings, spec, transitions
-from oned.resources.vms.lifecycle import Event
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.template import Template
@@ -44,19 +44,26 @@ def allocate(draft: Draft, template: Template, *, hold: bool, origin: Origin | N
     spec.resolve(draft, vm, origin)
     if hold:
         vm.spec.set("SUBMIT_ON_HOLD", "YES")
-    transitions.fire(draft, vm, readiness(call, vm), cause=f"created by {call.caller.uname}")
+    submit(draft, vm, readiness(call, vm), cause=f"created by {call.caller.uname}")
     for line in origin.log_lines():
         transitions.log(draft, vm, "W", line)
     return vm
 
 
-def readiness(call: Call, vm: Vm) -> Event:
-    """Whether a VM can be submitted, or waits for its images."""
+def submit(draft: Draft, vm: Vm, state: State, *, cause: str) -> None:
+    """Set the state of a VM that was never deployed. A new one must fit into its quotas."""
+    with holdings.recounted(draft, vm, check=vm.lifecycle_state is State.INIT):
+        vm.state, vm.lcm_state = state.value
+    transitions.log(draft, vm, "I", f"{cause}; new state is {state.name}")
+
+
+def readiness(call: Call, vm: Vm) -> State:
+    """Return the state that a new VM's images allow."""
     ids = {int(disk["IMAGE_ID"]) for disk in vm.spec.vectors("DISK") if "IMAGE_ID" in disk}
     images = Image.load_all(call.reader, ids)
     if any(image.has_failed for image in images):
-        return Event.IMAGE_FAILED
+        return State.CLONING_FAILURE
     # One that is not in the table yet is cloned by this very call.
     if len(images) < len(ids) or any(image.is_locked for image in images):
-        return Event.IMAGE_LOCKED
-    return Event.SUBMITTED_ON_HOLD if vm.spec.get("SUBMIT_ON_HOLD") else Event.SUBMITTED
+        return State.CLONING
+    return State.HOLD if vm.spec.get("SUBMIT_ON_HOLD") else State.PENDING

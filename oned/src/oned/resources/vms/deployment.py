@@ -8,17 +8,15 @@ from oned.model.calls.failures import action_error, not_supported
 from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import OFFLINE, Host
-from oned.resources.vms import holdings, transitions
-from oned.resources.vms.lifecycle import Event
-from oned.resources.vms.model import HistoryRecord, Vm
+from oned.resources.vms import holdings, lifecycle, volumes
+from oned.resources.vms.model import Vm
 
 
-def default_datastore(call: Call, host: Host) -> Datastore:
-    """The system datastore with the lowest id in a host's cluster."""
+def default_datastore(call: Call, vm: Vm, host: Host) -> Datastore:
+    """Choose the system datastore of a host's cluster that suits the VM best."""
     cluster = call.load(Cluster, host.cluster_id)
-    for datastore in Datastore.load_all(call.reader, cluster.datastores):
-        if datastore.is_system:
-            return datastore
+    if found := [it for it in Datastore.load_all(call.reader, cluster.datastores) if it.is_system]:
+        return min(found, key=lambda datastore: volumes.rank(vm, datastore))
     raise action_error(
         f"cluster [{cluster.oid}] does not have any datastore of type SYSTEM_DS. Add one with"
         f" 'onecluster adddatastore {cluster.oid} 0'"
@@ -37,7 +35,8 @@ def check_capacity(vm: Vm, host: Host) -> None:
 
 def deploy(draft: Draft, vm: Vm, host: Host, datastore: Datastore, *, by: str) -> None:
     """Open the VM's history record on a host, and order its disks there."""
-    if not transitions.accepts(vm, Event.DEPLOY):
+    operation = lifecycle.create("deploy", host_id=host.oid, datastore_id=datastore.oid)
+    if not lifecycle.accepts(draft, vm, operation):
         raise action_error(f"Deploy action is not available for state {vm.lifecycle_state.name}")
     if host.state == OFFLINE:
         raise action_error("Host is offline, cannot use it to deploy VM")
@@ -50,18 +49,5 @@ def deploy(draft: Draft, vm: Vm, host: Host, datastore: Datastore, *, by: str) -
             f"datastore [{datastore.oid}] and host [{host.oid}] are not in the same cluster"
             f" [{host.cluster_id}]."
         )
-    record = HistoryRecord(
-        oid=vm.oid,
-        hostname=host.name,
-        hid=host.oid,
-        cid=host.cluster_id,
-        stime=draft.call.now,
-        vm_mad=host.vm_mad,
-        tm_mad=datastore.tm_mad,
-        ds_id=datastore.oid,
-    )
-    transitions.open_record(draft, vm, record)
-    if "TM_MAD_SYSTEM" not in vm.spec:  # OpenNebula's schema requires it
-        vm.spec.set("TM_MAD_SYSTEM", "ssh" if datastore.tm_mad == "ssh" else "local")
     vm.template.remove("SCHED_MESSAGE")
-    transitions.fire(draft, vm, Event.DEPLOY, cause=f"deploy by {by}")
+    lifecycle.start(draft, vm, operation, cause=f"deploy by {by}")

@@ -1,4 +1,4 @@
-"""What a VM holds in its state: quota usage, and on its host capacity and a VNC port."""
+"""The capacity that a VM needs, and its quota usage in each state."""
 
 from __future__ import annotations
 
@@ -9,14 +9,14 @@ from decimal import Decimal
 from math import ceil
 
 from oned.model.calls.draft import Draft
-from oned.model.common.usage import Usage, charge
-from oned.resources.hosts.model import Capacity, Host
-from oned.resources.vms import vnc_ports
+from oned.model.common.usage import Usage, charge, refund
+from oned.resources.hosts.model import Capacity
+from oned.resources.vms import volumes
 from oned.resources.vms.model import Vm
 
 
 def capacity(vm: Vm) -> Capacity:
-    """Every disk is a file in the system datastore."""
+    """Return its needs on a host that stores all of its disks."""
     return Capacity(
         cpu=ceil(Decimal(vm.spec.get("CPU")) * 100),
         memory_kb=int(vm.spec.get("MEMORY")) * 1024,
@@ -36,7 +36,7 @@ def usage(vm: Vm) -> Usage:
     }
     if vm.lifecycle_state.counts_as_running:
         amounts |= {f"RUNNING_{name}": amount for name, amount in amounts.items()}
-    amounts["SYSTEM_DISK_SIZE"] = needs.disk_mb
+    amounts["SYSTEM_DISK_SIZE"] = volumes.system_mb(vm.spec.vectors("DISK"))
     clusters = ("", str(vm.current_history.cid)) if vm.lifecycle_state.is_on_host else ("",)
     references = Counter(
         (section, vector[f"{section}_ID"], metric)
@@ -58,18 +58,17 @@ def recounted(draft: Draft, vm: Vm, *, check: bool) -> Iterator[None]:
     charge(draft, vm.uid, vm.gid, {key: it for key, it in difference.items() if it}, check=check)
 
 
-def arrive(draft: Draft, vm: Vm) -> None:
-    """Take capacity and a port on the host of its history record."""
-    draft.edit(Host, vm.current_history.hid).book(vm.oid, capacity(vm), arrives=True)
-    vnc_ports.assign(draft, vm)
+def check_running_quota(draft: Draft, vm: Vm) -> None:
+    """Refuse if the RUNNING_* quotas that the VM has taken exceed a limit."""
+    taken = {key: amount for key, amount in usage(vm).items() if key[2].startswith("RUNNING_")}
+    refund(draft, vm.uid, vm.gid, taken)
+    charge(draft, vm.uid, vm.gid, taken)
 
 
-def leave(draft: Draft, vm: Vm) -> None:
-    """Give back what ``arrive`` took."""
-    draft.edit(Host, vm.current_history.hid).book(vm.oid, capacity(vm), arrives=False)
-    vnc_ports.release(draft, vm)
-
-
-def change_port(draft: Draft, vm: Vm) -> str | None:
-    """Give up a port that something else uses on the host: see ``vnc_ports.change``."""
-    return vnc_ports.change(draft, vm)
+def check_cluster_quota(draft: Draft, vm: Vm, cluster_id: int) -> None:
+    """Refuse if the VM does not fit into its owners' quotas for another cluster."""
+    record, own = vm.current_history, vm.current_history.cid
+    with recounted(draft, vm, check=True):
+        record.cid = cluster_id
+    with recounted(draft, vm, check=False):
+        record.cid = own

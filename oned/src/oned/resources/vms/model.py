@@ -20,7 +20,7 @@ from oned.model.pools.elements import (
 )
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.pools.xml import Body
-from oned.model.tables import orders
+from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.template import Template
 
@@ -62,11 +62,6 @@ class HistoryRecord:
             if getattr(self, f"{phase}stime") and not getattr(self, f"{phase}etime"):
                 setattr(self, f"{phase}etime", now)
 
-    def continued(self, now: int) -> HistoryRecord:
-        """A new record in the same place."""
-        place = ("oid", "hostname", "hid", "cid", "vm_mad", "tm_mad", "ds_id")
-        return HistoryRecord(stime=now, **{name: getattr(self, name) for name in place})
-
     def to_xml(self) -> str:
         return xml.record("HISTORY", {it.name: getattr(self, it.name) for it in fields(self)})
 
@@ -106,18 +101,19 @@ class Vm(PoolObject):
             *(ID, *OWNER, NAME, PERMISSIONS, constant("LAST_POLL", "0")),
             *(number("state", column=True), number("lcm_state", column=True)),
             *(number("state", "PREV_STATE"), number("lcm_state", "PREV_LCM_STATE")),
-            *(constant("RESCHED", "0"), number("stime"), number("etime"), text("deploy_id"), LOCK),
+            *(number("resched"), number("stime"), number("etime"), text("deploy_id"), LOCK),
             *(constant("MONITORING"), constant("SCHED_ACTIONS")),
             *(_template("spec", "TEMPLATE"), _template("template", "USER_TEMPLATE")),
             Element("record", "HISTORY_RECORDS", _write_record, _read_record),
             constant("BACKUPS", "<BACKUP_CONFIG/><BACKUP_IDS/>"),
         ),
         called="virtual machine",
-        level=orders.LEVEL,
+        level=Level.VMS,
     )
 
     state: int = 0
     lcm_state: int = 0
+    resched: int = 0
     stime: int
     etime: int = 0
     deploy_id: str = ""

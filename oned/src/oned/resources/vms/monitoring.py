@@ -7,12 +7,14 @@ import json
 from oned.agent.protocol import Report
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.tables import orders
 from oned.model.vm_states import State
 from oned.resources.hosts.model import Host
-from oned.resources.vms import transitions, work
-from oned.resources.vms.lifecycle import Event, differs
+from oned.resources.vms import lifecycle, work
+from oned.resources.vms.lifecycle import engine, store
 from oned.resources.vms.model import Vm
+
+WATCHED = (State.RUNNING, State.UNKNOWN, State.POWEROFF, State.BOOT_FAILURE)
+"""The states that are compared with the reports of hosts."""
 
 _STATES = (
     "SELECT oid, state, lcm_state FROM vm_pool INDEXED BY vm_pool_access"
@@ -26,7 +28,7 @@ def suspects(call: Call, host_id: int, report: Report | None) -> list[int]:
     return [
         int(oid or 0)
         for oid, *state in call.reader.rows(_STATES, (vms,))
-        if _event(State(tuple(state)), report, f"one-{oid}", None)
+        if _differs(State(tuple(state)), report, f"one-{oid}", None)
     ]
 
 
@@ -36,17 +38,36 @@ def compare(call: Call, oid: int, host_id: int, report: Report | None) -> None:
     if not vm.lifecycle_state.is_on_host or vm.current_history.hid != host_id:
         return
     machine = work.machine(call, vm)
-    event = _event(vm.lifecycle_state, report, machine["domain"], machine["uuid"])
-    if event is Event.REPORT_DIFFERS and orders.load(call.reader, Vm.KIND.root, oid):
+    if not _differs(vm.lifecycle_state, report, machine["domain"], machine["uuid"]):
+        return
+    with Draft(call) as draft:
+        if _is_lost(report):
+            with engine.transition(store.load(draft, draft.update(vm)), "host lost"):
+                vm.state, vm.lcm_state = State.UNKNOWN.value
+        else:
+            _inspect(draft, vm)
+
+
+def _inspect(draft: Draft, vm: Vm) -> None:
+    found, cause = store.load(draft, vm), "report differs"
+    if found.awaited:
         return  # an inspection would cancel it
-    if event:
-        with Draft(call) as draft:
-            transitions.fire(draft, draft.edit(Vm, oid), event)
+    if found.open is None:
+        lifecycle.start(draft, draft.update(vm), lifecycle.create("inspect"), cause=cause)
+    elif found.state is State.BOOT_FAILURE:
+        with store.editing(draft, draft.update(vm)) as run, engine.transition(run, cause):
+            engine.recover(run, success=False)  # it has failed, unless the host finds it running
 
 
-def _event(state: State, report: Report | None, domain: str, uuid: str | None) -> Event | None:
-    if report is None or (report["domains"] is None and report["problems"]):
-        return Event.HOST_LOST if state is State.RUNNING else None
-    domains = report["domains"]
-    running = None if domains is None else domain in domains and uuid in (None, domains[domain])
-    return Event.REPORT_DIFFERS if differs(state, running=running) else None
+def _is_lost(report: Report | None) -> bool:
+    return report is None or (report["domains"] is None and bool(report["problems"]))
+
+
+def _differs(state: State, report: Report | None, domain: str, uuid: str | None) -> bool:
+    if report is None or _is_lost(report):
+        return state is State.RUNNING
+    if state is State.UNKNOWN:
+        return True
+    if state not in WATCHED or (domains := report["domains"]) is None:
+        return False
+    return (domain in domains and uuid in (None, domains[domain])) != (state is State.RUNNING)

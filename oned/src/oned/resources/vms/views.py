@@ -10,12 +10,10 @@ from oned.model.calls import access
 from oned.model.calls.access import Condition
 from oned.model.calls.call import Call
 from oned.model.calls.failures import not_supported, wrong_parameter
-from oned.model.calls.registry import Parameter, Registry, Type, Where, boolean, integer, string
+from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer, string
 from oned.model.common import lists, sealing, verbs
 from oned.model.common.lists import Listing
-from oned.model.observed import Progress
-from oned.model.pools import xml
-from oned.model.tables import orders, series
+from oned.model.tables import series
 from oned.model.vm_states import State
 from oned.resources.vms import display
 from oned.resources.vms.allocation import RESOURCE
@@ -41,14 +39,6 @@ def register(registry: Registry) -> None:
         _set,
         *(string("ids"), boolean("extended")),
         summary="Virtual machines by their IDs, separated by commas, as XML",
-    )
-    registry.read(
-        "one.vm.orders",
-        _orders,
-        integer("id"),
-        where=Where.LEADER,
-        rights=verbs.needed(Right.USE, Vm.KIND),
-        summary="What a virtual machine waits for from its host, as XML (not in OpenNebula)",
     )
     registry.read(
         "one.vm.log",
@@ -99,31 +89,6 @@ def _has_short_forms(call: Call) -> bool:
 
 def _short(_call: Call, _oid: int, body: str) -> str:
     return display.short(Vm.parse(body))
-
-
-def _orders(call: Call, oid: int) -> str:
-    vm = call.load_authorized(Vm, oid, Right.USE, lock=False)
-    row = orders.load(call.reader, Vm.KIND.root, oid)
-    if row is None:
-        return "<ORDERS></ORDERS>"
-    progress = call.reader.observed.orders.get(row.order["id"], Progress())
-    action = row.order["work"]["action"]
-    if progress.is_unreachable:
-        advice = f"onehost show {vm.current_history.hid}"
-    elif action == "shutdown":
-        advice = f"onevm {row.purpose.lower()} --hard {oid}"
-    else:
-        advice = f"onevm log {oid}"
-    fields = {
-        "ID": row.order["id"],
-        "ACTION": action,
-        "HOST": row.target.host,
-        "SINCE": row.since,
-        "ATTEMPTS": progress.attempts,
-        "OUTPUT": xml.printable(progress.output),
-        "NEXT": advice,
-    }
-    return f"<ORDERS>{xml.record('ORDER', fields)}</ORDERS>"
 
 
 def _log(call: Call, oid: int) -> str:

@@ -33,54 +33,74 @@ def is_free(call: Call, host: int, port: int) -> bool:
     return attributes.read(call.reader, _row(host, port)) is None
 
 
-def assign(draft: Draft, vm: Vm) -> None:
-    """Give a VM with GRAPHICS a port on the host of its history record.
+def show(vm: Vm, port: int) -> None:
+    """Put a port into the VM's GRAPHICS; 0 removes it."""
+    if graphics := vm.spec.vector("GRAPHICS"):
+        others = {key: value for key, value in graphics.items() if key != "PORT"}
+        vm.spec.set("GRAPHICS", Vector(others | {"PORT": str(port)} if port else others))
+
+
+def assign(draft: Draft, vm: Vm, host: int) -> int:
+    """Take a port on the VM's first host; 0 if it has no GRAPHICS.
 
     Raises:
         Failure: the requested port is not available, or none is.
     """
-    call = draft.call
     if not vm.spec.vector("GRAPHICS"):
-        return
+        return 0
     if (port := port_of(vm)) is not None:
-        if _is_reserved(call, port):
-            raise action_error(f"Requested VNC port {port} is reserved by VNC_PORTS in oned.conf")
-        if not is_free(call, vm.current_history.hid, port):
-            raise action_error("Requested VNC port already assigned to a VM")
-        _take(draft, vm, port, _REQUESTED)
-    elif port := _search(call, vm.current_history.hid, call.config.vnc_ports.start + vm.oid):
-        _take(draft, vm, port)
-    else:
-        raise action_error("No free VNC ports")
+        return _take_requested(draft, vm, host, port)
+    return _take_any(draft, vm, host, draft.call.config.vnc_ports.start + vm.oid)
 
 
-def change(draft: Draft, vm: Vm) -> str | None:
-    """Move a VM on a host to the next free port; None if it asked for its own, or none is free."""
-    if (old := port_of(vm)) is None:
+def assign_second(draft: Draft, vm: Vm, host: int) -> int:
+    """Take a port on a migration's target, the same number if possible: see ``assign``."""
+    if (port := port_of(vm)) is None:
+        return 0
+    take = _take_requested if _was_requested(draft, vm, port) else _take_any
+    return take(draft, vm, host, port)
+
+
+def assign_next(draft: Draft, vm: Vm) -> int | None:
+    """Take the next free port on the VM's host; None if it asked for its own, or none is free."""
+    host, old = vm.current_history.hid, port_of(vm)
+    if old is None or _was_requested(draft, vm, old):
         return None
-    holder = attributes.read(draft.call.reader, _row(vm.current_history.hid, old)) or ""
-    if holder.endswith(_REQUESTED) or not (
-        new := _search(draft.call, vm.current_history.hid, old + 1)
-    ):
-        return None
-    release(draft, vm)
-    _take(draft, vm, new)
-    return str(new)
+    new = _search(draft, host, old + 1)
+    return new and _take(draft, vm, host, new)
 
 
-def release(draft: Draft, vm: Vm) -> None:
-    if graphics := dict(vm.spec.vector("GRAPHICS") or {}):
-        draft.add(attributes.delete(_row(vm.current_history.hid, graphics.pop("PORT"))))
-        vm.spec.set("GRAPHICS", Vector(graphics))
+def release(draft: Draft, host: int, port: int) -> None:
+    draft.delete(attributes.ROWS, _row(host, port))
 
 
-def _take(draft: Draft, vm: Vm, port: int, note: str = "") -> None:
-    draft.add(*attributes.put(_row(vm.current_history.hid, port), f"{vm.oid}{note}"))
-    vm.spec.set("GRAPHICS", Vector({**(vm.spec.vector("GRAPHICS") or {}), "PORT": str(port)}))
+def _was_requested(draft: Draft, vm: Vm, port: int) -> bool:
+    holder = draft.get(attributes.ROWS, _row(vm.current_history.hid, port))
+    return holder is not None and holder.body.endswith(_REQUESTED)
 
 
-def _search(call: Call, host: int, first: int) -> int | None:
+def _take_requested(draft: Draft, vm: Vm, host: int, port: int) -> int:
+    if _is_reserved(draft.call, port):
+        raise action_error(f"Requested VNC port {port} is reserved by VNC_PORTS in oned.conf")
+    if draft.get(attributes.ROWS, _row(host, port)):
+        raise action_error("Requested VNC port already assigned to a VM")
+    return _take(draft, vm, host, port, _REQUESTED)
+
+
+def _take_any(draft: Draft, vm: Vm, host: int, first: int) -> int:
+    if port := _search(draft, host, first):
+        return _take(draft, vm, host, port)
+    raise action_error("No free VNC ports")
+
+
+def _take(draft: Draft, vm: Vm, host: int, port: int, note: str = "") -> int:
+    draft.put(attributes.ROWS, attributes.Attribute(_row(host, port), f"{vm.oid}{note}"))
+    return port
+
+
+def _search(draft: Draft, host: int, first: int) -> int | None:
     """Return the first free port from ``first`` on, wrapping around."""
+    call = draft.call
     start = call.config.vnc_ports.start
     count = max(_EPHEMERAL_PORTS - start, 1000)
     taken: set[object] = set()
@@ -88,9 +108,9 @@ def _search(call: Call, host: int, first: int) -> int | None:
         port = start + (first - start + step) % count
         if _row(host, port) in taken or port in _SERVICE_PORTS or _is_reserved(call, port):
             continue
-        if is_free(call, host, port):
+        if not draft.get(attributes.ROWS, _row(host, port)):
             return port
-        # One query skips the other ports in use. Only ``is_free`` waits for pending changes.
+        # One query skips the other ports in use. Only ``get`` waits for pending changes.
         found = call.reader.rows(*_BETWEEN(_row(host, 0), _row(host, 99999)))
         taken = {name for (name,) in found}
     return None
@@ -100,5 +120,5 @@ def _is_reserved(call: Call, port: int) -> bool:
     return any(port in ports for ports in call.config.vnc_ports.reserved)
 
 
-def _row(host: int, port: int | str) -> str:
+def _row(host: int, port: int) -> str:
     return f"VNC_PORT_{host}_{port}"

@@ -163,8 +163,9 @@ def _carry_out(draft: Draft, oid: int, placement: Placement | None) -> None:
     call = draft.call
     vm = call.load(Vm, oid)
     if vm.lifecycle_state is State.CLONING:
-        if transitions.accepts(vm, event := allocation.readiness(call, vm)):
-            transitions.fire(draft, draft.edit(Vm, oid), event)
+        if (state := allocation.readiness(call, vm)) is not State.CLONING:
+            cause = "image failed" if state.is_failure else "submitted"
+            allocation.submit(draft, draft.edit(Vm, oid), state, cause=cause)
     elif placement and _is_placeable(vm):
         host, store = draft.edit(Host, placement.host), call.load(Datastore, placement.datastore)
         if host.state == MONITORED and store.is_enabled and not volumes.refusal(vm, store):

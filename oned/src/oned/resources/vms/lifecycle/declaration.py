@@ -1,0 +1,173 @@
+"""The parts from which a module declares a kind of operation."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field, replace
+from enum import Enum, auto
+from typing import Any, ClassVar, TypeAlias, TypeVar
+
+from msgspec import Struct
+
+from oned.agent.protocol import Work
+from oned.model.calls.call import Call
+from oned.model.tables.levels import Level
+from oned.model.vm_states import State
+from oned.resources.vms.lifecycle.placements import Role
+from oned.resources.vms.lifecycle.run import COMMAND_SECONDS, Run
+
+COPY_SECONDS = 6 * 3600
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+Shown: TypeAlias = State | Mapping[State, State] | None
+"""A state, or one for each state that the operation began in. None keeps the current one."""
+
+
+class Outcome(Enum):
+    """The ways to continue other than with a step."""
+
+    COMMIT = auto()
+    ABORT = auto()
+    FAIL = auto()
+    """Park in the step's failure state until an administrator recovers the VM."""
+    INSPECT = auto()
+    """Cancel the step's order, and give its handler the host's findings and the verdict."""
+
+
+COMMIT, ABORT, FAIL = Outcome.COMMIT, Outcome.ABORT, Outcome.FAIL
+
+
+@dataclass(frozen=True)
+class Kind:
+    """The fixed facts of an operation.
+
+    Attributes:
+        ends_in: the states that it can end in, besides the one that it began in.
+        actions: its names in ``one.vm.action``, each with its arguments.
+        level: the first zone level that has it.
+        replaces: the kinds of open operations whose order it cancels.
+        is_hidden: clients cannot tell from the state that it is open. Other operations may begin
+            meanwhile, and wait for its order unless they replace it.
+        checks_quota: it is refused if its beginning exceeds a quota.
+    """
+
+    name: str
+    begins_in: tuple[State, ...]
+    ends_in: tuple[State, ...] = ()
+    actions: Mapping[str, Mapping[str, object]] = field(default_factory=dict)
+    level: Level = Level.OPERATIONS
+    replaces: tuple[str, ...] = ()
+    is_hidden: bool = False
+    checks_quota: bool = True
+
+
+@dataclass
+class Step:
+    """One order of an operation: see ``step``."""
+
+    work: Callable[[Any, Run], Work]
+    state: Shown
+    on: Role | Callable[[Any], Role]
+    seconds: int | Callable[[Call], int]
+    fails_to: Shown
+    handler: str = ""
+
+    @property
+    def name(self) -> str:
+        return self.work.__name__
+
+    @property
+    def summary(self) -> str:
+        return self.work.__doc__ or ""
+
+    def result(self, handler: F) -> F:
+        """Declare the method that gets the order's result and returns how to continue."""
+        self.handler = handler.__name__
+        return handler
+
+    def shown_as(self, state: Shown, *, fails_to: Shown = None) -> Step:
+        """Copy an inherited step, with the states that it has in one operation."""
+        return replace(self, state=state, fails_to=fails_to)
+
+
+Next: TypeAlias = Step | Outcome
+
+
+def step(
+    state: Shown,
+    *,
+    on: Role | Callable[[Any], Role] = Role.HOME,
+    seconds: int | Callable[[Call], int] = COMMAND_SECONDS,
+    fails_to: Shown = None,
+) -> Callable[[Callable[[Any, Run], Work]], Step]:
+    """Declare a method that builds the work of an order.
+
+    Args:
+        state: the VM's state while the order is open.
+        on: the placement whose host gets it, or a function of the operation that returns it.
+        seconds: its timeout.
+        fails_to: the VM's state if the handler returns ``FAIL``.
+    """
+    return lambda work: Step(work, state, on, seconds, fails_to)
+
+
+KINDS: dict[str, type[Operation]] = {}
+"""Every kind of operation, by name."""
+
+
+class Operation(Struct):
+    """The base of all operations. Their fields are stored as JSON after every decision.
+
+    Only ``begin``, ``recover`` and ``retry`` may raise ``Failure``: a result cannot be refused.
+    Quotas and host capacity follow changes of the VM automatically.
+    """
+
+    KIND: ClassVar[Kind]
+    STEPS: ClassVar[dict[str, Step]]
+
+    def __init_subclass__(cls) -> None:
+        members = {name: it for base in reversed(cls.__mro__) for name, it in vars(base).items()}
+        cls.STEPS = {name: it for name, it in members.items() if isinstance(it, Step)}
+        if "KIND" in vars(cls):
+            KINDS[cls.KIND.name] = cls
+
+    def may_begin(self, run: Run) -> bool:
+        """Whether the VM's state and its open operation allow this one."""
+        return run.state in self.KIND.begins_in and (
+            is_idle(run) or run.current.kind in self.KIND.replaces
+        )
+
+    def begin(self, run: Run, /) -> Next:
+        """Check and reserve."""
+        raise NotImplementedError
+
+    def commit(self, run: Run, /) -> State:
+        """Complete the operation, and return the VM's next state."""
+        return run.began_in
+
+    def abort(self, run: Run, /) -> State:
+        """Undo the reservations, and return the VM's next state."""
+        return run.began_in
+
+    def recover(self, run: Run, /, *, success: bool) -> Next:
+        """Handle ``recover --success`` or ``--failure``."""
+        run.verdict = success
+        return Outcome.INSPECT
+
+    def retry(self, run: Run, /) -> Next:
+        """Handle ``recover --retry``."""
+        return self.STEPS[run.step]
+
+    def abandon(self, run: Run, /) -> None:
+        """Undo the reservations after another operation has taken the VM off its hosts."""
+
+
+def is_idle(run: Run) -> bool:
+    """Whether the VM has no open operation that keeps others from beginning."""
+    return run.open is None or KINDS[run.open.kind].KIND.is_hidden
+
+
+def create(kind: str, **arguments: object) -> Operation:
+    """Create an operation by the name of its kind."""
+    return KINDS[kind](**arguments)

@@ -1,0 +1,203 @@
+"""Starts operations, continues them with the results of their orders, and recovers them."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import msgspec
+
+from oned.agent.protocol import Result
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Failure, action_error
+from oned.model.pools import xml
+from oned.model.tables.orders import OpenOrder
+from oned.model.vm_states import State
+from oned.resources.vms import hardware, holdings
+from oned.resources.vms.lifecycle import store
+from oned.resources.vms.lifecycle.declaration import (
+    KINDS,
+    Next,
+    Operation,
+    Outcome,
+    Shown,
+    Step,
+    is_idle,
+)
+from oned.resources.vms.lifecycle.placements import Role
+from oned.resources.vms.lifecycle.run import COMMAND_SECONDS, RETIRE, OpenOperation, Run
+from oned.resources.vms.model import Vm
+
+
+def accepts(draft: Draft, vm: Vm, operation: Operation) -> bool:
+    """Whether the operation may begin now."""
+    return operation.may_begin(store.load(draft, vm))
+
+
+def wrong_state(action: str, vm: Vm) -> Failure:
+    """Build OpenNebula's failure for an action that a VM does not accept now."""
+    return action_error(
+        f'Error performing action "{action}": This action is not available for state'
+        f" {vm.lifecycle_state.name}"
+    )
+
+
+def start(draft: Draft, vm: Vm, operation: Operation, *, cause: str = "") -> None:
+    """Begin an operation on a VM of the draft; ``cause`` is its text in the VM's log.
+
+    Raises:
+        Failure: the zone's level, the VM's state, a quota or the operation itself refuses it.
+    """
+    call, kind, caller = draft.call, operation.KIND, draft.call.caller
+    call.require(kind.level, f'Action "{kind.name}"')
+    cause = cause or f"{kind.name} by {caller.uname}"
+    with store.editing(draft, vm) as run, transition(run, cause, check=kind.checks_quota):
+        if not operation.may_begin(run):
+            raise wrong_state(kind.name, vm)
+        former = run.open
+        must_wait = former is not None and is_idle(run) and former.kind not in kind.replaces
+        run.open = OpenOperation(
+            *(vm.oid, 0, kind.name, "", run.state.name, "", call.now),
+            *(caller.uid, caller.gid, caller.uname),
+            interrupted="" if is_idle(run) else run.current.interrupted or json.dumps(former),
+        )
+        following = operation.begin(run)
+        if isinstance(following, Step):
+            if call.has(store.OPERATIONS.level):
+                run.open = run.current._replace(id=draft.new_id(store.OPERATIONS.name))
+            if not kind.is_hidden:
+                vm.resched = 0
+        _continue(run, operation, following, must_wait=must_wait)
+        if run.open is None and run.awaited:
+            run.open = former
+
+
+def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
+    """Continue with the result of an order, unless it was finished or replaced meanwhile."""
+    with store.editing(draft, draft.edit(Vm, sent.oid)) as run:
+        row = next((it for it in run.orders.values() if it.order["id"] == sent.order["id"]), None)
+        if row is None:
+            return
+        del run.orders[row.host_id]
+        action, outcome = row.order["work"]["action"], result["outcome"]
+        with transition(run, f"{action} on {row.target.host}: order {outcome}"):
+            if outcome != "done":
+                run.problem = f"{action.upper()}: {result['message']}"
+            if warning := result.get("warning"):
+                run.log("W", xml.printable(f"{action.upper()}: {warning}"))
+            if row.purpose == RETIRE:
+                _continue_retirement(run, row.host_id)
+            else:
+                _handle(run, row, result)
+            if run.problem:
+                run.error(run.problem)
+
+
+def recover(run: Run, *, success: bool) -> None:
+    """Give the open operation an administrator's verdict."""
+    operation = _decode(run.current)
+    _continue(run, operation, operation.recover(run, success=success))
+
+
+def retry(run: Run) -> bool:
+    """Repeat the current step and failed retirements. Return whether there were any."""
+    failed = [it for it in run.placements if it.remaining and it.host_id not in run.orders]
+    for placement in failed:
+        run.continue_retirement(placement, json.loads(placement.remaining))
+    if is_idle(run):
+        return bool(failed)
+    operation = _decode(run.current)
+    _continue(run, operation, operation.retry(run))
+    return True
+
+
+def abandon_interrupted(run: Run) -> None:
+    """Let the operation that the current one interrupted undo its reservations."""
+    current = run.current
+    if current.interrupted:
+        run.open = OpenOperation(*json.loads(current.interrupted))
+        _decode(run.open).abandon(run)
+        run.open = current._replace(interrupted="")
+
+
+@contextmanager
+def transition(run: Run, cause: str, *, check: bool = False) -> Iterator[None]:
+    """Account for the changes in the block, and log them. ``check`` enforces the quotas."""
+    state, orders = run.state, dict(run.orders)
+    with holdings.recounted(run.draft, run.vm, check=check):
+        yield
+    if run.has(Role.HOME):
+        run.resize_home()
+    if run.state is not state:
+        cause += f"; new state is {run.state.name}"
+    for host_id, row in run.orders.items():
+        if row is not orders.get(host_id):
+            cause += f"; order {row.order['work']['action']} for {row.target.host}"
+    run.log("I", cause)
+
+
+def _decode(row: OpenOperation) -> Operation:
+    return msgspec.json.decode(row.arguments, type=KINDS[row.kind])
+
+
+def _handle(run: Run, row: OpenOrder, result: Result) -> None:
+    operation = _decode(run.current)
+    step = operation.STEPS[run.step]
+    if row.operation != run.current.id:  # its first step waited for this order
+        _continue(run, operation, step)
+        return
+    if run.current.verdict >= 0:
+        run.verdict = bool(run.current.verdict)
+        if not run.verdict:
+            result = {**result, "outcome": "failed"}
+    _continue(run, operation, getattr(operation, step.handler)(run, result))
+
+
+def _continue_retirement(run: Run, host_id: int) -> None:
+    (placement,) = (each for each in run.placements if each.host_id == host_id)
+    if run.problem:
+        run.problem += f". To clean up {placement.hostname}: onevm recover --retry {run.vm.oid}"
+    else:
+        run.continue_retirement(placement, json.loads(placement.remaining)[1:])
+
+
+def _continue(run: Run, operation: Operation, following: Next, *, must_wait: bool = False) -> None:
+    if not must_wait and (replaced := run.awaited):
+        del run.orders[replaced.host_id]
+    if following in (Outcome.COMMIT, Outcome.ABORT):
+        _end(run, operation.commit(run) if following is Outcome.COMMIT else operation.abort(run))
+        return
+    step = following if isinstance(following, Step) else operation.STEPS[run.step]
+    verdict = int(bool(run.verdict)) if following is Outcome.INSPECT else -1
+    run.open = run.current._replace(step=step.name, verdict=verdict)
+    role = step.on(operation) if callable(step.on) else step.on
+    kind = operation.KIND.name
+    if following is Outcome.FAIL:
+        _show(run, step.fails_to)
+    elif following is Outcome.INSPECT:
+        run.order(run.placement(role), run.control("inspect", role), COMMAND_SECONDS, kind)
+    else:
+        _show(run, step.state)
+        if not must_wait:
+            seconds = step.seconds(run.call) if callable(step.seconds) else step.seconds
+            run.order(run.placement(role), step.work(operation, run), seconds, kind)
+    run.open = run.current._replace(arguments=msgspec.json.encode(operation).decode())
+
+
+def _show(run: Run, shown: Shown) -> None:
+    if shown is not None:
+        state = shown if isinstance(shown, State) else shown[run.began_in]
+        run.vm.state, run.vm.lcm_state = state.value
+
+
+def _end(run: Run, state: State) -> None:
+    vm = run.vm
+    _show(run, state)
+    run.open = None
+    assert state.is_on_host == run.has(Role.HOME), f"VM {vm.oid} cannot be {state.name}"
+    if state is State.RUNNING:
+        vm.deploy_id = hardware.section(vm, "OS")["UUID"]
+        record = vm.current_history
+        record.action, record.retime, record.uid, record.gid = 0, 0, -1, -1
+        record.rstime = record.rstime or run.call.now

@@ -1,0 +1,93 @@
+"""Placements: the hosts that may have a VM's domain or files, and what is booked there."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from enum import StrEnum
+from typing import NamedTuple
+
+from oned.model.calls.draft import Draft
+from oned.model.tables.levels import Level
+from oned.model.tables.orders import Target
+from oned.model.tables.table import Table
+from oned.resources.hosts.model import DRIVERS, Capacity, Host
+from oned.resources.vms import vnc_ports
+from oned.resources.vms.model import HistoryRecord
+
+
+class Role(StrEnum):
+    """A VM has at most one placement in each role, except for retired ones."""
+
+    HOME = "home"
+    """The one in its history record."""
+    TARGET = "target"
+    """The destination of a migration, before the handover."""
+    SOURCE = "source"
+    """The former home, after the handover."""
+    RETIRED = "retired"
+    """No longer used, but its host has yet to confirm that."""
+
+
+class Placement(NamedTuple):
+    """A VM on one host and system datastore.
+
+    Attributes:
+        epoch: higher than that of all earlier placements; 0 if it began below level 4.
+        port: of the console; 0 without one.
+        remaining: for a retired one, the work that its host has yet to do, as a JSON list.
+    """
+
+    vm: int
+    epoch: int
+    role: str
+    host_id: int
+    hostname: str
+    cluster_id: int
+    vm_mad: str
+    ds_id: int
+    tm_mad: str
+    cpu: int
+    memory_kb: int
+    disk_mb: int
+    port: int
+    remaining: str = ""
+
+    @property
+    def booked(self) -> Capacity:
+        return Capacity(self.cpu, self.memory_kb, self.disk_mb)
+
+    @property
+    def target(self) -> Target:
+        return Target(DRIVERS[self.vm_mad], self.hostname)
+
+    def record(self, now: int) -> HistoryRecord:
+        """Build a history record that begins here."""
+        return HistoryRecord(
+            oid=self.vm,
+            hostname=self.hostname,
+            hid=self.host_id,
+            cid=self.cluster_id,
+            stime=now,
+            vm_mad=self.vm_mad,
+            tm_mad=self.tm_mad,
+            ds_id=self.ds_id,
+        )
+
+
+PLACEMENTS = Table("placements", Placement, key=2, level=Level.OPERATIONS, has_counter=True)
+
+
+def rebook(draft: Draft, vm: int, before: Sequence[Placement], after: Sequence[Placement]) -> None:
+    """Book the difference in capacity, and free unused ports. A VM counts once on each host."""
+    old, new = ({each.host_id: each.booked for each in side} for side in (before, after))
+    for host_id in sorted(old | new):
+        if old.get(host_id) != new.get(host_id):
+            host = draft.edit(Host, host_id)
+            if host_id in old:
+                host.book(vm, old[host_id], arrives=False)
+            if host_id in new:
+                host.book(vm, new[host_id], arrives=True)
+    kept = {(each.host_id, each.port) for each in after}
+    for each in before:
+        if each.port and (each.host_id, each.port) not in kept:
+            vnc_ports.release(draft, each.host_id, each.port)

@@ -1,0 +1,250 @@
+"""A VM with its operation, placements and orders, during one decision."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from typing import NamedTuple
+
+from oned.agent.protocol import Work
+from oned.model.calls import ordering
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error
+from oned.model.tables.orders import OpenOrder
+from oned.model.vm_states import State
+from oned.resources.datastores import Datastore
+from oned.resources.hosts.model import Capacity, Host
+from oned.resources.vms import holdings, transitions, vnc_ports, volumes, work
+from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement, Role, rebook
+from oned.resources.vms.model import Vm
+
+COMMAND_SECONDS = 300
+
+RETIRE = "retire"
+"""The purpose of the orders of a retired placement, which belong to no operation."""
+
+
+class OpenOperation(NamedTuple):
+    """The row of an operation.
+
+    Attributes:
+        began_in: the name of a state.
+        arguments: the operation's fields, as JSON.
+        uid: the caller who began it, with ``gid`` and ``uname``.
+        verdict: 1 or 0 while its host is inspected for ``recover --success`` or ``--failure``.
+        interrupted: the row of an operation that has yet to be abandoned, as JSON.
+    """
+
+    vm: int
+    id: int
+    kind: str
+    step: str
+    began_in: str
+    arguments: str
+    since: int
+    uid: int
+    gid: int
+    uname: str
+    verdict: int = -1
+    interrupted: str = ""
+
+
+class Run:
+    """The interface between an operation and its VM. ``store`` loads and saves it.
+
+    Attributes:
+        open: the open operation, if any.
+        placements: in the order of their epochs.
+        orders: the open orders, by the id of their host.
+        verdict: the administrator's, if the result being handled is an inspection for ``recover``.
+        problem: the error of the result being handled. It goes into ERROR unless it is cleared.
+    """
+
+    def __init__(self, draft: Draft, vm: Vm) -> None:
+        self.draft, self.call, self.vm = draft, draft.call, vm
+        self.open: OpenOperation | None = None
+        self.placements: list[Placement] = []
+        self.orders: dict[int, OpenOrder] = {}
+        self.verdict: bool | None = None
+        self.problem = ""
+
+    @property
+    def state(self) -> State:
+        return self.vm.lifecycle_state
+
+    @property
+    def current(self) -> OpenOperation:
+        assert self.open is not None, f"VM {self.vm.oid} has no open operation"
+        return self.open
+
+    @property
+    def began_in(self) -> State:
+        return State[self.current.began_in]
+
+    @property
+    def step(self) -> str:
+        return self.current.step
+
+    @property
+    def awaited(self) -> OpenOrder | None:
+        """The order that the open operation waits for; None if it is parked."""
+        return next((each for each in self.orders.values() if each.purpose != RETIRE), None)
+
+    def control(self, action: str, role: Role = Role.HOME) -> Work:
+        """Build the work of an action that needs only the machine."""
+        return {"action": action, "machine": work.machine(self.call, self.vm_at(role))}
+
+    def log(self, severity: str, message: str) -> None:
+        transitions.log(self.draft, self.vm, severity, message)
+
+    def error(self, message: str) -> None:
+        """Set the VM's ERROR. The result's own error then goes only into the log."""
+        if self.problem not in ("", message):
+            self.log("E", self.problem)
+        self.problem = ""
+        transitions.explain(self.draft, self.vm, "ERROR", message)
+
+    def stamp(self, *times: str) -> None:
+        """Set times of the history record to now."""
+        for name in times:
+            setattr(self.vm.current_history, name, self.call.now)
+
+    def set_reason(self, action: int) -> None:
+        """Set the history record's ACTION, by OpenNebula's numbers, and who asked for it."""
+        record = self.vm.current_history
+        record.action, record.uid, record.gid = action, self.current.uid, self.current.gid
+
+    def new_record(self) -> None:
+        """Close the history record, and open the next one at the VM's home."""
+        record = self.placement(Role.HOME).record(self.call.now)
+        transitions.open_record(self.draft, self.vm, record)
+
+    def split_record(self, action: int) -> None:
+        """Begin a new history record because the VM's size changes."""
+        self.set_reason(action)
+        self.new_record()
+        if self.began_in is State.RUNNING:
+            self.stamp("rstime")
+
+    def has(self, role: Role) -> bool:
+        return any(each.role == role for each in self.placements)
+
+    def placement(self, role: Role) -> Placement:
+        (found,) = (each for each in self.placements if each.role == role)
+        return found
+
+    def vm_at(self, role: Role) -> Vm:
+        """Return the VM with the history record and port of a placement, to build work from."""
+        if role is Role.HOME:
+            return self.vm
+        placement = self.placement(role)
+        copy = replace(self.vm, spec=self.vm.spec.copy(), record=placement.record(self.call.now))
+        vnc_ports.show(copy, placement.port)
+        return copy
+
+    def place(self, role: Role, host: Host, datastore: Datastore) -> None:
+        """Add a placement with a new epoch, and book its capacity and port.
+
+        Raises:
+            Failure: the host still has a retired placement, or lacks a port or cluster quota.
+        """
+        draft, vm = self.draft, self.vm
+        there = next((each for each in self.placements if each.host_id == host.oid), None)
+        if there and there.role == Role.RETIRED:
+            raise action_error(
+                f"Host [{host.oid}] has not yet removed an earlier copy of VM [{vm.oid}]:"
+                f" see 'onevm show {vm.oid}'"
+            )
+        if role is Role.HOME:
+            port = vnc_ports.assign(draft, vm, host.oid)
+        else:
+            holdings.check_cluster_quota(draft, vm, host.cluster_id)
+            port = there.port if there else vnc_ports.assign_second(draft, vm, host.oid)
+        epoch = draft.new_id(PLACEMENTS.name) if self.call.has(PLACEMENTS.level) else 0
+        new = Placement(
+            *(vm.oid, epoch, role.value, host.oid, host.name, host.cluster_id, host.vm_mad),
+            *(datastore.oid, datastore.tm_mad, *self._needs(datastore), port),
+        )
+        self._book([*self.placements, new])
+        if role is Role.HOME:
+            self._move_in()
+
+    def switch(self) -> None:
+        """Hand over: the target becomes the home, and the home the source."""
+        for old, new in ((Role.HOME, Role.SOURCE), (Role.TARGET, Role.HOME)):
+            self.revise(self.placement(old)._replace(role=new.value))
+        self._move_in()
+
+    def unplace(self, role: Role) -> None:
+        """End a placement whose host has confirmed that nothing of it runs or will run."""
+        self.end(self.placement(role))
+
+    def end(self, placement: Placement) -> None:
+        """Delete a placement, and its host's order unless another placement is there."""
+        self._book([each for each in self.placements if each.epoch != placement.epoch])
+        if all(each.host_id != placement.host_id for each in self.placements):
+            self.orders.pop(placement.host_id, None)
+        if placement.role == Role.HOME:
+            vnc_ports.show(self.vm, 0)
+            self.vm.current_history.close(self.call.now)
+
+    def retire(self, role: Role, *works: Work) -> None:
+        """End a placement on another host in the background, once it has done these works."""
+        placement = self.placement(role)
+        assert placement.host_id != self.placement(Role.HOME).host_id
+        self.continue_retirement(placement._replace(role=Role.RETIRED.value), list(works))
+
+    def continue_retirement(self, placement: Placement, works: list[Work]) -> None:
+        """Order the first of the remaining works; without any, end the placement."""
+        if works:
+            self.revise(placement._replace(remaining=json.dumps(works)))
+            self.order(placement, works[0], COMMAND_SECONDS, RETIRE)
+        else:
+            self.end(placement)
+
+    def order(self, placement: Placement, wanted: Work, seconds: int, purpose: str) -> None:
+        """Write an order. It replaces the host's open one, which the host's journal cancels."""
+        if self.call.has(PLACEMENTS.level):
+            wanted = {**wanted, "machine": {**wanted["machine"], "epoch": placement.epoch}}
+        row = ordering.build(
+            self.draft,
+            self.vm,
+            placement.target,
+            wanted,
+            created=self.vm.stime,
+            timeout_seconds=seconds,
+            purpose=purpose,
+        )._replace(host_id=placement.host_id)
+        if purpose != RETIRE:
+            row = row._replace(operation=self.current.id, step=self.step)
+        self.orders[placement.host_id] = row
+
+    def change_port(self) -> int | None:
+        """Move the console to the next free port, unless the VM asked for its own."""
+        if port := vnc_ports.assign_next(self.draft, self.vm):
+            self.revise(self.placement(Role.HOME)._replace(port=port))
+            vnc_ports.show(self.vm, port)
+        return port
+
+    def resize_home(self) -> None:
+        """Book the VM's present size on its host."""
+        home = self.placement(Role.HOME)
+        if holdings.capacity(self.vm) != home.booked:
+            needs = self._needs(self.call.load(Datastore, home.ds_id))
+            self.revise(home._replace(**needs._asdict()))
+
+    def revise(self, placement: Placement) -> None:
+        """Replace the placement that has the same epoch."""
+        self._book([placement if it.epoch == placement.epoch else it for it in self.placements])
+
+    def _needs(self, datastore: Datastore) -> Capacity:
+        disk_mb = volumes.host_mb(self.vm.spec.vectors("DISK"), datastore)
+        return holdings.capacity(self.vm)._replace(disk_mb=disk_mb)
+
+    def _book(self, placements: list[Placement]) -> None:
+        rebook(self.draft, self.vm.oid, self.placements, placements)
+        self.placements = placements
+
+    def _move_in(self) -> None:
+        self.new_record()
+        vnc_ports.show(self.vm, self.placement(Role.HOME).port)

@@ -1,0 +1,79 @@
+"""Loads and saves the rows of a VM's operation, placements and orders."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from oned.model.calls.draft import Draft
+from oned.model.calls.migrations import Migration
+from oned.model.tables import orders
+from oned.model.tables.levels import Level
+from oned.model.tables.orders import OpenOrder
+from oned.model.tables.table import Table
+from oned.resources.vms.lifecycle import level3
+from oned.resources.vms.lifecycle.placements import PLACEMENTS, Role
+from oned.resources.vms.lifecycle.run import OpenOperation, Run
+from oned.resources.vms.model import Vm
+
+OPERATIONS = Table("operations", OpenOperation, level=Level.OPERATIONS, has_counter=True)
+
+
+def load(draft: Draft, vm: Vm) -> Run:
+    """Read a VM's rows, in either format."""
+    run = Run(draft, vm)
+    if vm.record is None:
+        return run
+    run.placements = draft.find(PLACEMENTS, vm=vm.oid)
+    if is_old := run.state.is_on_host and not run.placements:
+        run.placements = [level3.placement(vm)]
+    for host_id, name in _order_names(run).items():
+        if row := draft.get(orders.ROWS, name):
+            run.orders[host_id] = OpenOrder.parse(row.body)._replace(host_id=host_id)
+    run.open = level3.operation(run) if is_old else draft.get(OPERATIONS, vm.oid)
+    return run
+
+
+@contextmanager
+def editing(draft: Draft, vm: Vm) -> Iterator[Run]:
+    """Load a VM's rows, and save them in the format of the zone's level when the block ends."""
+    run = load(draft, vm)
+    had_operation, placements, before = run.open is not None, run.placements, _named_orders(run)
+    yield run
+    has_rows, after = draft.call.has(Level.OPERATIONS), _named_orders(run)
+    for name in sorted(before.keys() - after.keys()):
+        draft.delete(orders.ROWS, name)
+    for name, order in after.items():
+        if order != before.get(name):
+            draft.put(orders.ROWS, (order if has_rows else level3.order(run, order)).row(name))
+    if not has_rows:
+        return
+    for each in placements:
+        if each not in run.placements:
+            draft.delete(PLACEMENTS, vm.oid, each.epoch)
+    for each in run.placements:
+        draft.put(PLACEMENTS, each)
+    if run.open:
+        draft.put(OPERATIONS, run.open)
+    elif had_operation:
+        draft.delete(OPERATIONS, vm.oid)
+
+
+def _order_names(run: Run) -> dict[int, str]:
+    """The key of each host's order: ``vm-3`` at the VM's home, ``vm-3@7`` on host 7 otherwise."""
+    name = orders.name(Vm.KIND.root, run.vm.oid)
+    names = {each.host_id: f"{name}@{each.host_id}" for each in run.placements}
+    return names | {each.host_id: name for each in run.placements if each.role == Role.HOME}
+
+
+def _named_orders(run: Run) -> dict[str, OpenOrder]:
+    names = _order_names(run)
+    return {names[host_id]: order for host_id, order in run.orders.items()}
+
+
+def _add_rows(draft: Draft, oid: int) -> None:
+    with editing(draft, draft.call.load(Vm, oid)):
+        pass
+
+
+MIGRATION = Migration("vm-placements", Level.OPERATIONS, Vm.KIND.rows, _add_rows)

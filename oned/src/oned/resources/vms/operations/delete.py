@@ -1,0 +1,85 @@
+"""``recover --delete`` and ``--delete-db``, which interrupt any operation."""
+
+from __future__ import annotations
+
+from oned.model.tables.levels import Level
+from oned.model.vm_states import State
+from oned.resources.vms.lifecycle import (
+    COMMIT,
+    Kind,
+    Next,
+    Operation,
+    Role,
+    Run,
+)
+from oned.resources.vms.model import Vm
+from oned.resources.vms.steps import power, teardown
+from oned.resources.vms.steps.teardown import PLACED, UNPLACED, Teardown
+
+_HISTORY_ACTION = 13
+
+
+class Delete(Teardown):
+    """Destroy a guest, and delete the VM without saving its disks.
+
+    Attributes:
+        is_terminate: its owner terminates a VM whose disks could not be created.
+    """
+
+    KIND = Kind(
+        "delete",
+        begins_in=(*UNPLACED, *PLACED),
+        ends_in=(State.DONE,),
+        actions={name: {"is_terminate": True} for name in ("terminate", "terminate-hard")},
+        level=Level.VMS,
+        replaces=power.HIDDEN,
+        checks_quota=False,
+    )
+
+    is_terminate: bool = False
+
+    def may_begin(self, run: Run) -> bool:
+        return run.state is State.PROLOG_FAILURE if self.is_terminate else run.state.exists
+
+    def begin(self, run: Run) -> Next:
+        if run.began_in in UNPLACED:
+            return COMMIT
+        run.set_reason(_HISTORY_ACTION)
+        return self.tear_down(run)
+
+    release = Teardown.release.shown_as(State.CLEANUP_DELETE, fails_to=State.EPILOG_FAILURE)
+    delete = Teardown.delete.shown_as(State.CLEANUP_DELETE, fails_to=State.EPILOG_FAILURE)
+
+    def commit(self, run: Run) -> State:
+        return teardown.end_vm(run, damaged=_has_unsaved_writes(run.vm))
+
+
+class Forget(Operation):
+    """Delete a VM from the database only. Its hosts are not contacted."""
+
+    KIND = Kind(
+        "delete-db",
+        begins_in=(*UNPLACED, *PLACED),
+        ends_in=(State.DONE,),
+        level=Level.VMS,
+        replaces=power.HIDDEN,
+    )
+
+    def may_begin(self, run: Run) -> bool:
+        return run.state.exists or run.has(Role.RETIRED)
+
+    def begin(self, _run: Run) -> Next:
+        return COMMIT
+
+    def commit(self, run: Run) -> State:
+        if run.began_in is not State.DONE:
+            was_deleting = run.began_in is State.CLEANUP_DELETE
+            teardown.end_vm(run, damaged=was_deleting and _has_unsaved_writes(run.vm))
+        for retired in run.placements:
+            run.end(retired)
+        return State.DONE
+
+
+def _has_unsaved_writes(vm: Vm) -> bool:
+    """Whether persistent images lack what the guest wrote, so that somebody must check them."""
+    return bool(vm.deploy_id) and any(it.get("SAVE") == "YES" for it in vm.spec.vectors("DISK"))

@@ -1,0 +1,68 @@
+"""The first start of a VM on a host; ``deployment`` checks host and datastore."""
+
+from __future__ import annotations
+
+from oned.agent.protocol import Result, Work
+from oned.model.tables.levels import Level
+from oned.model.vm_states import State
+from oned.resources.datastores import Datastore
+from oned.resources.hosts.model import Host
+from oned.resources.vms import volumes, work
+from oned.resources.vms.lifecycle import (
+    COMMIT,
+    COPY_SECONDS,
+    FAIL,
+    Kind,
+    Next,
+    Operation,
+    Role,
+    Run,
+    step,
+)
+from oned.resources.vms.steps import power, teardown
+
+
+class Deploy(Operation):
+    """Create a VM's disks on a host, and boot it."""
+
+    KIND = Kind(
+        "deploy", begins_in=(State.PENDING, State.HOLD), ends_in=(State.RUNNING,), level=Level.VMS
+    )
+
+    host_id: int = -1
+    datastore_id: int = -1
+
+    def begin(self, run: Run) -> Next:
+        datastore = run.call.load(Datastore, self.datastore_id)
+        teardown.set_saving(run.vm, "YES")  # it may be recreated after its disks were saved
+        volumes.bind(run.draft, run.vm, datastore)
+        run.place(Role.HOME, run.draft.edit(Host, self.host_id), datastore)
+        run.stamp("pstime")
+        return self.prepare
+
+    @step(State.PROLOG, seconds=COPY_SECONDS, fails_to=State.PROLOG_FAILURE)
+    def prepare(self, run: Run) -> Work:
+        """Create the disks in the system datastore."""
+        return work.prepare(run.call, run.vm)
+
+    @prepare.result
+    def prepared(self, run: Run, result: Result) -> Next:
+        if result["outcome"] != "done":
+            return FAIL
+        run.stamp("petime", "rstime")
+        return self.boot
+
+    @step(State.BOOT, fails_to=State.BOOT_FAILURE)
+    def boot(self, run: Run) -> Work:
+        """Start the domain."""
+        return work.boot(run.call, run.vm)
+
+    @boot.result
+    def booted(self, run: Run, result: Result) -> Next:
+        if power.has_booted(run, result):
+            return COMMIT
+        run.stamp("retime")
+        return FAIL
+
+    def commit(self, _run: Run) -> State:
+        return State.RUNNING

@@ -1,0 +1,57 @@
+"""Follows a host's report that differs from a VM's state. The report itself may be outdated."""
+
+from __future__ import annotations
+
+from oned.agent.protocol import Result, Work
+from oned.model.tables.levels import Level
+from oned.model.vm_states import State
+from oned.resources.vms.lifecycle import (
+    COMMIT,
+    Kind,
+    Next,
+    Operation,
+    Run,
+    step,
+)
+from oned.resources.vms.steps import power
+
+_HISTORY_ACTION = 44
+
+
+class Inspect(Operation):
+    """Ask the host whether the guest runs, and correct the VM's state."""
+
+    KIND = Kind(
+        "inspect",
+        begins_in=(*power.UP, State.POWEROFF),
+        ends_in=(State.RUNNING, State.POWEROFF),
+        level=Level.VMS,
+        replaces=power.HIDDEN,
+        is_hidden=True,
+        checks_quota=False,
+    )
+
+    is_running: bool = False
+
+    def begin(self, _run: Run) -> Next:
+        return self.inspect
+
+    @step(None)
+    def inspect(self, run: Run) -> Work:
+        """Look for the domain."""
+        return run.control("inspect")
+
+    @inspect.result
+    def inspected(self, run: Run, result: Result) -> Next:
+        run.problem = ""
+        # A driver that cannot tell has at least shown that the host is there.
+        self.is_running = result.get("running", run.state in power.UP)
+        return COMMIT
+
+    def commit(self, run: Run) -> State:
+        if self.is_running and run.state is State.POWEROFF:
+            run.new_record()
+        elif not self.is_running and run.state in power.UP:
+            run.stamp("retime")
+            run.set_reason(_HISTORY_ACTION)
+        return State.RUNNING if self.is_running else State.POWEROFF

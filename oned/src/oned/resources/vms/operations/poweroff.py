@@ -1,0 +1,63 @@
+"""``poweroff`` and ``poweroff-hard``."""
+
+from __future__ import annotations
+
+from oned.agent.protocol import Result, Work
+from oned.model.tables.levels import Level
+from oned.model.vm_states import State
+from oned.resources.vms.lifecycle import (
+    ABORT,
+    COMMIT,
+    Kind,
+    Next,
+    Operation,
+    Run,
+    step,
+)
+from oned.resources.vms.steps import power
+
+_HISTORY_ACTIONS = {False: 19, True: 20}
+
+
+class PowerOff(Operation):
+    """Stop a guest. The VM keeps its host and its disks."""
+
+    KIND = Kind(
+        "poweroff",
+        begins_in=power.UP,
+        ends_in=(State.POWEROFF, State.RUNNING),
+        actions={"poweroff": {}, "poweroff-hard": {"hard": True}},
+        level=Level.VMS,
+        replaces=power.HIDDEN,
+    )
+
+    hard: bool = False
+
+    def may_begin(self, run: Run) -> bool:
+        is_forced = self.hard and run.open is not None and run.open.kind == self.KIND.name
+        return is_forced or super().may_begin(run)
+
+    def begin(self, run: Run) -> Next:
+        run.set_reason(_HISTORY_ACTIONS[self.hard])
+        return self.destroy if self.hard else self.shutdown
+
+    @step(State.SHUTDOWN_POWEROFF, seconds=lambda call: call.config.shutdown_timeout_seconds)
+    def shutdown(self, run: Run) -> Work:
+        """Ask the guest to shut down."""
+        return run.control("shutdown")
+
+    @step(State.SHUTDOWN_POWEROFF)
+    def destroy(self, run: Run) -> Work:
+        """With `--hard`: cut its power."""
+        return run.control("destroy")
+
+    @shutdown.result
+    @destroy.result
+    def stopped(self, run: Run, result: Result) -> Next:
+        return COMMIT if power.has_stopped(run, result) else ABORT
+
+    def commit(self, _run: Run) -> State:
+        return State.POWEROFF
+
+    def abort(self, _run: Run) -> State:
+        return State.RUNNING

@@ -1,0 +1,50 @@
+"""``recover --recreate``, which interrupts any operation."""
+
+from __future__ import annotations
+
+from oned.model.tables.levels import Level
+from oned.model.vm_states import State
+from oned.resources.vms import holdings
+from oned.resources.vms.lifecycle import (
+    COMMIT,
+    Kind,
+    Next,
+    Run,
+)
+from oned.resources.vms.steps import power, teardown
+from oned.resources.vms.steps.teardown import PLACED, UNPLACED, Teardown
+
+_HISTORY_ACTION = 14
+_ENDING = (State.EPILOG, State.EPILOG_FAILURE, State.CLEANUP_DELETE)
+
+
+class Recreate(Teardown):
+    """Destroy a guest, delete its disks, and submit the VM again."""
+
+    KIND = Kind(
+        "recreate",
+        begins_in=(State.PENDING, State.HOLD, *PLACED),
+        ends_in=(State.PENDING,),
+        level=Level.VMS,
+        replaces=power.HIDDEN,
+    )
+
+    def may_begin(self, run: Run) -> bool:
+        return run.state in self.KIND.begins_in
+
+    def begin(self, run: Run) -> Next:
+        if run.began_in in UNPLACED:
+            return COMMIT
+        if run.began_in in _ENDING:
+            # Terminating is never refused, so it may have taken these quotas unchecked.
+            holdings.check_running_quota(run.draft, run.vm)
+        run.set_reason(_HISTORY_ACTION)
+        return self.tear_down(run)
+
+    release = Teardown.release.shown_as(State.CLEANUP_RESUBMIT, fails_to=State.PROLOG_FAILURE)
+    delete = Teardown.delete.shown_as(State.CLEANUP_RESUBMIT, fails_to=State.PROLOG_FAILURE)
+
+    def commit(self, run: Run) -> State:
+        teardown.leave_hosts(run)
+        run.vm.deploy_id = ""
+        return State.PENDING

@@ -1,0 +1,88 @@
+"""``resume``, for a VM that is powered off, unknown or halted."""
+
+from __future__ import annotations
+
+from oned.agent.protocol import Result, Work
+from oned.model.tables.levels import Level
+from oned.model.vm_states import State
+from oned.resources.vms import halts, work
+from oned.resources.vms.lifecycle import (
+    ABORT,
+    COMMIT,
+    Kind,
+    Next,
+    Operation,
+    Run,
+    step,
+)
+from oned.resources.vms.steps import power
+
+_HISTORY_ACTION = 11
+
+
+class Resume(Operation):
+    """Boot a VM again on its host."""
+
+    KIND = Kind(
+        "resume",
+        begins_in=(State.POWEROFF, State.UNKNOWN),
+        ends_in=(State.RUNNING,),
+        actions={"resume": {}},
+        level=Level.VMS,
+        replaces=power.HIDDEN,
+    )
+
+    def begin(self, run: Run) -> Next:
+        if run.began_in is State.POWEROFF:
+            run.new_record()
+            run.stamp("rstime")
+            run.set_reason(_HISTORY_ACTION)
+        return self.boot
+
+    @step({State.POWEROFF: State.BOOT_POWEROFF, State.UNKNOWN: State.BOOT_UNKNOWN})
+    def boot(self, run: Run) -> Work:
+        """Start the domain, unless it runs."""
+        return work.boot(run.call, run.vm)
+
+    @boot.result
+    def booted(self, run: Run, result: Result) -> Next:
+        return COMMIT if power.has_booted(run, result) else ABORT
+
+    def commit(self, _run: Run) -> State:
+        return State.RUNNING
+
+    def abort(self, run: Run) -> State:
+        if run.began_in is State.POWEROFF:
+            run.stamp("retime")
+        return run.began_in
+
+
+class Wake(Operation):
+    """Continue a guest that is paused or asleep."""
+
+    KIND = Kind(
+        "wake",
+        begins_in=(State.RUNNING,),
+        actions={"resume": {}},
+        level=Level.VMS,
+        replaces=power.HIDDEN,
+        is_hidden=True,
+    )
+
+    def may_begin(self, run: Run) -> bool:
+        return super().may_begin(run) and bool(halts.shown(run.vm))
+
+    def begin(self, _run: Run) -> Next:
+        return self.wake
+
+    @step(None)
+    def wake(self, run: Run) -> Work:
+        """Resume or wake up the domain."""
+        return {**run.control("inspect"), "wake": True}
+
+    @wake.result
+    def woken(self, _run: Run, _result: Result) -> Next:
+        return COMMIT
+
+    def commit(self, run: Run) -> State:
+        return run.state  # UNKNOWN if its host was lost meanwhile

@@ -1,0 +1,105 @@
+"""``terminate`` and ``terminate-hard``."""
+
+from __future__ import annotations
+
+from oned.agent.protocol import Result, Work
+from oned.model.tables.levels import Level
+from oned.model.vm_states import State
+from oned.resources.vms import work
+from oned.resources.vms.lifecycle import (
+    ABORT,
+    COMMIT,
+    COPY_SECONDS,
+    FAIL,
+    Kind,
+    Next,
+    Run,
+    step,
+)
+from oned.resources.vms.steps import power, teardown
+from oned.resources.vms.steps.teardown import PLACED, UNPLACED, Teardown
+
+_HISTORY_ACTIONS = {False: 27, True: 28}
+_FAILED = tuple(it for it in PLACED if it.is_failure and it is not State.PROLOG_FAILURE)
+
+
+class Terminate(Teardown):
+    """Stop a guest, save its persistent disks, and delete the VM."""
+
+    KIND = Kind(
+        "terminate",
+        begins_in=(*UNPLACED, *power.UP, State.POWEROFF, State.SUSPENDED, *_FAILED),
+        ends_in=(State.DONE, State.RUNNING),
+        actions={"terminate": {}, "terminate-hard": {"hard": True}},
+        level=Level.VMS,
+        replaces=power.HIDDEN,
+        checks_quota=False,
+    )
+
+    hard: bool = False
+
+    def may_begin(self, run: Run) -> bool:
+        is_forced = self.hard and run.state is State.SHUTDOWN
+        return is_forced or run.state in _FAILED or super().may_begin(run)
+
+    def begin(self, run: Run) -> Next:
+        if run.began_in in UNPLACED:
+            return COMMIT
+        if run.began_in in (*power.UP, State.SHUTDOWN):
+            run.set_reason(_HISTORY_ACTIONS[self.hard])
+            return self.destroy if self.hard else self.shutdown
+        if run.began_in is not State.EPILOG_FAILURE:
+            run.set_reason(_HISTORY_ACTIONS[False])
+            run.stamp("estime")
+        return self._epilog(run)
+
+    @step(State.SHUTDOWN, seconds=lambda call: call.config.shutdown_timeout_seconds)
+    def shutdown(self, run: Run) -> Work:
+        """Ask a running guest to shut down."""
+        return run.control("shutdown")
+
+    @step(State.SHUTDOWN)
+    def destroy(self, run: Run) -> Work:
+        """With `--hard`: cut its power."""
+        return run.control("destroy")
+
+    @shutdown.result
+    @destroy.result
+    def stopped(self, run: Run, result: Result) -> Next:
+        if not power.has_stopped(run, result):
+            return ABORT
+        run.stamp("estime")
+        return self._epilog(run)
+
+    def _epilog(self, run: Run) -> Next:
+        # A VM that was never booted has written nothing, and may lack its disks.
+        was_booted = run.vm.deploy_id or run.vm.current_history.rstime
+        return self.save if was_booted and work.save(run.call, run.vm) else self.tear_down(run)
+
+    @step(State.EPILOG, seconds=COPY_SECONDS, fails_to=State.EPILOG_FAILURE)
+    def save(self, run: Run) -> Work:
+        """Copy persistent disks back to their images."""
+        wanted = work.save(run.call, run.vm)
+        assert wanted is not None
+        return wanted
+
+    @save.result
+    def saved(self, run: Run, result: Result) -> Next:
+        if not teardown.is_confirmed(result):
+            return FAIL
+        if run.verdict:
+            return COMMIT  # The disks may be the only good copy, so they stay on the host.
+        teardown.set_saving(run.vm, "NO")  # a deletion that fails halfway is retried without them
+        return self.tear_down(run)
+
+    release = Teardown.release.shown_as(State.EPILOG, fails_to=State.EPILOG_FAILURE)
+    delete = Teardown.delete.shown_as(State.EPILOG, fails_to=State.EPILOG_FAILURE)
+
+    def commit(self, run: Run) -> State:
+        return teardown.end_vm(run)
+
+    def abort(self, _run: Run) -> State:
+        return State.RUNNING
+
+    def retry(self, run: Run) -> Next:
+        return self.STEPS[run.step] if run.state is State.SHUTDOWN else self._epilog(run)

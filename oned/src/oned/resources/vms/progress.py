@@ -1,0 +1,86 @@
+"""Shows a VM's open operation and orders, with the progress that the leader has seen."""
+
+from __future__ import annotations
+
+import json
+
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.registry import Registry, Where, integer
+from oned.model.common import verbs
+from oned.model.observed import Progress
+from oned.model.pools import xml
+from oned.model.tables.orders import OpenOrder
+from oned.resources.vms.lifecycle import Role, Run, store
+from oned.resources.vms.lifecycle.run import RETIRE
+from oned.resources.vms.model import Vm
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods."""
+    for noun, handler in (("orders", _orders), ("operations", _operations)):
+        registry.read(
+            f"one.vm.{noun}",
+            handler,
+            integer("id"),
+            where=Where.LEADER,
+            rights=verbs.needed(Right.USE, Vm.KIND),
+            summary=f"The open {noun} of a virtual machine, as XML (not in OpenNebula)",
+        )
+
+
+def _load(call: Call, oid: int) -> Run:
+    return store.load(Draft(call), call.load_authorized(Vm, oid, Right.USE, lock=False))
+
+
+def _orders(call: Call, oid: int) -> str:
+    run = _load(call, oid)
+    return f"<ORDERS>{''.join(_order(run, row) for row in run.orders.values())}</ORDERS>"
+
+
+def _operations(call: Call, oid: int) -> str:
+    run, shown = _load(call, oid), []
+    if it := run.open:
+        shown.append(
+            _operation(
+                run,
+                run.awaited,
+                id=it.id,
+                kind=it.kind,
+                step=it.step,
+                since=it.since,
+                user=it.uname,
+            )
+        )
+    for retired in (each for each in run.placements if each.role == Role.RETIRED):
+        row, step = run.orders.get(retired.host_id), json.loads(retired.remaining)[0]["action"]
+        since = row.since if row else run.vm.current_history.stime
+        shown.append(_operation(run, row, id=0, kind=RETIRE, step=step, since=since, user=""))
+    return f"<OPERATIONS>{''.join(shown)}</OPERATIONS>"
+
+
+def _operation(run: Run, row: OpenOrder | None, **fields: object) -> str:
+    head = xml.record("OPERATION", fields | {"failed": int(row is None)})
+    return f"{head.removesuffix('</OPERATION>')}{_order(run, row) if row else ''}</OPERATION>"
+
+
+def _order(run: Run, row: OpenOrder) -> str:
+    progress = run.call.reader.observed.orders.get(row.order["id"], Progress())
+    action = row.order["work"]["action"]
+    if progress.is_unreachable:
+        advice = f"onehost show {row.host_id}"
+    elif action == "shutdown" and run.current.kind in ("poweroff", "terminate"):
+        advice = f"onevm {run.current.kind} --hard {row.oid}"
+    else:
+        advice = f"onevm log {row.oid}"
+    fields = {
+        "ID": row.order["id"],
+        "ACTION": action,
+        "HOST": row.target.host,
+        "SINCE": row.since,
+        "ATTEMPTS": progress.attempts,
+        "OUTPUT": xml.printable(progress.output),
+        "NEXT": advice,
+    }
+    return xml.record("ORDER", fields)

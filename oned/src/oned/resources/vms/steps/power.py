@@ -1,0 +1,40 @@
+"""Booting and stopping a guest. Whether the domain runs counts more than the order's outcome."""
+
+from __future__ import annotations
+
+import re
+
+from oned.agent.protocol import Result
+from oned.model.vm_states import State
+from oned.resources.vms.lifecycle import (
+    Run,
+)
+
+UP = (State.RUNNING, State.UNKNOWN)
+HIDDEN = ("reboot", "wake", "inspect")
+"""The operations that become pointless when a guest boots or stops."""
+
+_PORT_IN_USE = re.compile(
+    "Failed to reserve port|Failed to find an available port|Address already in use"
+    "|failed to initialize spice server"
+)
+"""How libvirt and QEMU say that another program has the port of a console."""
+
+
+def has_booted(run: Run, result: Result) -> bool:
+    """Read the result of a boot. A console port that is in use is replaced for the next one."""
+    if result.get("running") or result["outcome"] == "done":
+        run.problem = ""
+        return True
+    if _PORT_IN_USE.search(run.problem) and (port := run.change_port()):
+        run.problem += f". The console's port is in use: the next attempt gets port {port}"
+    return False
+
+
+def has_stopped(run: Run, result: Result) -> bool:
+    """Read the result of a shutdown or destroy."""
+    if result.get("running", result["outcome"] != "done"):
+        return False
+    run.problem = ""
+    run.stamp("retime")
+    return True

@@ -1,0 +1,107 @@
+"""Takes a VM off its hosts. No volume is deleted before every host has released the VM."""
+
+from __future__ import annotations
+
+from oned.agent.protocol import Result, Work
+from oned.model.tables.levels import Level
+from oned.model.vm_states import State
+from oned.resources.datastores import Datastore
+from oned.resources.vms import spec
+from oned.resources.vms.lifecycle import (
+    COMMIT,
+    FAIL,
+    Next,
+    Operation,
+    Role,
+    Run,
+    engine,
+    step,
+)
+from oned.resources.vms.model import Vm
+from oned.template import Vector
+
+PLACED = tuple(state for state in State if state.is_on_host)
+UNPLACED = (State.PENDING, State.HOLD, State.CLONING, State.CLONING_FAILURE)
+
+
+class Teardown(Operation):
+    """The base of the operations that end all placements that are not retired.
+
+    Attributes:
+        role: the placement that the current step is about.
+    """
+
+    role: Role = Role.HOME
+
+    def tear_down(self, run: Run) -> Next:
+        self.role = _roles(run)[0]
+        return self.release if run.call.has(Level.OPERATIONS) else self.delete
+
+    @step(None, on=lambda self: self.role)
+    def release(self, run: Run) -> Work:
+        """Destroy the domain and clean up its network, on each of the VM's hosts."""
+        return run.control("release", self.role)
+
+    @release.result
+    def released(self, run: Run, result: Result) -> Next:
+        if not is_confirmed(result):
+            return FAIL
+        roles = _roles(run)
+        if self.role is roles[-1]:
+            return self.delete
+        self.role = roles[roles.index(self.role) + 1]
+        return self.release
+
+    @step(None, on=lambda self: self.role)
+    def delete(self, run: Run) -> Work:
+        """Delete the volumes of each placement, the newest first."""
+        # Release 0.2 knows only one order for both steps.
+        return run.control("delete" if run.call.has(Level.OPERATIONS) else "cleanup", self.role)
+
+    @delete.result
+    def deleted(self, run: Run, result: Result) -> Next:
+        if not is_confirmed(result):
+            return FAIL
+        roles, ds_id = _roles(run), run.placement(self.role).ds_id
+        for role in reversed(roles[: roles.index(self.role)]):
+            is_same = run.placement(role).ds_id == ds_id
+            if not (is_same and run.call.load(Datastore, ds_id).backend.is_shared):
+                self.role = role
+                return self.delete
+        return COMMIT
+
+    def retry(self, run: Run) -> Next:
+        return self.tear_down(run)
+
+
+def is_confirmed(result: Result) -> bool:
+    """Whether an order succeeded and left no domain running."""
+    return result["outcome"] == "done" and not result.get("running")
+
+
+def leave_hosts(run: Run) -> None:
+    """End the placements that are not retired, and the operation that was interrupted."""
+    engine.abandon_interrupted(run)
+    for role in _roles(run):
+        run.unplace(role)
+
+
+def end_vm(run: Run, *, damaged: bool = False) -> State:
+    """Give back all that a VM holds. ``damaged`` marks its persistent images as failed."""
+    leave_hosts(run)
+    run.vm.etime = run.call.now
+    spec.release(run.draft, run.vm, damaged=damaged)
+    return State.DONE
+
+
+def set_saving(vm: Vm, value: str) -> None:
+    """Record whether the disks of persistent images have yet to be saved."""
+    disks = vm.spec.vectors("DISK")
+    if any("PERSISTENT" in disk for disk in disks):
+        vm.spec.remove("DISK")
+        for disk in disks:
+            vm.spec.add("DISK", Vector({**disk, "SAVE": value}) if "PERSISTENT" in disk else disk)
+
+
+def _roles(run: Run) -> list[Role]:
+    return [Role(each.role) for each in run.placements if each.role != Role.RETIRED]
