@@ -48,6 +48,18 @@ def test_options_become_a_template(typed, options, template):
     assert Template.parse(out) == Template.parse(template)
 
 
+@pytest.mark.parametrize(
+    ("line", "template"),
+    [
+        ("disk-attach 0 -i 3 -t vdb --cache none", "DISK=[IMAGE_ID=3, TARGET=vdb, CACHE=none]"),
+        ("nic-attach 0 -n 1 -i 10.0.0.5 --nic_name a", "NIC=[NETWORK_ID=1, IP=10.0.0.5, NAME=a]"),
+        ("nic-attach 0 --file file", "NAME=old"),
+    ],
+)
+def test_options_become_a_device(typed, line, template):
+    assert Template.parse(typed(f"onevm {line} --dry")[1]) == Template.parse(template)
+
+
 def test_path_of_an_image_is_absolute_unless_it_is_a_url(typed, tmp_path):
     assert typed("oneimage create --dry --path os.img")[1] == f'PATH="{tmp_path}/os.img"\n'
     assert typed("oneimage create --dry --path http://a/b")[1] == 'PATH="http://a/b"\n'
@@ -60,6 +72,8 @@ def test_path_of_an_image_is_absolute_unless_it_is_a_url(typed, tmp_path):
         ("onevm create --disk os:big", 'Expected key=value instead of "big".'),
         ("onevm create --vnc-password x", "The options --vnc-* need --vnc."),
         ("onevm create file --cpu 1", "A template file cannot be combined with --cpu."),
+        ("onevm disk-attach 0 -f file -i 1", "A template file cannot be combined with --image."),
+        ("onevm nic-attach 0 --ip 10.0.0.5", "Provide a network or a template"),
         ("onevm chmod 0 680", 'Invalid octet "680"'),
         ("onevm recover 0", "Give one of --failure, --success"),
         ("onevm lock 0 --use --admin", "Give one of --use, --manage"),

@@ -20,6 +20,9 @@ TEMPLATES = {
         OS=[MACHINE=q35, ARCH=x86_64, SD_DISK_BUS=sata] CPU_MODEL=[MODEL=qemu64]
         DISK=[IMAGE=cd, TARGET=hda] DISK=[IMAGE=linux] """
     + "DISK=[TYPE=fs, SIZE=1] " * 5,
+    "many ports": "OS=[MACHINE=q35] DISK=[IMAGE=cd] DISK=[IMAGE=linux, DEV_PREFIX=vd] "
+    + "DISK=[TYPE=fs, SIZE=1, DEV_PREFIX=vd] " * 14
+    + "NIC=[NETWORK_ID=0, MODEL=e1000] " * 3,
     "options": """
         VCPU=2 TOPOLOGY=[CORES=2] CPU_MODEL=[MODEL=host-passthrough] OS=[BOOT="disk1,nic0"]
         FEATURES=[APIC=yes, PAE=yes, LOCALTIME=yes, VIRTIO_BLK_QUEUES=auto, VIRTIO_SCSI_QUEUES=2]

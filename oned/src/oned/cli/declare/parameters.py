@@ -103,6 +103,9 @@ Parameter: TypeAlias = Typed | Choice | Composed | TemplateFile | Placeholder | 
 NAME = Option("", "--name", "name", "Its name")
 """The one option of a ``TemplateFile`` that can be combined with a file."""
 
+FILE = Option("-f", "--file", "file", "A file with the template")
+"""As a part of a ``TemplateFile``, it takes the place of the file argument."""
+
 
 def integer(word: str) -> int:
     """A number that XML-RPC can carry, and that is not negative."""

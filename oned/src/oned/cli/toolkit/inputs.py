@@ -12,6 +12,7 @@ import click
 
 from oned.cli.command import argument
 from oned.cli.declare.parameters import (
+    FILE,
     NAME,
     Argument,
     Choice,
@@ -64,7 +65,7 @@ def takes(*parameters: Parameter) -> _Decorator:
 
 def _parts(parameters: Iterable[Parameter]) -> Iterator[Typed]:
     for each in parameters:
-        if isinstance(each, TemplateFile):
+        if isinstance(each, TemplateFile) and FILE not in each.parts:
             yield _FILE
         if isinstance(each, Choice | Composed | TemplateFile):
             yield from each.parts
@@ -152,10 +153,10 @@ def template(
     session: Session, declared: TemplateFile, typed: Words, *, required: bool = True
 ) -> str:
     """The template in the file, or that the options describe, or else on standard input."""
-    path = typed.get(_FILE.name)
+    path = typed.get(FILE.name if FILE in declared.parts else _FILE.name)
     if declared.compose is None:
         return read_template(path)
-    options = [part.name for part in declared.parts if part.name in typed and part is not NAME]
+    options = [it.name for it in declared.parts if it.name in typed and it not in {NAME, FILE}]
     if path is not None and options:
         raise CommandError(f"A template file cannot be combined with {', '.join(options)}.")
     name = typed.get(NAME.name) if NAME in declared.parts else None

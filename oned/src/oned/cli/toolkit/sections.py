@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
 import click
@@ -30,8 +30,8 @@ _METHOD_SECONDS = 3.0
 def print_sections(session: Session, found: _Element, sections: Iterable[Section]) -> None:
     """Print each section of an object; the title of the first one is underlined on a terminal."""
     is_first = True
-    for section in sections:
-        for subject in _subjects(session, found, section):
+    for section, document in _documents(session, found, sections):
+        for subject in document.findall(section.each or "."):
             find = section.rows
             rows = list(find(subject) if callable(find) else subject.iterfind(find or "_"))
             if section.optional and not rows:
@@ -48,19 +48,25 @@ def print_sections(session: Session, found: _Element, sections: Iterable[Section
                 _print_vms(session, rows)
 
 
-def _subjects(session: Session, found: _Element, section: Section) -> list[_Element]:
-    """The elements that the section is about: usually the object itself."""
-    if section.method:
-        try:
-            found = session.within(_METHOD_SECONDS).document(section.method, number(found, "ID"))
-        except ClientError as error:
-            echo(
-                f"\nLeft out the answer of {section.method}: {error}\n"
-                "Check that the zone has a leader: onezone show 0",
-                err=True,
-            )
-            return []
-    return found.findall(section.each or ".")
+def _documents(
+    session: Session, found: _Element, sections: Iterable[Section]
+) -> Iterator[tuple[Section, _Element]]:
+    """Pair each section with the object or its method's answer. No call follows one that failed."""
+    has_failed = False
+    for section in sections:
+        if not section.method:
+            yield section, found
+        elif not has_failed:
+            try:
+                oid = number(found, "ID")
+                yield section, session.within(_METHOD_SECONDS).document(section.method, oid)
+            except ClientError as error:
+                has_failed = True
+                echo(
+                    f"\nLeft out the answer of {section.method}: {error}\n"
+                    "Check that the zone has a leader: onezone show 0",
+                    err=True,
+                )
 
 
 def _title(section: Section, subject: _Element) -> str:

@@ -59,7 +59,7 @@ def current(vm: Vm) -> Layout:
 
 
 def store(vm: Vm, known: Layout) -> None:
-    """Store these addresses, and the lowest free one for each device that has none yet."""
+    """Store these addresses, and a free one for each device that has none yet."""
     found = _with_drives(vm, known)
     if BALLOON in known:  # Otherwise the VM has a PCI bridge, and libvirt assigns the slots.
         found = _with_pci(vm, found)
@@ -96,9 +96,13 @@ def _with_drives(vm: Vm, known: Layout) -> Layout:
 def _with_pci(vm: Vm, known: Layout) -> Layout:
     # On pc, slots 0 and 1 are the chipset's, and a video device takes slot 2.
     first = 1 if hardware.is_q35(vm) else 3 if hardware.has_video(vm) else 2
-    found = dict(known)
+    found, last_disk = dict(known), first
     for key in _pci_devices(vm, known):
-        _assign(found, key, "pci", first)
+        # Linux names disks in the order of their slots, so vdb must not get a gap before vda.
+        is_disk = key.startswith("disk")
+        _assign(found, key, "pci", last_disk if is_disk else first)
+        if is_disk:
+            last_disk = found[key].number
     return found
 
 

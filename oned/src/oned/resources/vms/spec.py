@@ -20,6 +20,7 @@ from oned.resources.vms import (
     leniency,
     nics,
     requirements,
+    volumes,
     written,
 )
 from oned.resources.vms.model import Vm
@@ -29,7 +30,7 @@ from oned.template import Template, Vector
 from oned.template.types import bare
 
 SIZE_MAX = 256 * 1024
-"""Of a new VM: each change of its state writes all of it to the log."""
+"""Of a VM: each change of its state writes all of it to the log."""
 
 _DROPPED = (
     *("VMID", "SECURITY_GROUP_RULE", "AUTOMATIC_REQUIREMENTS"),
@@ -39,7 +40,7 @@ _DROPPED = (
 
 def validate(call: Call, vm: Vm, origin: Origin) -> None:
     """Decrypt the template of a new VM, and check its size and the type of each attribute."""
-    _check_size(vm)
+    check_size(vm)
     sealing.unseal(call, Vm.KIND, vm.template)  # a secret of a VM template may have variables
     hardware.check_capacity(vm.template)
     if not origin.template:
@@ -81,6 +82,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
         given.remove(name)
     origin.warnings.extend(hardware.password_warnings(given))
     hardware.resolve(vm, draft.call.fresh)
+    volumes.check_mode(draft.call, vm)
 
     wanted_context = context.take(vm)
     devices = {
@@ -91,7 +93,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
     for name, found in devices.items():
         for device in found:
             vm.spec.add(name, Vector(device))
-    _set_automatic_requirements(vm)
+    set_automatic_requirements(vm, _common_clusters(vm))
 
     variables = Variables(draft, vm, wanted_context or {})
     if wanted_context is not None:
@@ -101,7 +103,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
     for template in (vm.spec, given):
         sealing.check_own(draft.call, Vm.KIND, template, old=Template())
         sealing.seal(draft, Vm.KIND, template, old=Template())
-    _check_size(vm)
+    check_size(vm)
 
 
 def release(draft: Draft, vm: Vm, *, damaged: bool) -> None:
@@ -123,9 +125,9 @@ def _ids(vm: Vm, key: str) -> list[int]:
     return sorted({int(disk[key]) for disk in vm.spec.vectors("DISK") if "IMAGE_ID" in disk})
 
 
-def _check_size(vm: Vm) -> None:
+def check_size(vm: Vm) -> None:
     if len(vm.body()) > SIZE_MAX:
-        raise internal_error(f"The template of a new VM has {SIZE_MAX >> 10} KiB at most")
+        raise internal_error(f"The template of a VM has {SIZE_MAX >> 10} KiB at most")
 
 
 def _set_boot_order(vm: Vm, devices: dict[str, list[dict[str, str]]]) -> None:
@@ -164,11 +166,14 @@ def _any_of(test: str, oids: Iterable[int]) -> str:
     return f"({' | '.join([f'{test} {oid}' for oid in oids])})"
 
 
-def _set_automatic_requirements(vm: Vm) -> None:
+def set_automatic_requirements(vm: Vm, common: list[int]) -> None:
     """For clients to show. The scheduler asks ``clusters``, which follows later changes."""
     of_host = "!(PIN_POLICY = PINNED)"
-    if common := _common_clusters(vm):
+    if common:
         of_host = f"{_any_of('CLUSTER_ID =', common)} & {of_host}"
-        for name in ("AUTOMATIC_DS_REQUIREMENTS", "AUTOMATIC_NIC_REQUIREMENTS"):
+    for name in ("AUTOMATIC_DS_REQUIREMENTS", "AUTOMATIC_NIC_REQUIREMENTS"):
+        if common:
             vm.spec.set(name, _any_of('"CLUSTERS/ID" @>', common))
+        else:
+            vm.spec.remove(name)
     vm.spec.set("AUTOMATIC_REQUIREMENTS", of_host)

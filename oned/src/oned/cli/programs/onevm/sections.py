@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from oned.cli.declare import ownership, vm_values
 from oned.cli.declare.program import (
     Column,
@@ -9,9 +11,22 @@ from oned.cli.declare.program import (
 )
 from oned.cli.declare.values import duration, if_set, local_time, numbered, text
 
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
 
 def _cell(tag: str, width: int) -> Column:
     return Column(tag, "", width, text(tag, missing="-"), left=True)
+
+
+def _step(operation: _Element) -> str:
+    has_failed = operation.findtext("FAILED") == "1"
+    return text("STEP")(operation) + (" (failed: see onevm recover --help)" if has_failed else "")
+
+
+def _progress(operation: _Element) -> str | None:
+    """The latest line from each host that works on it."""
+    return "\n".join(line.text for line in operation.iterfind("ORDER/OUTPUT") if line.text) or None
 
 
 SECTIONS = (
@@ -48,6 +63,19 @@ SECTIONS = (
         20,
         method="one.vm.orders",
         each="ORDER",
+    ),
+    Section(
+        "OPEN OPERATION {ID}",
+        (
+            ("OPERATION", text("KIND")),
+            ("STEP", _step),
+            ("REQUESTED BY", if_set("USER")),
+            ("REQUESTED AT", local_time("SINCE")),
+            ("PROGRESS", _progress),
+        ),
+        20,
+        method="one.vm.operations",
+        each="OPERATION",
     ),
     Section(
         "VIRTUAL MACHINE MONITORING",

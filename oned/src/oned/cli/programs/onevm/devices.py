@@ -1,0 +1,84 @@
+"""Commands that attach and detach disks and NICs."""
+
+from __future__ import annotations
+
+from oned.cli.declare.parameters import (
+    FILE,
+    Argument,
+    Given,
+    Option,
+    TemplateFile,
+    attributes,
+    integer,
+    template_text,
+)
+from oned.cli.declare.program import Command, On
+
+_DISK_OPTIONS = (
+    FILE,
+    Option("-i", "--image", "id|name", "The image", of="image"),
+    Option("-t", "--target", "device", "Its name in the guest, such as vdb"),
+    Option("", "--prefix", "prefix", "Its bus: vd (virtio), sd (SCSI) or hd (IDE)"),
+    Option("", "--cache", "mode", "Its cache mode, such as none or writeback"),
+    Option("", "--discard", "mode", "Whether discards free space: unmap or ignore"),
+)
+_NIC_OPTIONS = (
+    FILE,
+    Option("-n", "--network", "id|name", "The virtual network", of="vnet"),
+    Option("-i", "--ip", "ip", "Its address (default: the next free one)"),
+    Option("", "--nic_name", "name", "Its name"),
+)
+
+
+def _disk(given: Given) -> str:
+    if "--image" not in given:
+        raise ValueError("Provide a template or an image: --file or --image.")
+    disk = attributes(given, IMAGE_ID="--image", TARGET="--target", DEV_PREFIX="--prefix")
+    return template_text(("DISK", disk | attributes(given, CACHE="--cache", DISCARD="--discard")))
+
+
+def _nic(given: Given) -> str:
+    if "--network" not in given:
+        raise ValueError("Provide a network or a template: --network or --file.")
+    nic = attributes(given, NETWORK_ID="--network", IP="--ip", NAME="--nic_name")
+    return template_text(("NIC", nic))
+
+
+COMMANDS = (
+    Command(
+        "disk-attach",
+        "Add a disk to a VM that is running or powered off.\n\n"
+        "Give --image, or one DISK in a file or a pipe.",
+        "Attaching disk",
+        On.ONE,
+        method="attach",
+        parameters=(TemplateFile(_DISK_OPTIONS, _disk),),
+    ),
+    Command(
+        "disk-detach",
+        "Remove a disk from a VM. Only a persistent image keeps its data.\n\n"
+        "Unmount it in the guest first.",
+        "Detaching disk",
+        On.ONE,
+        method="detach",
+        parameters=(Argument("diskid", convert=integer),),
+    ),
+    Command(
+        "nic-attach",
+        "Add a network interface to a VM that is running or powered off.\n\n"
+        "Give --network, or one NIC in a file or a pipe.",
+        "Attaching NIC",
+        On.ONE,
+        method="attachnic",
+        parameters=(TemplateFile(_NIC_OPTIONS, _nic),),
+        later=("-a", "--alias", "--pci", "--pci_class", "--pci_vendor", "--pci_device"),
+    ),
+    Command(
+        "nic-detach",
+        "Remove a network interface from a VM, and free its address.",
+        "Detaching NIC",
+        On.ONE,
+        method="detachnic",
+        parameters=(Argument("nicid", convert=integer),),
+    ),
+)

@@ -1,0 +1,10 @@
+"""The parts that the operations to attach and detach disks and NICs share.
+
+A device is in the VM's TEMPLATE from the start of its attach to the end of its detach. So quotas,
+leases, images and capacity cover it whenever the guest could have it, and ``chown`` and the VM's
+deletion need not know about hotplug.
+
+methods  rights, input and errors of the API's methods
+devices  changes TEMPLATE, and takes and releases images and leases
+orders   the work for the host
+"""

@@ -1,0 +1,118 @@
+"""``one.vm.attach``."""
+
+from __future__ import annotations
+
+from oned.agent.protocol import Result, Work
+from oned.model.calls.call import Call
+from oned.model.calls.registry import Registry, template
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.vm_states import State
+from oned.resources.vms.hotplug import devices, methods, orders
+from oned.resources.vms.lifecycle import (
+    ABORT,
+    COMMIT,
+    COPY_SECONDS,
+    FAIL,
+    Kind,
+    Next,
+    Operation,
+    Run,
+    step,
+)
+from oned.resources.vms.origin import Origin
+from oned.template import Vector
+
+_STATE = {State.RUNNING: State.HOTPLUG, State.POWEROFF: State.HOTPLUG_PROLOG_POWEROFF}
+_HISTORY_ACTION = 21
+
+
+class AttachDisk(Operation):
+    """Add a disk to a VM."""
+
+    KIND = Kind("disk-attach", begins_in=(State.RUNNING, State.POWEROFF))
+
+    given: dict[str, str]
+    disk_id: int = -1
+    may_be_in_use: bool = False
+
+    def begin(self, run: Run) -> Next:
+        origin = Origin()
+        self.disk_id = devices.add_disk(run.draft, run.vm, Vector(self.given), origin)
+        self.given = {}  # It may have secrets, and the operation is stored.
+        if run.began_in is State.RUNNING:
+            devices.check_hotpluggable(run.vm, devices.get(run.vm, "DISK", self.disk_id))
+        for line in origin.log_lines():
+            run.log("W", line)
+        devices.mark(run.vm, "DISK", self.disk_id)
+        run.split_record(_HISTORY_ACTION)
+        return self.create
+
+    @step(_STATE, seconds=COPY_SECONDS)
+    def create(self, run: Run) -> Work:
+        """Create the disk in the system datastore."""
+        return orders.volume(run, "create-disk", self.disk_id)
+
+    @create.result
+    def created(self, run: Run, result: Result) -> Next:
+        if result["outcome"] != "done":
+            return self.delete
+        self.may_be_in_use = True
+        return self.plug if run.began_in is State.RUNNING else COMMIT
+
+    @step(State.HOTPLUG)
+    def plug(self, run: Run) -> Work:
+        """Give it to the running guest."""
+        return orders.disk(run, "plug", self.disk_id)
+
+    @plug.result
+    def plugged(self, _run: Run, result: Result) -> Next:
+        return COMMIT if result["outcome"] == "done" else self.find
+
+    @step(State.HOTPLUG)
+    def find(self, run: Run) -> Work:
+        """After an error or `recover`: keep the disk if the guest has it."""
+        return orders.disk(run, "find", self.disk_id)
+
+    @find.result
+    def found(self, _run: Run, result: Result) -> Next:
+        if result["outcome"] != "done":
+            return FAIL if result["outcome"] == "failed" else self.find
+        # A guest that has stopped since may have written to the disk.
+        self.may_be_in_use = orders.is_attached(result, default=True)
+        return COMMIT if self.may_be_in_use else self.delete
+
+    @step(_STATE)
+    def delete(self, run: Run) -> Work:
+        """Delete a disk that could not be attached."""
+        return orders.volume(run, "delete-disk", self.disk_id)
+
+    @delete.result
+    def deleted(self, _run: Run, _result: Result) -> Next:
+        return ABORT  # A file that remains is deleted with the VM's directory.
+
+    def commit(self, run: Run) -> State:
+        devices.mark(run.vm, "DISK", None)
+        return run.began_in
+
+    def abort(self, run: Run) -> State:
+        devices.remove_disk(run.draft, run.vm, self.disk_id)
+        return run.began_in
+
+    def recover(self, run: Run, *, success: bool) -> Next:
+        if run.step == "create":
+            return self.create if success else self.delete
+        return self.find if self.may_be_in_use else super().recover(run, success=success)
+
+    def abandon(self, run: Run) -> None:
+        (self.commit if self.may_be_in_use else self.abort)(run)
+
+
+def register(registry: Registry) -> None:
+    """Declare the method."""
+    disk = template("template", secret=True)
+    methods.declare(registry, "one.vm.attach", _attach, disk, "Add a disk to a virtual machine")
+
+
+def _attach(call: Call, oid: int, given: TemplateArgument) -> int:
+    disk = methods.read_device(call, methods.load(call, oid, "DISK"), "DISK", given)
+    return methods.start(call, oid, AttachDisk(given=disk), "Could not attach a new disk to")

@@ -1,0 +1,126 @@
+"""``one.vm.detach``."""
+
+from __future__ import annotations
+
+from oned.agent.protocol import Result, Work
+from oned.model.calls.call import Call
+from oned.model.calls.failures import action_error
+from oned.model.calls.registry import Registry, integer
+from oned.model.vm_states import State
+from oned.resources.vms import volumes
+from oned.resources.vms.hotplug import devices, methods, orders
+from oned.resources.vms.lifecycle import (
+    ABORT,
+    COMMIT,
+    COPY_SECONDS,
+    Kind,
+    Next,
+    Operation,
+    Run,
+    step,
+)
+
+_STATE = {State.RUNNING: State.HOTPLUG, State.POWEROFF: State.HOTPLUG_EPILOG_POWEROFF}
+_HISTORY_ACTION = 22
+
+
+class DetachDisk(Operation):
+    """Remove a disk from a VM. The VM keeps a disk that cannot be unplugged or saved."""
+
+    KIND = Kind("disk-detach", begins_in=(State.RUNNING, State.POWEROFF))
+
+    disk_id: int
+    is_disposable: bool = False
+
+    def begin(self, run: Run) -> Next:
+        if (disk := devices.find(run.vm, "DISK", self.disk_id)) is None:
+            raise action_error("VM disk does not exist")
+        devices.mark(run.vm, "DISK", self.disk_id)
+        run.split_record(_HISTORY_ACTION)
+        if run.began_in is State.POWEROFF:
+            return self._dispose(run)
+        devices.check_hotpluggable(run.vm, disk)
+        return self.unplug
+
+    @step(State.HOTPLUG, seconds=orders.UNPLUG_SECONDS)
+    def unplug(self, run: Run) -> Work:
+        """Wait for the running guest to release the disk."""
+        return orders.disk(run, "unplug", self.disk_id)
+
+    @unplug.result
+    def unplugged(self, run: Run, result: Result) -> Next:
+        return self._dispose(run) if result["outcome"] == "done" else self.find
+
+    @step(State.HOTPLUG)
+    def find(self, run: Run) -> Work:
+        """After an error or `recover`: keep the disk if the guest has it."""
+        return orders.disk(run, "find", self.disk_id)
+
+    @find.result
+    def found(self, run: Run, result: Result) -> Next:
+        if result["outcome"] != "done":
+            return ABORT if result["outcome"] == "failed" else self.find
+        return ABORT if orders.is_attached(result, default=False) else self._dispose(run)
+
+    def _dispose(self, run: Run) -> Next:
+        disk = devices.get(run.vm, "DISK", self.disk_id)
+        self.is_disposable = volumes.save_target(run.call, disk) is None
+        return self.delete if self.is_disposable else self.save
+
+    @step(_STATE, seconds=COPY_SECONDS)
+    def save(self, run: Run) -> Work:
+        """Copy a persistent disk back to its image."""
+        return orders.volume(run, "save-disk", self.disk_id)
+
+    @save.result
+    def saved(self, _run: Run, result: Result) -> Next:
+        self.is_disposable = result["outcome"] == "done"
+        return self.delete if self.is_disposable else self.replug
+
+    @step(_STATE)
+    def replug(self, run: Run) -> Work:
+        """Give a disk that was not saved back to the guest, if it runs."""
+        return orders.disk(run, "plug", self.disk_id)
+
+    @replug.result
+    def replugged(self, _run: Run, _result: Result) -> Next:
+        return ABORT  # The guest gets the disk with its next boot at the latest.
+
+    @step(_STATE)
+    def delete(self, run: Run) -> Work:
+        """Delete the disk from the system datastore."""
+        return orders.volume(run, "delete-disk", self.disk_id)
+
+    @delete.result
+    def deleted(self, _run: Run, _result: Result) -> Next:
+        return COMMIT  # A file that remains is deleted with the VM's directory.
+
+    def commit(self, run: Run) -> State:
+        devices.remove_disk(run.draft, run.vm, self.disk_id)
+        return run.began_in
+
+    def abort(self, run: Run) -> State:
+        devices.mark(run.vm, "DISK", None)
+        return run.began_in
+
+    def recover(self, run: Run, *, success: bool) -> Next:
+        """No verdict skips the unplug or the save."""
+        if run.step in {"replug", "delete"}:
+            return super().recover(run, success=success)
+        if not success:
+            return self.replug
+        return self.save if run.step == "save" else self.find
+
+    def abandon(self, run: Run) -> None:
+        (self.commit if self.is_disposable else self.abort)(run)
+
+
+def register(registry: Registry) -> None:
+    """Declare the method."""
+    summary = "Remove a disk from a virtual machine"
+    methods.declare(registry, "one.vm.detach", _detach, integer("disk_id"), summary)
+
+
+def _detach(call: Call, oid: int, disk_id: int) -> int:
+    vm = methods.load(call, oid, "DISK")
+    return methods.start(call, vm.oid, DetachDisk(disk_id=disk_id), "Could not detach disk from")

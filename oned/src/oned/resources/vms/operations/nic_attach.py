@@ -1,0 +1,97 @@
+"""``one.vm.attachnic``."""
+
+from __future__ import annotations
+
+from oned.agent.protocol import Result, Work
+from oned.model.calls.call import Call
+from oned.model.calls.registry import Registry, template
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.vm_states import State
+from oned.resources.vms import context
+from oned.resources.vms.hotplug import devices, methods, orders
+from oned.resources.vms.lifecycle import (
+    ABORT,
+    COMMIT,
+    FAIL,
+    Kind,
+    Next,
+    Operation,
+    Run,
+    step,
+)
+from oned.template import Vector
+
+_HISTORY_ACTION = 23
+
+
+class AttachNic(Operation):
+    """Add a NIC to a VM. If the VM is powered off, this takes no step."""
+
+    KIND = Kind("nic-attach", begins_in=(State.RUNNING, State.POWEROFF))
+
+    given: dict[str, str]
+    nic_id: int = -1
+
+    def begin(self, run: Run) -> Next:
+        self.nic_id = devices.add_nic(run.draft, run.vm, Vector(self.given))
+        self.given = {}  # It may have secrets, and the operation is stored.
+        devices.mark(run.vm, "NIC", self.nic_id)
+        run.split_record(_HISTORY_ACTION)
+        return self.plug if run.began_in is State.RUNNING else COMMIT
+
+    @step(State.HOTPLUG_NIC)
+    def plug(self, run: Run) -> Work:
+        """Give the NIC to the guest."""
+        return orders.nic(run, "plug", self.nic_id)
+
+    @plug.result
+    def plugged(self, run: Run, result: Result) -> Next:
+        return self._announce(run) if result["outcome"] == "done" else self.find
+
+    @step(State.HOTPLUG_NIC)
+    def find(self, run: Run) -> Work:
+        """After an error or `recover`: keep the NIC if the guest has it."""
+        return orders.nic(run, "find", self.nic_id)
+
+    @find.result
+    def found(self, run: Run, result: Result) -> Next:
+        if result["outcome"] != "done":
+            return FAIL if result["outcome"] == "failed" else self.find
+        return self._announce(run) if orders.is_attached(result, default=True) else ABORT
+
+    def _announce(self, run: Run) -> Next:
+        return self.context if context.describes_nics(run.vm) else COMMIT
+
+    @step(State.HOTPLUG_NIC)
+    def context(self, run: Run) -> Work:
+        """Insert a context CD with the NIC's settings."""
+        return orders.context(run)
+
+    @context.result
+    def announced(self, _run: Run, _result: Result) -> Next:
+        return COMMIT  # The guest gets the new CD with its next boot at the latest.
+
+    def commit(self, run: Run) -> State:
+        devices.mark(run.vm, "NIC", None)
+        return run.began_in
+
+    def abort(self, run: Run) -> State:
+        devices.remove_nic(run.draft, run.vm, self.nic_id)
+        return run.began_in
+
+    def recover(self, run: Run, *, success: bool) -> Next:
+        return super().recover(run, success=success) if run.step == "context" else self.find
+
+    def abandon(self, run: Run) -> None:
+        self.commit(run)
+
+
+def register(registry: Registry) -> None:
+    """Declare the method."""
+    nic = template("template", secret=True)
+    methods.declare(registry, "one.vm.attachnic", _attach, nic, "Add a NIC to a virtual machine")
+
+
+def _attach(call: Call, oid: int, given: TemplateArgument) -> int:
+    nic = methods.read_device(call, methods.load(call, oid, "NIC"), "NIC", given)
+    return methods.start(call, oid, AttachNic(given=nic), "Could not add a new NIC to")

@@ -1,0 +1,94 @@
+"""``one.vm.detachnic``."""
+
+from __future__ import annotations
+
+from oned.agent.protocol import Result, Work
+from oned.model.calls.call import Call
+from oned.model.calls.failures import action_error
+from oned.model.calls.registry import Registry, integer
+from oned.model.vm_states import State
+from oned.resources.vms import context
+from oned.resources.vms.hotplug import devices, methods, orders
+from oned.resources.vms.lifecycle import (
+    ABORT,
+    COMMIT,
+    Kind,
+    Next,
+    Operation,
+    Run,
+    step,
+)
+
+_HISTORY_ACTION = 24
+
+
+class DetachNic(Operation):
+    """Remove a NIC from a VM. If the VM is powered off, this takes no step."""
+
+    KIND = Kind("nic-detach", begins_in=(State.RUNNING, State.POWEROFF))
+
+    nic_id: int
+
+    def begin(self, run: Run) -> Next:
+        if devices.find(run.vm, "NIC", self.nic_id) is None:
+            raise action_error(
+                f"Could not detach NIC with NIC_ID {self.nic_id}, it does not exist."
+            )
+        devices.mark(run.vm, "NIC", self.nic_id)
+        run.split_record(_HISTORY_ACTION)
+        return self.unplug if run.began_in is State.RUNNING else self._remove(run)
+
+    @step(State.HOTPLUG_NIC, seconds=orders.UNPLUG_SECONDS)
+    def unplug(self, run: Run) -> Work:
+        """Wait for the guest to release the NIC. Only then is its lease freed."""
+        return orders.nic(run, "unplug", self.nic_id)
+
+    @unplug.result
+    def unplugged(self, run: Run, result: Result) -> Next:
+        return self._remove(run) if result["outcome"] == "done" else self.find
+
+    @step(State.HOTPLUG_NIC)
+    def find(self, run: Run) -> Work:
+        """After an error or `recover`: keep the NIC if the guest has it."""
+        return orders.nic(run, "find", self.nic_id)
+
+    @find.result
+    def found(self, run: Run, result: Result) -> Next:
+        if result["outcome"] != "done":
+            return ABORT if result["outcome"] == "failed" else self.find
+        return ABORT if orders.is_attached(result, default=False) else self._remove(run)
+
+    def _remove(self, run: Run) -> Next:
+        devices.remove_nic(run.draft, run.vm, self.nic_id)
+        is_outdated = run.began_in is State.RUNNING and context.describes_nics(run.vm)
+        return self.context if is_outdated else COMMIT
+
+    @step(State.HOTPLUG_NIC)
+    def context(self, run: Run) -> Work:
+        """Insert a context CD without the NIC's settings."""
+        return orders.context(run)
+
+    @context.result
+    def announced(self, _run: Run, _result: Result) -> Next:
+        return COMMIT  # The guest gets the new CD with its next boot at the latest.
+
+    def abort(self, run: Run) -> State:
+        devices.mark(run.vm, "NIC", None)
+        return run.began_in
+
+    def recover(self, run: Run, *, success: bool) -> Next:
+        return super().recover(run, success=success) if run.step == "context" else self.find
+
+    def abandon(self, run: Run) -> None:
+        self.abort(run)
+
+
+def register(registry: Registry) -> None:
+    """Declare the method."""
+    summary = "Remove a NIC from a virtual machine"
+    methods.declare(registry, "one.vm.detachnic", _detach, integer("nic_id"), summary)
+
+
+def _detach(call: Call, oid: int, nic_id: int) -> int:
+    vm = methods.load(call, oid, "NIC")
+    return methods.start(call, vm.oid, DetachNic(nic_id=nic_id), "Could not detach NIC from")
