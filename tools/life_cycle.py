@@ -1,50 +1,76 @@
-"""The page of a VM's life cycle, from the table that the server follows."""
+"""Builds the page of a VM's life cycle from the declarations of the operations."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Iterable, Iterator
+from inspect import getdoc
 
 from oned.model.vm_states import State
-from oned.resources.vms.lifecycle import TRANSITIONS, Event
+from oned.resources.vms.lifecycle import KINDS, Operation
+from oned.resources.vms.lifecycle.declaration import Shown
 
 _HEAD = """\
 # VM life cycle
 
-Every state of a virtual machine, the events that change it, and the order that its host gets. An
-action that is not listed for a state is refused. For the reasons, see
+The operations on a virtual machine, and its states. Each step is one order to a host. Its result
+chooses the next step, so some run only after a failure. For the reasons, see
 [How VMs survive a leader failure](../explanation/virtual-machines.md).
-
-In RUNNING, `resume` is accepted only while ERROR says that the domain is paused or asleep.
-The diagram leaves out `onevm recover` and the `--hard` variants.
 """
 
 
-def _grouped(wanted: Callable[[Event], bool]) -> dict[tuple[State, State, str], list[str]]:
-    """Events by state, next state and order."""
-    found: dict[tuple[State, State, str], list[str]] = {}
-    for state in State:
-        for event in filter(wanted, Event):
-            if step := TRANSITIONS.get((state, event)):
-                found.setdefault((state, step.to, step.order or ""), []).append(event.value)
-    return found
-
-
 def build_life_cycle() -> str:
-    """A diagram, the states, and all transitions."""
-    usual = _grouped(lambda event: "-" not in event.value)
-    lines = [_HEAD, "```mermaid", "stateDiagram-v2"]
-    for (state, to, _), events in usual.items():
-        if state is not to:
-            lines.append(f"    {state.name} --> {to.name}: {', '.join(events)}")
-    lines += ["```", "", "## States", ""]
-    lines += ["| state | STATE | LCM_STATE | quotas, leases | RUNNING quotas | host capacity |"]
-    lines += ["|---" * 6 + "|"]
-    for state in State:
-        holds = (state.exists, state.counts_as_running, state.is_on_host)
-        cells = [state.name, *map(str, state.value), *["yes" if it else "" for it in holds]]
-        lines.append(f"| {' | '.join(cells)} |")
-    lines += ["", "## Transitions", "", "Without a persistent disk, `save` is `cleanup`.", ""]
-    lines += ["| state | event | next state | order |", "|---" * 4 + "|"]
-    for (state, to, order), events in _grouped(lambda _: True).items():
-        lines.append(f"| {state.name} | {', '.join(events)} | {to.name} | {order} |")
-    return "\n".join(lines) + "\n"
+    lines = [_HEAD, "## Operations", ""]
+    for _, operation in sorted(KINDS.items()):
+        lines += _operation(operation)
+    lines += ["## States", ""]
+    lines += _table(
+        ("state", "STATE", "LCM_STATE", "quotas, leases", "RUNNING quotas", "host capacity"),
+        map(_holdings, State),
+    )
+    return "\n".join(lines)
+
+
+def _operation(operation: type[Operation]) -> Iterator[str]:
+    kind = operation.KIND
+    yield from (f"### {kind.name}", "", (getdoc(operation) or "").partition("\n")[0], "")
+    if kind.actions:
+        yield f"- In `one.vm.action`: {', '.join(f'`{name}`' for name in kind.actions)}"
+    yield f"- Begins in: {_names(kind.begins_in)}"
+    if kind.ends_in:
+        yield f"- Can lead to: {_names(kind.ends_in)}"
+    if kind.replaces:
+        yield f"- Interrupts: {', '.join(kind.replaces)}"
+    yield from (f"- Zone level: {kind.level:d}", "")
+    if operation.STEPS:
+        yield from _table(
+            ("step", "state", "failure state", "work"),
+            (
+                (
+                    name,
+                    _shown(it.state) or "unchanged",
+                    _shown(it.fails_to),
+                    it.summary.split("\n")[0],
+                )
+                for name, it in operation.STEPS.items()
+            ),
+        )
+
+
+def _holdings(state: State) -> list[str]:
+    holds = (state.exists, state.counts_as_running, state.is_on_host)
+    return [state.name, *map(str, state.value), *["yes" if it else "" for it in holds]]
+
+
+def _names(states: Iterable[State]) -> str:
+    return ", ".join(state.name for state in states)
+
+
+def _shown(shown: Shown) -> str:
+    if isinstance(shown, State):
+        return shown.name
+    return ", ".join(f"{to.name} (from {began.name})" for began, to in (shown or {}).items())
+
+
+def _table(head: tuple[str, ...], rows: Iterable[Iterable[str]]) -> list[str]:
+    first, *others = (f"| {' | '.join(cells)} |" for cells in (head, *rows))
+    return [first, "|---" * len(head) + "|", *others, ""]

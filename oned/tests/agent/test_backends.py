@@ -59,6 +59,14 @@ async def test_a_takeover_just_before_a_deletion_keeps_the_disks(host):
     assert await outcome(Slow(host), vm.boot(), "zone.restored", **first) == "done"
 
 
+async def test_a_boot_discards_a_checkpoint(host):
+    vm = Vm()
+    await outcome(SimSystem(host), vm.prepare())
+    host.files.put(f"{vm.directory}/checkpoint", b"memory")
+    assert await outcome(SimSystem(host), vm.boot()) == "done"
+    assert host.files.find(f"{vm.directory}/checkpoint", synced=True) is None
+
+
 @pytest.mark.parametrize("ending", ["shutdown", "destroy", "release", "cleanup"])
 async def test_network_steps_surround_the_domain(host, monkeypatch, ending):
     vm, steps = Vm(), []

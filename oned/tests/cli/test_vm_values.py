@@ -4,7 +4,7 @@ from lxml import etree
 
 from oned.cli.declare import vm_values
 from oned.model.vm_states import State
-from oned.resources.vms.lifecycle import TRANSITIONS
+from oned.resources.vms.lifecycle import KINDS
 
 
 def test_every_state_has_a_short_name():
@@ -12,10 +12,11 @@ def test_every_state_has_a_short_name():
     found = {vm_values.short_state(etree.XML(body.format(*state.value))) for state in State}
     assert (
         " ".join(sorted(found))
-        == "boot clea clon done epil fail hold init pend poff prol runn shut unkn"
+        == "boot clea clon done epil fail hold hotp init migr pend poff prol runn save shut susp unkn"
     )
 
 
 def test_every_action_of_a_history_record_has_a_name():
-    for reason in {each.reason or 0 for each in TRANSITIONS.values()}:
-        assert vm_values.ACTION(etree.XML(f"<HISTORY><ACTION>{reason}</ACTION></HISTORY>")) != "-"
+    records = (etree.XML(f"<HISTORY><ACTION>{it}</ACTION></HISTORY>") for it in range(50))
+    actions = {name for each in KINDS.values() for name in each.KIND.actions}
+    assert {"suspend"} <= actions <= set(map(vm_values.ACTION, records))

@@ -9,7 +9,17 @@ from posixpath import join
 from oned.agent import context, disks, files, halts, network, storage
 from oned.agent.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.errors import Failed, Stale, Unavailable, Uncertain
-from oned.agent.protocol import Boot, Control, Location, Machine, Nic, Prepare, Result, Save
+from oned.agent.protocol import (
+    CHECKPOINT,
+    Boot,
+    Control,
+    Location,
+    Machine,
+    Nic,
+    Prepare,
+    Result,
+    Save,
+)
 from oned.agent.system import CRASHED, Signal, System
 from oned.agent.watch import DomainWatch
 
@@ -43,6 +53,9 @@ async def boot(attempt: Attempt, work: Boot) -> Result:
             f" run on the host: virsh -c qemu:///system destroy {machine['domain']}"
         )
     await attempt.say(f"Starting {machine['domain']}")
+    # A restored zone may not know of a suspension. This boot outdates that memory.
+    if await system.exists(checkpoint := join(machine["directory"], CHECKPOINT)):
+        await disks.delete(attempt, checkpoint)
     await network.before(attempt, nics)
     if work["context_disk"]:
         path = join(machine["directory"], work["context_disk"])

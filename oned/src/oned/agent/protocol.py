@@ -15,6 +15,9 @@ LOOPBACK = ("127.0.0.0/8", "::1", "0.0.0.0/32", "::")
 HALTED = "The domain is "
 """Precedes the reason for a halt in a message, so that the leader can clear it when that ends."""
 
+CHECKPOINT = "checkpoint"
+"""The file in a VM's directory that holds the memory of a suspended guest."""
+
 STAT_SECONDS = 50
 """A host answers a ``Stat`` within this time, before the leader and its client give up."""
 

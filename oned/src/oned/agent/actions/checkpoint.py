@@ -13,8 +13,7 @@ from oned.agent.action import Action
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
 from oned.agent.facets.checkpoints import CHECKPOINTS
-from oned.agent.migration.protocol import CHECKPOINT
-from oned.agent.protocol import Machine, Result
+from oned.agent.protocol import CHECKPOINT, Machine, Result
 
 Verb = Literal["save", "restore", "inspect"]
 

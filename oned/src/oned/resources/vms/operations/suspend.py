@@ -1,0 +1,101 @@
+"""``onevm suspend``, and ``onevm resume`` of a suspended VM."""
+
+from __future__ import annotations
+
+from oned.agent.actions.checkpoint import Checkpoint, Verb
+from oned.agent.protocol import Result, Work
+from oned.model.calls.call import Call
+from oned.model.vm_states import State
+from oned.resources.vms import work
+from oned.resources.vms.lifecycle import COMMIT, COPY_SECONDS, Kind, Next, Operation, Run, step
+from oned.resources.vms.model import Vm
+
+_SUSPEND, _RESUME = 10, 11
+"""Values of ACTION in a history record."""
+
+
+def checkpoint(call: Call, vm: Vm, verb: Verb) -> Checkpoint:
+    return Checkpoint(action="checkpoint", verb=verb, machine=work.machine(call, vm))
+
+
+class _Checkpointing(Operation):
+    """Ends in the state that the host reports, also after a failure or an interruption."""
+
+    is_running: bool = False
+    is_saved: bool = True
+
+    @step(None, seconds=COPY_SECONDS)
+    def inspect(self, run: Run) -> Work:
+        """The host reports whether the guest runs or has a checkpoint."""
+        return checkpoint(run.call, run.vm, "inspect")
+
+    @inspect.result
+    def inspected(self, _run: Run, result: Result) -> Next:
+        self.is_running = result.get("running", self.is_running)
+        # In doubt there is a checkpoint: a boot would outdate it, and a restore finds out.
+        self.is_saved = result.get("details", {}).get("saved") is not False
+        return COMMIT
+
+    def recover(self, run: Run, *, success: bool) -> Next:
+        self.is_running = success == (run.began_in is State.SUSPENDED)
+        return self.inspect
+
+    def commit(self, run: Run) -> State:
+        if self.is_running:
+            if run.began_in is State.RUNNING:
+                run.set_reason(0)
+            return State.RUNNING
+        run.stamp("retime")
+        return State.SUSPENDED if self.is_saved else State.POWEROFF
+
+
+class Suspend(_Checkpointing):
+    """Save a guest's memory and stop it. The VM keeps its capacity on the host."""
+
+    KIND = Kind(
+        "suspend",
+        begins_in=(State.RUNNING,),
+        ends_in=(State.SUSPENDED, State.POWEROFF),
+        actions={"suspend": {}},
+    )
+
+    def begin(self, run: Run) -> Next:
+        run.set_reason(_SUSPEND)
+        run.vm.resched = False
+        return self.save
+
+    @step(State.SAVE_SUSPEND, seconds=COPY_SECONDS)
+    def save(self, run: Run) -> Work:
+        """The host writes the memory to a checkpoint."""
+        return checkpoint(run.call, run.vm, "save")
+
+    @save.result
+    def saved(self, _run: Run, result: Result) -> Next:
+        return COMMIT if result["outcome"] == "done" else self.inspect
+
+
+class Restore(_Checkpointing):
+    """Continue a suspended guest."""
+
+    KIND = Kind(
+        "restore",
+        begins_in=(State.SUSPENDED,),
+        ends_in=(State.RUNNING, State.POWEROFF),
+        actions={"resume": {}},
+    )
+
+    def begin(self, run: Run) -> Next:
+        run.new_record()
+        run.set_reason(_RESUME)
+        run.stamp("rstime")
+        return self.restore
+
+    @step(State.BOOT_SUSPENDED, seconds=COPY_SECONDS)
+    def restore(self, run: Run) -> Work:
+        """The host loads the checkpoint, deletes it, and lets the guest run."""
+        return checkpoint(run.call, run.vm, "restore")
+
+    @restore.result
+    def restored(self, _run: Run, result: Result) -> Next:
+        self.is_running = result["outcome"] == "done"
+        return COMMIT if self.is_running else self.inspect
