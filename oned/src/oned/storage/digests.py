@@ -129,7 +129,8 @@ def _bound(key: tuple[Any, ...]) -> Value:
 def _rows(source: Source, which: Range) -> Iterator[tuple[Any, ...]]:
     columns, width = tables.REPLICATED[which.table], tables.KEY_WIDTHS.get(which.table, 1)
     key, marks = ", ".join(columns[:width]), ", ".join("?" * width)
-    conditions, values = [], []
+    conditions = []
+    values: list[Value] = []
     for sign, bound in ((">", which.after), ("<=", which.until)):
         if bound is not None:
             conditions.append(f"({key}) {sign} ({marks})")

@@ -38,9 +38,7 @@ class DummyConnection:
         if work["action"] == "create":
             disk = work["disk"]
             return Result(outcome="done", format=disk["format"], size_mb=disk["size_mb"])
-        if work["action"] in {"remove", "inspect"}:
-            return Result(outcome="done")
-        return Result(outcome="done", running=work["action"] in {"boot", "reboot", "reset"})
+        return Result(outcome="done")
 
     async def ask(self, query: Query) -> Result:
         if query["query"] == "stat":
