@@ -12,13 +12,17 @@ from oned.agent.errors import Failed
 
 @dataclass(frozen=True, slots=True)
 class DiskImage:
-    """The content of a disk; ``writes`` has a number for each time that a guest wrote to it."""
+    """The content of a disk; ``writes`` has a number for each time that a guest wrote to it.
+
+    A checkpoint is one too, with its domain's ``xml`` and the last write.
+    """
 
     format: str = "raw"
     size_mb: int = 1
     external: bool = False
     complete: bool = True
     writes: tuple[int, ...] = ()
+    xml: str = ""
 
 
 Content = bytes | DiskImage
@@ -38,9 +42,13 @@ class File:
 
 @dataclass(slots=True, eq=False)
 class Directory:
-    """``versions`` has its entries at the last sync, and after each change since then."""
+    """``versions`` has its entries at the last sync, and after each change since then.
+
+    One that ``is_shared`` is on a file server, which keeps its power.
+    """
 
     versions: list[dict[str, File | Directory]] = field(default_factory=lambda: [{}])
+    is_shared: bool = False
 
     @property
     def entries(self) -> dict[str, File | Directory]:
@@ -51,6 +59,8 @@ class Directory:
         self.versions.append({name: node for name, node in merged.items() if node})
 
     def lose_power(self, chance: random.Random) -> None:
+        if self.is_shared:
+            return
         self.versions = [chance.choice(self.versions)]
         for node in self.entries.values():
             node.lose_power(chance)
@@ -76,6 +86,16 @@ class FileSystem:
         if not isinstance(node, File):
             return None
         return node.synced if synced else node.content
+
+    def open(self, path: str) -> File:
+        if not isinstance(file := self.find(path), File):
+            raise Failed(f"Cannot access storage file '{path}': No such file or directory")
+        return file
+
+    def mount(self, path: str, directory: Directory) -> None:
+        parent, name = self._parent(path)
+        parent.change({name: directory})
+        self.sync(split(path)[0])
 
     def names(self, path: str) -> list[str]:
         node = self.find(path)

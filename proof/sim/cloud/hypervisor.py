@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import random
-from collections.abc import Callable
-from dataclasses import dataclass, replace
-from typing import TypeVar
-from xml.etree import ElementTree as ET
+from collections.abc import Awaitable, Callable, Iterable
+from dataclasses import dataclass
+from typing import NoReturn, TypeVar
 
 from oned.agent.errors import AgentError, Failed, Unavailable
 from oned.agent.system import Signal
-from proof.sim.cloud.files import DiskImage, File, FileSystem
+from proof.sim.cloud.domain import Domain
+from proof.sim.cloud.files import File, FileSystem
 
 HOME = "/var/lib/one"
 DATASTORES = f"{HOME}/datastores"
@@ -30,27 +30,16 @@ class Health:
     copy_seconds: float = 0.25
     start_seconds: float = 0.15
     shutdown_seconds: float = 0.3
+    unplug_seconds: float = 0.0
+    unplugs_are_ignored: bool = False
+    guests_are_busy: bool = False
+    link_is_cut: bool = False
+    plugs_fail: bool = False
     copies_fail: bool = False
     starts_fail: bool = False
     libvirt_is_down: bool = False
     free_mb: int = 99_000
     hanging_mount: str = ""
-
-
-@dataclass(frozen=True, slots=True, eq=False)
-class Domain:
-    """A running guest, and the files of its writable disks by path."""
-
-    name: str
-    uuid: str
-    disks: dict[str, File]
-
-    def write(self, number: int) -> None:
-        """The guest writes to all its disks, and flushes them."""
-        for file in self.disks.values():
-            assert isinstance(file.content, DiskImage)
-            file.content = replace(file.content, writes=(*file.content.writes, number))
-            file.synced = file.content
 
 
 class Observer:
@@ -65,12 +54,14 @@ class Observer:
     def changed(self, path: str) -> None:
         """Something has changed at this path, on some host."""
 
-    def started(self, host: Hypervisor, domain: Domain) -> None: ...
+    def started(self, host: Hypervisor, domain: Domain) -> None:
+        """A guest boots."""
 
-    def stopped(self, domain: Domain) -> None: ...
+    def runs(self, host: Hypervisor, domain: Domain) -> None:
+        """A guest's CPUs run, so it may write."""
 
     def failed(self) -> None:
-        """A fault has made a copy or a start fail."""
+        """A fault has made a command fail."""
 
 
 class Hypervisor:
@@ -115,6 +106,22 @@ class Hypervisor:
         while (mount := self.health.hanging_mount) and f"{path}/".startswith(f"{mount}/"):  # noqa: ASYNC110
             await asyncio.sleep(1)
 
+    def reaches(self, other: Hypervisor) -> bool:
+        is_cut = other is not self and (self.health.link_is_cut or other.health.link_is_cut)
+        return self.is_up and other.is_up and not is_cut
+
+    def peer(self, name: str) -> Hypervisor:
+        """Reach a host by SSH; this one if the name is empty."""
+        peer = self.peers.get(name or self.name)
+        if peer is None or not self.reaches(peer):
+            raise Unavailable(f"ssh: connect to host {name}: No route to host")
+        return peer
+
+    def fail(self, message: str) -> NoReturn:
+        """Fail because of an injected fault."""
+        self.observer.failed()
+        raise Failed(message)
+
     def release_locks(self, holder: object) -> None:
         for holders in self.locks.values():
             holders.discard(holder)
@@ -140,35 +147,82 @@ class Hypervisor:
         finally:
             self.release_locks(done)
 
+    async def run_detached(self, program: Callable[[], Awaitable[None]], lock: str) -> None:
+        """As ``run_program``, for one with several effects. It must notice a power failure."""
+        ended: asyncio.Queue[AgentError | None] = asyncio.Queue()
+
+        async def run() -> None:
+            try:
+                await program()
+                ended.put_nowait(None)
+            except AgentError as error:
+                ended.put_nowait(error)
+            self.release_locks(ended)
+
+        self.locks[lock].add(ended)
+        self.loop.create_task(run()).add_done_callback(asyncio.Task.result)
+        if failure := await ended.get():
+            raise failure
+
     # --- libvirt ---------------------------------------------------------------------
 
     def require_libvirt(self) -> None:
         if self.health.libvirt_is_down:
             raise Unavailable("failed to connect to the hypervisor")
 
-    def start(self, xml: str) -> None:
-        root = ET.fromstring(xml)
-        domain = Domain(root.findtext("name", ""), root.findtext("uuid", ""), {})
+    def domain(self, uuid: str) -> Domain:
+        if uuid not in self.domains:
+            raise Failed(f"failed to get domain '{uuid}'")
+        return self.domains[uuid]
+
+    def has(self, domain: Domain) -> bool:
+        return self.domains.get(domain.uuid) is domain
+
+    def is_running(self, domain: Domain) -> bool:
+        return self.has(domain) and domain.uuid not in self.halted
+
+    def run_guest(self, domain: Domain) -> None:
+        if self.is_running(domain):
+            self.observer.runs(self, domain)
+
+    def is_locked(self, file: object) -> bool:
+        """Whether QEMU on any host holds the file's image lock."""
+        return any(
+            file in (*domain.disks.values(), *(it.file for it in domain.mirrors.values()))
+            for peer in self.peers.values()
+            for domain in peer.domains.values()
+            if domain.has_locks
+        )
+
+    def require_unlocked(self, files: Iterable[File]) -> None:
+        if any(map(self.is_locked, files)):
+            raise Failed('Failed to get "write" lock. Is another process using the image?')
+
+    def add(self, domain: Domain, halted: str = "") -> None:
+        """Start a QEMU process. One that begins halted takes its locks when it is resumed."""
         if domain.uuid in self.domains or any(d.name == domain.name for d in self.domains.values()):
             raise Failed(f"domain '{domain.name}' already exists")
-        for disk in root.iterfind("devices/disk"):
-            for path in (source.attrib["file"] for source in disk.iterfind("source")):
-                file = self.files.find(path)
-                if not isinstance(file, File):
-                    raise Failed(f"Cannot access storage file '{path}': No such file or directory")
-                if disk.get("device", "disk") == "disk":
-                    domain.disks[path] = file
         if self.health.starts_fail:
-            self.observer.failed()
-            raise Failed("cannot set up guest memory: Cannot allocate memory")
+            self.fail("cannot set up guest memory: Cannot allocate memory")
+        if halted:
+            self.halted[domain.uuid] = halted
+        else:
+            self._take_locks(domain)
         self.domains[domain.uuid] = domain
         self.events.append(("start", domain.name))
+
+    def _take_locks(self, domain: Domain) -> None:
+        if not domain.has_locks:
+            self.require_unlocked(domain.disks.values())
+            domain.has_locks = True
+
+    def start(self, xml: str) -> None:
+        self.add(domain := Domain(xml, self.files))
         self.observer.started(self, domain)
+        self.run_guest(domain)
 
     def signal(self, uuid: str, signal: Signal) -> None:
-        domain = self.domains.get(uuid)
-        if domain is None:
-            raise Failed(f"failed to get domain '{uuid}'")
+        domain = self.domain(uuid)
         if signal == "destroy":
             self.stop(domain)
         elif signal == "shutdown":
@@ -183,13 +237,16 @@ class Hypervisor:
         self.halts_and_resumes += 1
 
     def resume(self, uuid: str) -> None:
-        if self.halted.pop(uuid, None) is None:
+        if self.is_running(domain := self.domain(uuid)):
             raise Failed("Requested operation is not valid: domain is already running")
+        self._take_locks(domain)
+        del self.halted[uuid]
         self.halts_and_resumes += 1
+        self.run_guest(domain)
 
     def stop(self, domain: Domain) -> None:
-        if self.domains.get(domain.uuid) is domain:
+        if self.has(domain):
+            self.run_guest(domain)
             del self.domains[domain.uuid]
             self.halted.pop(domain.uuid, None)
             self.events.append(("stop", domain.name))
-            self.observer.stopped(domain)

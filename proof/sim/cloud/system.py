@@ -13,7 +13,7 @@ from oned.agent.errors import Failed, Unavailable
 from oned.agent.protocol import Bridge, Location, Report, Space
 from oned.agent.system import Facet, ImageInfo, Lock, Signal, Storage
 from proof.sim.clock import WALL_START
-from proof.sim.cloud.files import DiskImage
+from proof.sim.cloud.files import Content, DiskImage
 from proof.sim.cloud.hypervisor import CORES, HOME, MEMORY_KB, USED_MEMORY_KB, Hypervisor
 
 STEP_SECONDS = 0.002
@@ -34,7 +34,7 @@ class _Lock:
         self.process.host.locks.get(self.path, set()).discard(self.process)
 
 
-def _path(lock: Lock) -> str:
+def lock_path(lock: Lock) -> str:
     assert isinstance(lock, _Lock)
     return lock.path
 
@@ -59,15 +59,9 @@ class SimSystem:
         self.host.locks[path] = {self}
         return _Lock(path, self)
 
-    async def _step(self, what: str, seconds: float = STEP_SECONDS) -> None:
+    async def step(self, what: str, seconds: float = STEP_SECONDS) -> None:
         self.host.observer.step(self.host, what)
         await asyncio.sleep(seconds * self.host.chance.uniform(0.8, 1))
-
-    def _at(self, name: str) -> Hypervisor:
-        peer = self.host.peers.get(name or self.host.name)
-        if peer is None or not peer.is_up:
-            raise Unavailable(f"ssh: connect to host {name}: No route to host")
-        return peer
 
     # --- files -----------------------------------------------------------------------
 
@@ -80,31 +74,31 @@ class SimSystem:
         self.host.observer.changed(path)
 
     async def exists(self, path: str, host: str = "") -> bool:
-        return self._at(host).files.find(path) is not None
+        return self.host.peer(host).files.find(path) is not None
 
     async def names(self, directory: str, host: str = "") -> list[str]:
-        await self._at(host).reach(directory)
-        return self._at(host).files.names(directory)
+        await self.host.peer(host).reach(directory)
+        return self.host.peer(host).files.names(directory)
 
     async def make_directory(self, path: str) -> None:
         self.host.files.make_directory(path)
 
     async def sync(self, path: str, host: str = "") -> None:
-        await self._step(f"sync {path}")
-        self._at(host).files.sync(path)
+        await self.step(f"sync {path}")
+        self.host.peer(host).files.sync(path)
         self.host.observer.changed(path)
 
     async def rename(self, path: str, target: str, host: str = "") -> None:
-        await self._step(f"rename to {target}")
-        self._at(host).files.rename(path, target)
+        await self.step(f"rename to {target}")
+        self.host.peer(host).files.rename(path, target)
         self.host.observer.acts(self.host, "remove", path)
         self.host.observer.acts(self.host, "replace", target)
         self.host.observer.changed(target)
 
     async def remove(self, path: str, host: str = "") -> None:
         if await self.exists(path, host):
-            await self._step(f"remove {path}")
-            self._at(host).files.remove(path)
+            await self.step(f"remove {path}")
+            self.host.peer(host).files.remove(path)
             self.host.observer.acts(self.host, "remove", path)
             self.host.observer.changed(path)
 
@@ -122,7 +116,9 @@ class SimSystem:
     # --- disks -----------------------------------------------------------------------
 
     async def copy(self, source: Location, target: Location, lock: Lock) -> None:
-        await self._fill(target, self._disk(source["path"], source["host"]), _path(lock))
+        content = self.host.peer(source["host"]).files.open(source["path"]).content
+        await self.fill(target, content, lock_path(lock))
+        self.host.peer(source["host"])  # it may have gone meanwhile
 
     async def create_disk(
         self,
@@ -132,14 +128,14 @@ class SimSystem:
         filesystem: str,  # noqa: ARG002
         lock: Lock,
     ) -> None:
-        await self._fill({"host": "", "path": path}, DiskImage(disk_format, size_mb), _path(lock))
+        await self.fill({"host": "", "path": path}, DiskImage(disk_format, size_mb), lock_path(lock))
 
     async def grow_disk(self, path: str, disk_format: str, size_mb: int, lock: Lock) -> None:  # noqa: ARG002
-        disk = self._disk(path)
+        disk = self.disk(path)
         self.host.files.write(path, replace(disk, size_mb=max(size_mb, disk.size_mb)))
 
     async def examine(self, source: str, safe_addresses: Sequence[str]) -> ImageInfo:  # noqa: ARG002
-        disk = self._disk(source)
+        disk = self.disk(source)
         return ImageInfo(disk.format, disk.size_mb, disk.external)
 
     async def fetch(
@@ -149,28 +145,27 @@ class SimSystem:
         limit_mb: int,  # noqa: ARG002
         safe_addresses: Sequence[str],
     ) -> ImageInfo:
-        await self._fill({"host": "", "path": target}, self._disk(source))
+        await self.fill({"host": "", "path": target}, self.disk(source))
         return await self.examine(source, safe_addresses)
 
-    def _disk(self, path: str, host: str = "") -> DiskImage:
-        content = self._at(host).files.read(path)
+    def disk(self, path: str, host: str = "") -> DiskImage:
+        content = self.host.peer(host).files.read(path)
         if not isinstance(content, DiskImage):
             raise Failed(f"{path}: No such file or directory")
         return content
 
-    async def _fill(self, target: Location, disk: DiskImage, lock: str = "") -> None:
-        host, receiver = self.host, self._at(target["host"])
-        file = receiver.files.write(target["path"], replace(disk, complete=False))
+    async def fill(self, target: Location, content: Content, lock: str = "") -> None:
+        host, receiver = self.host, self.host.peer(target["host"])
+        file = receiver.files.write(target["path"], DiskImage(complete=False))
         boots = receiver.boots
         host.observer.changed(target["path"])
 
         def finish() -> None:
-            if receiver.boots != boots:
+            if receiver.boots != boots or not host.reaches(receiver):
                 raise Unavailable(f"Connection to {receiver.name} closed")
             if host.health.copies_fail:
-                host.observer.failed()
-                raise Failed(f"{target['path']}: No space left on device")
-            file.content = disk
+                host.fail(f"{target['path']}: No space left on device")
+            file.content = content
 
         host.observer.step(host, f"fill {target['path']}")
         await host.run_program(host.health.copy_seconds, finish, lock)
@@ -180,7 +175,7 @@ class SimSystem:
     async def domains(self) -> dict[str, str]:
         self.host.require_libvirt()
         found = {domain.name: uuid for uuid, domain in self.host.domains.items()}
-        await self._step("list domains", COMMAND_SECONDS)
+        await self.step("list domains", COMMAND_SECONDS)
         return found
 
     async def halted_domains(self) -> dict[str, str]:
@@ -188,7 +183,7 @@ class SimSystem:
         return {self.host.domains[uuid].name: state for uuid, state in self.host.halted.items()}
 
     async def resume_domain(self, uuid: str, state: str) -> None:  # noqa: ARG002
-        await self._step("run virsh resume", COMMAND_SECONDS)
+        await self.step("run virsh resume", COMMAND_SECONDS)
         self.host.require_libvirt()
         self.host.resume(uuid)
 
@@ -197,25 +192,25 @@ class SimSystem:
 
     async def start_domain(self, xml: str, lock: Lock) -> None:
         seconds = self.host.health.start_seconds
-        await self._virsh("start", seconds, lambda: self.host.start(xml), lock)
+        await self.virsh("start", seconds, lambda: self.host.start(xml), lock)
 
     async def signal_domain(self, uuid: str, signal: Signal, lock: Lock) -> None:
-        await self._virsh(signal, COMMAND_SECONDS, lambda: self.host.signal(uuid, signal), lock)
+        await self.virsh(signal, COMMAND_SECONDS, lambda: self.host.signal(uuid, signal), lock)
 
-    async def _virsh(
+    async def virsh(
         self, verb: str, seconds: float, effect: Callable[[], None], lock: Lock
     ) -> None:
-        await self._step(f"run virsh {verb}")
+        await self.step(f"run virsh {verb}")
         self.host.require_libvirt()
         self.host.observer.acts(self.host, verb, "")
         self.host.observer.step(self.host, f"wait for virsh {verb}")
-        await self.host.run_program(seconds, effect, _path(lock))
+        await self.host.run_program(seconds, effect, lock_path(lock))
         self.host.require_libvirt()  # it may go down between the effect and its answer
 
     # --- the host --------------------------------------------------------------------
 
     async def ensure_bridge(self, bridge: Bridge) -> None:
-        await self._step(f"create {bridge['name']}", COMMAND_SECONDS)
+        await self.step(f"create {bridge['name']}", COMMAND_SECONDS)
 
     async def check_storage(self, datastores: str) -> Storage:
         return Storage(await self.space(datastores), [], [])

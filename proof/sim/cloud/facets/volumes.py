@@ -27,10 +27,7 @@ class _Volumes:
         self.system.host.files.sync(path)
 
     async def is_in_use(self, path: str) -> bool:
-        host = self.system.host
-        file = host.files.find(path)
-        domains = (domain for peer in host.peers.values() for domain in peer.domains.values())
-        return any(file in domain.disks.values() for domain in domains)
+        return self.system.host.is_locked(self.system.host.files.find(path))
 
     async def is_mounted(self, directory: str) -> bool:
         host = self.system.host

@@ -1,0 +1,83 @@
+"""A simulated QEMU process: its devices, its open files and its guest's memory."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from xml.etree import ElementTree as ET
+
+from oned.agent.errors import Failed
+from proof.sim.cloud.files import DiskImage, File, FileSystem
+
+
+def attribute(device: ET.Element, tag: str, name: str) -> str:
+    child = device.find(tag)
+    return "" if child is None else child.get(name, "")
+
+
+def target_of(device: ET.Element) -> str:
+    return attribute(device, "target", "dev")
+
+
+@dataclass(slots=True)
+class Mirror:
+    path: str
+    file: File
+    is_in_sync: bool = False
+
+
+@dataclass(slots=True)
+class Migration:
+    passes: int = 0
+    is_aborted: bool = False
+
+
+class Domain:
+    """Opens the files that its XML names, or raises ``Failed``.
+
+    Attributes:
+        counter: the guest's last write, as its memory has it; None after a boot.
+        disks: the writable files, by target device.
+        has_locks: whether it holds QEMU's image locks, which a migration passes on.
+        migration: the outgoing one that is in progress.
+    """
+
+    def __init__(self, xml: str, files: FileSystem, counter: int | None = None) -> None:
+        self._root, self._files = ET.fromstring(xml), files
+        self.name, self.uuid = self._root.findtext("name", ""), self._root.findtext("uuid", "")
+        devices = self._root.find("devices")
+        self.devices = ET.SubElement(self._root, "devices") if devices is None else devices
+        self.counter = counter
+        self.disks: dict[str, File] = {}
+        self.mirrors: dict[str, Mirror] = {}
+        self.has_locks = False
+        self.migration: Migration | None = None
+        for device in self.devices:
+            self.disks |= self.open(device)
+
+    @property
+    def xml(self) -> str:
+        return ET.tostring(self._root, encoding="unicode")
+
+    def device(self, target: str) -> ET.Element:
+        for device in self.devices:
+            if target_of(device) == target:
+                return device
+        raise Failed(f"device not found: no target device {target}")
+
+    def open(self, device: ET.Element) -> dict[str, File]:
+        """Open a device's backing chain, and return its entry for ``disks`` if it has one."""
+        if device.tag != "disk":
+            return {}
+        chain = [self._files.open(source.attrib["file"]) for source in device.iter("source")]
+        is_writable = chain and device.get("device", "disk") == "disk"
+        return {target_of(device): chain[0]} if is_writable else {}
+
+    def write(self, number: int) -> None:
+        """The guest writes to all its disks, and flushes them."""
+        self.counter = number
+        for target, file in self.disks.items():
+            assert isinstance(file.content, DiskImage)
+            file.content = replace(file.content, writes=(*file.content.writes, number))
+            file.synced = file.content
+            if (mirror := self.mirrors.get(target)) and mirror.is_in_sync:
+                mirror.file.content = mirror.file.synced = file.content
