@@ -8,38 +8,18 @@ its own, so that leaving one out changes nothing about the others but what the w
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, TypeAlias
+from collections.abc import Iterable, Sequence
 
 from proof.sim.disk import NOTHING
+from proof.sim.machine import Machine
 from proof.sim.network import Weather
-
-if TYPE_CHECKING:
-    from proof.sim.machine import Machine
-    from proof.sim.trial import Trial
-
-Stop: TypeAlias = Callable[[], object]
-Begin: TypeAlias = Callable[["Trial", random.Random], Stop | None]
+from proof.sim.trial import Begin, Fault, Stop, Trial
 
 REMEMBERED_SECONDS = 3.0
 """Until a server that was rolled back has been greeted by all."""
 
 DRIFT = 0.05
 """The most that a machine's clock runs fast or slow: two of them stay within CLOCK_DRIFT."""
-
-
-@dataclass(frozen=True, slots=True)
-class Fault:
-    """One fault of a plan: what, when, and for how long in seconds."""
-
-    number: int
-    kind: str
-    at: float
-    seconds: float
-
-    def __str__(self) -> str:
-        return f"{self.number}: {self.kind} at {self.at:.2f} for {self.seconds:.2f} s"
 
 
 def plan(seed: int, seconds: float, among: Iterable[str] = (), speed: float = 1) -> list[Fault]:

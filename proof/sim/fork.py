@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import pickle
 import traceback
@@ -17,6 +18,7 @@ def in_a_copy(world: World, work: Callable[[], None]) -> Violation | None:
     before = _files(world)
     reading, writing = os.pipe()
     if (child := os.fork()) == 0:
+        gc.disable()  # a collection would copy the pages that it visits
         try:
             work()
         except Broken as broken:
@@ -30,9 +32,10 @@ def in_a_copy(world: World, work: Callable[[], None]) -> Violation | None:
     with os.fdopen(reading, "rb") as pipe:
         found = pipe.read()
     _, status = os.waitpid(child, 0)
-    for path in _files(world).keys() - before.keys():
+    after = _files(world)
+    for path in after.keys() - before.keys():
         path.unlink()
-    for path, content in before.items():
+    for path, content in before.items() - after.items():
         path.write_bytes(content)
     if status:
         return Violation("crash", f"wait status {status}", world.agenda.now)

@@ -17,13 +17,12 @@ from typing import TypeVar
 from oned.model.tables import levels
 from proof.linearizability import Outcome
 from proof.sim import faults, liveness
-from proof.sim.faults import Fault
 from proof.sim.limits import set_limits
 from proof.sim.logs import configure_logs
 from proof.sim.rules import Broken, Violation
 from proof.sim.scenarios import SCENARIOS as OTHERS
 from proof.sim.scenarios.upgrades import downgrade_at_the_last_moment
-from proof.sim.trial import CONVERGE_SECONDS, HOSTILE_SECONDS, Trial
+from proof.sim.trial import CONVERGE_SECONDS, HOSTILE_SECONDS, Fault, Trial
 from proof.sim.world import World
 
 SCENARIOS = {**liveness.SCENARIOS, **OTHERS}
@@ -157,7 +156,7 @@ def in_parallel(work: Callable[[A], R], items: Iterable[A], jobs: int) -> Iterat
 def _live(trial: Trial, plan: Sequence[Fault], drawn: Sequence[str]) -> None:
     faults.set_clocks(trial)
     trial.crowd.start(WORK)
-    trial.suffer(plan)
+    trial.suffer(plan, faults.KINDS)
     trial.heal()
     trial.wait(CONVERGE_SECONDS, trial.has_leader, "a leader is elected")
     trial.settle()

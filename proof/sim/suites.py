@@ -8,6 +8,7 @@ from typing import NamedTuple
 from proof.sim import faults, liveness, run
 from proof.sim.cloud import faults as cloud_faults
 from proof.sim.cloud import run as cloud_run
+from proof.sim.trial import Fault
 
 
 class Suite(NamedTuple):
@@ -15,7 +16,7 @@ class Suite(NamedTuple):
 
     command: str
     simulate: Callable[..., run.Result]
-    plan: Callable[[int], list[faults.Fault]]
+    plan: Callable[[int], list[Fault]]
     expected: set[str]
     mark: str
 

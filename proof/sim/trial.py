@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import random
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import TypeAlias
 
 from oned.raft.machine import Raft
 from oned.raft.progress import Flow
 from oned.raft.types import Role
 from proof.chaos import judgement
 from proof.linearizability import Operation, Outcome
-from proof.sim import faults
 from proof.sim.clients import Crowd
-from proof.sim.faults import Fault
 from proof.sim.machine import HEARTBEAT, Machine
 from proof.sim.network import Weather
 from proof.sim.world import SESSION, World
@@ -28,14 +29,29 @@ ANSWERED_SECONDS = 8.0
 """A client gives a call up earlier."""
 
 
+Stop: TypeAlias = Callable[[], object]
+Begin: TypeAlias = Callable[["Trial", random.Random], Stop | None]
+
+
+@dataclass(frozen=True, slots=True)
+class Fault:
+    """One fault of a plan: what, when, and for how long in seconds."""
+
+    number: int
+    kind: str
+    at: float
+    seconds: float
+
+    def __str__(self) -> str:
+        return f"{self.number}: {self.kind} at {self.at:.2f} for {self.seconds:.2f} s"
+
+
 def _position(core: Raft) -> tuple[int, ...]:
     return core.term, core.commit, core.applied, core.log.last_index
 
 
 class Trial:
     """What faults and scenarios can do with a world."""
-
-    kinds = faults.KINDS
 
     def __init__(self, world: World) -> None:
         self.world = world
@@ -193,24 +209,26 @@ class Trial:
 
     # --- phases ----------------------------------------------------------------------------
 
-    def suffer(self, plan: Sequence[Fault], seconds: float = HOSTILE_SECONDS) -> None:
+    def suffer(
+        self, plan: Sequence[Fault], kinds: Mapping[str, Begin], seconds: float = HOSTILE_SECONDS
+    ) -> None:
         """The hostile phase."""
         self._hostile_until = self.world.agenda.now + seconds
         for fault in plan:
-            self.world.later(fault.at, lambda fault=fault: self._begin(fault))  # type: ignore[misc]
+            self.world.later(fault.at, partial(self._begin, fault, kinds[fault.kind]))
         self.world.run(seconds)
 
     def spare(self, seconds: float) -> None:
         """Let no fault begin for some time."""
         self._spared_until = self.world.agenda.now + seconds
 
-    def _begin(self, fault: Fault) -> None:
+    def _begin(self, fault: Fault, begin: Begin) -> None:
         if self.world.agenda.now < self._spared_until:
             return
         chance = random.Random(f"{self.world.seed} fault {fault.number}")
         self.world.note(f"fault {fault}")
         self.faults[fault.kind] += 1
-        stop = self.kinds[fault.kind](self, chance)
+        stop = begin(self, chance)
         if stop is not None:
             self.world.later(fault.seconds, lambda: self._end(fault, stop))
 

@@ -4,16 +4,13 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from proof.sim import faults
-from proof.sim.cloud.hypervisor import HOME, Domain, Hypervisor
+from proof.sim.cloud.domain import Domain
+from proof.sim.cloud.hypervisor import HOME, Hypervisor
 from proof.sim.cloud.storage import STORAGE_HOST
 from proof.sim.cloud.world import CloudWorld
-from proof.sim.faults import Begin, Stop
-
-if TYPE_CHECKING:
-    from proof.sim.trial import Trial
+from proof.sim.trial import Begin, Stop, Trial
 
 HostFault = Callable[[CloudWorld, Hypervisor], Stop | None]
 
@@ -25,13 +22,21 @@ _AT_MOST_ONCE = ("boot", "reboot", "reset")
 
 
 def _excuse_open(world: CloudWorld, host: Hypervisor, *actions: str) -> None:
+    world.judge.hosts_failed = True
     for name, order in world.judge.tables.orders.values():
         if name == host.name and order["work"]["action"] in actions:
             world.judge.excuse(order)
 
 
 def _stop_guest(world: CloudWorld, host: Hypervisor, domain: Domain) -> None:
-    world.judge.requests[world.judge.vm_in(domain).name].excused.add("POWEROFF")
+    _excuse_open(world, host, "checkpoint")
+    is_only_a_copy = any(
+        other is not domain and other.uuid == domain.uuid and (other.migration or other.has_locks)
+        for peer in world.hosts.values()
+        for other in peer.domains.values()
+    )
+    if not is_only_a_copy:
+        world.judge.requests[world.judge.vm_in(domain).name].excused.add("POWEROFF")
     host.stop(domain)
 
 
@@ -56,6 +61,7 @@ def stall_agents(world: CloudWorld, host: Hypervisor) -> Stop:
 
 def lose_power(world: CloudWorld, host: Hypervisor) -> Stop:
     kill_agents(world, host, RESET_SECONDS)
+    _excuse_open(world, host, "checkpoint")
     for domain in list(host.domains.values()):
         _stop_guest(world, host, domain)
     host.lose_power()
@@ -71,15 +77,28 @@ def lose_journal(world: CloudWorld, host: Hypervisor) -> Stop:
     judge.tokens.pop(host.name, None)
     judge.results[host.name].clear()
     _excuse_open(world, host, "import")
-    for vm in judge.tables.live_vms:
-        if vm.host == host.name:
-            judge.requests[vm.name].excused.update(("BOOT_FAILURE", "POWEROFF"))
+    for vm in judge.tables.vms_on(host.name):
+        judge.requests[vm.name].excused.update(("BOOT_FAILURE", "POWEROFF"))
     return start
 
 
 def _guest_stops(world: CloudWorld, host: Hypervisor) -> None:
     if host.domains:
         _stop_guest(world, host, host.chance.choice(list(host.domains.values())))
+
+
+def _guest_pauses(world: CloudWorld, host: Hypervisor) -> None:
+    for domain in host.domains.values():
+        world.judge.requests[world.judge.vm_in(domain).name].was_paused = True
+        host.halt(domain.uuid, "paused (user)")
+
+
+def _hinders_migrations(name: str) -> HostFault:
+    def begin(world: CloudWorld, host: Hypervisor) -> Stop:
+        world.judge.hosts_failed = True
+        return _set(host.health, name, True)
+
+    return begin
 
 
 def _libvirt_down(world: CloudWorld, host: Hypervisor) -> Stop | None:
@@ -144,6 +163,11 @@ OF_HOSTS: dict[str, HostFault] = {
     "slow-starts": _health("start_seconds", 2.0),
     "failing-copies": _health("copies_fail", True),
     "failing-starts": _health("starts_fail", True),
+    "failing-plugs": _health("plugs_fail", True),
+    "slow-unplugs": _health("unplug_seconds", 1.5),
+    "ignored-unplugs": _health("unplugs_are_ignored", True),
+    "busy-guests": _hinders_migrations("guests_are_busy"),
+    "link-cut": _hinders_migrations("link_is_cut"),
     "host-cut-off": _cut,
     "hanging-connection": _hang,
     "late-messages": _route("delay_seconds", 2.0),
@@ -152,6 +176,7 @@ OF_HOSTS: dict[str, HostFault] = {
     "doubled-messages": _route("double", 0.7),
     "lost-messages": _route("loss", 0.3),
 }
+IN_SCRIPTS = OF_HOSTS | {"guest-pauses": _guest_pauses}
 _OF_SERVERS = (
     *("crash", "kill", "stop", "pause", "power-cut"),
     *("isolate", "one-way", "transfer", "slow-disk", "full-disk", "clock-step"),

@@ -14,9 +14,12 @@ from dataclasses import dataclass
 from typing_extensions import override
 
 from oned.agent.protocol import Order, Result, Token
-from proof.sim.cloud import accounts
-from proof.sim.cloud.accounts import Findings
-from proof.sim.cloud.hypervisor import DATASTORES, USED_MEMORY_KB, Domain, Hypervisor, Observer
+from proof.discovery import modules_of
+from proof.sim.cloud.catalogue import FAILURE_STATES
+from proof.sim.cloud.checks import accounts, domains
+from proof.sim.cloud.domain import Domain
+from proof.sim.cloud.evidence import Evidence, Findings
+from proof.sim.cloud.hypervisor import DATASTORES, USED_MEMORY_KB, Hypervisor, Observer
 from proof.sim.cloud.requests import REBOOTS, STARTS, Requests
 from proof.sim.cloud.storage import FINAL_NAME, Storage
 from proof.sim.cloud.tables import Tables, Vm, image_state
@@ -27,12 +30,9 @@ STEPS_AFTER_CHECK = 3
 is synced, and another takes its name. A new leader that arrives then waits for the VM's lock."""
 
 _SAMPLE = re.compile(rb"\b%d\b" % USED_MEMORY_KB)
-_FAILURE_STATES = {
-    "prepare": ("PROLOG_FAILURE",),
-    "boot": ("BOOT_FAILURE", "POWEROFF"),
-    "shutdown": ("RUNNING",),
-    "save": ("EPILOG_FAILURE",),
-}
+_CHECKS = modules_of("proof.sim.cloud.checks")
+_TAKE_VERDICTS = ("deploy", "terminate", "delete", "recreate")
+"""The operations in which ``recover --success`` may skip work on files."""
 
 
 @dataclass(slots=True)
@@ -56,10 +56,11 @@ class Judge(Observer):
 
     Attributes:
         requests: by the name of the VM.
-        orders: all that were ever committed, by id: the key of its row, its host, and itself.
+        orders: all that were ever committed, by id: its object, its host, and itself.
         tokens: the highest that each host has confirmed.
         results: what each host has answered, by the id of the order.
         boundaries: each moment so far between two steps of an operation.
+        hosts_failed: a host, its libvirt or its guest has failed, which may abort a migration.
     """
 
     only_rule = ""
@@ -75,6 +76,7 @@ class Judge(Observer):
         self.tokens: dict[str, Token] = {}
         self.results: dict[str, dict[str, Result]] = defaultdict(dict)
         self.boundaries: list[str] = []
+        self.hosts_failed = False
         self._failed_images: set[str] = set()
         self._starts: Counter[int] = Counter()
         self._reboots: Counter[int] = Counter()
@@ -88,17 +90,28 @@ class Judge(Observer):
             self._broken(rule, text)
 
     def vm_of(self, order: Order) -> Vm | None:
-        kind, _, oid = self.orders[order["id"]][0].partition("-")
-        return self.tables.vms[int(oid)] if kind == "vm" else None
+        return self.tables.vm_of(self.orders[order["id"]][0])
 
     def vm_in(self, domain: Domain) -> Vm:
-        return self.tables.vms[int(domain.name.removeprefix("one-"))]
+        return self.tables.vm_in(domain.name)
+
+    @property
+    def _evidence(self) -> Evidence:
+        return Evidence(self.tables, self._hosts, self.requests)
+
+    def _check(self, moment: str) -> Findings:
+        for module in _CHECKS:
+            if check := getattr(module, moment, None):
+                yield from check(self._evidence)
 
     def excuse(self, order: Order) -> None:
         """Its host has really failed, so it may end in its failure state."""
         if vm := self.vm_of(order):
-            self.requests[vm.name].excused.update(_FAILURE_STATES.get(order["work"]["action"], ()))
+            self.requests[vm.name].excused.update(FAILURE_STATES.get(order["work"]["action"], ()))
             self.requests[vm.name].is_reboot_due = False
+            self.requests[vm.name].may_abort = True
+            if self.tables.step_of(vm).name == "replug":
+                self.requests[vm.name].may_lack_devices = True
         else:
             self._failed_images.add(self.orders[order["id"]][0])
 
@@ -112,13 +125,16 @@ class Judge(Observer):
         for oid, vm in self.tables.vms.items():
             if oid not in before.vms or before.vms[oid].state != vm.state:
                 self._world.note(str(vm))
-        for name, (host, order) in self.tables.orders.items():
+            requests = self.requests[vm.name]
+            if requests.count("recover-success") and before.step_of(vm).kind in _TAKE_VERDICTS:
+                requests.has_skipped_work = True
+        for key, (host, order) in self.tables.orders.items():
+            name = key.partition("@")[0]
             if host not in self._hosts:
                 self._broken("files are on hosts", f"{name} has an order for {host}")
             if self.orders.setdefault(order["id"], (name, host, order)) != (name, host, order):
                 self._broken("each order has its own id", order["id"])
-        self.require(accounts.check(self.tables))
-        self.require(self._domains())
+        self.require(self._check("after_entry"))
         self.require(self.storage.check(self.tables))
 
     def sent(self, order: Order) -> None:
@@ -162,7 +178,7 @@ class Judge(Observer):
         job = JOB.get()
         action, vm = job.order["work"]["action"], self.vm_of(job.order)
         what = f"{host.name}: {verb} {target} for {action} of {job.order['subject']}"
-        is_context = target and action == "boot"  # each boot writes that CD again
+        is_context = target and action in ("boot", "context")  # each writes that CD again
         if job.stale_steps > STEPS_AFTER_CHECK and not is_context:
             self._broken("no effect under a stale token", what)
         if self._is_over(host, job.order):
@@ -176,7 +192,11 @@ class Judge(Observer):
     def _is_over(self, host: Hypervisor, order: Order) -> bool:
         """Whether the host has answered it or a later one, or the zone waits for neither."""
         name, vm = self.orders[order["id"]][0], self.vm_of(order)
-        if name not in self.tables.orders and not (vm and self.requests[vm.name].is_forgotten):
+        is_awaited = any(
+            (key.partition("@")[0], where) == (name, host.name)
+            for key, (where, _) in self.tables.orders.items()
+        )
+        if not is_awaited and not (vm and self.requests[vm.name].is_forgotten):
             return True
         later = list(self.orders)[list(self.orders).index(order["id"]) :]
         return any(self.orders[it][0] == name and it in self.results[host.name] for it in later)
@@ -193,34 +213,17 @@ class Judge(Observer):
         self._starts[vm.oid] += 1
         if self._starts[vm.oid] > self.requests[vm.name].count(*STARTS):
             self._broken("no VM starts more often than requested", str(vm))
-        self.require(self._domains())
-        self._guest_writes(domain)
 
     @override
-    def stopped(self, domain: Domain) -> None:
-        self._world.note(f"{domain.name} stops")
-        self._guest_writes(domain)
+    def runs(self, host: Hypervisor, domain: Domain) -> None:
+        self._world.note(f"{domain.name} writes on {host.name}")
+        self.require(domains.after_entry(self._evidence))
+        self.require(self.storage.guest_writes(self.vm_in(domain), domain))
+        self.require(self.storage.check(self.tables))
 
     @override
     def failed(self) -> None:
         self.excuse(JOB.get().order)
-
-    def _guest_writes(self, domain: Domain) -> None:
-        self.storage.guest_writes(self.vm_in(domain), domain)
-        self.require(self.storage.check(self.tables))
-
-    def _running(self) -> list[tuple[Vm, str]]:
-        hosts = self._hosts.values()
-        return [(self.vm_in(it), host.name) for host in hosts for it in host.domains.values()]
-
-    def _domains(self) -> Findings:
-        running = self._running()
-        for vm, host in running:
-            if sum(other is vm for other, _ in running) > 1:
-                yield "no VM runs twice", str(vm)
-            is_off = vm.host != host or vm.state in ("POWEROFF", "BOOT_FAILURE")
-            if is_off and not self.requests[vm.name].is_forgotten:
-                yield "a VM runs only where the tables say", f"{vm} runs on {host}"
 
     # --- what must be true when the faults have ended ------------------------------------
 
@@ -233,7 +236,7 @@ class Judge(Observer):
         for name, row in zip(names, tables.hosts.values(), strict=True):
             if row.findtext("STATE") != "2":
                 yield "a healthy host is monitored", f"{name}: {row.findtext('TEMPLATE/ERROR')}"
-        running = {vm.oid for vm, _ in self._running()}
+        running = {vm.oid for vm, _, _ in self._evidence.domains()}
         for vm in tables.live_vms:
             if vm.state == "UNKNOWN" or (vm.state == "RUNNING" and vm.oid not in running):
                 yield "monitoring finds the true state", str(vm)
@@ -255,11 +258,14 @@ class Judge(Observer):
             is_right = vm.state == "CLONING" or requests.allows(
                 "RUNNING" if is_waiting else vm.state
             )
+        error = vm.xml.findtext("USER_TEMPLATE/ERROR", "")
         if not is_right or (requests.is_reboot_due and not requests.excused):
-            error = vm.xml.findtext("USER_TEMPLATE/ERROR", "")
             yield "a VM reaches its desired state", f"{vm} after {requests.calls} {error}"
+        if not requests.has_had_effect(vm, hosts_failed=self.hosts_failed):
+            yield "an accepted call has its effect", f"{vm} after {requests.calls} {error}"
 
     def outcomes(self) -> Findings:
+        yield from self._check("at_rest")
         for name, requests in self.requests.items():
             if vm := self.tables.vm_named(name):
                 yield from self.outcome(vm)

@@ -5,15 +5,15 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from proof.linearizability import Outcome
+from proof.sim.cloud.catalogue import FAILURE_STATES, VERBS
+from proof.sim.cloud.declarations import Verb
+from proof.sim.cloud.tables import Vm
 
-_GOALS = {
-    **dict.fromkeys(("create", "release", "deploy", "resume", "recover-recreate"), "RUNNING"),
-    **dict.fromkeys(("create-on-hold", "hold"), "HOLD"),
-    **dict.fromkeys(("poweroff", "poweroff-hard"), "POWEROFF"),
-    **dict.fromkeys(("terminate", "terminate-hard", "recover-delete", "recover-delete-db"), "DONE"),
+_GOALS = {"create": "RUNNING", "create-on-hold": "HOLD"} | {
+    name: verb.goal for name, verb in VERBS.items() if verb.goal
 }
-_ANY_END = ("RUNNING", "POWEROFF", "PROLOG_FAILURE", "BOOT_FAILURE", "EPILOG_FAILURE")
-STARTS = ("create", "create-on-hold", "resume", "recover-retry", "recover-recreate")
+_ANY_END = {state for states in FAILURE_STATES.values() for state in states}
+STARTS = ("create", "create-on-hold", *(name for name, verb in VERBS.items() if verb.boots))
 REBOOTS = ("reboot", "reboot-hard")
 
 
@@ -27,20 +27,33 @@ class Requests:
         excused: other states in which it may end: the goals of calls with an unknown outcome, and
             what failures of its host or guest explain.
         is_reboot_due: the last call was a reboot, and the guest has not got it yet.
+        expected: the last accepted call and the VM before it, unless that VM was busy.
+        may_abort: a command has failed on its host, or a call has an unknown outcome.
+        may_lack_devices: its guest released a device after the detach had been given up.
+        was_paused: something other than the zone has paused its guest.
+        has_skipped_work: ``recover --success`` has met a step that creates or deletes files.
     """
 
     calls: list[str] = field(default_factory=list)
     goal: str = ""
     excused: set[str] = field(default_factory=set)
     is_reboot_due: bool = False
+    expected: tuple[Verb, Vm] | None = None
+    may_abort: bool = False
+    may_lack_devices: bool = False
+    was_paused: bool = False
+    has_skipped_work: bool = False
 
     def begin(self, operation: str) -> None:
         self.calls.append(operation)
         self.is_reboot_due = operation in REBOOTS
 
-    def end(self, outcome: Outcome) -> None:
+    def end(self, outcome: Outcome, before: Vm | None) -> None:
         self.is_reboot_due &= outcome is Outcome.OK
         operation = self.calls[-1]
+        if outcome is not Outcome.FAILED:
+            self.expected = (VERBS[operation], before) if before else None
+            self.may_abort |= outcome is not Outcome.OK
         if outcome is Outcome.FAILED:
             self.calls.pop()
         elif operation in ("recover-success", "recover-failure"):
@@ -53,6 +66,16 @@ class Requests:
     def count(self, *operations: str) -> int:
         return sum(call in operations for call in self.calls)
 
+    def has_had_effect(self, vm: Vm, *, hosts_failed: bool) -> bool:
+        if self.expected is None or self.may_abort:
+            return True
+        verb, before = self.expected
+        return verb.effect(before, vm) or (hosts_failed and verb.needs_healthy_hosts)
+
+    @property
+    def may_stay_paused(self) -> bool:
+        return self.was_paused or self.is_forgotten
+
     def allows(self, state: str) -> bool:
         return state == self.goal or state in self.excused
 
@@ -64,4 +87,4 @@ class Requests:
     @property
     def is_overruled(self) -> bool:
         """An administrator declared work as done that may not be, so files may stay or lack."""
-        return self.is_forgotten or "recover-success" in self.calls
+        return self.is_forgotten or self.has_skipped_work

@@ -7,29 +7,22 @@ import random
 from collections.abc import Sequence
 
 from proof.sim import faults
+from proof.sim.cloud.catalogue import VERBS
+from proof.sim.cloud.declarations import OS_IMAGE, STORAGES
 from proof.sim.cloud.faults import KINDS
 from proof.sim.cloud.tables import Vm
 from proof.sim.cloud.trial import CloudTrial, run_cloud
-from proof.sim.cloud.users import OS_IMAGE, RECOVERIES, until
-from proof.sim.faults import Fault
+from proof.sim.cloud.users import until
 from proof.sim.run import Result
+from proof.sim.trial import Fault
 
 HOSTILE_SECONDS = 6.0
 RECOVER_EVERY = 3
 """In one seed of so many an administrator uses ``recover``. The others must do without it."""
 
 _TERMINATE = ("terminate", "terminate-hard")
-_STOP = ("poweroff", "poweroff-hard", *_TERMINATE)
-_SENSIBLE = {
-    "PENDING": ("hold", "hold", "deploy", "terminate"),
-    "HOLD": ("release", "release", "deploy", "deploy", "terminate"),
-    "RUNNING": ("poweroff", "reboot", "reboot-hard", *_STOP),
-    "UNKNOWN": ("resume", "resume", *_STOP),
-    "POWEROFF": ("resume", "resume", "terminate"),
-    "SHUTDOWN": ("terminate-hard",),
-    "SHUTDOWN_POWEROFF": ("poweroff-hard",),
-}
-_ACTIONS = sorted({action for actions in _SENSIBLE.values() for action in actions})
+RECOVERIES = [name for name in VERBS if name.startswith("recover-")]
+_ACTIONS = [name for name, verb in VERBS.items() if verb.states]
 OPERATIONS = (
     *("create", "create-on-hold", *_ACTIONS, *RECOVERIES),
     *("image-create", "image-import", "image-clone", "image-delete"),
@@ -50,10 +43,10 @@ def simulate(
         for number in range(world.chance("users").randint(1, 3)):
             trial.begin(_Person(trial, world.chance(f"person {number}")).work())
         trial.suffer(
-            [it for it in plan(seed) if keep is None or it.number in keep], HOSTILE_SECONDS
+            [it for it in plan(seed) if keep is None or it.number in keep], KINDS, HOSTILE_SECONDS
         )
 
-    return run_cloud(seed, live, notes=notes, verbose=verbose)
+    return run_cloud(seed, live, STORAGES[seed % len(STORAGES)], notes=notes, verbose=verbose)
 
 
 class _Person:
@@ -82,14 +75,14 @@ class _Person:
 
     def _is_busy(self) -> bool:
         vm = self._judge.tables.vm_named(self._name)
-        return vm is not None and f"vm-{vm.oid}" in self._judge.tables.orders
+        return vm is not None and self._judge.tables.is_busy(vm)
 
     def _choose(self, vm: Vm) -> str:
-        chance, has_failed = self._chance, vm.state.endswith("FAILURE")
+        chance, has_failed = self._chance, vm.has_failed
         if self._world.seed % RECOVER_EVERY == 0:
             if chance.random() < (0.7 if has_failed or self._is_busy() else 0.2):
                 return chance.choice((*RECOVERIES, "recover-retry", "recover-recreate"))
-        sensible = _SENSIBLE.get(vm.state, _TERMINATE)
+        sensible = [name for name in _ACTIONS if vm.state in VERBS[name].states] or _TERMINATE
         return chance.choice(sensible if chance.random() < 0.9 else _ACTIONS)
 
     async def _create(self) -> None:

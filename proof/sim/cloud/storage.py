@@ -3,19 +3,29 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Mapping
 from itertools import count
 
-from proof.sim.cloud.accounts import Findings
+from proof.sim.cloud.domain import Domain
+from proof.sim.cloud.evidence import Findings
 from proof.sim.cloud.files import Content, Directory, DiskImage, File
-from proof.sim.cloud.hypervisor import DATASTORES, Domain, Hypervisor
+from proof.sim.cloud.hypervisor import DATASTORES, Hypervisor
 from proof.sim.cloud.requests import Requests
-from proof.sim.cloud.tables import SYSTEM_DATASTORE, Tables, Vm, image_state
+from proof.sim.cloud.tables import (
+    IMAGE_DATASTORE,
+    SYSTEM_DATASTORES,
+    Tables,
+    Vm,
+    image_state,
+    is_in_place,
+)
 
 STORAGE_HOST = "storage"
 FINAL_NAME = re.compile(rf"{DATASTORES}/\d+/(\d+|\d+/disk\.\d+|image-[^.]+)")
 """Of a VM's directory, a disk or an image."""
 
+_IMAGES = f"{DATASTORES}/{IMAGE_DATASTORE}/"
 _FOREIGN_DISK = DiskImage(writes=(-1,))
 
 
@@ -31,16 +41,27 @@ class Storage:
         self._hosts = hosts
         self._requests = requests
         self._numbers = count()
-        self._last_write: dict[int, int] = {}
+        self._counters: dict[int, int] = {}
+        # By VM and target device: the last write, and the DISK that got it.
+        self._writes: dict[int, dict[str, tuple[int, dict[str, str]]]] = defaultdict(dict)
         self._foreign: dict[File | Directory | None, Hypervisor] = {}
 
-    def guest_writes(self, vm: Vm, domain: Domain) -> None:
-        self._last_write[vm.oid] = next(self._numbers)
-        domain.write(self._last_write[vm.oid])
+    def guest_writes(self, vm: Vm, domain: Domain) -> Findings:
+        """The guest compares its memory and its disks with its last write, and writes again."""
+        if domain.counter not in (None, self._counters.get(vm.oid)):
+            yield "a guest's counter never goes back", f"in the memory of {vm}"
+        number = self._counters[vm.oid] = next(self._numbers)
+        writes = self._writes[vm.oid]
+        for disk in vm.disks:
+            if file := domain.disks.get(target := disk["TARGET"]):
+                if target in writes and not _has(file.content, writes[target][0]):
+                    yield "a guest's counter never goes back", f"on {target} of {vm}"
+                writes[target] = number, disk
+        domain.write(number)
 
     def add_foreign_directory(self, host: Hypervisor, oid: int) -> None:
         """That of a VM which had this id before the zone was restored from a backup."""
-        path = f"{SYSTEM_DATASTORE}/{oid}"
+        path = f"{DATASTORES}/0/{oid}"
         host.files.put(f"{path}/.owner", f"vm-{oid}-1\n".encode())
         host.files.put(f"{path}/disk.0", _FOREIGN_DISK)
         self._foreign[host.files.find(path)] = host
@@ -48,14 +69,16 @@ class Storage:
     def check(self, tables: Tables) -> Findings:
         sources = {image.findtext("SOURCE", "") for image in tables.images.values()}
         for host in self._hosts.values():
-            yield from self._directories(tables, host)
+            for datastore in SYSTEM_DATASTORES:
+                yield from self._directories(tables, host, datastore)
             for path, file in host.files.walk(DATASTORES):
                 if not FINAL_NAME.fullmatch(path):
                     continue
                 if not (_has(file.synced) or (isinstance(file.synced, bytes) and file.synced)):
                     yield "files are complete or absent", f"{host.name}:{path}"
-                if host.name == STORAGE_HOST and path not in sources:
+                if path.startswith(_IMAGES) and path not in sources:
                     yield "no file is without its image", path
+        yield from self._foreign_directories()
         for oid, image in tables.images.items():
             if image_state(image) in ("READY", "USED", "USED_PERS", "CLONE"):
                 if not _has(self._synced(STORAGE_HOST, image.findtext("SOURCE", ""))):
@@ -68,40 +91,62 @@ class Storage:
         files = self._hosts[host].files
         return files.read(path, synced=True) if files.find(path) else None
 
-    def _directories(self, tables: Tables, host: Hypervisor) -> Findings:
-        datastore = host.files.find(SYSTEM_DATASTORE)
+    def _directories(self, tables: Tables, host: Hypervisor, oid: int) -> Findings:
+        datastore = host.files.find(f"{DATASTORES}/{oid}")
         if not isinstance(datastore, Directory):
             return
         for entries in datastore.versions:
             for name, node in entries.items():
                 if name.isdigit() and node not in self._foreign:
                     vm = tables.vms[int(name)]
-                    if vm.host != host.name and not self._requests[vm.name].is_overruled:
-                        yield "no disk is without its VM", f"{host.name} has those of {vm}"
-        paths = {node: f"{SYSTEM_DATASTORE}/{name}" for name, node in datastore.entries.items()}
-        for foreign in (it for it, where in self._foreign.items() if where is host):
-            found = host.files.walk(paths[foreign]) if foreign and foreign in paths else ()
-            if [file.content for _, file in found][1:] != [_FOREIGN_DISK]:
+                    is_placed = any(
+                        it.datastore == oid and (datastore.is_shared or it.host == host.name)
+                        for it in tables.placements[vm.oid]
+                    )
+                    if not is_placed and not self._requests[vm.name].is_overruled:
+                        yield "no disk is without its VM", f"{host.name} has those of {vm} in {oid}"
+
+    def _foreign_directories(self) -> Findings:
+        for foreign, host in self._foreign.items():
+            paths = (f"{DATASTORES}/0/{name}" for name in host.files.names(f"{DATASTORES}/0"))
+            path = next((it for it in paths if host.files.find(it) is foreign), "")
+            if not path or [it.content for _, it in host.files.walk(path)][1:] != [_FOREIGN_DISK]:
                 yield "foreign directories stay as they are", f"on {host.name}"
 
     def _disks(self, tables: Tables, vm: Vm) -> Findings:
-        requests = self._requests[vm.name]
-        if requests.is_overruled:
+        requests, writes = self._requests[vm.name], self._writes[vm.oid]
+        is_discarded = requests.count("recover-delete", "recover-recreate")
+        if requests.is_overruled or (vm.state.startswith("CLEANUP") and is_discarded):
+            writes.clear()
             return
-        if vm.state.startswith("CLEANUP") and requests.count("recover-delete", "recover-recreate"):
-            self._last_write.pop(vm.oid, None)
-        write = self._last_write.get(vm.oid)
-        is_ending = vm.state.startswith(("EPILOG", "DONE"))
-        is_prepared = vm.host and not is_ending and not vm.state.startswith(("PROLOG", "CLEANUP"))
+        for target in sorted(writes.keys() - {disk["TARGET"] for disk in vm.disks}):
+            last, detached = writes.pop(target)
+            if self._is_unsaved(tables, detached, last):
+                yield "what a guest wrote is not lost", f"detached {target} of {vm}"
+        is_unprepared = vm.state in ("PROLOG", "PROLOG_FAILURE") or vm.state.startswith("CLEANUP")
         for disk in vm.disks:
-            path = f"{SYSTEM_DATASTORE}/{vm.oid}/disk.{disk['DISK_ID']}"
-            content = self._synced(vm.host, path) if vm.host else None
-            if is_prepared and not _has(content):
-                yield "no VM is without its disks", f"{vm} lacks {path}"
-            if write is None or _has(content, write):
+            is_optional = vm.state.startswith(("EPILOG", "DONE")) or (
+                disk.get("ATTACH") == "YES" and tables.step_of(vm).name in ("create", "delete")
+            )
+            copies = self._copies(tables, vm, disk)
+            if vm.host and not (is_optional or is_unprepared or any(map(_has, copies))):
+                yield "no VM is without its disks", f"{vm} lacks disk {disk['DISK_ID']}"
+            write, _ = writes.get(disk["TARGET"], (None, None))
+            if write is None or any(_has(copy, write) for copy in copies):
                 continue
-            if not is_ending or self._is_unsaved(tables, disk, write):
+            if not is_optional or self._is_unsaved(tables, disk, write):
                 yield "what a guest wrote is not lost", f"disk {disk['DISK_ID']} of {vm}"
+
+    def _copies(self, tables: Tables, vm: Vm, disk: dict[str, str]) -> list[Content | None]:
+        """A live migration hands the guest over before the tables can know."""
+        if vm.host and is_in_place(disk):
+            image = tables.images[int(disk["IMAGE_ID"])]
+            return [self._synced(vm.host, image.findtext("SOURCE", ""))]
+        return [
+            self._synced(it.host, f"{DATASTORES}/{it.datastore}/{vm.oid}/disk.{disk['DISK_ID']}")
+            for it in tables.placements[vm.oid]
+            if it.role == "home" or (it.role == "target" and vm.state == "MIGRATE")
+        ]
 
     def _is_unsaved(self, tables: Tables, disk: Mapping[str, str], write: int) -> bool:
         image = tables.images.get(int(disk.get("IMAGE_ID", -1)))

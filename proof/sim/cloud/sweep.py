@@ -7,74 +7,46 @@ result was sent, and before each step of an agent. They are counted as the opera
 from __future__ import annotations
 
 import argparse
+import fnmatch
 import os
+import random
 import sys
 import time
 import zlib
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from functools import partial
 
 from lab.results import DEVELOPMENT, current_commit, today, write_between_marks
+from oned.resources.vms import lifecycle
 from proof.linearizability import Outcome
-from proof.sim.cloud import faults
-from proof.sim.cloud.operations import OPERATIONS, perform
+from proof.sim.cloud.catalogue import CASES
+from proof.sim.cloud.declarations import LOCAL
+from proof.sim.cloud.hypervisor import HOME
+from proof.sim.cloud.scripts import perform
+from proof.sim.cloud.sweep_faults import COMMON, FAULTS
+from proof.sim.cloud.tables import Step
 from proof.sim.cloud.trial import FINISH_SECONDS, CloudTrial, run_cloud
 from proof.sim.fork import in_a_copy
-from proof.sim.liveness import ELECTED
 from proof.sim.rules import Broken, Violation
 from proof.sim.run import Result, in_parallel
 
 PAGE = DEVELOPMENT / "simulator.md"
 COMMAND = "python -m proof.sim.cloud.sweep"
 BOUNDARIES_MAX = 500
-TAKEOVER_SECONDS = 0.1
-"""For a new leader to connect to hosts, and to send their orders."""
-
-_Fault = Callable[[CloudTrial], None]
 
 
-def _of_leader(fault: _Fault) -> _Fault:
-    """Agents wait at the boundary, so that the next leader finds them there and not finished."""
-
-    def begin(trial: CloudTrial) -> None:
-        world, former = trial.world, trial.leader()
-        for host in world.hosts.values():
-            faults.stall_agents(world, host)
-        fault(trial)
-        trial.wait(
-            2 * ELECTED,
-            lambda: trial.has_leader() and trial.leader() is not former,
-            "a leader is elected",
-        )
-        world.run(TAKEOVER_SECONDS)
-
-    return begin
+def _faults_of(name: str) -> tuple[str, ...]:
+    return (*COMMON, *CASES[name][0].faults)
 
 
-def _of_hosts(fault: faults.HostFault) -> _Fault:
-    def begin(trial: CloudTrial) -> None:
-        for host in trial.world.hosts.values():
-            fault(trial.world, host)
-
-    return begin
-
-
-FAULTS = {
-    "leader-killed": _of_leader(lambda trial: trial.leader().crash(power_lost=True)),
-    "leader-cut-off": _of_leader(lambda trial: trial.isolate(trial.leader())),
-    "leader-paused": _of_leader(lambda trial: trial.leader().pause()),
-    "agent-killed": _of_hosts(faults.kill_agents),
-    "power-lost": _of_hosts(faults.lose_power),
-    "journal-lost": _of_hosts(faults.lose_journal),
-}
-SERIES = tuple(f"{operation}/{fault}" for operation in OPERATIONS for fault in FAULTS)
+SERIES = tuple(f"{name}/{fault}" for name in CASES for fault in _faults_of(name))
 
 
 def _boundaries(trial: CloudTrial, name: str) -> Iterator[int]:
     """Run an operation, and stop the world at each of its boundaries."""
-    world, operation, passed = trial.world, OPERATIONS[name], trial.world.judge.boundaries
+    world, operation, passed = trial.world, CASES[name][0], trial.world.judge.boundaries
     for word in operation.before.split():
         trial.begin(perform(trial, word))
         trial.come_to_rest()
@@ -85,10 +57,13 @@ def _boundaries(trial: CloudTrial, name: str) -> Iterator[int]:
         if trial.users.outcomes[Outcome.FAILED]:
             world.rules.broken("a healed zone takes writes", f"a call of {name} was refused")
         if not passed:
+            if trial.awaited_steps:
+                world.rules.broken("a case reaches its steps", f"{name}: {trial.awaited_steps}")
             world.judge.require(world.judge.unfinished())
             return
         world.note(f"boundary {boundary}: {passed[-1]}")
-        yield boundary
+        if not trial.awaited_steps:
+            yield boundary
     world.rules.broken("every order finishes", f"{name} has no end")
 
 
@@ -105,20 +80,23 @@ def _trace(series: str, boundary: int) -> Result:
             trial.world.note(f"fault {fault}")
             FAULTS[fault](trial)
 
-    return run_cloud(_number(name), live, verbose=True)
+    return run_cloud(_number(name), live, CASES[name][1], verbose=True)
 
 
 @dataclass(slots=True)
 class Swept:
-    """The number of runs by series; the first violation, and the command that shows it again."""
+    """Runs by series, the steps reached, the first violation and the command that repeats it."""
 
     runs: Counter[str] = field(default_factory=Counter)
+    steps: set[Step] = field(default_factory=set)
     violation: Violation | None = None
     again: str = ""
 
 
 def sweep(name: str, chosen: Collection[str], every: int = 1) -> Swept:
     """Run an operation without a fault, and those of its series that are chosen."""
+    (case, storage), faults = CASES[name], _faults_of(name)
+    takes_turns = not (case.sweeps_journal and storage == LOCAL)
     swept = Swept(again=f"{COMMAND} {name}/agent-killed --at {BOUNDARIES_MAX}")
 
     def suffer(trial: CloudTrial, fault: str) -> None:
@@ -127,7 +105,10 @@ def sweep(name: str, chosen: Collection[str], every: int = 1) -> Swept:
 
     def live(trial: CloudTrial) -> None:
         for boundary in _boundaries(trial, name):
-            for fault in FAULTS:
+            judge = trial.world.judge
+            swept.steps.update(judge.tables.steps.values())
+            is_turn = takes_turns and all(f"{HOME}/journal" in it for it in judge.boundaries)
+            for fault in (random.Random(boundary).choice(faults),) if is_turn else faults:
                 series = f"{name}/{fault}"
                 if series in chosen and (boundary + _number(series)) % every == 0:
                     swept.runs[series] += 1
@@ -135,22 +116,43 @@ def sweep(name: str, chosen: Collection[str], every: int = 1) -> Swept:
                         swept.again = f"{COMMAND} {series} --at {boundary}"
                         raise Broken(violation)
 
-    swept.violation = run_cloud(_number(name), live).violation
+    swept.violation = run_cloud(_number(name), live, storage).violation
     return swept
+
+
+def unreached(steps: Collection[Step]) -> list[Step]:
+    """The declared steps that are not among these."""
+    declared = (Step(name, step) for name, kind in lifecycle.KINDS.items() for step in kind.STEPS)
+    return [step for step in declared if step not in steps]
+
+
+def _choose(words: Collection[str]) -> list[str]:
+    """Cases narrow down faults: ``resume power-lost`` is one series."""
+    faults = [word for word in words if word in FAULTS]
+    patterns = [word if "/" in word else f"{word}/*" for word in words if word not in FAULTS]
+    for pattern in patterns:
+        if not fnmatch.filter(SERIES, pattern):
+            return []
+    return [
+        series
+        for series in SERIES
+        if any(fnmatch.fnmatch(series, pattern) for pattern in patterns or ["*"])
+        and series.partition("/")[2] in (faults or FAULTS)
+    ]
 
 
 def main() -> int:
     """Run the command; 1 when a rule was broken."""
     parser = argparse.ArgumentParser(prog=COMMAND, description=__doc__)
-    parser.add_argument("only", nargs="*", help="OPERATION, FAULT or OPERATION/FAULT; default: all")
+    parser.add_argument("only", nargs="*", help="CASE (a glob), FAULT or CASE/FAULT; default: all")
     parser.add_argument("--every", type=int, default=1, help="a sample: one boundary in so many")
-    parser.add_argument("--at", type=int, help="with OPERATION/FAULT: trace this boundary's run")
+    parser.add_argument("--at", type=int, help="with CASE/FAULT: trace this boundary's run")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="processes")
     parser.add_argument("--write-table", action="store_true", help="into docs/development")
     given = parser.parse_args()
-    chosen = [it for it in SERIES if not given.only or {it, *it.split("/")} & set(given.only)]
+    chosen = _choose(given.only)
     if not chosen or (given.at is not None and len(chosen) > 1):
-        parser.error(f"name OPERATION/FAULT of: {', '.join(OPERATIONS)} / {', '.join(FAULTS)}")
+        parser.error(f"name CASE/FAULT of: {', '.join(CASES)} / {', '.join(FAULTS)}")
     if given.write_table and (given.only or given.every > 1):
         parser.error("--write-table takes the whole sweep")
     if given.at is not None:
@@ -159,14 +161,21 @@ def main() -> int:
         return 1 if result.violation else 0
     commit, started, violations = current_commit(), time.monotonic(), 0
     runs: Counter[str] = Counter()
+    steps: set[Step] = set()
     names = dict.fromkeys(series.partition("/")[0] for series in chosen)
     for swept in in_parallel(partial(sweep, chosen=chosen, every=given.every), names, given.jobs):
         runs += swept.runs
+        steps |= swept.steps
         for series, count in swept.runs.items():
             print(f"{series}: {count} boundaries", flush=True)
         if swept.violation:
             violations += 1
             print(f"broken: {swept.violation}\nagain: {swept.again}", flush=True)
+    for step in () if given.only else unreached(steps):
+        violations += 1
+        print(
+            f"never reached: step {step.name} of {step.kind}. Add a case to proof/sim/cloud/operations"
+        )
     summary = (
         f"sweep: {runs.total():,} runs with a fault in {time.monotonic() - started:.0f} s,"
         f" {violations} violations: {'FAIL' if violations else 'pass'}"

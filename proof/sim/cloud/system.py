@@ -128,7 +128,9 @@ class SimSystem:
         filesystem: str,  # noqa: ARG002
         lock: Lock,
     ) -> None:
-        await self.fill({"host": "", "path": path}, DiskImage(disk_format, size_mb), lock_path(lock))
+        await self.fill(
+            {"host": "", "path": path}, DiskImage(disk_format, size_mb), lock_path(lock)
+        )
 
     async def grow_disk(self, path: str, disk_format: str, size_mb: int, lock: Lock) -> None:  # noqa: ARG002
         disk = self.disk(path)

@@ -3,33 +3,19 @@
 from __future__ import annotations
 
 import json
+from collections import defaultdict
 from dataclasses import dataclass
 from functools import lru_cache
+from typing import NamedTuple
 from xml.etree import ElementTree as ET
 
 from oned.agent.protocol import Order
-from proof.sim.cloud.hypervisor import DATASTORES
+from oned.model.vm_states import State
 from proof.sim.ledger import Reference
 
-SYSTEM_DATASTORE = f"{DATASTORES}/0"
+SYSTEM_DATASTORES = (0, 100)
+IMAGE_DATASTORE = 1
 
-_STATES = {1: "PENDING", 2: "HOLD", 6: "DONE", 8: "POWEROFF", 10: "CLONING", 11: "CLONING_FAILURE"}
-_LCM_STATES = {
-    1: "PROLOG",
-    2: "BOOT",
-    3: "RUNNING",
-    11: "EPILOG",
-    12: "SHUTDOWN",
-    16: "UNKNOWN",
-    15: "CLEANUP_RESUBMIT",
-    18: "SHUTDOWN_POWEROFF",
-    19: "BOOT_UNKNOWN",
-    20: "BOOT_POWEROFF",
-    23: "CLEANUP_DELETE",
-    36: "BOOT_FAILURE",
-    39: "PROLOG_FAILURE",
-    40: "EPILOG_FAILURE",
-}
 _IMAGE_STATES = (
     *("INIT", "READY", "USED", "DISABLED", "LOCKED", "ERROR", "CLONE", "DELETE"),
     *("USED_PERS", "LOCKED_USED", "LOCKED_USED_PERS"),
@@ -44,8 +30,27 @@ def ids(element: ET.Element, path: str) -> set[int]:
     return {int(each.text or "") for each in element.iterfind(f"{path}/ID")}
 
 
+def is_in_place(disk: dict[str, str]) -> bool:
+    """Whether the guest writes to the image itself."""
+    return (disk.get("LN_TARGET"), disk.get("CLONE")) == ("NONE", "NO")
+
+
 def image_state(image: ET.Element) -> str:
     return _IMAGE_STATES[number(image, "STATE")]
+
+
+class Placement(NamedTuple):
+    role: str
+    host: str
+    datastore: int
+    port: int
+
+
+class Step(NamedTuple):
+    """Where a VM's operation is; empty if it has none."""
+
+    kind: str = ""
+    name: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,10 +62,15 @@ class Vm:
     name: str
     state: str
     host: str
+    datastore: int
     cpu: int
     memory_mb: int
     disks: list[dict[str, str]]
     nics: list[dict[str, str]]
+
+    @property
+    def has_failed(self) -> bool:
+        return self.state.endswith("FAILURE")
 
     def __str__(self) -> str:
         return f"VM {self.oid} ({self.state}{self.host and ' on '}{self.host})"
@@ -73,19 +83,20 @@ def _parse(body: str) -> ET.Element:
 
 @lru_cache(maxsize=64)
 def _vm(xml: ET.Element) -> Vm:
-    active = _LCM_STATES.get(number(xml, "LCM_STATE"))
-    state = active or _STATES[number(xml, "STATE")]
+    active = number(xml, "LCM_STATE")
+    state = State((number(xml, "STATE"), active)).name
     disks, nics = (
         [{key.tag: key.text or "" for key in device} for device in xml.iterfind(f"TEMPLATE/{tag}")]
         for tag in ("DISK", "NIC")
     )
-    is_placed = active or state == "POWEROFF"
+    is_placed = active or state in ("POWEROFF", "SUSPENDED")
     return Vm(
         xml,
         oid=number(xml, "ID"),
         name=xml.findtext("NAME", ""),
         state=state,
         host=xml.findtext("HISTORY_RECORDS/HISTORY/HOSTNAME", "") if is_placed else "",
+        datastore=int(xml.findtext("HISTORY_RECORDS/HISTORY/DS_ID", -1)),
         cpu=round(100 * float(xml.findtext("TEMPLATE/CPU", ""))),
         memory_mb=number(xml, "TEMPLATE/MEMORY"),
         disks=disks,
@@ -94,7 +105,7 @@ def _vm(xml: ET.Element) -> Vm:
 
 
 class Tables:
-    """Objects by id, after one entry; ``orders`` has host and order by ``vm-3`` or ``image-0``."""
+    """Objects by id, after one entry; ``orders`` has host and order by the key of their row."""
 
     def __init__(self, reference: Reference) -> None:
         def read(table: str, key: str = "oid") -> dict[int, ET.Element]:
@@ -122,6 +133,34 @@ class Tables:
         for name, body in reference.rows("SELECT name, body FROM open_orders ORDER BY 1"):
             row = json.loads(str(body))
             self.orders[str(name)] = row["target"][1], row["order"]
+        self.steps = {
+            vm: Step(str(kind), str(step))
+            for vm, kind, step in reference.rows("SELECT vm, kind, step FROM operations")
+        }
+        self.placements: dict[int, list[Placement]] = defaultdict(list)
+        for vm, role, host, datastore, port in reference.rows(
+            "SELECT vm, role, hostname, ds_id, port FROM placements ORDER BY epoch"
+        ):
+            placement = Placement(str(role), str(host), int(datastore or 0), int(port or 0))
+            self.placements[int(vm or 0)].append(placement)
+
+    def step_of(self, vm: Vm) -> Step:
+        return self.steps.get(vm.oid, Step())
+
+    def vm_of(self, key: str) -> Vm | None:
+        """The VM of an order's row, such as ``vm-3`` or ``vm-3@1``; None for ``image-0``."""
+        kind, _, oid = key.partition("@")[0].partition("-")
+        return self.vms[int(oid)] if kind == "vm" else None
+
+    def vm_in(self, domain: str) -> Vm:
+        return self.vms[int(domain.removeprefix("one-"))]
+
+    def vms_on(self, host: str) -> list[Vm]:
+        placed = self.placements
+        return [vm for oid, vm in self.vms.items() if any(it.host == host for it in placed[oid])]
+
+    def is_busy(self, vm: Vm) -> bool:
+        return any(self.vm_of(key) is vm for key in self.orders)
 
     def vm_named(self, name: str) -> Vm | None:
         return next((vm for vm in self.vms.values() if vm.name == name), None)

@@ -29,14 +29,14 @@ LOOK_SECONDS = 0.1
 
 
 class CloudTrial(Trial):
-    """A trial with hosts and users."""
+    """A trial with hosts and users; ``awaited_steps`` are those that its script has yet to see."""
 
     world: CloudWorld
-    kinds = faults.KINDS
 
     def __init__(self, world: CloudWorld) -> None:
         super().__init__(world)
         self.users = Users(world)
+        self.awaited_steps: list[str] = []
         self._tasks: list[asyncio.Task[Any]] = []
 
     def begin(self, work: Coroutine[Any, Any, object]) -> None:
@@ -114,7 +114,12 @@ class CloudTrial(Trial):
 
 
 def run_cloud(
-    seed: int, live: Callable[[CloudTrial], None], *, notes: bool = False, verbose: bool = False
+    seed: int,
+    live: Callable[[CloudTrial], None],
+    storage: str,
+    *,
+    notes: bool = False,
+    verbose: bool = False,
 ) -> Result:
     """Set a zone up, have it go through ``live``, heal it, and judge it."""
 
@@ -125,7 +130,7 @@ def run_cloud(
 
     trial, result = run_world(
         seed,
-        lambda directory: CloudTrial(CloudWorld(seed, directory, tells=notes or verbose)),
+        lambda directory: CloudTrial(CloudWorld(seed, directory, storage, tells=notes or verbose)),
         whole,
         verbose=verbose,
     )

@@ -10,19 +10,14 @@ from itertools import count
 from proof.chaos.clients import Answer
 from proof.linearizability import Outcome
 from proof.sim.clients import SimCaller
+from proof.sim.cloud.catalogue import VERBS
+from proof.sim.cloud.declarations import OS_IMAGE, SHARED
 from proof.sim.cloud.storage import STORAGE_HOST
-from proof.sim.cloud.tables import Vm
+from proof.sim.cloud.tables import IMAGE_DATASTORE, SYSTEM_DATASTORES, Vm
 from proof.sim.cloud.world import HYPERVISORS, UPLOAD, CloudWorld
 from proof.sim.world import SESSION
 
-OS_IMAGE, PERSISTENT_IMAGE = 0, 1
-RECOVERIES = tuple(
-    f"recover-{name}" for name in ("failure", "success", "retry", "delete", "recreate", "delete-db")
-)
-"""By their number in the API."""
-
 POLL_SECONDS = 0.02
-_DATASTORE = 1
 _NETWORK = (
     'NAME = "net"\nVN_MAD = "bridge"\nBRIDGE = "br0"\n'
     'AR = [ TYPE = "IP4", IP = "10.0.0.1", SIZE = 4 ]'
@@ -51,10 +46,10 @@ class Users:
         """Hosts, a user, a network, a template and two images, in a zone without faults."""
         # It must be refused, since the datastore has no storage host yet: the judge sees its order.
         early = 'NAME = "early"\nTYPE = "DATABLOCK"\nSIZE = 1'
-        await self._admin.call(self._leader(), "one.image.allocate", early, _DATASTORE, True)
+        await self._admin.call(self._leader(), "one.image.allocate", early, IMAGE_DATASTORE, True)
         hosts = (self._must("one.host.allocate", name, "kvm", "kvm", -1) for name in HYPERVISORS)
         await asyncio.gather(
-            self._must("one.datastore.update", _DATASTORE, f'BRIDGE_LIST = "{STORAGE_HOST}"', 1),
+            self._add_datastores(),
             self._must("one.vn.allocate", _NETWORK, -1),
             self._must("one.template.allocate", 'NAME = "vm"\nCONTEXT = [ NETWORK = "YES" ]'),
             self._add_user(),
@@ -65,9 +60,21 @@ class Users:
             self._must("one.vn.chmod", 0, *everybody),
             self._must("one.template.chmod", 0, *everybody),
         )
-        await until(lambda: self._judge.tables.datastores[_DATASTORE].findtext("FREE_MB") != "0")
+        shared = SYSTEM_DATASTORES if self._world.storage == SHARED else ()
+        await until(lambda: all(map(self._is_measured, (IMAGE_DATASTORE, *shared))))
         await self.create_image(empty=False)
         await self.create_image(empty=True)
+
+    def _is_measured(self, oid: int) -> bool:
+        return self._judge.tables.datastores[oid].findtext("FREE_MB") != "0"
+
+    async def _add_datastores(self) -> None:
+        driver = f"TM_MAD = {self._world.storage}\n"
+        await self._must(
+            "one.datastore.update", IMAGE_DATASTORE, f"{driver}BRIDGE_LIST = {STORAGE_HOST}", 1
+        )
+        await self._must("one.datastore.update", 0, driver, 1)
+        await self._must("one.datastore.allocate", f"{driver}NAME = other\nTYPE = SYSTEM_DS", -1)
 
     async def _add_user(self) -> None:
         uid = await self._must("one.user.allocate", "alice", "secret", "core", [])
@@ -95,16 +102,14 @@ class Users:
         return name
 
     async def act(self, vm: Vm, operation: str) -> None:
-        """An action of its owner; or ``deploy`` or one of ``RECOVERIES`` by oneadmin."""
-        caller, arguments = self._admin, tuple[object, ...]()
-        if operation == "deploy":
-            host = self._chance.randrange(len(HYPERVISORS))
-            method, arguments = "one.vm.deploy", (vm.oid, host, True)
-        elif operation in RECOVERIES:
-            method, arguments = "one.vm.recover", (vm.oid, RECOVERIES.index(operation))
+        """Call a verb: as the VM's owner, unless only oneadmin may."""
+        verb, caller = VERBS[operation], self._admin
+        if verb.method:
+            method, arguments = verb.method, (vm.oid, *verb.arguments(self._judge.tables, vm))
         else:
             method, arguments = "one.vm.action", (operation, vm.oid)
-            caller = self._admin if vm.xml.findtext("UID") == "0" else self._alice
+        if vm.xml.findtext("UID") != "0" and not verb.needs_admin:
+            caller = self._alice
         await self._request(vm.name, operation, caller, method, *arguments)
 
     async def create_image(self, *, empty: bool) -> None:
@@ -112,7 +117,7 @@ class Users:
         kind = 'TYPE = "DATABLOCK"\nSIZE = 8\nPERSISTENT = "YES"' if empty else f'PATH = "{UPLOAD}"'
         text = f'NAME = "image{next(self._numbers)}"\n{kind}'
         operation = "image-create" if empty else "image-import"
-        await self._call(operation, self._alice, "one.image.allocate", text, _DATASTORE)
+        await self._call(operation, self._alice, "one.image.allocate", text, IMAGE_DATASTORE)
 
     async def clone_image(self, oid: int) -> None:
         name = f"image{next(self._numbers)}"
@@ -125,8 +130,10 @@ class Users:
         self, name: str, operation: str, caller: SimCaller, method: str, *arguments: object
     ) -> None:
         requests = self._judge.requests[name]
+        vm = self._judge.tables.vm_named(name)
+        before = None if vm and self._judge.tables.step_of(vm).kind else vm
         requests.begin(operation)
-        requests.end((await self._call(operation, caller, method, *arguments)).outcome)
+        requests.end((await self._call(operation, caller, method, *arguments)).outcome, before)
 
     async def _call(
         self, operation: str, caller: SimCaller, method: str, *arguments: object
@@ -154,6 +161,6 @@ class Users:
         return answer.value
 
 
-async def until(condition: Callable[[], object]) -> None:
+async def until(condition: Callable[[], object], seconds: float = POLL_SECONDS) -> None:
     while not condition():  # noqa: ASYNC110 (in simulated time)
-        await asyncio.sleep(POLL_SECONDS)
+        await asyncio.sleep(seconds)

@@ -16,11 +16,13 @@ from oned.node import Node, Observers, Settings
 from oned.raft.timing import Options
 from oned.raft.types import Member
 from oned.resources.catalogue import LATEST
+from proof.sim.cloud.declarations import SHARED
 from proof.sim.cloud.driver import SimDriver
-from proof.sim.cloud.files import DiskImage
-from proof.sim.cloud.hypervisor import Hypervisor
+from proof.sim.cloud.files import Directory, DiskImage
+from proof.sim.cloud.hypervisor import DATASTORES, Hypervisor
 from proof.sim.cloud.judge import Judge
 from proof.sim.cloud.storage import STORAGE_HOST
+from proof.sim.cloud.tables import IMAGE_DATASTORE, SYSTEM_DATASTORES
 from proof.sim.ledger import Reference
 from proof.sim.machine import CONFIG, Machine
 from proof.sim.world import World
@@ -69,11 +71,12 @@ class CloudWorld(World):
     Attributes:
         former_token: of its last leader before that.
         reinstalled: the hosts that have lost their journal.
+        storage: the TM_MAD of all its datastores.
     """
 
     machine_type = FrontEnd
 
-    def __init__(self, seed: int, directory: Path, *, tells: bool = False) -> None:
+    def __init__(self, seed: int, directory: Path, storage: str, *, tells: bool = False) -> None:
         super().__init__(seed, SERVERS, directory, tells=tells)
         names, ledger = (*HYPERVISORS, STORAGE_HOST), self.rules.ledger
         self.hosts = {name: Hypervisor(name, self.outside, seed) for name in names}
@@ -86,6 +89,11 @@ class CloudWorld(World):
         ledger.on_commit = self.judge.committed
         for host in self.hosts.values():
             host.peers, host.observer = self.hosts, self.judge
+        self.storage = storage
+        for oid in (IMAGE_DATASTORE, *SYSTEM_DATASTORES) if storage == SHARED else ():
+            export = Directory(is_shared=True)
+            for name in names if oid == IMAGE_DATASTORE else HYPERVISORS:
+                self.hosts[name].files.mount(f"{DATASTORES}/{oid}", export)
         self.hosts[STORAGE_HOST].files.put(UPLOAD, DiskImage("qcow2", size_mb=16))
 
     @override

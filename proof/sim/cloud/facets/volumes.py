@@ -27,7 +27,14 @@ class _Volumes:
         self.system.host.files.sync(path)
 
     async def is_in_use(self, path: str) -> bool:
-        return self.system.host.is_locked(self.system.host.files.find(path))
+        host = self.system.host
+        file = host.files.find(path)
+        return host.is_locked(file) or any(
+            peer.files.find(source.attrib["file"]) is file
+            for peer in host.peers.values()
+            for domain in peer.domains.values()
+            for source in domain.devices.iterfind("disk/backingStore/source")
+        )
 
     async def is_mounted(self, directory: str) -> bool:
         host = self.system.host

@@ -3,47 +3,40 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
 
+from proof.sim.cloud.evidence import Evidence, Findings
 from proof.sim.cloud.hypervisor import CORES, MEMORY_KB
-from proof.sim.cloud.tables import Tables, Vm, ids, image_state, number
+from proof.sim.cloud.tables import Tables, Vm, ids, image_state, is_in_place, number
 
-Findings = Iterator[tuple[str, str]]
-"""Each rule that does not hold, with what was seen."""
-
-_AT_REST = ("RUNNING", "UNKNOWN", "POWEROFF", "PROLOG_FAILURE", "BOOT_FAILURE", "EPILOG_FAILURE")
 _QUOTA_TABLES = {"UID": "user_quotas", "GID": "group_quotas"}
 
 
-def check(tables: Tables) -> Findings:
-    for rule in (_orders, _quotas, _capacity, _leases, _references):
-        yield from rule(tables)
+def after_entry(evidence: Evidence) -> Findings:
+    for rule in (_quotas, _capacity, _leases, _references):
+        yield from rule(evidence.tables)
 
 
 def fits(tables: Tables, host: str, *more: Vm) -> bool:
     """Whether a host has the capacity for its VMs, and for these."""
-    vms = [*(vm for vm in tables.live_vms if vm.host == host), *more]
+    vms = [*tables.vms_on(host), *more]
     cpu, memory_mb = sum(vm.cpu for vm in vms), sum(vm.memory_mb for vm in vms)
     return cpu <= 100 * CORES and memory_mb * 1024 <= MEMORY_KB
 
 
-def _orders(tables: Tables) -> Findings:
-    for vm in tables.vms.values():
-        host, _ = tables.orders.get(f"vm-{vm.oid}", ("", None))
-        if host != vm.host and (host or vm.state not in _AT_REST):
-            yield "a VM that waits has an order", f"{vm} has one for: {host or 'no host'}"
+def _is_off(vm: Vm) -> bool:
+    return vm.state in ("POWEROFF", "SUSPENDED")
 
 
 def _usage(tables: Tables, owner: str, oid: int) -> Counter[str]:
     """In hundredths, by section, id and metric."""
     used: Counter[str] = Counter()
     for vm in (vm for vm in tables.live_vms if number(vm.xml, owner) == oid):
-        for prefix in ("VM//",) if vm.state == "POWEROFF" else ("VM//", "VM//RUNNING_"):
+        for prefix in ("VM//",) if _is_off(vm) else ("VM//", "VM//RUNNING_"):
             used[f"{prefix}VMS"] += 100
             used[f"{prefix}CPU"] += vm.cpu
             used[f"{prefix}MEMORY"] += 100 * vm.memory_mb
         for disk in vm.disks:
-            used["VM//SYSTEM_DISK_SIZE"] += 100 * int(disk["SIZE"])
+            used["VM//SYSTEM_DISK_SIZE"] += 0 if is_in_place(disk) else 100 * int(disk["SIZE"])
             if "IMAGE_ID" in disk:
                 used[f"IMAGE/{disk['IMAGE_ID']}/RVMS"] += 100
         for nic in vm.nics:
@@ -80,7 +73,7 @@ def _quotas(tables: Tables) -> Findings:
 def _capacity(tables: Tables) -> Findings:
     for host in tables.hosts.values():
         name = host.findtext("NAME", "")
-        vms = [vm for vm in tables.live_vms if vm.host == name]
+        vms = tables.vms_on(name)
         shown = [number(host, f"HOST_SHARE/{it}") for it in ("CPU_USAGE", "MEM_USAGE")]
         counted = [sum(vm.cpu for vm in vms), sum(vm.memory_mb for vm in vms) * 1024]
         if shown != counted or ids(host, "VMS") != {vm.oid for vm in vms}:

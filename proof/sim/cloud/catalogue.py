@@ -1,0 +1,25 @@
+"""Collects the declarations in ``operations``."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from proof.discovery import modules_of
+from proof.sim.cloud.declarations import LOCAL, Case, Verb
+
+
+def _collect(name: str) -> dict[str, Any]:
+    modules = modules_of("proof.sim.cloud.operations")
+    items = [item for module in modules for item in getattr(module, name, {}).items()]
+    assert len(dict(items)) == len(items), f"two modules have the same key in {name}"
+    return dict(items)
+
+
+VERBS: dict[str, Verb] = _collect("VERBS")
+FAILURE_STATES: dict[str, tuple[str, ...]] = _collect("FAILURE_STATES")
+CASES: dict[str, tuple[Case, str]] = {
+    name if storage == LOCAL else f"{name}:{storage}": (case, storage)
+    for name, case in _collect("CASES").items()
+    for storage in case.storages
+}
+"""Each case with its storage, by names such as ``resume`` and ``resume:shared``."""

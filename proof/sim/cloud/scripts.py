@@ -1,0 +1,62 @@
+"""Runs the scripts of the sweep's cases.
+
+A word is a call, a fault of all hosts, ``heal``, or a pause such as ``2s``. ``@send`` waits until
+the VM's operation is at that step. The sweep begins after the last such word, since other cases
+cover the way there.
+"""
+
+from __future__ import annotations
+
+import asyncio
+
+from proof.sim.cloud import faults
+from proof.sim.cloud.declarations import OS_IMAGE, PERSISTENT_IMAGE
+from proof.sim.cloud.system import STEP_SECONDS
+from proof.sim.cloud.trial import CloudTrial
+from proof.sim.cloud.users import until
+
+MOMENT_SECONDS = 0.14
+"""Long enough for a host to begin a copy, a start or a shutdown, and too short to finish it."""
+
+
+async def perform(trial: CloudTrial, script: str) -> None:
+    words, judge = script.split(), trial.world.judge
+    trial.awaited_steps = [word[1:] for word in words if word.startswith("@")]
+    for place, word in enumerate(words):
+        if place and not any(it.startswith("@") for it in words[max(place - 2, 0) : place + 1]):
+            await asyncio.sleep(MOMENT_SECONDS)
+        if word.startswith("@"):
+            await until(
+                lambda: judge.tables.step_of(judge.tables.vms[0]).name == trial.awaited_steps[0],
+                STEP_SECONDS,
+            )
+            del trial.awaited_steps[0]
+        elif word.endswith("s") and word[0].isdigit():
+            await asyncio.sleep(float(word[:-1]))
+        elif word == "heal":
+            trial.heal_hosts()
+        elif word in faults.IN_SCRIPTS:
+            for host in trial.world.hosts.values():
+                faults.IN_SCRIPTS[word](trial.world, host)
+        else:
+            await _call(trial, word)
+
+
+async def _call(trial: CloudTrial, word: str) -> None:
+    users = trial.users
+    match word:
+        case "create" | "create-on-hold":
+            await users.create(hold=word == "create-on-hold")
+        case "create-too-large":
+            await users.create(cpu=5)
+        case "create-persistent":
+            await users.create(images=(PERSISTENT_IMAGE,))
+        case "image-import" | "image-create":
+            await users.create_image(empty=word == "image-create")
+        case "image-clone":
+            await users.clone_image(OS_IMAGE)
+        case "image-delete":
+            await users.delete_image(OS_IMAGE)
+        case _:
+            if vm := trial.world.judge.tables.vms.get(0):  # a fault may have prevented it
+                await users.act(vm, word)
