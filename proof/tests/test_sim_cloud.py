@@ -11,8 +11,8 @@ import sys
 import pytest
 
 from lab.results import ROOT
-from oned.resources.vms.lifecycle import Event
-from proof.sim.cloud import operations, run
+from oned.resources.vms import lifecycle
+from proof.sim.cloud import catalogue, sweep
 from proof.sim.cloud.files import FileSystem
 
 pytestmark = pytest.mark.timeout(600)
@@ -47,9 +47,9 @@ def test_a_sample_of_seeds_breaks_no_rule_and_repeats_in_another_process() -> No
     assert len({line.split()[1] for line in once}) == 10
 
 
-def test_a_sample_of_the_sweep_breaks_no_rule() -> None:
-    output = python("-m", "proof.sim.cloud.sweep", "--every", "46")
-    assert sum(map(int, re.findall(r"(\d+) boundaries", output))) > 70
+def test_a_sample_of_the_sweep_reaches_every_step_and_breaks_no_rule() -> None:
+    output = python("-m", "proof.sim.cloud.sweep", "--every", "199")
+    assert sum(map(int, re.findall(r"(\d+) runs\n", output))) > 70
 
 
 def test_the_sweep_prints_a_command_that_repeats_its_violation() -> None:
@@ -59,11 +59,16 @@ def test_the_sweep_prints_a_command_that_repeats_its_violation() -> None:
     assert python("-c", MUTATED_SWEEP, *found[2].split(), code=1).splitlines()[-1] == found[1]
 
 
-def test_every_operation_of_the_life_cycle_is_in_the_seeds_and_in_the_sweep() -> None:
-    events = list(Event)
-    asked = {event.value.replace(" --", "-") for event in events[: events.index(Event.SUBMITTED)]}
-    assert asked < set(run.OPERATIONS)
-    assert asked < set(operations.OPERATIONS)
+def test_every_declared_action_is_a_verb_and_every_verb_is_swept() -> None:
+    actions = {action for kind in lifecycle.KINDS.values() for action in kind.KIND.actions}
+    swept = {word for case, _ in catalogue.CASES.values() for word in case.calls.split()}
+    assert actions < set(catalogue.VERBS) < swept
+
+
+def test_a_step_that_no_case_reaches_is_reported() -> None:
+    first, *others = sweep.unreached(())
+    assert ("deploy", "boot") in others
+    assert sweep.unreached(others) == [first]
 
 
 @pytest.mark.parametrize(

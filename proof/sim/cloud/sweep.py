@@ -87,6 +87,7 @@ def _trace(series: str, boundary: int) -> Result:
 class Swept:
     """Runs by series, the steps reached, the first violation and the command that repeats it."""
 
+    name: str
     runs: Counter[str] = field(default_factory=Counter)
     steps: set[Step] = field(default_factory=set)
     violation: Violation | None = None
@@ -97,7 +98,7 @@ def sweep(name: str, chosen: Collection[str], every: int = 1) -> Swept:
     """Run an operation without a fault, and those of its series that are chosen."""
     (case, storage), faults = CASES[name], _faults_of(name)
     takes_turns = not (case.sweeps_journal and storage == LOCAL)
-    swept = Swept(again=f"{COMMAND} {name}/agent-killed --at {BOUNDARIES_MAX}")
+    swept = Swept(name, again=f"{COMMAND} {name}/agent-killed --at {BOUNDARIES_MAX}")
 
     def suffer(trial: CloudTrial, fault: str) -> None:
         FAULTS[fault](trial)
@@ -166,16 +167,13 @@ def main() -> int:
     for swept in in_parallel(partial(sweep, chosen=chosen, every=given.every), names, given.jobs):
         runs += swept.runs
         steps |= swept.steps
-        for series, count in swept.runs.items():
-            print(f"{series}: {count} boundaries", flush=True)
+        print(f"{swept.name}: {swept.runs.total()} runs", flush=True)
         if swept.violation:
             violations += 1
             print(f"broken: {swept.violation}\nagain: {swept.again}", flush=True)
     for step in () if given.only else unreached(steps):
         violations += 1
-        print(
-            f"never reached: step {step.name} of {step.kind}. Add a case to proof/sim/cloud/operations"
-        )
+        print(f"never reached: step {step.name} of {step.kind}, which needs a case")
     summary = (
         f"sweep: {runs.total():,} runs with a fault in {time.monotonic() - started:.0f} s,"
         f" {violations} violations: {'FAIL' if violations else 'pass'}"
