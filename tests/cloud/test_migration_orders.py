@@ -12,12 +12,17 @@ from lab.hostlab.lab import Lab
 from oned.agent.protocol import Order, Result
 from oned.controller.drivers.interface import Connection
 from oned.controller.drivers.ssh.driver import SshDriver
-from proof.orders import Vm
+from proof.orders import DATASTORES, Vm
 from tests.cloud.contract_hosts import do, send, until
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
 
 DISK = {"name": "disk.0", "source": None, "format": "raw", "size_mb": 1, "filesystem": ""}
+RESTLESS = bytes.fromhex("fb b80010 8ed8 0f013e0000 a30000 fec4 80fc90 72ef f4 ebe9")
+"""Boot code that writes to each page from 64 to 576 KiB at every tick of the timer.
+
+It drops each page from the TLB first, or the emulator would notice only the first write.
+"""
 
 
 class Move:
@@ -30,7 +35,9 @@ class Move:
     async def prepare(self, image: str) -> None:
         vm = self.vm
         await do(self.source, vm.prepare(image))
-        with self.here.path(vm.disk).open("ab") as disk:
+        with self.here.path(vm.disk).open("r+b") as disk:
+            disk.write(RESTLESS)
+            disk.seek(1 << 20)
             disk.write(b"data" * (10 << 20))
         boot = vm.boot()
         console = "<graphics type='vnc' port='5910' passwd='secret'/></devices>"
@@ -92,3 +99,28 @@ async def test_a_guest_that_dies_on_its_way_has_not_moved(move: Move) -> None:
     move.here.virsh("destroy", move.vm.domain)
     result = await sending
     assert (result["running"], result["details"]) == (False, {"moved": False})
+
+
+async def test_a_restless_guest_is_throttled_and_then_left_alone(move: Move) -> None:
+    vm, order, lines = move.vm, move.order("send"), []
+    order["work"]["mirrors"] = {}
+    move.here.virsh("migrate-setspeed", vm.domain, "1")
+    move.here.virsh("migrate-setmaxdowntime", vm.domain, "10")
+    result = await send(move.source, order, lines)
+    assert "does not converge" in result.pop("message", ""), lines
+    assert result == {"outcome": "failed", "running": True, "details": {"moved": False}}
+    assert "throttled by 99%" in "".join(lines)
+    assert move.here.virsh("domstate", vm.domain).strip() == "running"
+
+
+async def test_disks_move_under_a_running_guest(move: Move) -> None:
+    vm = move.vm
+    old, new = ({"host": "", "path": it} for it in (vm.directory, f"{DATASTORES}/100/{vm.oid}"))
+    assert "in use" in (await send(move.source, vm.order("vacate")))["message"]
+    files = {"source": old, "copies": [], "blanks": [DISK], "is_patient": False}
+    receive, mirror = vm.order("receive", migration="m", **files), move.order("send")
+    receive["work"]["machine"]["directory"], mirror["work"]["target"] = new["path"], new
+    await do(move.source, receive, mirror, vm.order("vacate"))
+    assert f"{new['path']}/disk.0" in move.here.virsh("domblklist", vm.domain)
+    assert move.here.path(f"{new['path']}/disk.0").read_bytes()[-8:] == b"datadata"
+    assert not move.here.path(vm.directory).exists()

@@ -314,6 +314,16 @@ class VncPortSettings:
 
 
 @dataclass(frozen=True, slots=True)
+class MigrationSettings:
+    """The limit of a live migration, and how the scheduler migrates VMs."""
+
+    timeout_seconds: int = _lenient("MIGRATION_TIMEOUT", types.Integer(1), 3600)
+    live_rescheds: int = _lenient("LIVE_RESCHEDS", types.Integer(0, 1), 1)
+    cold_mode: int = _lenient("COLD_MIGRATE_MODE", types.Integer(0, 2), 0)
+    max_per_host: int = _lenient("MAX_ACTIONS_PER_HOST", types.Integer(1), 2)
+
+
+@dataclass(frozen=True, slots=True)
 class VmOperationSettings:
     """Which right each operation on a VM needs; MANAGE where none is named."""
 
@@ -388,6 +398,7 @@ class Config:
     )
     shutdown_timeout_seconds: int = _single("SHUTDOWN_TIMEOUT", types.Integer(1), 180)
     vm_submit_on_hold: bool = _single("VM_SUBMIT_ON_HOLD", types.BOOLEAN, False)
+    migration: MigrationSettings = _group(MigrationSettings)
     vm_operations: VmOperationSettings = _group(VmOperationSettings)
     vnc_ports: VncPortSettings = _section("VNC_PORTS", VncPortSettings)
     log: LogSettings = _section("LOG", LogSettings)

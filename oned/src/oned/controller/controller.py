@@ -10,6 +10,7 @@ from oned.controller.drivers.interface import Driver
 from oned.controller.links import Links
 from oned.controller.migrator import Migrator
 from oned.controller.monitor import Monitor
+from oned.controller.rescheduler import Rescheduler
 from oned.controller.scheduler import Scheduler
 from oned.controller.sender import Sender
 from oned.controller.tasks import Tasks
@@ -24,6 +25,7 @@ from oned.raft.types import Term
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
 from oned.resources.images import Image
+from oned.resources.vms.migration.tables import MARKS
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import scheduling
 from oned.resources.vms.scheduler.offers import Offers
@@ -32,7 +34,7 @@ from oned.transactions.changes import Changes
 _HOSTS, _DATASTORES, _VMS = Host.KIND.table, Datastore.KIND.table, Vm.KIND.table
 _IMAGES = Image.KIND.table
 
-FOLLOWED = frozenset({orders.TABLE, _HOSTS, _DATASTORES, _IMAGES, _VMS, PROGRESS.name})
+FOLLOWED = frozenset({orders.TABLE, _HOSTS, _DATASTORES, _IMAGES, _VMS, PROGRESS.name, MARKS.name})
 """The tables whose changes ``Controller.changed`` must get."""
 
 
@@ -44,6 +46,7 @@ class _Leadership:
         self._tasks = tasks
         self._offers = Offers()
         self._scheduler = Scheduler(changes, self._offers)
+        self._rescheduler = Rescheduler(changes, self._offers)
         self._monitor = Monitor(changes, links, tasks)
         self._migrator = Migrator(changes, tasks)
         self.links = links
@@ -61,6 +64,7 @@ class _Leadership:
             self._scheduler.follow(*row)
         self._tasks.start("new VMs", self._scheduler.place_new)
         self._tasks.start("waiting VMs", self._scheduler.retry_waiting)
+        self._tasks.start("marked VMs", self._rescheduler.run)
         self._migrator.resume()
 
     def changed(self, change: RowChange) -> None:
@@ -69,6 +73,8 @@ class _Leadership:
             self._scheduler.follow(
                 int(change.key or 0), after.get("state"), int(after.get("uid") or 0)
             )
+        elif change.table == MARKS.name:
+            self._rescheduler.marks_changed()
         elif change.table == PROGRESS.name:
             if change.before is None:  # the level was raised
                 self._migrator.resume()

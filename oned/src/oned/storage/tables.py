@@ -38,6 +38,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "lease_cursors": ("network_id", "range_id", "next_index"),
     "lease_gaps": ("network_id", "range_id", "address_index"),
     "leases": ("network_id", "range_id", "address_index", "vm_id"),
+    "migration_routes": ("vm", "source_id", "target_id", "new_cluster"),
     "object_references": ("relation", "owner_id", "member_id"),
     "operations": (
         "vm",
@@ -70,6 +71,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
         "remaining",
     ),
     "quota_usage": ("holder", "owner_id", "item", "item_id", "amount"),
+    "resched_marks": ("vm", "host_id"),
     "vm_short_forms": ("oid", "body"),
     "vm_spellings": ("oid", "stored_xml", "shown_xml"),
     "pool_control": ("tablename", "last_oid"),
@@ -94,10 +96,12 @@ LEVELS: dict[str, int] = {
     "lease_cursors": 4,
     "lease_gaps": 4,
     "leases": 4,
+    "migration_routes": 4,
     "object_references": 4,
     "operations": 4,
     "placements": 4,
     "quota_usage": 4,
+    "resched_marks": 4,
     "vm_short_forms": 4,
     "vm_spellings": 4,
 }
@@ -266,6 +270,15 @@ CREATE: tuple[str, ...] = (
     checksum INTEGER NOT NULL,
     PRIMARY KEY (log_index)
 )""",
+    """CREATE TABLE IF NOT EXISTS migration_routes (
+    vm INTEGER NOT NULL,
+    source_id INTEGER NOT NULL,
+    target_id INTEGER NOT NULL,
+    new_cluster INTEGER NOT NULL,
+    PRIMARY KEY (vm)
+)""",
+    """CREATE INDEX IF NOT EXISTS migration_routes_new_cluster
+    ON migration_routes (new_cluster)""",
     """CREATE TABLE IF NOT EXISTS network_pool (
     oid INTEGER NOT NULL,
     name VARCHAR(128) NOT NULL,
@@ -343,6 +356,11 @@ CREATE: tuple[str, ...] = (
     name VARCHAR(32) NOT NULL,
     value TEXT NOT NULL,
     PRIMARY KEY (name)
+)""",
+    """CREATE TABLE IF NOT EXISTS resched_marks (
+    vm INTEGER NOT NULL,
+    host_id INTEGER NOT NULL,
+    PRIMARY KEY (vm)
 )""",
     """CREATE TABLE IF NOT EXISTS system_attributes (
     name VARCHAR(128) NOT NULL,
@@ -636,6 +654,13 @@ MYSQL: tuple[str, ...] = (
     vm_id BIGINT NOT NULL,
     PRIMARY KEY (network_id, range_id, address_index)
 )""",
+    """CREATE TABLE IF NOT EXISTS migration_routes (
+    vm BIGINT NOT NULL,
+    source_id BIGINT NOT NULL,
+    target_id BIGINT NOT NULL,
+    new_cluster BIGINT NOT NULL,
+    PRIMARY KEY (vm)
+)""",
     """CREATE TABLE IF NOT EXISTS object_references (
     relation VARCHAR(128) NOT NULL,
     owner_id BIGINT NOT NULL,
@@ -681,6 +706,11 @@ MYSQL: tuple[str, ...] = (
     item_id BIGINT NOT NULL,
     amount BIGINT NOT NULL,
     PRIMARY KEY (holder, owner_id, item, item_id)
+)""",
+    """CREATE TABLE IF NOT EXISTS resched_marks (
+    vm BIGINT NOT NULL,
+    host_id BIGINT NOT NULL,
+    PRIMARY KEY (vm)
 )""",
     """CREATE TABLE IF NOT EXISTS vm_short_forms (
     oid BIGINT NOT NULL,

@@ -6,8 +6,6 @@ from typing import Literal, TypedDict
 
 from oned.agent.protocol import Disk, Location, Machine
 
-CHECKPOINT = "checkpoint"
-
 
 class Receive(TypedDict):
     """Prepare the target: its networks, and the VM's directory.

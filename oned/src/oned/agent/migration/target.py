@@ -8,8 +8,8 @@ from oned.agent import directories, disks, machines, network, storage
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.migrations import ARRIVED, MIGRATIONS
-from oned.agent.migration.protocol import CHECKPOINT, Adopt, Arrival, Receive
-from oned.agent.protocol import Disk, Location, Machine, Result
+from oned.agent.migration.protocol import Adopt, Arrival, Receive
+from oned.agent.protocol import CHECKPOINT, Disk, Location, Machine, Result
 
 _INCOMING = ".incoming-"
 """Followed by the ID of the migration that created the directory, until the VM is adopted."""

@@ -4,6 +4,7 @@ model        what is stored
 allocation   a new VM; ``spec`` resolves its template into disks, NICs and context
 attributes   the type of each attribute; ``written`` shows values as the client spelt them
 operations   one module for each kind; ``steps`` has shared parts, and ``lifecycle`` runs them
+migration    one.vm.migrate, and what its two operations share
 holdings     quota usage; ``transitions`` writes history and log
 work         what orders tell hosts; ``domain`` is the XML for libvirt
 scheduler    where a pending VM goes; ``deployment`` puts it there
@@ -16,6 +17,7 @@ from pkgutil import iter_modules
 
 from oned.model.calls.registry import Registry
 from oned.resources.vms import actions, operations, progress, views
+from oned.resources.vms.migration import methods as migration_methods
 
 _OPERATIONS = [
     import_module(each.name)
@@ -25,6 +27,6 @@ _OPERATIONS = [
 
 def register(registry: Registry) -> None:
     """Declare the methods of VMs."""
-    for module in (actions, views, progress, *_OPERATIONS):
+    for module in (actions, views, progress, migration_methods, *_OPERATIONS):
         if hasattr(module, "register"):
             module.register(registry)

@@ -22,7 +22,7 @@ from oned.resources.vms.steps.power import UP
 from oned.template import Template
 
 _FORMER_NAMES = {"shutdown": "terminate", "shutdown-hard": "terminate-hard"}
-_LATER = ("stop", "undeploy", "undeploy-hard", "resched", "unresched")
+_LATER = ("stop", "undeploy", "undeploy-hard")
 
 _RECOVERIES = {
     0: ("failure", "recover"),

@@ -1,4 +1,4 @@
-"""``onehost``; ``create``, ``forceupdate`` and ``sync`` are in ``commands``."""
+"""``onehost``; ``create``, ``flush``, ``forceupdate`` and ``sync`` are in ``commands``."""
 
 from __future__ import annotations
 
@@ -127,5 +127,5 @@ PROGRAM = Program(
         _set_status("disable", 1, "Keep the scheduler from using hosts.", "disabled"),
         _set_status("offline", 2, "Take hosts out of service.", "offline"),
     ),
-    later=("flush", "monitoring"),
+    later=("monitoring",),
 )

@@ -105,6 +105,21 @@ def forceupdate(session: Session, typed: inputs.Words) -> None:
     session.act(_HOST, ids, "updating", lambda oid: session.call("one.host.status", oid, 0))
 
 
+@onehost.command("flush")
+@connected
+@inputs.takes(Argument(_HOSTS.name), _NO_WAIT._replace(description="Do not wait for the VMs"))
+def flush(session: Session, typed: inputs.Words) -> None:
+    """Disable hosts, and let the scheduler move their VMs away.
+
+    Progress goes to standard error. The exit code is 0 once the hosts are empty. The migrations
+    continue if you interrupt the command, or if the leader fails.
+    """
+    from oned.cli.programs.onehost.flush import Flush  # noqa: PLC0415 (help needs no client)
+
+    hosts = session.identify_all(_HOST, typed[_HOSTS.name])
+    Flush(session, hosts).run(wait=_NO_WAIT.name not in typed)
+
+
 @onehost.command("sync")
 @connected
 @inputs.takes(

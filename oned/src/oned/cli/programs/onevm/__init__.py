@@ -6,7 +6,7 @@ from oned.cli.declare import ownership, vm_values
 from oned.cli.declare.parameters import Option
 from oned.cli.declare.program import RENAME, UPDATE, Column, Program, amount
 from oned.cli.declare.values import duration, joined, text
-from oned.cli.programs.onevm import devices, lifecycle, sections
+from oned.cli.programs.onevm import devices, lifecycle, migration, sections
 
 PROGRAM = Program(
     noun="vm",
@@ -43,6 +43,7 @@ PROGRAM = Program(
     sections=sections.SECTIONS,
     commands=(
         *lifecycle.COMMANDS,
+        *migration.COMMANDS,
         *devices.COMMANDS,
         UPDATE._replace(shown=("USER_TEMPLATE",)),
         RENAME,

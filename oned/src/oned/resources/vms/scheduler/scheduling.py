@@ -91,7 +91,8 @@ class Batch:
         if _is_placeable(vm):
             if requirements(vm) != self._screening.wanted:
                 return False
-            request, stores = self._request(call, vm), self._datastores(vm)
+            request = build_request(call, vm, self._offers, self._screening)
+            stores = self._datastores(vm)
             try:
                 placement = choose(request, self._ranking, list(stores.values()))
             except NoPlacement as reason:
@@ -109,17 +110,6 @@ class Batch:
         self._characters += len(stored[1]) if stored else 0
         return True
 
-    def _request(self, call: Call, vm: Vm) -> Request:
-        may, port, offers = _rights_of_owner(call, vm), vnc_ports.port_of(vm), self._offers
-        return Request(
-            holdings.capacity(vm),
-            spec.clusters(call, vm),
-            accepts_host=lambda host: self._screening.accepts(HOSTS, host),
-            has_port_on=lambda host: port is None or vnc_ports.is_free(call, host, port),
-            may_use_host=lambda host: may(Right.MANAGE, offers.hosts[host]),
-            may_use_datastore=lambda datastore: may(Right.USE, offers.datastores[datastore]),
-        )
-
     def _datastores(self, vm: Vm) -> dict[int, DatastoreOffer]:
         return {
             oid: DatastoreOffer(
@@ -132,6 +122,19 @@ class Batch:
             )
             for oid, it in self._stores.items()
         }
+
+
+def build_request(call: Call, vm: Vm, offers: Offers, screening: Screening) -> Request:
+    """Describe what a VM needs of a host, and what its owner may use."""
+    may, port = _rights_of_owner(call, vm), vnc_ports.port_of(vm)
+    return Request(
+        holdings.capacity(vm),
+        spec.clusters(call, vm),
+        accepts_host=lambda host: screening.accepts(HOSTS, host),
+        has_port_on=lambda host: port is None or vnc_ports.is_free(call, host, port),
+        may_use_host=lambda host: may(Right.MANAGE, offers.hosts[host]),
+        may_use_datastore=lambda datastore: may(Right.USE, offers.datastores[datastore]),
+    )
 
 
 def screen(call: Call, oid: int, offers: Offers) -> Screening:

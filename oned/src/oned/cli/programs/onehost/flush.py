@@ -1,0 +1,126 @@
+"""Empties hosts: marks their VMs for rescheduling, and follows them until they have left."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from oned.cli.client import ApiError, ClientError
+from oned.cli.declare.values import number
+from oned.cli.declare.vm_values import LAST_RECORD
+from oned.cli.programs.onehost import STATE
+from oned.cli.terminal import echo
+from oned.cli.toolkit.resource import CommandError
+from oned.model.calls.failures import Code
+from oned.model.vm_states import State
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+    from oned.cli.toolkit.session import Session
+
+POLL_SECONDS = 1.0
+OUTAGE_SECONDS = 120
+"""How long the zone may be unavailable before the command gives up."""
+
+_DISABLE = 1
+_MOVABLE = (State.RUNNING, State.POWEROFF, State.SUSPENDED, State.UNKNOWN)
+
+
+class Flush:
+    def __init__(self, session: Session, hosts: list[int]) -> None:
+        self._session, self._hosts = session, hosts
+        self._marked: set[int] = set()
+        self._stuck: set[int] = set()
+        self._shown: dict[int, str] = {}
+        """The last line about each VM that is still on one of the hosts."""
+        self._gone = 0
+
+    def run(self, *, wait: bool) -> None:
+        """Raise ``CommandError`` if VMs stay behind."""
+        # All hosts first, so that no VM moves to another of them.
+        for oid in [it for it in self._hosts if STATE(self._host(it)) != "OFFLINE"]:
+            self._session.call("one.host.status", oid, _DISABLE)
+        _through_outages(self._poll)
+        while wait and self._shown.keys() - self._stuck:
+            time.sleep(POLL_SECONDS)
+            _through_outages(self._poll)
+        if left := self._stuck | (self._shown.keys() - self._marked):
+            raise CommandError(
+                f"These VMs have not moved: {', '.join(map(str, sorted(left)))}."
+                " Fix the causes above, and flush again."
+            )
+
+    def _host(self, oid: int) -> _Element:
+        return self._session.document("one.host.info", oid)
+
+    def _vm(self, oid: int) -> _Element:
+        return self._session.document("one.vm.info", oid)
+
+    def _poll(self) -> None:
+        hosts = map(self._host, self._hosts)
+        present = {int(it.text or 0) for host in hosts for it in host.iterfind("VMS/ID")}
+        self._shown = dict.fromkeys(present, "") | self._shown
+        total = self._gone + len(self._shown)
+        for oid in sorted(self._shown):
+            self._stuck.discard(oid)
+            vm = self._vm(oid)
+            if oid not in present:
+                del self._shown[oid]
+                self._gone += 1
+                line = "gone" if self._is_here(vm) else f"moved to {_hostname(vm)}"
+            elif (line := self._advance(oid, vm)) == self._shown[oid]:
+                continue
+            else:
+                self._shown[oid] = line
+            echo(f"[{self._gone}/{total}] VM {oid}: {line}", err=True)
+
+    def _is_here(self, vm: _Element) -> bool:
+        return number(vm, f"{LAST_RECORD}/HID") in self._hosts
+
+    def _advance(self, oid: int, vm: _Element) -> str:
+        """Mark the VM if it is ready for that, and describe where it stands."""
+        state = State((number(vm, "STATE"), number(vm, "LCM_STATE")))
+        error = vm.findtext("USER_TEMPLATE/ERROR") or f"see: onevm log {oid}"
+        if state not in _MOVABLE or not self._is_here(vm):
+            found = self._session.document("one.vm.operations", oid)
+            if state.name.endswith("FAILURE") or found.find("*[FAILED='1']") is not None:
+                return self._give_up(oid, f"{state.name}: {error}")
+            return f"{state.name} {found.findtext('.//OUTPUT') or ''}".strip()
+        if oid not in self._marked:
+            try:
+                self._session.call("one.vm.action", "resched", oid)
+            except ApiError as refusal:
+                if _is_outage(refusal):
+                    raise
+                return self._give_up(oid, refusal.message)
+            self._marked.add(oid)
+        elif not number(vm, "RESCHED"):
+            return self._give_up(oid, f"its migration failed or was cancelled: {error}")
+        elif reason := vm.findtext("USER_TEMPLATE/SCHED_MESSAGE"):
+            return self._give_up(oid, reason)
+        return "waiting for the scheduler"
+
+    def _give_up(self, oid: int, reason: str) -> str:
+        self._stuck.add(oid)
+        return reason
+
+
+def _hostname(vm: _Element) -> str:
+    return vm.findtext(f"{LAST_RECORD}/HOSTNAME") or "another host"
+
+
+def _is_outage(error: ClientError) -> bool:
+    return not isinstance(error, ApiError) or error.code in (Code.INTERNAL, Code.REPLICATION)
+
+
+def _through_outages(step: Callable[[], None]) -> None:
+    deadline = time.monotonic() + OUTAGE_SECONDS
+    while True:
+        try:
+            return step()
+        except ClientError as error:
+            if not _is_outage(error) or time.monotonic() > deadline:
+                raise
+        time.sleep(POLL_SECONDS)

@@ -1,0 +1,30 @@
+"""The commands that move VMs."""
+
+from __future__ import annotations
+
+from oned.cli.declare.parameters import Argument, Choice, Flag
+from oned.cli.declare.program import Command
+from oned.cli.programs.onevm.lifecycle import action
+
+_BY_POWEROFF = (
+    Flag("", "--poff", "Shut the guest down, and boot it on the target", 1),
+    Flag("", "--poff-hard", "The same, without waiting for the guest", 2),
+)
+
+COMMANDS = (
+    Command(
+        "migrate",
+        "Move VMs to another host or system datastore.\n\n"
+        "Without an option, a running guest is suspended while it moves.",
+        "migrating",
+        parameters=(
+            Argument("hostid", of="host"),
+            Flag("", "--live", "Keep the guest running"),
+            Flag("-e", "--enforce", "Refuse if the target lacks the capacity"),
+            Argument("datastoreid", of="datastore", default=-1),
+            Choice(_BY_POWEROFF, default=0),
+        ),
+    ),
+    action("resched", "Let the scheduler move VMs to other hosts.", "setting resched flag"),
+    action("unresched", "Withdraw a resched that has not begun.", "clearing resched flag"),
+)

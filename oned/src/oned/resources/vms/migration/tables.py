@@ -1,0 +1,28 @@
+"""Lets the scheduler find marked and migrating VMs without reading all of them."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+
+
+class Mark(NamedTuple):
+    """A VM whose RESCHED was set. The scheduler deletes the row once that flag is clear."""
+
+    vm: int
+    host_id: int
+
+
+class Route(NamedTuple):
+    """The hosts of an open migration; ``new_cluster`` is -1 if the VM stays in its cluster."""
+
+    vm: int
+    source_id: int
+    target_id: int
+    new_cluster: int
+
+
+MARKS = Table("resched_marks", Mark, level=Level.OPERATIONS)
+ROUTES = Table("migration_routes", Route, indexes=(("new_cluster",),), level=Level.OPERATIONS)

@@ -1,0 +1,96 @@
+"""Live migration. Only the source's record of the handover says where the VM is."""
+
+from __future__ import annotations
+
+from oned.agent.migration.protocol import Arrival
+from oned.agent.protocol import Result, Work
+from oned.model.calls.failures import action_error
+from oned.model.vm_states import State
+from oned.resources.datastores import Datastore
+from oned.resources.vms.lifecycle import COPY_SECONDS, FAIL, Kind, Next, Role, Run, step
+from oned.resources.vms.migration import orders
+from oned.resources.vms.migration.move import Move
+
+_REASON = 2
+"""The ACTION of the history record."""
+
+
+class LiveMigrate(Move):
+    """Moves a running guest to another host, or its disks to another datastore."""
+
+    KIND = Kind("live-migrate", begins_in=(State.RUNNING,), ends_in=(State.POWEROFF,))
+
+    def begin(self, run: Run) -> Next:
+        self.reserve(run, keeps_memory=True)
+        if self.datastore_id != run.placement(Role.HOME).ds_id:
+            backend = run.call.load(Datastore, self.datastore_id).backend
+            if not backend.can_migrate_live:
+                raise action_error("This datastore's driver cannot move the disks of a running VM")
+            if not orders.is_same_host(run, Role.TARGET):
+                raise action_error(
+                    "A live migration cannot change both the host and the system datastore."
+                    " Change one after the other"
+                )
+        return self.receive
+
+    @step(State.MIGRATE, on=Role.TARGET, seconds=COPY_SECONDS)
+    def receive(self, run: Run) -> Work:
+        """The target prepares its networks, and empty files for the disks that move."""
+        return orders.receive(run, self.migration)
+
+    @receive.result
+    def received(self, run: Run, result: Result) -> Next:
+        return self.send if result["outcome"] == "done" else self.leave(run)
+
+    @step(State.MIGRATE, seconds=lambda call: call.config.migration.timeout_seconds)
+    def send(self, run: Run) -> Work:
+        """The source sends the guest, records the handover, and resumes it on the target."""
+        return orders.send(run, self.migration)
+
+    @send.result
+    def sent(self, run: Run, result: Result) -> Next:
+        if result["outcome"] != "done" and "details" not in result:
+            return self.recall
+        return self._conclude(run, result, has_moved=result["outcome"] == "done")
+
+    @step(State.MIGRATE)
+    def recall(self, run: Run) -> Work:
+        """The source aborts the transfer, unless it has recorded the handover."""
+        return orders.send(run, self.migration, recall=True)
+
+    @recall.result
+    def recalled(self, run: Run, result: Result) -> Next:
+        if result["outcome"] != "done":
+            return self.recall if result["outcome"] == "unknown" else FAIL
+        return self._conclude(run, result, has_moved=_has_moved(result))
+
+    @step(State.MIGRATE, on=Role.TARGET)
+    def probe(self, run: Run) -> Work:
+        """For recover --success: a guest that runs on the target proves the handover."""
+        machine = orders.machine(run, Role.TARGET)
+        return Arrival(action="probe", machine=machine, migration=self.migration)
+
+    @probe.result
+    def probed(self, run: Run, result: Result) -> Next:
+        return self._conclude(run, result, has_moved=True) if _has_moved(result) else self.recall
+
+    def _conclude(self, run: Run, result: Result, *, has_moved: bool) -> Next:
+        if has_moved:
+            run.set_reason(_REASON)
+            self.hand_over(run)
+            run.stamp("rstime")
+            return self.adopt
+        self.is_running = result.get("running", True)
+        return self.leave(run)
+
+    def recover(self, run: Run, *, success: bool) -> Next:
+        if run.step == "receive":
+            return self.receive if success else self.leave(run)
+        if run.step in ("send", "recall", "probe"):
+            can_probe = success and not orders.is_same_host(run, Role.TARGET)
+            return self.probe if can_probe else self.recall
+        return self.retry(run)
+
+
+def _has_moved(result: Result) -> bool:
+    return result.get("details", {}).get("moved") is True

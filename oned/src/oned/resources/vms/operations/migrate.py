@@ -1,0 +1,148 @@
+"""Cold migration: the guest does not run while its files move."""
+
+from __future__ import annotations
+
+from oned.agent.protocol import Result, Work
+from oned.model.vm_states import State
+from oned.resources.vms import work
+from oned.resources.vms.lifecycle import COPY_SECONDS, FAIL, Kind, Next, Role, Run, step
+from oned.resources.vms.migration import orders
+from oned.resources.vms.migration.move import Move
+from oned.resources.vms.operations import suspend
+from oned.resources.vms.steps import power
+
+SAVE, POWEROFF, POWEROFF_HARD = MODES = range(3)
+"""How a running guest is stopped: the ``type`` of one.vm.migrate."""
+
+_REASONS = {SAVE: 1, POWEROFF: 48, POWEROFF_HARD: 49}
+"""The ACTION of the history record."""
+_COPYING = {
+    State.RUNNING: State.PROLOG_MIGRATE,
+    State.POWEROFF: State.PROLOG_MIGRATE_POWEROFF,
+    State.SUSPENDED: State.PROLOG_MIGRATE_SUSPEND,
+}
+_NOT_COPIED = {began: State[f"{state.name}_FAILURE"] for began, state in _COPYING.items()}
+
+
+class Migrate(Move):
+    """Stops a guest, moves its files to another host or datastore, and starts it there."""
+
+    KIND = Kind("migrate", begins_in=tuple(_COPYING), ends_in=(State.POWEROFF, State.SUSPENDED))
+
+    mode: int = SAVE
+    copy_began: int = 0
+
+    def begin(self, run: Run) -> Next:
+        if run.began_in is not State.RUNNING:
+            self.mode = SAVE
+        self.has_checkpoint = run.began_in is State.SUSPENDED
+        self.reserve(run, keeps_memory=self.mode == SAVE and run.began_in is not State.POWEROFF)
+        return self.prepare
+
+    @step(_COPYING | {State.RUNNING: State.SAVE_MIGRATE}, on=Role.TARGET)
+    def prepare(self, run: Run) -> Work:
+        """The target checks that it can take the VM, before the guest is disturbed."""
+        return orders.prepare(run, self.migration)
+
+    @prepare.result
+    def prepared(self, run: Run, result: Result) -> Next:
+        if result["outcome"] != "done":
+            return self.leave(run)
+        if not self.is_running:
+            return self.copy
+        return self.save if self.mode == SAVE else self.stop
+
+    @step(State.SAVE_MIGRATE, seconds=COPY_SECONDS)
+    def save(self, run: Run) -> Work:
+        """The source saves the guest's memory to a checkpoint."""
+        return suspend.checkpoint(run.call, run.vm, "save")
+
+    @save.result
+    def saved(self, run: Run, result: Result) -> Next:
+        if result["outcome"] != "done":
+            return self.inspect
+        self.is_running, self.has_checkpoint = False, True
+        run.stamp("retime")
+        return self.copy
+
+    @step(State.SAVE_MIGRATE, seconds=lambda call: call.config.shutdown_timeout_seconds)
+    def stop(self, run: Run) -> Work:
+        """With --poff or --poff-hard, the source powers the guest off instead."""
+        return run.control("shutdown" if self.mode == POWEROFF else "destroy")
+
+    @stop.result
+    def stopped(self, run: Run, result: Result) -> Next:
+        self.is_running = not power.has_stopped(run, result)
+        return self.leave(run) if self.is_running else self.copy
+
+    @step(_COPYING, on=Role.TARGET, seconds=COPY_SECONDS, fails_to=_NOT_COPIED)
+    def copy(self, run: Run) -> Work:
+        """The target copies the disks and the checkpoint, unless it shares them."""
+        self.copy_began = self.copy_began or run.call.now
+        return orders.copy(run, self.migration, has_checkpoint=self.has_checkpoint)
+
+    @copy.result
+    def copied(self, run: Run, result: Result) -> Next:
+        if result["outcome"] != "done":
+            return FAIL
+        run.set_reason(_REASONS[self.mode])
+        self.hand_over(run)
+        run.vm.current_history.pstime = self.copy_began
+        run.stamp("petime")
+        return self.adopt
+
+    def finish(self, run: Run) -> Next:
+        """Start a guest that this operation stopped: on the target, or on its source again."""
+        if run.began_in is State.RUNNING and not self.is_running:
+            if self.has_moved:
+                run.stamp("rstime")
+            if self.has_checkpoint:
+                return self.restore
+            if self.mode != SAVE:
+                return self.boot
+        return self.ending
+
+    @step(State.BOOT_MIGRATE, seconds=COPY_SECONDS, fails_to=State.BOOT_MIGRATE_FAILURE)
+    def restore(self, run: Run) -> Work:
+        """The guest continues from its checkpoint."""
+        return suspend.checkpoint(run.call, run.vm, "restore")
+
+    @step(State.BOOT, fails_to=State.BOOT_FAILURE)
+    def boot(self, run: Run) -> Work:
+        """A guest that was powered off boots."""
+        return work.boot(run.call, run.vm)
+
+    @restore.result
+    @boot.result
+    def started(self, run: Run, result: Result) -> Next:
+        # A restore that failed may have left its domain paused.
+        if not (
+            power.has_booted(run, result) if self.mode != SAVE else result["outcome"] == "done"
+        ):
+            return FAIL
+        self.is_running, self.has_checkpoint = result.get("running", True), False
+        return self.ending
+
+    @step(None)
+    def inspect(self, run: Run) -> Work:
+        """After an interruption, the host reports whether the guest runs or has a checkpoint."""
+        return suspend.checkpoint(run.call, run.vm, "inspect")
+
+    @inspect.result
+    def inspected(self, run: Run, result: Result) -> Next:
+        self.is_running = result.get("running", self.is_running)
+        if result["outcome"] != "done" and not self.is_running:
+            return FAIL
+        is_saved = result.get("details", {}).get("saved", self.has_checkpoint) is True
+        self.has_checkpoint = is_saved and self.mode == SAVE
+        return self.leave(run) if run.has(Role.TARGET) else self.ending
+
+    def recover(self, run: Run, *, success: bool) -> Next:
+        """No verdict skips a step before the handover: the disks would be lost."""
+        if run.step in ("restore", "boot"):
+            return self.inspect
+        if not success and run.step in ("save", "stop"):
+            return self.inspect
+        if not success and run.step in ("prepare", "copy"):
+            return self.leave(run)
+        return self.retry(run)

@@ -1,0 +1,85 @@
+"""Finds other hosts for the VMs with RESCHED, a few at a time on each host."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error
+from oned.model.pools import xml
+from oned.resources.datastores import Datastore
+from oned.resources.hosts.model import MONITORED, Host
+from oned.resources.vms import lifecycle, transitions
+from oned.resources.vms.migration import methods
+from oned.resources.vms.migration.tables import MARKS, ROUTES
+from oned.resources.vms.model import Vm
+from oned.resources.vms.scheduler import scheduling
+from oned.resources.vms.scheduler.choice import DatastoreOffer, NoPlacement, choose
+from oned.resources.vms.scheduler.offers import Offers
+from oned.resources.vms.scheduler.screening import Screening, requirements
+
+
+def busy_hosts(call: Call) -> set[int]:
+    """The hosts that have as many migrations as the scheduler allows."""
+    load = Counter(oid for it in ROUTES.find(call.reader) for oid in {it.source_id, it.target_id})
+    return {oid for oid, count in load.items() if count >= call.config.migration.max_per_host}
+
+
+def screen(call: Call, oid: int, offers: Offers) -> Screening:
+    vm = call.load(Vm, oid)
+    return Screening(call, requirements(vm) if vm.resched else {}, offers)
+
+
+def plan(call: Call, oid: int, offers: Offers, screening: Screening) -> int | None:
+    """Choose a VM's next host; None if it is not marked, or all that fit are busy.
+
+    Raises:
+        Failure: it cannot move.
+    """
+    vm = call.load(Vm, oid)
+    if not vm.resched:
+        return None
+    if vm.lock:
+        raise action_error("It is locked")
+    home, busy = vm.current_history, busy_hosts(call)
+    store = call.load(Datastore, home.ds_id)
+    stores = [DatastoreOffer(store.oid, store.cluster_ids, True, is_shared=store.backend.is_shared)]
+    # The VM keeps its datastore, and gets another port if its own is taken.
+    request = scheduling.build_request(call, vm, offers, screening)._replace(
+        has_port_on=lambda _host: True, may_use_datastore=lambda _datastore: True
+    )
+    others = [
+        it
+        for it in offers.ranking
+        if oid not in (host := offers.hosts[it.oid]).vms and host.vm_mad == home.vm_mad
+    ]
+    if not others:
+        raise action_error(f"No other host with VM_MAD {home.vm_mad} is enabled")
+    try:
+        chosen = choose(request, sorted(others, key=lambda it: it.oid in busy), stores).host
+    except NoPlacement as reason:
+        raise action_error(str(reason)) from None
+    return None if chosen in busy else chosen
+
+
+def carry_out(call: Call, oid: int, host_id: int | None) -> None:
+    """Begin a planned migration, or forget a VM that is no longer marked."""
+    vm, settings = call.load(Vm, oid), call.config.migration
+    with Draft(call) as draft:
+        if not vm.resched:
+            draft.delete(MARKS, oid)
+        elif host_id is not None and not vm.lock and call.load(Host, host_id).state == MONITORED:
+            move = methods.choose(vm, live=bool(settings.live_rescheds), mode=settings.cold_mode)
+            move.host_id, move.enforce = host_id, True
+            if lifecycle.accepts(draft, vm, move):
+                lifecycle.start(draft, draft.edit(Vm, oid), move, cause="migrate by the scheduler")
+                draft.delete(MARKS, oid)
+
+
+def explain(call: Call, oid: int, reason: str) -> None:
+    """Show on a VM why it stays where it is, unless it says so already."""
+    vm, message = call.load(Vm, oid), xml.printable(f"Cannot reschedule VM: {reason}")
+    if vm.resched and not vm.template.get("SCHED_MESSAGE").endswith(message):
+        with Draft(call) as draft:
+            transitions.explain(draft, draft.edit(Vm, oid), "SCHED_MESSAGE", message)
