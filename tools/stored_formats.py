@@ -12,7 +12,7 @@ from dataclasses import fields
 
 import commands
 
-from oned.agent.action import declared as host_actions
+from oned.agent.actions import declared as host_actions
 from oned.model.tables.levels import FIRST, LATEST
 from oned.model.vm_states import State
 from oned.resources.catalogue import MIGRATIONS, MODELS

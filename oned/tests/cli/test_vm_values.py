@@ -10,9 +10,8 @@ from oned.resources.vms.lifecycle import KINDS
 def test_every_state_has_a_short_name():
     body = "<VM><STATE>{}</STATE><LCM_STATE>{}</LCM_STATE></VM>"
     found = {vm_values.short_state(etree.XML(body.format(*state.value))) for state in State}
-    assert (
-        " ".join(sorted(found))
-        == "boot clea clon done epil fail hold hotp init migr pend poff prol runn save shut susp unkn"
+    assert " ".join(sorted(found)) == (
+        "boot clea clon done epil fail hold hotp init migr pend poff prol runn save shut susp unkn"
     )
 
 

@@ -24,9 +24,9 @@ def test_a_suspended_vm_keeps_its_host_but_does_not_count_as_running(cloud):
     assert holdings(cloud) == (State.SUSPENDED, 0, {0})
     cloud.act("resume")
     assert holdings(cloud) == (State.BOOT_SUSPENDED, 1, {0})
+    assert cloud.xml("vm.info", 0, False).xpath("//HISTORY/ACTION/text()") == ["10", "11"]
     cloud.answer("checkpoint")
     assert holdings(cloud) == (State.RUNNING, 1, {0})
-    assert cloud.xml("vm.info", 0, False).xpath("//HISTORY/ACTION/text()") == ["10", "11"]
 
 
 def test_a_suspended_vm_can_be_terminated(cloud):

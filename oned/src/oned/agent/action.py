@@ -1,14 +1,10 @@
-"""Declares host actions, and finds those of the modules in ``oned.agent.actions``."""
+"""The declaration of a host action."""
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable, Mapping
-from functools import cache
-from importlib import import_module
-from pkgutil import iter_modules
+from collections.abc import Awaitable, Callable, Iterable
 from typing import Any, NamedTuple
 
-from oned.agent import actions
 from oned.agent.attempt import Attempt
 from oned.agent.protocol import Result
 
@@ -23,14 +19,3 @@ class Action(NamedTuple):
 
     run: Callable[[Attempt, Any], Awaitable[Result]]
     mounts: Callable[[Any], Iterable[str]] = lambda _work: ()
-
-
-@cache
-def declared() -> Mapping[str, Action]:
-    """All actions, by the ``action`` key of their work."""
-    found: dict[str, Action] = {}
-    for module in iter_modules(actions.__path__, f"{actions.__name__}."):
-        own = import_module(module.name).ACTIONS
-        assert found.keys().isdisjoint(own), f"{module.name} declares an action again"
-        found.update(own)
-    return found

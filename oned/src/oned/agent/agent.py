@@ -7,7 +7,7 @@ from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import TypeVar, cast
 
 from oned.agent import images, journal, machines
-from oned.agent.action import declared
+from oned.agent.actions import declared
 from oned.agent.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.errors import AgentError, Failed, Superseded, Unavailable, Uncertain
 from oned.agent.fence import Fence

@@ -42,8 +42,6 @@ class _Checkpointing(Operation):
 
     def commit(self, run: Run) -> State:
         if self.is_running:
-            if run.began_in is State.RUNNING:
-                run.set_reason(0)
             return State.RUNNING
         run.stamp("retime")
         return State.SUSPENDED if self.is_saved else State.POWEROFF

@@ -1,0 +1,100 @@
+"""Two simulated hosts and two real ones that share a datastore, with the same means to observe."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Any
+
+from lab.hostlab import guests
+from lab.hostlab.lab import Lab
+from oned.agent.agent import Agent
+from oned.agent.protocol import Token
+from oned.controller.drivers.ssh.driver import SshDriver
+from proof.orders import DATASTORES, Subject, Vm
+from proof.sim.cloud.files import Directory, DiskImage
+from proof.sim.cloud.hypervisor import Health, Hypervisor
+from proof.sim.cloud.system import SimSystem
+from tests.cloud.contract_hosts import until
+
+SHARED_ID = 50
+SHARED = f"{DATASTORES}/{SHARED_ID}"
+TOKEN = Token(history="zone", term=1)
+
+
+class RealPair:
+    """Files are those that the first host sees."""
+
+    def __init__(self, lab: Lab) -> None:
+        self._lab, self._first = lab, lab.hosts[0]
+        lab.share_datastore(SHARED_ID)
+        self.hosts: list[Any] = []
+
+    async def connect(self) -> None:
+        driver = SshDriver(self._lab.ssh_directory)
+        self.hosts = [await driver.connect(it.address, TOKEN) for it in self._lab.hosts]
+
+    def close(self) -> None:
+        for connection in self.hosts:
+            connection.close()
+        for run in self._lab.runs():
+            if run.is_running:
+                self._lab.host(run.host).virsh("destroy", run.domain)
+
+    def new_image(self) -> str:
+        path, raw = f"{SHARED}/image-{Subject().name}", self._lab.share(guests.tiny())
+        self._first.run("qemu-img", "convert", "-f", "raw", "-O", "qcow2", raw, path)
+        return path
+
+    def exists(self, path: str) -> bool:
+        return self._first.run("sh", "-c", 'test -e "$0" || echo no', path) == ""
+
+    def writes(self, path: str) -> int:
+        """How many guests have written to a disk."""
+        dump = self._first.run("qemu-io", "-rU", "-f", "qcow2", "-c", "read -v 512 1", path)
+        return int(dump.split()[1], 16)
+
+    def is_thin(self, path: str) -> bool:
+        return "backing file" in self._first.run("qemu-img", "info", "-U", path)
+
+    async def let_guest_write(self, _vm: Vm, path: str, count: int) -> None:
+        await until(lambda: self.writes(path) == count)
+
+
+class SimulatedPair:
+    def __init__(self) -> None:
+        loop, mount = asyncio.get_running_loop(), Directory()
+        self._nodes = {name: Hypervisor(name, loop) for name in ("a", "b")}
+        for node in self._nodes.values():
+            node.health = Health(copy_seconds=0.01, start_seconds=0.01)
+            node.peers = self._nodes
+            node.files.find(DATASTORES).change({str(SHARED_ID): mount})
+        self._files = self._nodes["a"].files
+        self.hosts: list[Any] = [Agent(SimSystem(it), TOKEN) for it in self._nodes.values()]
+
+    async def connect(self) -> None:
+        for agent in self.hosts:
+            await agent.accept()
+
+    def close(self) -> None:
+        for node in self._nodes.values():
+            node.lose_power()
+
+    def new_image(self) -> str:
+        self._files.put(path := f"{SHARED}/image-{Subject().name}", DiskImage("qcow2"))
+        return path
+
+    def exists(self, path: str) -> bool:
+        return self._files.find(path) is not None
+
+    def writes(self, path: str) -> int:
+        return len(self._files.read(path).writes)
+
+    def is_thin(self, path: str) -> bool:
+        return self._files.read(path).external
+
+    async def let_guest_write(self, vm: Vm, _path: str, count: int) -> None:
+        (domain,) = (it.domains[vm.name] for it in self._nodes.values() if vm.name in it.domains)
+        domain.write(count)
+
+
+Pair = RealPair | SimulatedPair
