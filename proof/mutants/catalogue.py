@@ -2,41 +2,11 @@
 
 from __future__ import annotations
 
-from proof.mutants.faults import (
-    accounts,
-    agents,
-    commit,
-    decisions,
-    disks,
-    elections,
-    histories,
-    membership,
-    orders,
-    outcomes,
-    reads,
-    replication,
-    snapshots,
-    storage,
-    timers,
-)
+from proof.discovery import modules_of
 from proof.mutants.mutant import Mutant
 
-MUTANTS: tuple[Mutant, ...] = (
-    *elections.MUTANTS,
-    *commit.MUTANTS,
-    *replication.MUTANTS,
-    *storage.MUTANTS,
-    *snapshots.MUTANTS,
-    *membership.MUTANTS,
-    *histories.MUTANTS,
-    *reads.MUTANTS,
-    *outcomes.MUTANTS,
-    *decisions.MUTANTS,
-    *timers.MUTANTS,
-    *orders.MUTANTS,
-    *agents.MUTANTS,
-    *disks.MUTANTS,
-    *accounts.MUTANTS,
+MUTANTS: tuple[Mutant, ...] = tuple(
+    mutant for module in modules_of("proof.mutants.faults") for mutant in module.MUTANTS
 )
 
 

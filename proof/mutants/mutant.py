@@ -9,6 +9,8 @@ from functools import lru_cache
 from pathlib import Path
 
 ZONE, CLOUD = "zone", "cloud"
+SCENARIO = "scenario="
+"""Precedes the name of a scenario that runs alone, without random faults."""
 
 
 class StaleMutant(Exception):
@@ -37,6 +39,7 @@ class Mutant:
             sweep, such as ``resume`` (no fault) or ``resume/leader-killed``, which is one seed;
             or in a test, ``FILE::NAME``.
         rule: the only rule of VMs that is checked, where a stricter one would always come first.
+        scenario: the one that exposes it. It is tried first, since any change makes seeds stale.
     """
 
     name: str
@@ -45,6 +48,7 @@ class Mutant:
     defect: str = ""
     runs: str = ZONE
     rule: str = ""
+    scenario: str = ""
 
     @property
     def is_of_vms(self) -> bool:

@@ -11,11 +11,14 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from proof.mutants.mutant import CLOUD, ZONE, Mutant
+from proof.mutants.mutant import CLOUD, SCENARIO, ZONE, Mutant
 from proof.mutants.trial import CONTROL
 
 SEEDS = 300
 """Within so many seeds every mutant must be found."""
+
+SCENARIO_SEEDS = 8
+"""For the scenario that a mutant names."""
 
 FIRST_CONTROL_SEEDS = 10
 """Seeds that the shipped source must pass before any mutant is tried."""
@@ -43,6 +46,7 @@ class Trial:
         seeds: how many there are up to the one that broke a rule, that one included.
         rule: what was broken; ``hang`` and ``crash`` are told of the process; empty when nothing.
         text: what was seen.
+        runs: where those seeds ran.
     """
 
     name: str
@@ -50,6 +54,7 @@ class Trial:
     rule: str
     text: str
     seconds: float
+    runs: str = ZONE
 
     def line(self) -> str:
         verdict = f"breaks '{self.rule}'" if self.rule else "breaks no rule"
@@ -119,11 +124,15 @@ async def attempt(name: str, first: int, end: int, runs: str = ZONE) -> Trial:
     if rule == "crash":
         text = " ".join((await said).decode(errors="replace").splitlines()[-STDERR_LINES:])
     await said
-    return Trial(name, seeds, rule, text, time.monotonic() - started)
+    return Trial(name, seeds, rule, text, time.monotonic() - started, runs)
 
 
 async def _search(mutant: Mutant, seeds: int, found_after: int) -> Trial:
-    """Try the seed that found it last time, and only then all of them: it mostly still does."""
+    """Try its scenario, then the seed that found it last time, and only then all seeds."""
+    if mutant.scenario:
+        trial = await attempt(mutant.name, 0, SCENARIO_SEEDS, SCENARIO + mutant.scenario)
+        if trial.rule:
+            return trial
     end = seeds if mutant.runs in (ZONE, CLOUD) else 1
     if 1 < found_after <= end:
         trial = await attempt(mutant.name, found_after - 1, found_after, mutant.runs)
@@ -148,12 +157,12 @@ async def _all(work: Sequence[_Work], jobs: int, say: Say, total: int) -> list[T
     return list(await asyncio.gather(*(one(item) for item in work)))
 
 
-def _controls(mutants: Sequence[Mutant], trials: Sequence[Trial], jobs: int) -> Iterator[_Work]:
+def _controls(trials: Sequence[Trial], jobs: int) -> Iterator[_Work]:
     """The seeds that the mutants needed, and that the shipped source has yet to pass."""
     needed: dict[str, int] = {}
-    for mutant, trial in zip(mutants, trials, strict=True):
+    for trial in trials:
         if trial.rule:
-            needed[mutant.runs] = max(trial.seeds, needed.get(mutant.runs, 0))
+            needed[trial.runs] = max(trial.seeds, needed.get(trial.runs, 0))
     for runs, end in needed.items():
         passed = FIRST_CONTROL_SEEDS if runs == ZONE else 0
         step = max(FIRST_CONTROL_SEEDS, -(-(end - passed) // jobs))
@@ -177,7 +186,7 @@ async def run(
             partial(_search, mutant, seeds, found_after.get(mutant.name, 0)) for mutant in mutants
         ]
         trials = await _all(work, jobs, say, len(work))
-        work = list(_controls(mutants, trials, jobs))
+        work = list(_controls(trials, jobs))
         control += await _all(work, jobs, say, len(work))
     else:
         say(control[0].line())

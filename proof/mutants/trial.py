@@ -11,7 +11,7 @@ import sys
 from contextlib import redirect_stdout
 
 from proof.mutants import catalogue, hook
-from proof.mutants.mutant import CLOUD, ZONE, Mutant, is_test
+from proof.mutants.mutant import CLOUD, SCENARIO, ZONE, Mutant, is_test
 
 CONTROL = "control"
 """In place of a mutant's name: the source as it is shipped."""
@@ -32,7 +32,10 @@ def _judged(runs: str, seed: int) -> tuple[str, str]:
     suite = {ZONE: suites.ZONE, CLOUD: suites.CLOUD}.get(runs)
     operation, _, _ = runs.partition("/")
     try:
-        violation = (suite.simulate(seed) if suite else sweep(operation, [runs])).violation
+        if runs.startswith(SCENARIO):
+            violation = suites.ZONE.simulate(seed, scenario=runs.removeprefix(SCENARIO)).violation
+        else:
+            violation = (suite.simulate(seed) if suite else sweep(operation, [runs])).violation
     except AssertionError as error:
         return "assertion", repr(error)
     except Exception as error:  # noqa: BLE001 (whatever a mutant does, it is told)

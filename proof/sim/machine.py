@@ -6,11 +6,11 @@ import asyncio
 import contextlib
 import random
 import shutil
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from typing_extensions import override
 
@@ -29,12 +29,9 @@ from oned.storage.mirror import Mirror
 from oned.storage.store import Store
 from proof.sim.clock import Clock
 from proof.sim.disk import Disk, Engine
-from proof.sim.loop import Loop
-from proof.sim.network import Socket
+from proof.sim.loop import Agenda, Loop
+from proof.sim.network import Network, Socket
 from proof.sim.transport import SimForwarder, SimPeers
-
-if TYPE_CHECKING:
-    from proof.sim.world import World
 
 ELECTION_TIMEOUT = 1.0
 HEARTBEAT = 0.15
@@ -63,10 +60,41 @@ class Former(Options):
         return self.election_timeout
 
 
+class Witness(Protocol):
+    """The rules, as a machine reports to them."""
+
+    def process_failed(self, name: str, error: BaseException) -> None: ...
+    def server_failed(self, machine: Machine, error: BaseException) -> None: ...
+    def crashed(self, machine: Machine) -> None: ...
+    def before_write(self, machine: Machine, write: Write) -> None: ...
+    def after_write(self, machine: Machine) -> None: ...
+
+
+class Surroundings(Protocol):
+    """The world, as its machines and rules see it."""
+
+    seed: int
+    zone_uuid: str
+    agenda: Agenda
+    network: Network
+    loops: list[Loop]
+    machines: dict[str, Machine]
+
+    @property
+    def rules(self) -> Witness: ...
+    def chance(self, purpose: str) -> random.Random: ...
+    def token(self, count: int) -> str: ...
+    def machine_at(self, address: str) -> Machine: ...
+    def nodes(self) -> Iterator[tuple[Machine, Any]]: ...
+    def level(self) -> int: ...
+    def can_lose(self, victim: Machine) -> bool: ...
+    def note(self, text: str) -> None: ...
+
+
 class Host:
     """Who can open connections: a server's machine, or the place where clients are."""
 
-    def __init__(self, world: World, name: str) -> None:
+    def __init__(self, world: Surroundings, name: str) -> None:
         self.world = world
         self.name = name
         self.clock = Clock()
@@ -139,7 +167,7 @@ class Machine(Host):
 
     config = CONFIG
 
-    def __init__(self, world: World, name: str, directory: Path) -> None:
+    def __init__(self, world: Surroundings, name: str, directory: Path) -> None:
         super().__init__(world, name)
         self.directory = directory
         self.listening = False

@@ -10,7 +10,6 @@ import traceback
 import zlib
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from oned.node.transport import codec
 from oned.raft.machine import Raft
@@ -18,14 +17,10 @@ from oned.raft.messages import AppendReply, AppendRequest, VoteReply, VoteReques
 from oned.raft.timing import NEVER
 from oned.raft.types import Entry, Index, Member, Role, ServerId
 from oned.raft.writes import Write
+from proof.sim.disk import Image
 from proof.sim.ledger import Ledger, digest
+from proof.sim.machine import Machine, Surroundings
 from proof.sim.network import GREETING_KINDS
-
-if TYPE_CHECKING:
-    from proof.sim.disk import Image
-    from proof.sim.machine import Machine
-    from proof.sim.world import World
-
 
 INSTANT = 1e-6
 """Times that differ by less are equal: clocks are converted to and fro."""
@@ -57,7 +52,7 @@ _Seen = tuple[Role, int, int, int, int]
 class Rules:
     """The judge of one world."""
 
-    def __init__(self, world: World, ledger: Ledger) -> None:
+    def __init__(self, world: Surroundings, ledger: Ledger) -> None:
         self._world = world
         self.ledger = ledger
         self.violation: Violation | None = None

@@ -27,6 +27,7 @@ from proof.sim.world import World
 
 SCENARIOS = {**liveness.SCENARIOS, **OTHERS}
 SCENARIOS_A_SEED = 3
+WARM_UP_SECONDS = 3.0
 FIVE_SERVERS_EVERY = 4
 """One seed in so many has five servers, the others three."""
 
@@ -80,6 +81,7 @@ def simulate(
     seed: int,
     *,
     keep: Sequence[int] | None = None,
+    scenario: str = "",
     notes: bool = False,
     verbose: bool = False,
 ) -> Result:
@@ -88,6 +90,7 @@ def simulate(
     Args:
         seed: decides everything.
         keep: numbers of the faults of the plan that come; all when not given.
+        scenario: run only this one, without faults before it.
         notes: keep a line for each thing worth telling.
         verbose: print the servers' logs, too; only in a process's first run.
     """
@@ -95,10 +98,12 @@ def simulate(
     kept = [fault for fault in plan(seed) if keep is None or fault.number in keep]
     # The mutants' table tells after how many seeds each is found: another word draws others.
     drawn = random.Random(f"{seed} exams").sample(sorted(SCENARIOS), SCENARIOS_A_SEED)
+    if scenario:
+        kept, drawn = [], [scenario]
     _, result = run_world(
         seed,
         lambda directory: Trial(World(seed, servers, directory, tells=notes or verbose)),
-        lambda trial: _live(trial, kept, drawn),
+        lambda trial: _live(trial, kept, drawn, WARM_UP_SECONDS if scenario else HOSTILE_SECONDS),
         verbose=verbose,
     )
     return replace(result, scenarios=tuple(drawn))
@@ -153,10 +158,10 @@ def in_parallel(work: Callable[[A], R], items: Iterable[A], jobs: int) -> Iterat
         yield from pool.imap_unordered(work, items)
 
 
-def _live(trial: Trial, plan: Sequence[Fault], drawn: Sequence[str]) -> None:
+def _live(trial: Trial, plan: Sequence[Fault], drawn: Sequence[str], seconds: float) -> None:
     faults.set_clocks(trial)
     trial.crowd.start(WORK)
-    trial.suffer(plan, faults.KINDS)
+    trial.suffer(plan, faults.KINDS, seconds)
     trial.heal()
     trial.wait(CONVERGE_SECONDS, trial.has_leader, "a leader is elected")
     trial.settle()

@@ -13,20 +13,19 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 import aiohttp
 
 from oned.api.dispatcher import Envelope
 from oned.api.forwarding import CONNECT_TIMEOUT_SECONDS, HOPS_HEADER, Forwarder
 from oned.errors import PeerError
+from oned.node import Node
 from oned.node.transport.links import Link
 from oned.node.transport.peers import CONNECT_SECONDS, PeerEvents, Peers
 from oned.transactions.turns import Account, Work
+from proof.sim.loop import Loop
 from proof.sim.network import Socket
-
-if TYPE_CHECKING:
-    from proof.sim.machine import Host, Machine
 
 MORE, LAST = b"\x00", b"\x01"
 """First byte of what is sent in order: more to come, or an end (of a stream, with an error)."""
@@ -36,10 +35,33 @@ BLOCK_SECONDS = 0.003
 STREAM_SECONDS = 30.0
 
 
+class Dialer(Protocol):
+    """The near end of connections: a server or a client."""
+
+    async def open(
+        self,
+        address: str,
+        accept: Callable[[Server, Socket], Awaitable[Any]],
+        connect_seconds: float,
+    ) -> Socket: ...
+
+
+class Server(Dialer, Protocol):
+    """A machine that also accepts connections."""
+
+    name: str
+    loop: Loop
+    listening: bool
+    node: Node | None
+    peers: SimPeers | None
+
+    async def answer(self, envelope: Envelope) -> bytes: ...
+
+
 class SimPeers(Peers):
     """The peers of one machine's process."""
 
-    def __init__(self, machine: Machine, events: PeerEvents, zone_uuid: str) -> None:
+    def __init__(self, machine: Server, events: PeerEvents, zone_uuid: str) -> None:
         self._machine = machine
         self._now = machine.loop.time
         self._name = machine.name
@@ -71,10 +93,10 @@ class SimPeers(Peers):
         socket = await self._machine.open(address, self._accepted_by(), CONNECT_SECONDS)
         return await self._converse(Link(name, socket, remembered))  # type: ignore[arg-type]
 
-    def _accepted_by(self) -> Callable[[Machine, Socket], Awaitable[Any]]:
+    def _accepted_by(self) -> Callable[[Server, Socket], Awaitable[Any]]:
         name = self._name
 
-        async def accept(far: Machine, socket: Socket) -> None:
+        async def accept(far: Server, socket: Socket) -> None:
             assert far.peers is not None
             link = Link(name, socket, far.peers._events.remembers(name))  # type: ignore[arg-type]
             await far.peers._converse(link)
@@ -95,7 +117,7 @@ class SimPeers(Peers):
     ) -> int:
         sender = self._name
 
-        async def take(far: Machine, socket: Socket) -> None:
+        async def take(far: Server, socket: Socket) -> None:
             assert far.node is not None
             try:
                 offset = far.node.peer_events.snapshot_offset(sender, checksum)
@@ -158,7 +180,7 @@ class Response:
 class Session:
     """In the place of ``aiohttp.ClientSession``: calls to machines by their endpoint."""
 
-    def __init__(self, machine: Host, total_seconds: float) -> None:
+    def __init__(self, machine: Dialer, total_seconds: float) -> None:
         self._machine = machine
         self._total_seconds = total_seconds
 
@@ -184,7 +206,7 @@ class Session:
             linearizable=headers.get("X-One-Consistency") == "linearizable",
         )
 
-        async def serve(far: Machine, socket: Socket) -> None:
+        async def serve(far: Server, socket: Socket) -> None:
             await socket.receive()
             await socket.send_bytes(MORE + await far.answer(envelope))
 
@@ -210,7 +232,7 @@ class Session:
 class SimForwarder(Forwarder):
     """The shipped forwarder on a simulated session."""
 
-    def __init__(self, machine: Machine) -> None:
+    def __init__(self, machine: Server) -> None:
         super().__init__()
         total = self._timeout.total
         assert total is not None

@@ -209,9 +209,7 @@ class Trial:
 
     # --- phases ----------------------------------------------------------------------------
 
-    def suffer(
-        self, plan: Sequence[Fault], kinds: Mapping[str, Begin], seconds: float = HOSTILE_SECONDS
-    ) -> None:
+    def suffer(self, plan: Sequence[Fault], kinds: Mapping[str, Begin], seconds: float) -> None:
         """The hostile phase."""
         self._hostile_until = self.world.agenda.now + seconds
         for fault in plan:

@@ -26,6 +26,7 @@ from proof.mutants.runner import Report, Trial
 from proof.mutants.trial import CONTROL
 from proof.sim.cloud.catalogue import CASES
 from proof.sim.cloud.sweep import SERIES
+from proof.sim.run import SCENARIOS
 
 ROOT = Path(__file__).parents[2]
 MUTANTS_MIN = 50
@@ -74,6 +75,7 @@ def test_there_are_enough_mutants_and_all_have_a_name_of_their_own() -> None:
 
 
 def test_every_mutant_is_sought_in_runs_that_exist() -> None:
+    assert {mutant.scenario for mutant in MUTANTS} <= {"", *SCENARIOS}
     for runs in {mutant.runs for mutant in MUTANTS} - {ZONE, CLOUD, *CASES, *SERIES}:
         file, name = runs.split("::")
         assert f"def {name}(" in (ROOT / file).read_text()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from proof.mutants.faults import CONTROLLER, HOLDINGS, SCHEDULING, TRANSITIONS
+from proof.mutants.faults import CONTROLLER, HOLDINGS, SCHEDULING
 from proof.mutants.mutant import CLOUD, Edit, Mutant
 
 MUTANTS = (
@@ -27,8 +27,8 @@ MUTANTS = (
     Mutant(
         "capacity-not-returned",
         "A VM that leaves its host returns the capacity.",
-        (Edit(TRANSITIONS, "        holdings.leave(draft, vm)\n", ""),),
-        runs=CLOUD,
+        (Edit("oned.resources.vms.lifecycle.placements", "if host_id in old:", "if False:"),),
+        runs="terminate-hard",
     ),
     Mutant(
         "lease-not-released",

@@ -88,6 +88,7 @@ MUTANTS = (
                 "return Index(quorum.reached(matched, frozenset(matched)))",
             ),
         ),
+        scenario="learner-and-no-quorum",
     ),
     Mutant(
         "one-copy-is-enough",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from proof.mutants.faults import DIRECTORIES, DISKS, LIFE_CYCLE, MACHINES
+from proof.mutants.faults import DIRECTORIES, DISKS, MACHINES, OPERATIONS
 from proof.mutants.mutant import CLOUD, Edit, Mutant
 
 MUTANTS = (
@@ -31,7 +31,7 @@ MUTANTS = (
     Mutant(
         "found-disk-not-synced",
         "A disk that a killed agent has renamed is synced by the next one.",
-        (Edit(DISKS, "    await system.sync(split(path)[0])\n", ""),),
+        (Edit(DISKS, "    await system.sync(split(path)[0])\n    return True", "    return True"),),
         runs="image-clone/agent-killed",
     ),
     Mutant(
@@ -82,13 +82,19 @@ MUTANTS = (
     Mutant(
         "disks-deleted-after-a-failed-save",
         "A persistent disk is deleted only when its copy is in the log.",
-        (Edit(LIFE_CYCLE, "    if not is_done:", '    if not is_done and action != "save":'),),
+        (Edit(f"{OPERATIONS}.terminate", "if not teardown.is_confirmed(result):", "if False:"),),
         runs="terminate-after-failed-save",
     ),
     Mutant(
         "powered-off-vm-not-saved",
         "The persistent disks of a VM that is off are saved, too.",
-        (Edit(LIFE_CYCLE, '"save", ("estime",)', '"cleanup", ("estime",)'),),
+        (
+            Edit(
+                f"{OPERATIONS}.terminate",
+                "run.vm.deploy_id or run.vm.current_history.rstime",
+                "run.began_in in power.UP",
+            ),
+        ),
         runs="terminate-persistent",
     ),
     Mutant(
@@ -110,9 +116,8 @@ MUTANTS = (
         (
             Edit(
                 MACHINES,
-                "            await disks.publish(",
-                '            await attempt.note(f"saved {name}", True)\n'
-                "            await disks.publish(",
+                "        await disks.publish(",
+                '        await attempt.note(f"saved {name}", True)\n        await disks.publish(',
             ),
         ),
         runs="terminate-persistent/leader-killed",

@@ -134,6 +134,7 @@ MUTANTS = (
                 "self.last_index > last_index",
             ),
         ),
+        scenario="longer-log",
     ),
     Mutant(
         "length-of-the-log-ignored",
@@ -226,6 +227,7 @@ MUTANTS = (
         "learner-stands-for-election",
         "Only a voter stands for election.",
         (Edit(STATE, "            and self.server_id in self.log.configuration.voters\n", ""),),
+        scenario="learner-without-a-leader",
     ),
     Mutant(
         "new-voter-waits-for-a-heartbeat",

@@ -22,6 +22,7 @@ MUTANTS = (
         "rolled-back-leader-not-noticed",
         "Followers remember what their leader has committed on its own disk.",
         (Edit(LINEAGE, "            index = message.promised\n", "            pass\n"),),
+        scenario="rolled-back-leader",
     ),
     Mutant(
         "leader-promises-what-is-not-durable",
@@ -32,11 +33,13 @@ MUTANTS = (
         "late-greeting-taken-for-a-rollback",
         "A greeting is compared only with what was promised before it was sent.",
         (Edit(LINEAGE, "known = link.remembered", "known = self._remembered.get(link.name)"),),
+        scenario="late-greetings",
     ),
     Mutant(
         "truncation-taken-for-a-rollback",
         "A log that a new leader has shortened is no sign of a rollback.",
         (Edit(LINEAGE, "current = core.term, core.writes.durable", "current = self._held"),),
+        scenario="truncated-on-a-slow-disk",
     ),
     Mutant(
         "changes-made-alone-not-noticed",
@@ -54,6 +57,7 @@ MUTANTS = (
         "another-history-not-noticed",
         "The data of another zone, or of this one before it was founded anew, is not this one's.",
         (Edit(LINEAGE, "if not self._is_of_this_history(link.name, hello):", "if not hello:"),),
+        scenario="of-another-history",
     ),
     Mutant(
         "refused-server-votes",
@@ -76,5 +80,6 @@ MUTANTS = (
         "digests-asked-at-an-index-never-reached",
         "A lost request for digests delays the corruption check by one timeout only.",
         (Edit(CORRUPTION, "if all(self._round.digests.values()):", "if False:"),),
+        scenario="lost-digest-request",
     ),
 )

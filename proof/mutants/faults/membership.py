@@ -55,6 +55,7 @@ MUTANTS = (
             ),
         ),
         defect="N17",
+        scenario="added-again",
     ),
     Mutant(
         "two-changes-at-once",
@@ -64,6 +65,7 @@ MUTANTS = (
                 REPLICATION, "if len(changes) > 1 or state.change_pending:", "if len(changes) > 1:"
             ),
         ),
+        scenario="changes-of-one-alone",
     ),
     Mutant(
         "change-before-the-no-op",
@@ -75,6 +77,7 @@ MUTANTS = (
                 "if state.leadership is not None and state.commit < 0:",
             ),
         ),
+        scenario="change-in-a-new-term",
     ),
     Mutant(
         "members-in-force-once-committed",
@@ -176,6 +179,7 @@ MUTANTS = (
         "strangers-are-heard",
         "A removed server is not heard, although its certificate is valid.",
         (Edit(ADMISSION, "        if self.is_listed(link.name):\n", "        if link.name:\n"),),
+        scenario="stranger-leads",
     ),
     Mutant(
         "removal-without-a-new-key",
@@ -187,6 +191,7 @@ MUTANTS = (
                 "",
             ),
         ),
+        scenario="removed-server-speaks",
     ),
     Mutant(
         "only-known-members-are-heard",

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from proof.mutants.faults import CONTROLLER, LIFE_CYCLE, MONITORING, SENDER, TRANSITIONS
-from proof.mutants.mutant import CLOUD, Edit, Mutant
+from proof.mutants.faults import CONTROLLER, ENGINE, MONITORING, OPERATIONS, SENDER
+from proof.mutants.mutant import Edit, Mutant
 
 MUTANTS = (
     Mutant(
@@ -22,29 +22,23 @@ MUTANTS = (
         "result-of-a-replaced-order-counts",
         "The result of an order that was replaced changes nothing.",
         (
-            Edit("oned.resources.results", ' or row.order["id"] != sent.order["id"]', ""),
+            Edit(ENGINE, ' if it.order["id"] == sent.order["id"]', ""),
             Edit(SENDER, '            self._tasks.cancel(("order", name))\n', ""),
             Edit(SENDER, 'start(("order", name)', 'start(("order", row.order["id"])'),
         ),
-        runs=CLOUD,
+        runs="recover-delete",
     ),
     Mutant(
         "finished-order-stays-open",
         "An order is closed in the entry that records its result.",
-        (
-            Edit(
-                "oned.resources.results",
-                "        draft.add(orders.delete(row.kind, row.oid))\n",
-                "",
-            ),
-        ),
-        runs=CLOUD,
+        (Edit("oned.resources.vms.lifecycle.store", "draft.delete(orders.ROWS, name)", "pass"),),
+        runs="create",
     ),
     Mutant(
         "sequence-from-the-clock",
         "Each order of a VM has a higher sequence number than the last.",
-        (Edit("oned.model.calls.draft", "sequence=sequence,", "sequence=self.call.now,"),),
-        runs=CLOUD,
+        (Edit("oned.model.calls.ordering", "sequence=sequence,", "sequence=draft.call.now,"),),
+        runs="recover-recreate",
     ),
     Mutant(
         "silence-is-failure",
@@ -73,47 +67,31 @@ MUTANTS = (
     Mutant(
         "silent-host-means-powered-off",
         "A VM on a silent host may still run.",
-        (Edit(LIFE_CYCLE, "_E.HOST_LOST, _T(_S.UNKNOWN)", "_E.HOST_LOST, _T(_S.POWEROFF)"),),
+        (Edit(MONITORING, "State.UNKNOWN.value", "State.POWEROFF.value"),),
         runs="host-unreachable",
     ),
     Mutant(
         "vm-of-a-silent-host-is-placed-again",
         "A VM leaves its host only when the host has confirmed that.",
-        (Edit(LIFE_CYCLE, "_E.HOST_LOST, _T(_S.UNKNOWN)", "_E.HOST_LOST, _T(_S.PENDING)"),),
+        (Edit(MONITORING, "State.UNKNOWN.value", "State.PENDING.value"),),
         runs="host-unreachable",
     ),
     Mutant(
         "recreate-does-not-wait-for-the-host",
         "A VM is recreated only when nothing of it is left on its host.",
-        (
-            Edit(
-                LIFE_CYCLE,
-                '_T(_S.CLEANUP_RESUBMIT, "cleanup", reason=14)',
-                "_T(_S.PENDING, reason=14)",
-            ),
-        ),
-        runs=CLOUD,
-        rule="no VM runs twice",
+        (Edit(f"{OPERATIONS}.recreate", "return self.tear_down(run)", "return COMMIT"),),
+        runs="recover-recreate",
     ),
     Mutant(
         "recover-does-not-cancel",
         "Recover first cancels the open order at its host.",
-        (
-            Edit(
-                TRANSITIONS,
-                "    step = TRANSITIONS[before, event]\n",
-                "    step = TRANSITIONS[before, event]\n"
-                "    if event is Event.RECOVER_FAILURE:\n"
-                "        step = TRANSITIONS[before, Event.FAILED]\n"
-                '        draft.add(orders.delete("VM", vm.oid))\n',
-            ),
-        ),
+        (Edit(ENGINE, "operation.recover(run, success=success)", "Outcome.ABORT"),),
         runs="recover-failure",
     ),
     Mutant(
         "failed-boot-although-it-runs",
         "A VM whose domain runs has booted, whatever recover was told.",
-        (Edit(LIFE_CYCLE, "if running and state in _STARTING:", "if False:"),),
+        (Edit("oned.resources.vms.steps.power", 'result.get("running") or ', ""),),
         runs="recover-failure",
     ),
     Mutant(
@@ -121,9 +99,9 @@ MUTANTS = (
         "An operation that fails leaves the disks as they are.",
         (
             Edit(
-                LIFE_CYCLE,
-                "(_S.BOOT_POWEROFF, _E.FAILED, _T(_S.POWEROFF, None,",
-                '(_S.BOOT_POWEROFF, _E.FAILED, _T(_S.CLEANUP_DELETE, "cleanup",',
+                f"{OPERATIONS}.resume",
+                "        return run.began_in",
+                "        run.unplace(run.placements[0].role)\n        return State.PENDING",
             ),
         ),
         runs="resume/journal-lost",
@@ -131,7 +109,11 @@ MUTANTS = (
     Mutant(
         "terminate-hard-only-powers-off",
         "A VM reaches the state that the last accepted call asked for.",
-        (Edit(LIFE_CYCLE, '_T(_S.SHUTDOWN, "destroy"', '_T(_S.SHUTDOWN_POWEROFF, "destroy"'),),
+        (
+            Edit(
+                f"{OPERATIONS}.terminate", "if not power.has_stopped(run, result):", "if self.hard:"
+            ),
+        ),
         runs="terminate-hard",
     ),
     Mutant(
@@ -140,10 +122,8 @@ MUTANTS = (
         (
             Edit(
                 MONITORING,
-                "    return Event.REPORT_DIFFERS if",
-                "    if state is State.RUNNING and not running:\n"
-                "        return Event.FOUND_OFF\n"
-                "    return Event.REPORT_DIFFERS if",
+                "            _inspect(draft, vm)\n",
+                '            with engine.transition(store.load(draft, draft.update(vm)), ""):\n                vm.state, vm.lcm_state = State.POWEROFF.value\n',
             ),
         ),
         runs="late-report",
@@ -152,10 +132,11 @@ MUTANTS = (
         "report-cancels-an-open-order",
         "While an order is open, a report does not change its VM.",
         (
-            Edit(LIFE_CYCLE, "WATCHED = (*_UP,", "WATCHED = (*_UP, *_STOPPING,"),
-            Edit(MONITORING, "if event is Event.REPORT_DIFFERS and orders", "if False and orders"),
+            Edit(MONITORING, "WATCHED = (", "WATCHED = (State.BOOT, "),
+            Edit(MONITORING, "if found.awaited:", "if False:"),
+            Edit(MONITORING, "elif found.state is State.BOOT_FAILURE:", "else:"),
         ),
-        runs=CLOUD,
+        runs="create/leader-killed",
     ),
     Mutant(
         "report-during-an-order-is-forgotten",

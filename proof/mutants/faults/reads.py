@@ -91,6 +91,7 @@ MUTANTS = (
                 "    return leadership.round\n",
             ),
         ),
+        scenario="round-of-before",
     ),
     Mutant(
         "forwarded-read-is-a-local-one",
@@ -126,6 +127,7 @@ MUTANTS = (
                 "if state.serving:",
             ),
         ),
+        scenario="beside-a-former-leader",
     ),
     Mutant(
         "follower-takes-an-older-answer",

@@ -110,6 +110,7 @@ MUTANTS = (
                 "            if isinstance",
             ),
         ),
+        scenario="acknowledgement-of-a-former-term",
     ),
     Mutant(
         "truncated-members-stay-in-force",

@@ -34,6 +34,7 @@ MUTANTS = (
             ),
             Edit(STORE, "if header.index < before.applied:", "if header.index < 0:"),
         ),
+        scenario="older-snapshot",
     ),
     Mutant(
         "snapshot-drops-the-tail-behind-it",
@@ -54,6 +55,7 @@ MUTANTS = (
             Edit(MACHINE, _AGREES_IN_CORE, "agrees = index <= self.log.last_index"),
             Edit(STORE, _AGREES_ON_DISK, '"SELECT 1 FROM logdb WHERE log_index=? AND term<>-1-?"'),
         ),
+        scenario="snapshot-before-a-tail",
     ),
     Mutant(
         "snapshot-without-its-term",

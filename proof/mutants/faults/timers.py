@@ -35,6 +35,7 @@ MUTANTS = (
                 "if progress is not None:",
             ),
         ),
+        scenario="successor-behind",
     ),
     Mutant(
         "transfer-never-aborted",

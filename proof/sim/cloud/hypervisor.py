@@ -60,6 +60,9 @@ class Observer:
     def runs(self, host: Hypervisor, domain: Domain) -> None:
         """A guest's CPUs run, so it may write."""
 
+    def released(self, domain: Domain) -> None:
+        """A guest gives up a device."""
+
     def failed(self) -> None:
         """A fault has made a command fail."""
 

@@ -192,9 +192,8 @@ class Judge(Observer):
     def _is_over(self, host: Hypervisor, order: Order) -> bool:
         """Whether the host has answered it or a later one, or the zone waits for neither."""
         name, vm = self.orders[order["id"]][0], self.vm_of(order)
-        is_awaited = any(
-            (key.partition("@")[0], where) == (name, host.name)
-            for key, (where, _) in self.tables.orders.items()
+        is_awaited = name in self.tables.orders or (
+            vm and self.tables.is_busy(vm) and vm in self.tables.vms_on(host.name)
         )
         if not is_awaited and not (vm and self.requests[vm.name].is_forgotten):
             return True
@@ -220,6 +219,11 @@ class Judge(Observer):
         self.require(domains.after_entry(self._evidence))
         self.require(self.storage.guest_writes(self.vm_in(domain), domain))
         self.require(self.storage.check(self.tables))
+
+    @override
+    def released(self, domain: Domain) -> None:
+        vm = self.vm_in(domain)
+        self.requests[vm.name].may_lack_devices |= self.tables.step_of(vm).name != "unplug"
 
     @override
     def failed(self) -> None:

@@ -45,6 +45,7 @@ class _Devices:
                 host.run_guest(domain)
                 domain.devices.remove(device)
                 domain.disks.pop(target_of(device), None)
+                host.observer.released(domain)
 
         def ask() -> None:
             domain = host.domain(uuid)
