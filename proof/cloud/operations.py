@@ -12,6 +12,7 @@ from lab.cloudlab.cloud import IMAGE_READY, RECOVER, Cloud, id_of, state_of
 from lab.cloudlab.gates import Moment
 from lab.hostlab import guests
 from oned.model.vm_states import State
+from oned.resources.vms import lifecycle
 
 Facts: TypeAlias = Iterator[tuple[str, object, object]]
 """What was looked at, how it is, and how it must be in the end."""
@@ -89,12 +90,14 @@ class VmOperation:
     """One order of a command of ``onevm``.
 
     Attributes:
+        step: the declared step at which it is held, as ``kind.step``.
         starts: how often libvirt must have started the domain in the end.
         boots: how many boots the guest must have counted on its disk.
         persistent: that count must arrive in the image.
     """
 
     verb: str
+    step: str
     action: str
     before: State = State.RUNNING
     after: State = State.RUNNING
@@ -118,8 +121,8 @@ class VmOperation:
         elif self.before is not State.HOLD:
             cloud.call("vm.action", "release", vm)
             cloud.wait_for_boot(vm)
-        if self.before is State.POWEROFF:
-            cloud.call("vm.action", "poweroff-hard", vm)
+        if stop := {State.POWEROFF: "poweroff-hard", State.SUSPENDED: "suspend"}.get(self.before):
+            cloud.call("vm.action", stop, vm)
             cloud.wait_for_vm(vm, self.before)
         return lambda: self._request(cloud, vm, image)
 
@@ -140,7 +143,7 @@ class VmOperation:
         runs = cloud.lab.runs(f"one-{vm}")
         yield "starts", len(runs), self.starts
         yield "running", sum(run.is_running for run in runs), int(self.after is State.RUNNING)
-        has_disk = self.after in (State.RUNNING, State.POWEROFF)
+        has_disk = self.after in (State.RUNNING, State.POWEROFF, State.SUSPENDED)
         yield "boots on disks", cloud.boots(vm), [self.boots] if has_disk else []
         saved = guests.tiny_boots(cloud.image_file(image))
         yield "boots in the image", saved, self.boots if self.persistent else 0
@@ -153,27 +156,70 @@ OPERATIONS: tuple[Operation, ...] = (
     ImageOperation("create --size", "create"),
     ImageOperation("clone", "create"),
     ImageOperation("delete", "remove"),
-    VmOperation("deploy", "prepare", before=State.HOLD),
-    VmOperation("deploy", "boot", before=State.HOLD),
-    VmOperation("poweroff", "shutdown", after=State.POWEROFF),
-    VmOperation("poweroff --hard", "destroy", after=State.POWEROFF),
-    VmOperation("resume", "boot", before=State.POWEROFF, starts=2, boots=2),
-    VmOperation("reboot", "reboot", boots=2),
-    VmOperation("reboot --hard", "reset", boots=2),
-    VmOperation("terminate", "shutdown", after=State.DONE),
-    VmOperation("terminate", "save", after=State.DONE, persistent=True),
-    VmOperation("terminate", "cleanup", after=State.DONE, persistent=True),
-    VmOperation("terminate --hard", "destroy", after=State.DONE, persistent=True),
-    VmOperation("recover --retry", "prepare", before=State.PROLOG_FAILURE),
-    VmOperation("recover --recreate", "cleanup", starts=2),
-    VmOperation("recover --delete", "cleanup", after=State.DONE),
-    VmOperation("recover --success", "inspect"),
+    VmOperation("deploy", "deploy.prepare", "prepare", before=State.HOLD),
+    VmOperation("deploy", "deploy.boot", "boot", before=State.HOLD),
+    VmOperation("poweroff", "poweroff.shutdown", "shutdown", after=State.POWEROFF),
+    VmOperation("poweroff --hard", "poweroff.destroy", "destroy", after=State.POWEROFF),
+    VmOperation("resume", "resume.boot", "boot", before=State.POWEROFF, starts=2, boots=2),
+    VmOperation("suspend", "suspend.save", "checkpoint", after=State.SUSPENDED),
+    VmOperation("resume", "restore.restore", "checkpoint", before=State.SUSPENDED, starts=2),
+    VmOperation("reboot", "reboot.reboot", "reboot", boots=2),
+    VmOperation("reboot --hard", "reboot.reboot", "reset", boots=2),
+    VmOperation("terminate", "terminate.shutdown", "shutdown", after=State.DONE),
+    VmOperation("terminate", "terminate.save", "save", after=State.DONE, persistent=True),
+    VmOperation("terminate", "terminate.release", "release", after=State.DONE),
+    VmOperation("terminate", "terminate.delete", "delete", after=State.DONE, persistent=True),
     VmOperation(
-        "recover --failure", "inspect", State.PROLOG_FAILURE, State.PROLOG_FAILURE, starts=0
+        "terminate --hard", "terminate.destroy", "destroy", after=State.DONE, persistent=True
+    ),
+    VmOperation("recover --retry", "deploy.prepare", "prepare", before=State.PROLOG_FAILURE),
+    VmOperation("recover --recreate", "recreate.release", "release", starts=2),
+    VmOperation("recover --recreate", "recreate.delete", "delete", starts=2),
+    VmOperation("recover --delete", "delete.release", "release", after=State.DONE),
+    VmOperation("recover --delete", "delete.delete", "delete", after=State.DONE),
+    VmOperation("recover --success", "inspect.inspect", "inspect"),
+    VmOperation(
+        "recover --failure",
+        "deploy.prepare",
+        "inspect",
+        State.PROLOG_FAILURE,
+        State.PROLOG_FAILURE,
+        starts=0,
     ),
 )
 
+OWN_TESTS = {
+    **dict.fromkeys(("live-migrate", "migrate"), "tests/cloud/test_migration.py"),
+    **dict.fromkeys(
+        ("disk-attach", "disk-detach", "nic-attach", "nic-detach"), "tests/cloud/test_hotplug.py"
+    ),
+}
+"""The kinds whose faults on real hosts need another guest or other storage than a round has."""
+
+ONLY_SIMULATED = ("wake.wake", "suspend.inspect", "restore.inspect")
+"""These steps follow another fault."""
+
+
+def uncovered_steps() -> list[str]:
+    """The declared steps that nothing above accounts for."""
+    covered = {*ONLY_SIMULATED, *(it.step for it in OPERATIONS if isinstance(it, VmOperation))}
+    return [
+        f"{name}.{step}"
+        for name, kind in lifecycle.KINDS.items()
+        for step in kind.STEPS
+        if name not in OWN_TESTS and f"{name}.{step}" not in covered
+    ]
+
+
+def step_of(cloud: Cloud, subject: Subject) -> str:
+    """The step at which the zone has a VM's operation."""
+    found = ET.fromstring(cloud.call("vm.operations", int(subject.name.removeprefix("vm-"))))
+    return f"{found.findtext('OPERATION/KIND')}.{found.findtext('OPERATION/STEP')}"
+
 
 def moments_of(operation: Operation) -> list[Moment]:
-    """``inspect`` has no effect in which it could be held."""
-    return [one for one in Moment if (operation.action, one) != ("inspect", Moment.DURING)]
+    """An inspection, and the release of a stopped guest, have no effect to be held in."""
+    is_idle = isinstance(operation, VmOperation) and (
+        operation.action == "inspect" or operation.step == "terminate.release"
+    )
+    return [one for one in Moment if not (is_idle and one is Moment.DURING)]

@@ -15,7 +15,7 @@ from lab.cloudlab.gates import Gate, Moment
 from lab.cloudlab.servers import Fault, Servers
 from lab.hostlab import records
 from lab.hostlab.processes import LabError
-from proof.cloud.operations import OPERATIONS, Operation, Subject, moments_of
+from proof.cloud.operations import OPERATIONS, Operation, Subject, VmOperation, moments_of, step_of
 
 ROUNDS = len(Fault) * len(Moment)
 """So many consecutive seeds give each operation every fault at every moment."""
@@ -88,13 +88,17 @@ def _attempt(cloud: Cloud, servers: Servers, fault: Fault, cases: Sequence[Case]
 
 
 def _not_at_moment(cloud: Cloud, held: Sequence[_Held], since: float) -> list[str]:
-    """Gate and journal must agree on where each order is."""
+    """Gate, journal and zone must agree on where each order is."""
     found = []
     for (operation, moment, _), subject, gate in held:
         entry = gates.journal_entry(cloud.lab, subject.name, operation.action, since)
         state = entry["state"] if entry else "absent"
         if state != moment.value or not gate.is_reached():
             found.append(f"{subject.name}: {operation.action} is {state}, not held {moment.name}")
+        elif (
+            isinstance(operation, VmOperation) and (at := step_of(cloud, subject)) != operation.step
+        ):
+            found.append(f"{subject.name} is at {at}, not at {operation.step}")
     return found
 
 

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from typing import get_args
-
 import pytest
 
 from lab.cloudlab.servers import Fault
-from oned.resources.vms.lifecycle import Action
+from lab.results import ROOT
+from oned.resources.vms import lifecycle
 from proof.cloud import rounds
-from proof.cloud.operations import OPERATIONS, moments_of
+from proof.cloud.operations import OPERATIONS, OWN_TESTS, moments_of, uncovered_steps
 
 
 @pytest.mark.parametrize("first", [0, 1, 1001])
@@ -23,5 +22,8 @@ def test_consecutive_seeds_cover_every_case(first: int) -> None:
     }
 
 
-def test_every_action_of_the_life_cycle_has_an_operation() -> None:
-    assert set(get_args(Action)) <= {operation.action for operation in OPERATIONS}
+def test_every_declared_step_is_accounted_for() -> None:
+    assert uncovered_steps() == []
+    for kind, file in OWN_TESTS.items():
+        assert kind in lifecycle.KINDS
+        assert (ROOT / file).is_file()

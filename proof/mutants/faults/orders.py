@@ -123,7 +123,8 @@ MUTANTS = (
             Edit(
                 MONITORING,
                 "            _inspect(draft, vm)\n",
-                '            with engine.transition(store.load(draft, draft.update(vm)), ""):\n                vm.state, vm.lcm_state = State.POWEROFF.value\n',
+                '            with engine.transition(store.load(draft, draft.update(vm)), ""):\n'
+                "                vm.state, vm.lcm_state = State.POWEROFF.value\n",
             ),
         ),
         runs="late-report",

@@ -73,6 +73,10 @@ class Users:
         await self._must(
             "one.datastore.update", IMAGE_DATASTORE, f"{driver}BRIDGE_LIST = {STORAGE_HOST}", 1
         )
+        # A shared datastore is measured at once only if a host is monitored.
+        await until(
+            lambda: any(it.findtext("STATE") == "2" for it in self._judge.tables.hosts.values())
+        )
         await self._must("one.datastore.update", 0, driver, 1)
         await self._must("one.datastore.allocate", f"{driver}NAME = other\nTYPE = SYSTEM_DS", -1)
 

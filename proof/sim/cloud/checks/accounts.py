@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 
 from proof.sim.cloud.evidence import Evidence, Findings
 from proof.sim.cloud.hypervisor import CORES, MEMORY_KB
 from proof.sim.cloud.tables import Tables, Vm, ids, image_state, is_in_place, number
 
+_WORK_WHILE_OFF = re.compile(r"(HOTPLUG_\w+|PROLOG_MIGRATE)_(POWEROFF|SUSPEND)")
 _QUOTA_TABLES = {"UID": "user_quotas", "GID": "group_quotas"}
 
 
@@ -24,7 +26,7 @@ def fits(tables: Tables, host: str, *more: Vm) -> bool:
 
 
 def _is_off(vm: Vm) -> bool:
-    return vm.state in ("POWEROFF", "SUSPENDED")
+    return vm.state in ("POWEROFF", "SUSPENDED") or bool(_WORK_WHILE_OFF.match(vm.state))
 
 
 def _usage(tables: Tables, owner: str, oid: int) -> Counter[str]:
