@@ -6,7 +6,7 @@ tested without a server.
 
 from __future__ import annotations
 
-from typing import Protocol, TypeVar
+from typing import Protocol, TypeVar, cast
 
 from oned.agent.protocol import Query, Result
 from oned.config import Config
@@ -103,7 +103,7 @@ class Call:
 
     __slots__ = (
         *("caller", "changes", "config", "configuration", "fresh", "ids", "method", "now"),
-        *("_level", "effect", "reader", "servers"),
+        *("_level", "_views", "effect", "reader", "servers"),
     )
 
     def __init__(
@@ -130,6 +130,7 @@ class Call:
         self.configuration: Configuration | None = None
         self.ids: dict[str, int] = {}
         self.effect: Effect | None = None
+        self._views: dict[tuple[type[PoolObject], int], PoolObject] = {}
 
     def again(self) -> Call:
         """Return a copy of the call without its changes."""
@@ -178,6 +179,12 @@ class Call:
         if found is None:
             raise not_found(model.KIND.word, oid)
         return found
+
+    def view(self, model: type[T], oid: int) -> T:
+        """Like ``load``, but all readers in this call share the object: do not modify it."""
+        if (model, oid) not in self._views:
+            self._views[model, oid] = self.load(model, oid)
+        return cast("T", self._views[model, oid])
 
     def load_authorized(self, model: type[T], oid: int, right: Right, *, lock: bool = True) -> T:
         """Load an object, and check that the caller has ``right`` on it.

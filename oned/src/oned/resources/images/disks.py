@@ -53,7 +53,7 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
         "READONLY": types.BOOLEAN.format(checks.is_yes(inherited, "READONLY")),
         **{name: value for name, value in disk.items() if value and name not in _FLAGS},
         **_image_keys(image),
-        **_datastore_keys(call.load(Datastore, image.datastore_id)),
+        **_datastore_keys(call.view(Datastore, image.datastore_id)),
         "SIZE": str(size),
     }
 
@@ -116,4 +116,4 @@ def release(draft: Draft, image_id: int, vm_id: int, *, damaged: bool = False) -
 
 def location(call: Call, image: Image) -> Location:
     """Where hosts find the file of an image."""
-    return Location(host=call.load(Datastore, image.datastore_id).storage_host, path=image.source)
+    return Location(host=call.view(Datastore, image.datastore_id).storage_host, path=image.source)

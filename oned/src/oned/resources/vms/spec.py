@@ -115,7 +115,7 @@ def release(draft: Draft, vm: Vm, *, damaged: bool) -> None:
 
 def clusters(call: Call, vm: Vm) -> frozenset[int] | None:
     """The clusters that have all datastores and networks of a VM now; None when it needs none."""
-    found = [call.load(Datastore, oid).clusters for oid in _ids(vm, "DATASTORE_ID")]
+    found = [call.view(Datastore, oid).clusters for oid in _ids(vm, "DATASTORE_ID")]
     found += [network.clusters for network in nics.networks(call, vm)]
     return frozenset(set.intersection(*found)) if found else None
 

@@ -51,7 +51,7 @@ def bind_disk(draft: Draft, disk: MutableMapping[str, str], datastore: Datastore
     if not backend.is_shared:
         return
     image = image_of(call, disk)
-    if image and (home := call.load(Datastore, image.datastore_id)).backend == backend:
+    if image and (home := call.view(Datastore, image.datastore_id)).backend == backend:
         disk["LN_TARGET"] = "NONE"
         is_standalone = checks.is_yes(home.template, "QCOW2_STANDALONE")
         if image.format in backend.thin_formats and not (is_in_place(disk) or is_standalone):
@@ -117,7 +117,7 @@ def host_mb(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> int:
 
 def image_of(call: Call, disk: Mapping[str, str]) -> Image | None:
     """As it is now: one that was being imported when the VM was created had no format yet."""
-    return call.load(Image, int(disk["IMAGE_ID"])) if "IMAGE_ID" in disk else None
+    return call.view(Image, int(disk["IMAGE_ID"])) if "IMAGE_ID" in disk else None
 
 
 def reference(call: Call, disk: Mapping[str, str]) -> Disk:

@@ -17,7 +17,7 @@ from oned.template import Vector
 
 
 def machine(call: Call, vm: Vm) -> Machine:
-    datastore = call.load(Datastore, vm.current_history.ds_id)
+    datastore = call.view(Datastore, vm.current_history.ds_id)
     return Machine(
         directory=f"{datastore.base_path}/{vm.oid}",
         domain=f"one-{vm.oid}",
@@ -52,7 +52,7 @@ def boot(call: Call, vm: Vm) -> Boot:
         if nic["VN_MAD"] == "bridge"
     }
     drives = [drive(call, disk) for disk in vm.spec.vectors("DISK")]
-    host = call.load(Host, vm.current_history.hid)
+    host = call.view(Host, vm.current_history.hid)
     return Boot(
         action="boot",
         machine=where,
@@ -69,7 +69,7 @@ def _cpu_model(call: Call, vm: Vm, host: Host) -> str:
     # The emulator for i686 cannot provide a 64-bit CPU.
     if own or hardware.is_legacy(vm) or hardware.section(vm, "OS").get("ARCH") == "i686":
         return own
-    for holder in (host, call.load(Cluster, host.cluster_id)):
+    for holder in (host, call.view(Cluster, host.cluster_id)):
         named = (holder.template.vector("CPU_MODEL") or Vector()).get("MODEL", "")
         if model := attributes.CPU_MODEL.canonical(named):
             return model

@@ -230,7 +230,7 @@ class Run:
         """Book the VM's present size on its host."""
         home = self.placement(Role.HOME)
         if holdings.capacity(self.vm) != home.booked:
-            needs = self._needs(self.call.load(Datastore, home.ds_id))
+            needs = self._needs(self.call.view(Datastore, home.ds_id))
             self.revise(home._replace(**needs._asdict()))
 
     def revise(self, placement: Placement) -> None:

@@ -33,7 +33,7 @@ class Deploy(Operation):
     datastore_id: int = -1
 
     def begin(self, run: Run) -> Next:
-        datastore = run.call.load(Datastore, self.datastore_id)
+        datastore = run.call.view(Datastore, self.datastore_id)
         teardown.set_saving(run.vm, "YES")  # it may be recreated after its disks were saved
         volumes.bind(run.draft, run.vm, datastore)
         run.place(Role.HOME, run.draft.edit(Host, self.host_id), datastore)

@@ -168,12 +168,12 @@ def _carry_out(draft: Draft, oid: int, placement: Placement | None) -> None:
     if vm.lifecycle_state is State.CLONING:
         if (state := allocation.readiness(call, vm)) is not State.CLONING:
             cause = "image failed" if state.is_failure else "submitted"
-            allocation.submit(draft, draft.edit(Vm, oid), state, cause=cause)
+            allocation.submit(draft, draft.update(vm), state, cause=cause)
     elif placement and _is_placeable(vm):
-        host, store = draft.edit(Host, placement.host), call.load(Datastore, placement.datastore)
+        host, store = draft.edit(Host, placement.host), call.view(Datastore, placement.datastore)
         if host.state == MONITORED and store.is_enabled and not volumes.refusal(vm, store):
             deployment.check_capacity(vm, host)
-            deployment.deploy(draft, draft.edit(Vm, oid), host, store, by="the scheduler")
+            deployment.deploy(draft, draft.update(vm), host, store, by="the scheduler")
 
 
 def explain(call: Call, oid: int, reason: str) -> None:
