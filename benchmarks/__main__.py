@@ -49,8 +49,8 @@ def main() -> None:
     only = set(asked.only.split(",")) if asked.only else set(WORKLOADS)
     if unknown := only - set(WORKLOADS):
         parser.error(f"unknown: {', '.join(sorted(unknown))}; there are {', '.join(WORKLOADS)}")
-    if asked.write_table and (asked.quick or only != set(WORKLOADS)):
-        parser.error("only a whole run belongs into the documentation")
+    if asked.write_table and (asked.quick or not {"writes", "reads"} <= only):
+        parser.error("--write-table needs the workloads writes and reads, and no --quick")
     started = time.monotonic()
     cpus = machine.pin(asked.cpus)
     systems = all_systems()

@@ -69,7 +69,7 @@ TARGETS = (
         "{:.2f}",
         least=True,
     ),
-    Target("times etcd over JSON", _over(etcd.NAME_JSON), 0.5, "{:.2f}", least=True),
+    Target("times etcd over JSON", _over(etcd.NAME_JSON), 0.8, "{:.2f}", least=True),
     Target("times etcd over gRPC", _over(etcd.NAME_GRPC), 0.5, "{:.2f}", least=True),
     Target("p50 of one client's write, ms", _of("writes p50 oned 1", 1e3), 1.5, "{:.2f}"),
     Target(

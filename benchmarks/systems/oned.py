@@ -153,7 +153,7 @@ class Oned(System):
             "one.zone.info, leader, linearizable": Load(
                 self.port(server), (call,) * clients, _SUCCESS
             ),
-            "one.zone.info, follower, its own state": Load(
+            "one.zone.info, follower, caught up": Load(
                 self.port(follower), (other,) * clients, _SUCCESS
             ),
         }

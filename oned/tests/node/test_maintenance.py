@@ -56,3 +56,14 @@ async def test_the_write_ahead_log_restarts_although_writes_overlap_checkpoints(
             await write_large(node, 1)
             await asyncio.sleep(0.01)  # until the threads are idle
         assert (tmp_path / "server-0" / "one.db-wal").stat().st_size == WAL_BYTES
+
+
+async def test_writes_cannot_outrun_the_purge(tmp_path, monkeypatch):
+    monkeypatch.setattr("oned.storage.log_outline.LARGE_RECORDS", 4 * SIZE)
+    monkeypatch.setattr("oned.storage.store.PURGE_BYTES", SIZE)
+    async with running_zone(tmp_path, servers=1) as zone:
+        node = await zone.leader()
+        node.commits._checkpoint = lambda: asyncio.sleep(0.01)  # slow, while writes take no time
+        for _ in range(30):
+            await write_large(node, 1)
+            assert node.store.large_record_bytes < 14 * SIZE

@@ -76,7 +76,7 @@ class Driver:
         self._mailbox.deliver(now)
         if is_gathering := self._proposals.is_gathering(now):
             self._steps.schedule()  # no timer: the batch goes as soon as the loop has no more calls
-        elif not self._commits.is_writing:
+        elif not (self._commits.is_writing or self._commits.is_purge_behind):
             # Group commit: proposals that queued during a write go to followers in one frame and
             # one transaction. That adds at most one sync of latency, and only under load.
             self._proposals.append_to(core)

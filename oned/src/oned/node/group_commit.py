@@ -81,12 +81,20 @@ class GroupCommit:
         self._paused = 0
         self._exclusive = asyncio.Lock()
         self._purging = False
+        self._bytes_before_purge = 0
         self._checkpointing = asyncio.Lock()
 
     @property
     def is_writing(self) -> bool:
         """Whether a write is under way."""
         return self._under_way is not None
+
+    @property
+    def is_purge_behind(self) -> bool:
+        """Whether an overfull log has grown during its purge, so that new entries must wait."""
+        store = self._replica.store
+        is_urgent = self._purging and store.wants_purge
+        return is_urgent and store.large_record_bytes > self._bytes_before_purge
 
     # --- a write -------------------------------------------------------------------
 
@@ -220,11 +228,13 @@ class GroupCommit:
         """Delete old log records, if there are any, in short steps between writes."""
         if self._purging:
             return  # purges would pile up behind a stuck disk
-        self._purging = True
+        self._purging, self._bytes_before_purge = True, self._replica.store.large_record_bytes
         try:
             with suppress(StorageError):  # recovery handles it
                 await self._purge(self._settings.limit_purge)
         finally:
+            if self.is_purge_behind:
+                self._steps.schedule()
             self._purging = False
 
     async def _purge(self, limit: int) -> None:

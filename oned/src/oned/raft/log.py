@@ -14,7 +14,7 @@ from oned.raft.types import Configuration, Entry, Index, Term
 TAIL_ENTRIES = 8192
 """Entries kept in memory at most, once they are applied: what a short absence needs."""
 
-TAIL_BYTES = 32 << 20
+TAIL_BYTES = 16 << 20
 """The same in bytes of their data."""
 
 _SLACK = 8

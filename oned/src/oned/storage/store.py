@@ -483,6 +483,10 @@ class Store(Reading):
         return retention if excess is None else min(retention, max(self.state.applied - excess, 1))
 
     @property
+    def large_record_bytes(self) -> int:
+        return self._outline.size
+
+    @property
     def wants_purge(self) -> bool:
         """Whether large records fill the log, so that ``purge`` should not wait for its time."""
         return self._outline.is_overfull
