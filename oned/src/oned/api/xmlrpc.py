@@ -8,7 +8,7 @@ server bounds the size of the body before it reads it.
 from __future__ import annotations
 
 import re
-from collections.abc import Generator, Iterable
+from collections.abc import Generator, Iterable, Iterator
 from dataclasses import dataclass
 from itertools import islice
 from typing import Any, NamedTuple
@@ -53,6 +53,7 @@ class MethodCall(NamedTuple):
 PIECE = 128 * 1024
 """Bytes or characters of a long call or answer that are handled at a time: about a millisecond."""
 
+_START_PIECE = 1024
 _OPTIONS: dict[str, Any] = {
     "resolve_entities": False,
     "no_network": True,
@@ -111,14 +112,8 @@ def parse_start(start: bytes, limits: Limits = LIMITS) -> MethodCall:
         Fault: the bytes are not a call, or the session is incomplete.
     """
     _check(start, limits)
-    parser = etree.XMLPullParser(("end",), tag=("methodName", "param"), **_OPTIONS)
-    try:
-        parser.feed(start)
-    except _NOT_XML as error:
-        raise _fault(error) from None
     name = None
-    for _, found in parser.read_events():
-        element: Any = found
+    for element in _first_elements(start):
         if element.tag == "methodName":
             name = _text(element).strip(_BLANK)[: limits.name]
         elif name is not None and len(element) == 1:
@@ -129,6 +124,21 @@ def parse_start(start: bytes, limits: Limits = LIMITS) -> MethodCall:
         FaultCode.LIMIT,
         f"The session, parameter 0, must stand in the first {len(start)} bytes of a long call",
     )
+
+
+def _first_elements(start: bytes) -> Iterator[Any]:
+    """Yield the method's name and the parameters, parsing no further than the caller reads.
+
+    A pull parser is a reference cycle: it keeps what it was fed until the next garbage collection.
+    """
+    parser = etree.XMLPullParser(("end",), tag=("methodName", "param"), **_OPTIONS)
+    for at in range(0, len(start), _START_PIECE):
+        try:
+            parser.feed(start[at : at + _START_PIECE])
+        except _NOT_XML as error:
+            raise _fault(error) from None
+        for _, element in parser.read_events():
+            yield element
 
 
 _NOT_XML = (etree.XMLSyntaxError, ValueError, LookupError)
