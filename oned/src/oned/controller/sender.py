@@ -10,6 +10,7 @@ from functools import partial
 from oned.agent.protocol import Result
 from oned.controller.drivers.interface import Unreachable
 from oned.controller.links import Links
+from oned.controller.recorder import Recorder
 from oned.controller.slots import Slots
 from oned.controller.tasks import Tasks
 from oned.model.calls.failures import Failure
@@ -40,6 +41,7 @@ class Sender:
         self._links = links
         self._tasks = tasks
         self._closed = closed
+        self._recorder = Recorder(changes, tasks)
         self._copies = Slots(per_user=COPIES_PER_USER)
         self._progress = changes.services.observed.orders
 
@@ -60,7 +62,7 @@ class Sender:
         try:
             async with self._slot(row):
                 result = await self._result(row, progress)
-            await self._changes.decide(results.finish, row, result)
+            await self._recorder.record(row, result)
         except Failure as failure:
             progress.output = failure.text
             raise
