@@ -245,3 +245,9 @@ async def test_vlans_of_a_group(typed, tmp_path, monkeypatch):
         monkeypatch.setattr("sys.stdin", nothing)
         assert await typed("onegroup", "vlan", "users") == (0, "", "")
     assert "\n100-300 " in (await typed("onegroup", "show", "users"))[1]
+
+
+async def test_the_progress_of_data_migrations_is_shown(typed, database):
+    assert await typed("onezone", "migrations", 0) == (0, "No data migration is in progress\n", "")
+    database.rows("INSERT INTO data_migrations VALUES ('leases', '2', 3, 8)")
+    assert await typed("onezone", "migrations", 0) == (0, "leases: 3 of 8 rows\n", "")

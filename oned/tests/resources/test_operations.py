@@ -136,6 +136,18 @@ def test_hotplug_does_not_cancel_an_accepted_reboot(cloud):
     assert drain(cloud) == ["reboot node-0", "create-disk node-0", "plug node-0"]
 
 
+def test_a_persistent_disk_is_saved_although_the_last_record_has_no_boot(cloud):
+    cloud.create_image()
+    cloud.finish_image()
+    cloud.start(f"{SMALL}DISK=[IMAGE_ID=0]")
+    cloud.act("poweroff")
+    drain(cloud)
+    cloud.admin("vm.attach", 0, TemplateArgument.parse("DISK=[TYPE=fs,SIZE=1]"))
+    drain(cloud)
+    cloud.act("terminate")
+    assert drain(cloud) == ["save node-0", "release node-0", "delete node-0"]
+
+
 @pytest.mark.parametrize(("last", "entries"), [({"outcome": "done"}, 1), ({}, 2)])
 async def test_results_share_an_entry_and_a_faulty_one_holds_up_no_other(cloud, last, entries):
     committed = []

@@ -38,6 +38,8 @@ class DummyConnection:
         if work["action"] == "create":
             disk = work["disk"]
             return Result(outcome="done", format=disk["format"], size_mb=disk["size_mb"])
+        if work["action"] in {"boot", "shutdown", "destroy"}:
+            return Result(outcome="done", running=work["action"] == "boot")
         return Result(outcome="done")
 
     async def ask(self, query: Query) -> Result:

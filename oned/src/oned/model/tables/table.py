@@ -169,10 +169,6 @@ class Table(Layout, Generic[R]):
         """Declare a SELECT of the rows whose key begins with its first ``prefix`` parameters."""
         return self._lookup(sql, self.key[:prefix])
 
-    def of(self, columns: Mapping[str, Value]) -> R:
-        """Build a row from one side of a ``RowChange``."""
-        return self._make([columns[name] for name in self.columns])
-
 
 def _where(columns: Names) -> str:
     return " WHERE " + " AND ".join(f"{column} = ?" for column in columns) if columns else ""
