@@ -77,7 +77,7 @@ def test_there_are_enough_mutants_and_all_have_a_name_of_their_own() -> None:
 def test_every_mutant_is_sought_in_runs_that_exist() -> None:
     assert {mutant.scenario for mutant in MUTANTS} <= {"", *SCENARIOS}
     for runs in {mutant.runs for mutant in MUTANTS} - {ZONE, CLOUD, *CASES, *SERIES}:
-        file, name = runs.split("::")
+        file, name = runs.partition("[")[0].split("::")
         assert f"def {name}(" in (ROOT / file).read_text()
 
 
