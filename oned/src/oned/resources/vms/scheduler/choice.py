@@ -49,7 +49,12 @@ class DatastoreOffer(NamedTuple):
 
 
 class Request(NamedTuple):
-    """A pending VM; ``clusters`` have all of its images and networks, None if it has neither."""
+    """A pending VM.
+
+    Attributes:
+        clusters: those that have all of its images and networks; None if it has neither.
+        uncleared_hosts: those that have yet to remove an earlier copy of it.
+    """
 
     needs: Capacity
     clusters: frozenset[int] | None
@@ -57,6 +62,7 @@ class Request(NamedTuple):
     has_port_on: Callable[[int], bool]
     may_use_host: Callable[[int], bool]
     may_use_datastore: Callable[[int], bool]
+    uncleared_hosts: frozenset[int] = frozenset()
 
 
 class Placement(NamedTuple):
@@ -106,6 +112,10 @@ def _suitable_hosts(request: Request, hosts: Iterable[HostOffer]) -> Iterator[Ho
     hosts = _some(
         (host for host in hosts if request.accepts_host(host.oid)),
         "No host meets SCHED_REQUIREMENTS",
+    )
+    hosts = _some(
+        (host for host in hosts if host.oid not in request.uncleared_hosts),
+        "The suitable hosts have not yet removed an earlier copy of the VM",
     )
     return _some(
         (host for host in hosts if request.has_port_on(host.oid)),

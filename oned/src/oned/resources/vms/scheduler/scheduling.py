@@ -31,6 +31,7 @@ from oned.resources.vms import (
     vnc_ports,
     volumes,
 )
+from oned.resources.vms.lifecycle.placements import PLACEMENTS, Role
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler.choice import (
     DatastoreOffer,
@@ -127,6 +128,7 @@ class Batch:
 def build_request(call: Call, vm: Vm, offers: Offers, screening: Screening) -> Request:
     """Describe what a VM needs of a host, and what its owner may use."""
     may, port = _rights_of_owner(call, vm), vnc_ports.port_of(vm)
+    placed = PLACEMENTS.find(call.reader, vm=vm.oid) if vm.record else ()
     return Request(
         holdings.capacity(vm),
         spec.clusters(call, vm),
@@ -134,6 +136,7 @@ def build_request(call: Call, vm: Vm, offers: Offers, screening: Screening) -> R
         has_port_on=lambda host: port is None or vnc_ports.is_free(call, host, port),
         may_use_host=lambda host: may(Right.MANAGE, offers.hosts[host]),
         may_use_datastore=lambda datastore: may(Right.USE, offers.datastores[datastore]),
+        uncleared_hosts=frozenset(it.host_id for it in placed if it.role == Role.RETIRED),
     )
 
 
