@@ -145,13 +145,26 @@ def _handle(run: Run, row: OpenOrder, result: Result) -> None:
     operation = _decode(run.current)
     step = operation.STEPS[run.step]
     if row.operation != run.current.id:  # its first step waited for this order
-        _continue(run, operation, step)
+        if result.get("running") and run.began_in is State.POWEROFF:
+            _withdraw(run, operation)
+        else:
+            _continue(run, operation, step)
         return
     if run.current.verdict >= 0:
         run.verdict = bool(run.current.verdict)
         if not run.verdict:
             result = {**result, "outcome": "failed"}
     _continue(run, operation, getattr(operation, step.handler)(run, result))
+
+
+def _withdraw(run: Run, operation: Operation) -> None:
+    """Abort an operation that has sent no order, and would copy or delete disks in use."""
+    operation.abort(run)
+    if run.has(Role.TARGET):
+        run.unplace(Role.TARGET)
+    run.error(f"{operation.KIND.name.upper()}: Aborted because the guest was found running")
+    run.new_record()
+    _end(run, State.RUNNING)
 
 
 def _continue_retirement(run: Run, host_id: int) -> None:

@@ -110,6 +110,7 @@ class Move(Operation):
         return State.SUSPENDED if self.has_checkpoint else State.POWEROFF
 
     def abort(self, run: Run) -> State:
+        self.abandon(run)
         return self.commit(run)
 
     def abandon(self, run: Run) -> None:
