@@ -45,6 +45,7 @@ class Gate:
 
     def __init__(self, lab: Lab, name: str) -> None:
         self._path = lab.shared / "gates" / name
+        Path(f"{self._path}.reached").unlink(missing_ok=True)
         self._file = self._path.open("w")
         self._path.chmod(0o666)
         fcntl.flock(self._file, fcntl.LOCK_EX)

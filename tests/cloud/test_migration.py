@@ -80,10 +80,10 @@ class Scene:
 
     def inject(self, fault: str) -> None:
         if fault == "leader":
-            leader, _ = self.zone.leader()
+            leader, term = self.zone.leader()
             self.cloud.client = self.zone.client(avoiding=leader)
             self.zone.inject(Fault.KILL, leader)
-            self.zone.leader()
+            settle(lambda: gates.lowest_term(self.lab) <= term)
         elif fault == "link":
             self.lab.cut_link(self.here, self.there)
         else:

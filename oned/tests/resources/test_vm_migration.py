@@ -1,12 +1,15 @@
 """The decisions of migrations, with the hosts' answers given by the test."""
 
+from contextlib import closing
+
 import pytest
-from decisions import ALICE, ONEADMIN
+from decisions import ALICE, ONEADMIN, Known
 from lxml import etree
 
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables import orders
+from oned.model.tables.levels import Level
 from oned.resources import results
 from oned.resources.hosts.model import MONITORED, Host
 from oned.resources.vms.migration.tables import MARKS, ROUTES
@@ -20,7 +23,7 @@ FAILURE, SUCCESS, RETRY, DELETE = range(4)
 class Zone:
     """VM 0 of alice runs on host 0, ``old``."""
 
-    def __init__(self, known):
+    def __init__(self, known, datastores=("ssh", "shared")):
         self.known = known
         self.call("cluster.allocate", "east")
         for name, driver, cluster in (
@@ -34,7 +37,7 @@ class Zone:
                 host = draft.edit(Host, oid)
                 host.state = MONITORED
                 host.share.update(MAX_CPU=400, MAX_MEM=2**30)
-        for driver in ("ssh", "shared"):
+        for driver in datastores:
             text = f"NAME={driver} TYPE=SYSTEM_DS TM_MAD={driver}"
             self.call("datastore.allocate", TemplateArgument.parse(text), -1)
         self.call("user.allocate", "alice", "password", "core", [])
@@ -212,3 +215,23 @@ def test_the_scheduler_moves_two_vms_at_a_time_while_they_fit(zone):
     zone.call("vm.action", "unresched", large)
     assert zone.reschedule(large) is None
     assert not MARKS.find(zone.known)
+
+
+def test_an_abandoned_directory_is_discarded_with_its_own_epoch(zone):
+    zone.migrate(host=0, datastore=100, live=True)
+    created = zone.open()[0].order["work"]["machine"]
+    zone.answer("failed")
+    assert zone.open()[0].order["work"]["machine"] == created
+    assert zone.run() == "discard@old"
+
+
+def test_a_vm_in_the_previous_format_migrates_once_the_level_is_raised():
+    with closing(Known(Level.VMS)) as known:
+        zone = Zone(known, datastores=())
+        with pytest.raises(Failure, match="resched"):
+            zone.call("vm.action", "resched", 0)
+        known.raise_level()
+        zone.migrate(live=True)
+        known.migrate()
+        zone.run()
+        assert (zone.where(), zone.booked()) == (("RUNNING", "new"), [0, 100])

@@ -87,7 +87,8 @@ class Flush:
             found = self._session.document("one.vm.operations", oid)
             if state.name.endswith("FAILURE") or found.find("*[FAILED='1']") is not None:
                 return self._give_up(oid, f"{state.name}: {error}")
-            return f"{state.name} {found.findtext('.//OUTPUT') or ''}".strip()
+            doing = state.name if self._is_here(vm) else f"{state.name} on {_hostname(vm)}"
+            return f"{doing} {found.findtext('.//OUTPUT') or ''}".strip()
         if oid not in self._marked:
             try:
                 self._session.call("one.vm.action", "resched", oid)

@@ -87,7 +87,7 @@ class Move(Operation):
         run.retire(self._spare, *works)
         return self.finish(run)
 
-    @step(None)
+    @step(None, on=lambda self: self._spare)
     def clean_up(self, run: Run) -> Work:
         """After a move within one host, delete the directory that is no longer used."""
         return self._deletion(run)
