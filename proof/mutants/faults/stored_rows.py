@@ -1,0 +1,56 @@
+"""Drafts, data migrations, and the rows of operations and placements."""
+
+from __future__ import annotations
+
+from proof.mutants.mutant import Edit, Mutant
+
+_DRAFT, _MIGRATIONS, _OPERATIONS = (
+    f"oned/tests/resources/test_{name}.py::test"
+    for name in ("draft", "data_migrations", "operations")
+)
+_LIFECYCLE = "oned.resources.vms.lifecycle"
+
+MUTANTS = (
+    Mutant(
+        "unchanged-row-needs-no-commit",
+        "A deposed leader does not acknowledge a write of the value that it has.",
+        (Edit("oned.model.calls.draft", "return changed or [", "return changed or [] and ["),),
+        runs=f"{_DRAFT}_a_call_that_sets_the_stored_value_still_needs_a_commit",
+    ),
+    Mutant(
+        "index-read-misses-a-deletion",
+        "A decision waits for pending changes of the rows that it found by an index.",
+        (Edit("oned.model.tables.table", "if set(by) <= set(self.key) else", "if True else"),),
+        runs=f"{_DRAFT}_every_write_that_changes_a_result_conflicts_with_its_read",
+    ),
+    Mutant(
+        "data-migration-ends-early",
+        "A data migration is complete only when it has visited every row.",
+        (
+            Edit(
+                "oned.model.calls.migrations",
+                "if self._next_keys(call.reader, progress, 1):",
+                "if False:",
+            ),
+        ),
+        runs=f"{_MIGRATIONS}_progress_is_stored_with_each_batch",
+    ),
+    Mutant(
+        "new-format-below-its-level",
+        "Until the level rises, the previous release can read every order.",
+        (Edit(f"{_LIFECYCLE}.store", "order if has_rows else", "order if True else"),),
+        runs=f"{_OPERATIONS}_every_situation_of_level_3_ends_alike_after_the_level_rises",
+    ),
+    Mutant(
+        "placed-beside-a-retired-placement",
+        "A VM returns to a host only after its earlier copy there is removed.",
+        (Edit(f"{_LIFECYCLE}.run", "if there and there.role == Role.RETIRED:", "if False:"),),
+        runs=f"{_OPERATIONS}_a_retired_placement_outlives_its_vm_until_it_is_recovered",
+    ),
+    Mutant(
+        "hotplug-cancels-a-reboot",
+        "An accepted reboot is carried out before the next operation's first order.",
+        (Edit(f"{_LIFECYCLE}.engine", "must_wait=must_wait", "must_wait=False"),),
+        runs=f"{_OPERATIONS}_hotplug_does_not_cancel_an_accepted_reboot",
+    ),
+)
