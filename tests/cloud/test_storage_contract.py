@@ -115,8 +115,9 @@ async def test_a_running_guest_locks_its_files(pair: Pair, backend: Backend) -> 
     for host, listed in ((old, True), (new, False)):
         reports = host.reports(hypervisor="qemu", datastores=DATASTORES, interval_seconds=60)
         async with aclosing(reports):
-            found = [f"{DATASTORES}/{it}" for it in (await anext(reports))["directories"]]
-        assert (vm.directory in found) == listed
+            report, name = await anext(reports), vm.directory.removeprefix(f"{DATASTORES}/")
+        assert name not in report["directories"], "it could be listed as an orphan"
+        assert (name in report["shared"]) == listed
     vm.epoch = 2
     await refused(new, vm.order("delete"), "in use by a guest")
     # Under another name, because libvirt's records count a failed start as a second run.

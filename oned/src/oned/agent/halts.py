@@ -74,7 +74,8 @@ class Resumer:
         halted, domains = report.get("halted"), report["domains"]
         if not halted or not domains:
             return []
-        names = {f"one-{path.partition('/')[2]}": path for path in report["directories"]}
+        paths = [*report["directories"], *report.get("shared", ())]
+        names = {f"one-{path.partition('/')[2]}": path for path in paths}
         return [
             (domains[name], f"{self._datastores}/{names[name]}")
             for name, text in halted.items()

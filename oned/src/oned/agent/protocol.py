@@ -274,6 +274,7 @@ class Result(_Outcome, total=False):
 
 class _ReportOptions(TypedDict, total=False):
     halted: dict[str, str]
+    shared: list[str]
 
 
 class Report(_ReportOptions):
@@ -286,7 +287,7 @@ class Report(_ReportOptions):
         domains: their UUIDs by name; None when libvirt does not answer.
         halted: for each paused, sleeping or crashed domain, by name: the reason and the remedy.
         directories: those of VMs, and those that were moved aside, as ``<datastore>/<name>``.
-            On shared storage, only those of this host's domains.
+        shared: the directories of its domains on shared storage. They are not in ``directories``.
         problems: why it cannot run VMs, each with the command that fixes it.
         warnings: the same for what only some VMs need.
     """

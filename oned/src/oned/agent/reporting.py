@@ -90,7 +90,7 @@ class Reporter:
             if str(error) not in host["problems"]:
                 report["problems"] = [str(error), *host["problems"]]
             return report
-        report["directories"] += [it for it in shared if f"one-{basename(it)}" in domains]
+        report["shared"] = [it for it in shared if f"one-{basename(it)}" in domains]
         with suppress(Failed, Unavailable):  # Without the key, the leader keeps what it knows.
             states = await self._system.halted_domains() if domains else {}
             report["halted"] = {it: halts.describe(states[it]) for it in states if it in domains}
