@@ -19,11 +19,10 @@ METHODS = {
     "image": "restore snapshotdelete snapshotflatten snapshotrevert",
     "system": "sql sqlquery",
     "vm": """
-        attach attachnic attachpci attachsg backup backupcancel cancelexec detach detachnic
-        detachpci detachsg diskresize disksaveas disksnapshotcreate disksnapshotdelete
-        disksnapshotrename disksnapshotrevert exec migrate monitoring resize restore retryexec
-        schedadd scheddelete schedupdate snapshotcreate snapshotdelete snapshotrevert updateconf
-        updatenic vmgroupadd vmgroupdel""",
+        attachpci attachsg backup backupcancel cancelexec detachpci detachsg diskresize disksaveas
+        disksnapshotcreate disksnapshotdelete disksnapshotrename disksnapshotrevert exec monitoring
+        resize restore retryexec schedadd scheddelete schedupdate snapshotcreate snapshotdelete
+        snapshotrevert updateconf updatenic vmgroupadd vmgroupdel""",
     "vmpool": "accounting calculateshowback monitoring showback",
     "vn": "reserve",
 }

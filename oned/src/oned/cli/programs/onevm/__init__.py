@@ -52,12 +52,8 @@ PROGRAM = Program(
     ),
     lists=("TEMPLATE/DISK", "TEMPLATE/NIC", "HISTORY_RECORDS/HISTORY"),
     later=(
-        *("migrate", "stop", "suspend", "undeploy", "resched", "unresched", "resize", "updateconf"),
-        *(
-            f"{device}-{verb}"
-            for device in ("disk", "nic", "pci", "sg")
-            for verb in ("attach", "detach")
-        ),
+        *("stop", "undeploy", "resize", "updateconf"),
+        *("pci-attach", "pci-detach", "sg-attach", "sg-detach"),
         *(
             f"{kind}-{verb}"
             for kind in ("snapshot", "disk-snapshot")

@@ -54,7 +54,8 @@ COMMANDS = (
         "shutting down",
         hard="Do not wait for the guest",
     ),
-    action("resume", "Start VMs that are powered off.", "resuming"),
+    action("suspend", "Save the memory of VMs on their hosts, and stop them.", "suspending"),
+    action("resume", "Start VMs that are powered off or suspended.", "resuming"),
     action("reboot", "Reboot VMs.", "rebooting", hard="Reset, without asking the guest"),
     action(
         "terminate",
