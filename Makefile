@@ -12,7 +12,7 @@ CPUS := $(shell nproc)
 # Servers and tests start hundreds of times, each time faster when Python keeps what it compiled.
 unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
-.PHONY: help run stop test-all deps prepare up cloud hosts cloud-down down test test-databases lint unit integration e2e sim mutants exhaust chaos chaos-cloud bench bench-compare bench-cloud bench-scale bench-operator image package sbom lock crds tables docs check-generated failover soak
+.PHONY: help run stop test-all deps prepare up cloud hosts cloud-down down test test-databases lint unit integration e2e sim mutants exhaust chaos chaos-cloud bench bench-compare bench-cloud bench-migration bench-scale bench-operator image package sbom lock crds tables docs check-generated failover soak
 
 help:             ## list the verbs
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -44,7 +44,7 @@ down: deps        ## take away what `make up` and `make cloud` made
 	-$(BIN)/python tools/cloud down
 	$(BIN)/python tools/cluster down
 
-test: deps        ## what CI runs, in under 20 minutes (PARTS="unit processes" for some of it)
+test: deps        ## what CI runs, in under 22 minutes (PARTS="unit processes" for some of it)
 	$(BIN)/python tools/test $(or $(PARTS),quick)
 
 test-all: deps    ## the other tests, the sweep and the mutants, in parts of under 30 minutes (PARTS="guests sweep")
@@ -104,6 +104,10 @@ bench-compare: deps ## is oned slower than at an earlier commit? Five runs of ea
 bench-cloud: deps ## how soon an order continues after a failover, and a VM answers (BENCH_ARGS=--write-table)
 	$(BIN)/python -m lab.hostlab prepare
 	$(BIN)/python -m benchmarks.cloud $(BENCH_ARGS)
+
+bench-migration: deps ## how long a guest is silent in a live migration, beside virsh (BENCH_ARGS=--write-table)
+	$(BIN)/python -m lab.hostlab prepare
+	$(BIN)/python -m benchmarks.migration $(BENCH_ARGS)
 
 bench-scale: deps ## 20,000 VMs on 1,250 dummy hosts, beside release 0.2 (BENCH_ARGS=--write-table)
 	$(BIN)/python -m benchmarks.large_zone $(BENCH_ARGS)

@@ -118,8 +118,18 @@ SLOW = (
     ),
     Part(
         "guests",
-        _files("tests/cloud", "debian_guest first_vm host_trouble hostlab"),
+        (
+            *_files("tests/cloud", "debian_guest first_vm host_trouble hostlab"),
+            *_files("tests/cloud", "hotplug shared_storage"),
+            "oned/tests/processes/test_upgrade_with_guests.py",
+        ),
         needs=("host lab", "Debian guest"),
+        workers_per_cpu=1,
+    ),
+    Part(
+        "migration",
+        _files("tests/cloud", "migration migration_orders"),
+        needs=("host lab",),
         workers_per_cpu=1,
     ),
     Part("bare-metal", ("tests/hosts/",), needs=("network tools", "MariaDB", "Debian machines")),
