@@ -137,8 +137,7 @@ async def test_a_missing_mount_is_an_error(pair: Pair, backend: Backend) -> None
         result = await host.ask({"query": "measure", "directory": SHARED, "vms": known})
         assert (str(vm.oid) in result["orphans"]) == (not known)
     vm.directory = f"{bare}/{vm.oid}"
-    image = Subject().order("create", directory=bare, disk=disk(), shared=True)
-    for order in (vm.create(), vm.start(), vm.order("delete"), image):
+    for order in (vm.create(), vm.start(), vm.order("delete")):
         await refused(host, order, "is not mounted")
     result = await host.ask({"query": "measure", "directory": bare, "vms": []})
     assert "is not mounted" in result["message"]

@@ -58,8 +58,6 @@ async def import_file(attempt: Attempt, work: Import) -> Result:
             raise Failed(f"The image has {info.size_mb} MB, but only {limit_mb} MB are allowed")
         await attempt.note("image", {"format": info.format, "size_mb": info.size_mb})
 
-    if work.get("shared"):
-        await attempt.mounts.require_images(dirname(path))
     if not await disks.is_published(system, path):
         await system.make_directory(dirname(path))
         await disks.publish(attempt, disks.local(path), write)
@@ -72,8 +70,6 @@ async def import_file(attempt: Attempt, work: Import) -> Result:
 
 async def create(attempt: Attempt, work: Create) -> Result:
     disk = work["disk"]
-    if work.get("shared"):
-        await attempt.mounts.require_images(work["directory"])
     await attempt.system.make_directory(work["directory"])
     await disks.create(attempt, work["directory"], disk)
     return {"outcome": "done", "format": disk["format"], "size_mb": disk["size_mb"]}
@@ -81,8 +77,6 @@ async def create(attempt: Attempt, work: Create) -> Result:
 
 async def remove(attempt: Attempt, work: Remove) -> Result:
     system, path = attempt.system, work["path"]
-    if work.get("shared"):
-        await attempt.mounts.require_images(dirname(path))
     if await system.names(path):
         raise Failed(f"{path} is a directory, not an image")
     if await system.exists(dirname(path)):

@@ -48,11 +48,6 @@ class Mounts:
                 f" exports it, or is the only one, run on it: mkdir -p {directory}; touch {marker}"
             )
 
-    async def require_images(self, directory: str) -> None:
-        """As ``require_shared``, but any file will do: release 0.2 asked for no marker."""
-        if not await self.read(self.system.names, directory, SPACE_SECONDS):
-            await self.require_shared(directory)
-
     async def read(
         self, function: Callable[[str], Awaitable[T]], directory: str, seconds: float = READ_SECONDS
     ) -> T:

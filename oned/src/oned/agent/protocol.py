@@ -162,12 +162,7 @@ class Origin(_OriginOptions):
     restricted_dirs: list[str]
 
 
-class _InDatastore(TypedDict, total=False):
-    shared: bool
-    """Fail if the host has not mounted the datastore."""
-
-
-class Import(_InDatastore):
+class Import(TypedDict):
     """Create an image at ``path`` from a user's file, which may hold ``size_mb`` at most."""
 
     action: Literal["import"]
@@ -176,7 +171,7 @@ class Import(_InDatastore):
     size_mb: int
 
 
-class Create(_InDatastore):
+class Create(TypedDict):
     """Create an image in a datastore's ``directory``: a clone, or an empty one."""
 
     action: Literal["create"]
@@ -184,7 +179,7 @@ class Create(_InDatastore):
     disk: Disk
 
 
-class Remove(_InDatastore):
+class Remove(TypedDict):
     """Delete an image, and what an unfinished copy left of it; done when it is missing."""
 
     action: Literal["remove"]
@@ -219,7 +214,7 @@ class Stat(TypedDict):
     origin: Origin
 
 
-class _MeasureOptions(_InDatastore, total=False):
+class _MeasureOptions(TypedDict, total=False):
     vms: list[int]
 
 

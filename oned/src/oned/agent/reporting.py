@@ -31,8 +31,6 @@ async def measure(mounts: Mounts, query: Measure) -> Result:
         names = await mounts.read(mounts.system.names, directory, SPACE_SECONDS)
         unknown = set(filter(directories.is_vm, names)) - set(map(str, query["vms"]))
         result["orphans"] = sorted(unknown)[:_ORPHANS_MAX]
-    elif query.get("shared"):
-        await mounts.require_images(directory)
     return result
 
 

@@ -25,7 +25,7 @@ def settings(datastore: Datastore) -> Template:
 
 
 def query(call: Call, datastore: Datastore) -> Measure:
-    asked = Measure(query="measure", directory=datastore.base_path, shared=datastore.needs_mount)
+    asked = Measure(query="measure", directory=datastore.base_path)
     if datastore.is_system:
         asked["vms"] = _live_vms(call)
     return asked

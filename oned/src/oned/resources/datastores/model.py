@@ -100,11 +100,6 @@ class Datastore(Member):
         return not self.is_system or self.backend.is_shared
 
     @property
-    def needs_mount(self) -> bool:
-        """Whether its images are managed through a mount. A bridge may be the file server."""
-        return self.backend.is_shared and not self.bridge
-
-    @property
     def bridge(self) -> str:
         """The host that creates and deletes its images, if it names one."""
         return self.template.get("BRIDGE_LIST").strip()

@@ -34,8 +34,6 @@ def _prefix(image: Image) -> str:
 
 
 def order(draft: Draft, image: Image, target: Target, work: Work, purpose: str = "") -> None:
-    if draft.call.load(Datastore, image.datastore_id).needs_mount:
-        work = {**work, "shared": True}
     seconds = min(_TIMEOUT_SECONDS + image.size, _TIMEOUT_MAX_SECONDS)
     new = ordering.build(
         draft, image, target, work, created=image.regtime, timeout_seconds=seconds, purpose=purpose
