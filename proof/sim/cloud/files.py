@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
+from functools import lru_cache
 from posixpath import split
 
 from oned.agent.errors import Failed
@@ -66,6 +67,11 @@ class Directory:
             node.lose_power(chance)
 
 
+@lru_cache(maxsize=1024)
+def _names_in(path: str) -> tuple[str, ...]:
+    return tuple(filter(None, path.split("/")))
+
+
 class FileSystem:
     """Paths are absolute and normalized. Errors are ``Failed``, as the agent gets them."""
 
@@ -75,7 +81,7 @@ class FileSystem:
     def find(self, path: str, *, synced: bool = False) -> File | Directory | None:
         """What is at a path now, or what was when each directory on the way was last synced."""
         node: File | Directory | None = self.root
-        for name in filter(None, path.split("/")):
+        for name in _names_in(path):
             if not isinstance(node, Directory):
                 return None
             node = node.versions[0 if synced else -1].get(name)

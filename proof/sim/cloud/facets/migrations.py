@@ -82,7 +82,8 @@ class _Migrations:
         return self.host.halted.get(self._domain(uuid).uuid, "running (booted)")
 
     async def create_blank(self, like: Location, path: str, disk_format: str, lock: Lock) -> None:
-        size_mb = self.system.disk(like["path"], like["host"]).size_mb
+        content = self.host.peer(like["host"]).files.open(like["path"]).content
+        size_mb = content.size_mb if isinstance(content, DiskImage) else 1
         await self.system.create_disk(path, disk_format, size_mb, "", lock)
 
     async def drives(self, uuid: str) -> dict[str, Drive]:

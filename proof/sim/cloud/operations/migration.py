@@ -46,6 +46,9 @@ FAILURE_STATES = {
 CASES = {
     "live-migrate": Case("create", "live-migrate", _ALL),
     "live-migrate-disks": Case("create", "live-migrate-disks", ("guest-crashes",)),
+    "live-migrate-disks-recalled": Case(
+        "create", "live-migrate-disks @send 0.2s recover-failure @recall"
+    ),
     "live-migrate-busy": Case("create busy-guests", "live-migrate @send 10s @send", _ENDS),
     "live-migrate-recalled": Case(
         "create", "live-migrate @send 0.2s recover-failure @recall", _ENDS
