@@ -105,7 +105,7 @@ class Controller:
         self._changes = changes
         self._services = changes.services
         self._drivers = drivers
-        self._tasks = Tasks()
+        self._tasks = Tasks(changes.services.sources.now)
         self._term: Term | None = None
         self._leadership: _Leadership | None = None
         self._are_drivers_ready = False

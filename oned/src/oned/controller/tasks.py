@@ -9,6 +9,8 @@ import structlog
 
 from oned.errors import OnedError
 from oned.model.calls.failures import Failure
+from oned.sources import SYSTEM
+from oned.transactions.turns import Turns, Work
 
 RETRY_SECONDS = (0.2, 10.0)
 """First and longest pause before work that failed starts again."""
@@ -17,9 +19,14 @@ _log = structlog.get_logger()
 
 
 class Tasks:
-    """One task for each key. Each starts again until it returns or is cancelled."""
+    """One task for each key. Each starts again until it returns or is cancelled.
 
-    def __init__(self) -> None:
+    They take turns, since thousands may be ready at once and must not delay Raft's heartbeats.
+    One account keeps them in order of arrival, so the scheduler cannot outrun its own orders.
+    """
+
+    def __init__(self, now: Callable[[], float] = SYSTEM.now) -> None:
+        self._turns = Turns(now)
         self._current: dict[Hashable, asyncio.Task[None]] = {}
         self._unfinished: set[asyncio.Task[None]] = set()
 
@@ -29,7 +36,7 @@ class Tasks:
     def start(self, key: Hashable, work: Callable[[], Awaitable[None]]) -> None:
         """Run ``work`` instead of what runs under this key."""
         self.cancel(key)
-        task = self._current[key] = asyncio.create_task(_until_done(key, work))
+        task = self._current[key] = asyncio.create_task(self._run(key, work))
         self._unfinished.add(task)
         task.add_done_callback(lambda _: self._forget(key, task))
 
@@ -45,6 +52,9 @@ class Tasks:
         """Wait for all, the cancelled ones included."""
         if self._unfinished:
             await asyncio.wait(self._unfinished)
+
+    async def _run(self, key: Hashable, work: Callable[[], Awaitable[None]]) -> None:
+        await self._turns.run(Work(self._turns.account(None)), _until_done(key, work))
 
     def _forget(self, key: Hashable, task: asyncio.Task[None]) -> None:
         self._unfinished.remove(task)

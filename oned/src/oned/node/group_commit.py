@@ -126,17 +126,17 @@ class GroupCommit:
         """Make the last write durable. Runs in the writer thread."""
         store, started = self._replica.store, self._now()
         store.sync()
-        self._metrics.sync(self._now() - started)
+        self._metrics.sync(seconds := self._now() - started)
         # Reset in this thread, so that a slow loop is not mistaken for a slow disk.
         self._status.stuck_at = NEVER
+        if seconds >= STUCK_SECONDS:
+            _log.warning("the disk took long", seconds=round(seconds, 3))
 
     def _ended(
         self, write: Write, applied: Applied, started: float, done: asyncio.Future[None]
     ) -> None:
         self._under_way = None
         now, self._status.stuck_at = self._now(), NEVER
-        if now - started >= STUCK_SECONDS:
-            _log.warning("the disk took long", seconds=round(now - started, 3))
         error = done.exception()
         if isinstance(error, StorageError):
             self._database_failed(error)

@@ -167,6 +167,9 @@ class Turns:
             error = None
             try:
                 yield awaited
+            except GeneratorExit:  # its loop is gone
+                call.close()
+                raise
             except BaseException as raised:  # noqa: BLE001  # so is this
                 error = raised
 
