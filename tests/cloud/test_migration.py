@@ -200,7 +200,8 @@ def test_a_source_that_dies_after_the_handover_still_knows_of_it(scene: Scene) -
     ids=["checkpoint", "poff", "poff-hard", "off", "suspended"],
 )
 def test_cold_migrations_survive_faults(scene: Scene, mode: int, action: str, state: State) -> None:
-    scene.start("ssh")
+    # The faults strike between the copies of two disks.
+    scene.start("ssh", extra="DISK = [TYPE = fs, SIZE = 1, FORMAT = raw, DEV_PREFIX = vd]")
     if action:
         scene.act(action, state)
     boots = 1

@@ -14,9 +14,9 @@ import pytest
 from mixed_zone import PRESENT, MixedZone, written_to
 
 from lab.cloudlab import gates
-from lab.cloudlab.cloud import IMAGE_READY, Cloud, id_of, settle
+from lab.cloudlab.cloud import IMAGE_READY, Cloud, id_of, settle, vm_template
 from lab.cloudlab.servers import exchange_keys
-from lab.hostlab import guests
+from lab.hostlab import guests, records
 from lab.hostlab.lab import temporary
 from oned.cli.client import Client
 from oned.cli.server.local_zone import LocalZone
@@ -215,3 +215,27 @@ def test_upgrade_and_restore(lab, zone, source_of, tmp_path):
     tables = [stored(zone, name) for name in (first, second, third)]
     assert tables[0] == tables[1] == tables[2]
     assert SECRET not in str(tables[0])
+
+
+def test_a_guest_that_0_2_booted_migrates(source_of, tmp_path):
+    zone = MixedZone(tmp_path / "zone")
+    with temporary(tmp_path / "lab") as lab:
+        try:
+            zone.start_missing(source_of(RELEASE_0_2))
+            exchange_keys(zone.directory, lab)
+            cloud = connect(zone, lab)
+            cloud.register()
+            template = vm_template(cloud.import_image("tiny", guests.tiny()))
+            cloud.wait_for_boot(vm := cloud.deploy(f"{template} GRAPHICS=[TYPE=VNC]", lab.hosts[0]))
+            zone.down()
+            zone.start_missing(PRESENT)
+            wait_until_migrated(zone)
+            for host, live in ((1, True), (0, False)):
+                cloud.call("vm.migrate", vm, host, live)
+                settle(lambda: len(ET.fromstring(cloud.call("vm.operations", vm))))
+                cloud.wait_for_boot(vm)
+        finally:
+            zone.down()
+        runs = sorted(lab.runs(), key=lambda run: run.start)
+        assert [run.host for run in runs] == ["node1", "node2", "node1"]
+        assert not records.overlaps(runs)

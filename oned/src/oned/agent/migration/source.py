@@ -77,7 +77,7 @@ class DomainMove:
             progress = None
             with suppress(Unavailable):
                 progress = await self._libvirt.progress(self._uuid)
-            if progress:
+            if progress and progress.total:
                 line = convergence.describe(progress)
                 await self._attempt.say(f"Migrating to {self._host}: {line}")
             judge.check(progress, clock())
