@@ -8,13 +8,15 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
+from lxml import etree
 
 from lab.cloudlab import gates, servers
-from lab.cloudlab.cloud import DATASTORES, NAME, RECOVER, Cloud, settle
+from lab.cloudlab.cloud import DATASTORES, NAME, RECOVER, Cloud, settle, vm_template
 from lab.cloudlab.gates import Moment
 from lab.cloudlab.servers import Fault, Servers
 from lab.hostlab import guests
 from lab.hostlab.lab import Lab
+from oned.cli.programs.onevm.sections import SECTIONS
 from oned.model.vm_states import State
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(500)]
@@ -179,8 +181,30 @@ def test_a_guest_that_ignores_the_request_keeps_its_disk(cloud: Cloud, zone: Ser
 
     cloud.call("vm.detach", guest.vm, 1)
     settle(lambda: "release vdb" not in cloud.call("vm.operations", guest.vm))
+    section = next(each for each in SECTIONS if each.each == "OPERATION")
+    (operation,) = etree.fromstring(cloud.call(section.method.removeprefix("one."), guest.vm))
+    shown = {name: value(operation) for name, value in section.facts}
+    assert (shown["OPERATION"], shown["STEP"]) == ("disk-detach", "unplug")
+    assert shown["PROGRESS"] == "Waiting for the guest to release vdb"
     cloud.call("vm.recover", guest.vm, RECOVER["success"])
     cloud.wait_for_vm(guest.vm, State.RUNNING)
     assert len(cloud.info("vm", guest.vm).findall("TEMPLATE/DISK")) == 2
     assert "disk.1" in guest.files()
     assert "vdb" in host.virsh("domblklist", f"one-{guest.vm}")
+
+
+@pytest.mark.parametrize("tm_mad", ["ssh", "shared"])
+def test_attached_devices_migrate(cloud: Cloud, zone: Servers, tm_mad: str) -> None:
+    (target, source), datastore = cloud.lab.hosts, cloud.system_datastore(tm_mad, tm_mad)
+    if tm_mad == "shared":
+        settle(lambda: cloud.info("datastore", datastore).findtext("TOTAL_MB") == "0")
+    template = vm_template(cloud.import_image("tiny", guests.tiny()))
+    guest = Guest(cloud, zone, cloud.deploy(template, source, datastore))
+    guest.change("attach", volatile(2, "sd"))
+    guest.change("attachnic", NIC)
+    cloud.call("vm.migrate", guest.vm, cloud.host_id(target), True)
+    cloud.wait_for_vm(guest.vm, State.RUNNING)
+    assert "sda" in target.virsh("domblklist", f"one-{guest.vm}")
+    guest.change("detach", 2)
+    assert "sda" not in target.virsh("domblklist", f"one-{guest.vm}")
+    assert not target.path(f"{DATASTORES}/{datastore}/{guest.vm}/disk.2").exists()

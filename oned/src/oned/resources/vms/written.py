@@ -26,7 +26,7 @@ _KEY = "AS_WRITTEN"
 
 def record(vm: Vm, given: Template, secrets: Collection[str]) -> None:
     """Record how ``given`` spells the items of ``vm.spec``, except at the paths ``secrets``."""
-    spellings = {}
+    spellings: dict[str, str] = {}
     for name in attributes.VECTORS:
         vectors = given.vectors(name)
         if name not in attributes.SECTIONS:
