@@ -4,7 +4,7 @@ model        what is stored
 allocation   a new VM; ``spec`` resolves its template into disks, NICs and context
 attributes   the type of each attribute; ``written`` shows values as the client spelt them
 operations   one module for each kind; ``steps`` has shared parts, and ``lifecycle`` runs them
-migration    one.vm.migrate, and what its two operations share
+migration    what live and cold migrations share; ``migration_methods`` starts them
 hotplug      shared by attach and detach; ``addresses`` and ``device_xml`` serve boot too
 holdings     quota usage; ``transitions`` writes history and log
 work         what orders tell hosts; ``domain`` is the XML for libvirt
@@ -17,8 +17,7 @@ from importlib import import_module
 from pkgutil import iter_modules
 
 from oned.model.calls.registry import Registry
-from oned.resources.vms import actions, operations, progress, views
-from oned.resources.vms.migration import methods as migration_methods
+from oned.resources.vms import actions, migration_methods, operations, progress, views
 
 _OPERATIONS = [
     import_module(each.name)

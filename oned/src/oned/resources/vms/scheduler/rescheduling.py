@@ -10,8 +10,7 @@ from oned.model.calls.failures import action_error
 from oned.model.pools import xml
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import MONITORED, Host
-from oned.resources.vms import lifecycle, transitions
-from oned.resources.vms.migration import methods
+from oned.resources.vms import lifecycle, migration_methods, transitions
 from oned.resources.vms.migration.tables import MARKS, ROUTES
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import scheduling
@@ -70,7 +69,9 @@ def carry_out(call: Call, oid: int, host_id: int | None) -> None:
         if not vm.resched:
             draft.delete(MARKS, oid)
         elif host_id is not None and not vm.lock and call.load(Host, host_id).state == MONITORED:
-            move = methods.choose(vm, live=bool(settings.live_rescheds), mode=settings.cold_mode)
+            move = migration_methods.choose(
+                vm, live=bool(settings.live_rescheds), mode=settings.cold_mode
+            )
             move.host_id, move.enforce = host_id, True
             if lifecycle.accepts(draft, vm, move):
                 lifecycle.start(draft, draft.edit(Vm, oid), move, cause="migrate by the scheduler")
