@@ -62,6 +62,10 @@ def stall_agents(world: CloudWorld, host: Hypervisor) -> Stop:
 def lose_power(world: CloudWorld, host: Hypervisor) -> Stop:
     kill_agents(world, host, RESET_SECONDS)
     _excuse_open(world, host, "checkpoint")
+    for vm in world.judge.tables.live_vms:
+        # Its domain may have left already, but until the handover the guest dies with its source.
+        if (vm.host, vm.state) == (host.name, "MIGRATE"):
+            world.judge.requests[vm.name].excused.add("POWEROFF")
     for domain in list(host.domains.values()):
         _stop_guest(world, host, domain)
     host.lose_power()
