@@ -75,6 +75,12 @@ MUTANTS = (
         runs="live-migrate-deleted",
     ),
     Mutant(
+        "target-discarded-under-the-old-epoch",
+        "An order has the epoch of the placement that it is about.",
+        (Edit("oned.resources.vms.migration.move", ", on=lambda self: self._spare", ""),),
+        runs="live-migrate-disks-recalled:shared",
+    ),
+    Mutant(
         "target-not-booked",
         "A migrating VM has capacity on both hosts.",
         (

@@ -133,11 +133,11 @@ MUTANTS = (
         "report-cancels-an-open-order",
         "While an order is open, a report does not change its VM.",
         (
-            Edit(MONITORING, "WATCHED = (", "WATCHED = (State.BOOT, "),
+            Edit(MONITORING, "WATCHED = (", "WATCHED = (State.SHUTDOWN, "),
             Edit(MONITORING, "if found.awaited:", "if False:"),
             Edit(MONITORING, "elif found.state is State.BOOT_FAILURE:", "else:"),
         ),
-        runs="create/leader-killed",
+        runs="terminate/leader-killed",
     ),
     Mutant(
         "report-during-an-order-is-forgotten",

@@ -64,5 +64,6 @@ CASES = {
     "migrate-failed-copy": Case(
         "create poweroff-hard failing-copies migrate heal", "terminate", storages=(LOCAL,)
     ),
-    "resched": Case("create poweroff-hard", "resched 0.1s unresched", storages=(LOCAL,)),
+    "resched": Case("create poweroff-hard", "resched 0.5s", storages=(LOCAL,)),
+    "unresched": Case("create", "unresched", storages=(LOCAL,)),
 }
