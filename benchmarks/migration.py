@@ -20,7 +20,7 @@ from statistics import median
 from benchmarks import machine
 from lab import results
 from lab.cloudlab import servers
-from lab.cloudlab.cloud import Cloud, vm_template
+from lab.cloudlab.cloud import MIGRATABLE, Cloud, vm_template
 from lab.hostlab import guests, records
 from lab.hostlab.lab import VIRSH, Host, temporary
 from lab.processes import BenchmarkError
@@ -62,7 +62,7 @@ def longest_gap_ms(address: str, migrate: Callable[[], object]) -> float:
 def measure(cloud: Cloud, count: int) -> tuple[list[float], list[float]]:
     """Migrate one guest on shared storage back and forth: through the API, and then with virsh."""
     hosts, image = cloud.lab.hosts, cloud.import_image("linux", guests.linux())
-    template = vm_template(image, guests.LINUX_MEMORY_MB)
+    template = vm_template(image, guests.LINUX_MEMORY_MB) + MIGRATABLE
     vm = cloud.deploy(template, hosts[0], cloud.system_datastore("shared", "shared"))
     guests.wait_for_page(address := cloud.address(vm))
 
@@ -79,6 +79,7 @@ def measure(cloud: Cloud, count: int) -> tuple[list[float], list[float]]:
     gaps = []
     for migrate in [by_api] * count + [by_virsh] * count:
         gaps.append(longest_gap_ms(address, partial(migrate, *hosts)))
+        print(f"{migrate.__name__}: {gaps[-1]:.0f} ms", flush=True)
         hosts.reverse()
     if guests.wait_for_page(address)["boots"] != 1 or records.overlaps(cloud.lab.runs()):
         raise BenchmarkError("the guest was restarted, or ran twice")

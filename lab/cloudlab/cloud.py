@@ -19,6 +19,8 @@ from oned.model.vm_states import State
 NAME = "lab"
 """Of the lab's datastore, network and template."""
 DATASTORES = "/var/lib/one/datastores"
+MIGRATABLE = "EMULATOR = /etc/libvirt/qemu-migratable\n"
+"""For the template of a Linux guest that migrates live. The script explains why."""
 WAIT_SECONDS = 120
 POLL_SECONDS = 0.2
 HOST_MONITORED, IMAGE_READY = "2", "1"

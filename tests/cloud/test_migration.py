@@ -13,7 +13,7 @@ from xml.etree import ElementTree as ET
 import pytest
 
 from lab.cloudlab import gates, servers
-from lab.cloudlab.cloud import DATASTORES, RECOVER, Cloud, settle, vm_template
+from lab.cloudlab.cloud import DATASTORES, MIGRATABLE, RECOVER, Cloud, settle, vm_template
 from lab.cloudlab.gates import Gate, Moment
 from lab.cloudlab.servers import Fault, Servers
 from lab.hostlab import guests, records
@@ -36,6 +36,7 @@ class Scene:
     def start(self, storage: str, *, linux: bool = False, extra: str = "") -> None:
         file = guests.linux() if linux else guests.tiny()
         memory = guests.LINUX_MEMORY_MB if linux else guests.TINY_MEMORY_MB
+        extra += MIGRATABLE if linux else ""
         template = vm_template(self.cloud.import_image(file.stem, file), memory) + extra
         self.datastore = self.cloud.system_datastore(storage, storage)
         self.vm = self.cloud.deploy(template, self.here, self.datastore)
