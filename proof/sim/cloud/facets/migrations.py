@@ -39,6 +39,7 @@ class _Peer:
         host = await self.reach("resume the guest on")
         with suppress(Failed):
             host.resume(uuid)
+        await self.reach("read the answer of")
 
 
 @dataclass(frozen=True)
