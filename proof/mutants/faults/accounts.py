@@ -107,6 +107,6 @@ MUTANTS = (
                 "pass",
             ),
         ),
-        runs=CLOUD,
+        runs="capacity-freed",
     ),
 )

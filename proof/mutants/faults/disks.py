@@ -5,6 +5,8 @@ from __future__ import annotations
 from proof.mutants.faults import DIRECTORIES, DISKS, MACHINES, OPERATIONS
 from proof.mutants.mutant import CLOUD, Edit, Mutant
 
+_PLACEMENTS = "oned.agent.actions.placements"
+
 MUTANTS = (
     Mutant(
         "disk-written-in-place",
@@ -64,19 +66,13 @@ MUTANTS = (
     Mutant(
         "cleanup-leaves-the-disks",
         "A VM that is done has no files on its host.",
-        (
-            Edit(
-                MACHINES,
-                '    await storage.of(attempt, work["machine"]).delete_all()\n',
-                "",
-            ),
-        ),
-        runs=CLOUD,
+        (Edit(_PLACEMENTS, "await storage.of(attempt, machine).delete_all()", "pass"),),
+        runs="terminate-hard",
     ),
     Mutant(
         "cleanup-leaves-the-domain",
         "A VM that is deleted does not run any more.",
-        (Edit(MACHINES, "result = await destroy(", "result = await inspect("),),
+        (Edit(_PLACEMENTS, "Action(machines.destroy)", "Action(machines.inspect)"),),
         runs="recover-recreate",
     ),
     Mutant(

@@ -179,7 +179,7 @@ MUTANTS = (
         "strangers-are-heard",
         "A removed server is not heard, although its certificate is valid.",
         (Edit(ADMISSION, "        if self.is_listed(link.name):\n", "        if link.name:\n"),),
-        scenario="stranger-leads",
+        scenario="removed-server-speaks",
     ),
     Mutant(
         "removal-without-a-new-key",

@@ -49,6 +49,8 @@ async def _call(trial: CloudTrial, word: str) -> None:
             await users.create(hold=word == "create-on-hold")
         case "create-too-large":
             await users.create(cpu=5)
+        case "fill-host":
+            await users.create(cpu=3, as_admin=True)
         case "create-persistent":
             await users.create(images=(PERSISTENT_IMAGE,))
         case "image-import" | "image-create":

@@ -75,6 +75,9 @@ CASES = {
     "recover-delete": _case("", "create recover-delete"),
     "recover-recreate": _case("create", "recover-recreate"),
     "recover-delete-db": _local("create", "recover-delete-db"),
+    "capacity-freed": Case(
+        "fill-host fill-host fill-host 2s", "terminate-hard @delete", storages=(LOCAL,)
+    ),
     "wake": Case("create guest-pauses 2s", "resume"),
     "image-import": _case("", "image-import"),
     "image-create": _case("", "image-create"),
