@@ -156,7 +156,7 @@ def test_quota_limits():
     limited(quotas, 'VM=[CPU="1.5"]')
     assert quotas.limits["VM"][""]["VMS"] == "-1"
     assert quotas.limits["VM"][""]["CPU"] == "1.50"
-    stored = USERS.save(2, quotas, exists=False).parameters[1]
+    stored = USERS.row(2, quotas).body
     assert Quotas.parse(stored) == quotas
     assert "<LEASES_USED><![CDATA[0]]></LEASES_USED>" in quotas.to_xml()
     with pytest.raises(QuotaError, match=r"quota VM = \[ CPU=1,VMS=inf \]"):

@@ -335,7 +335,7 @@ def test_quotas_are_exact_and_can_be_sent_back(inventory):
     found = [limits[name] for name in ("CPU", "MEMORY", "VMS", "RUNNING_CPU")]
     assert found == ["0.125", "2048", "4", "0.50"]
     limits["VMS"] = "2.50"  # as 0.2 could store it
-    inventory.write([USERS.save(ALICE.uid, quotas, exists=True)])
+    inventory.write([USERS.table.update(USERS.row(ALICE.uid, quotas))])
     shown = etree.fromstring(inventory(ALICE, "one.user.info", -1, False)).find("VM_QUOTA")
     send(inventory, "user.quota", etree.tostring(shown).decode())
     assert USERS.load(inventory, ALICE.uid) == quotas

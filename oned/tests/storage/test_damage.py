@@ -71,8 +71,12 @@ def flip(path: Path, bit: int) -> None:
 
 
 def log_bytes(path: Path) -> int:
-    """How much of the write-ahead log is in use; SQLite was told to take space beforehand."""
-    return len(log(path).read_bytes().rstrip(b"\0"))
+    """The size of the frames in use. Those from before a restart have another salt."""
+    data = log(path).read_bytes()
+    end, frame = 32, 24 + int.from_bytes(data[8:12])
+    while data[end + 8 : end + 16] == data[16:24]:
+        end += frame
+    return end
 
 
 # --- what is not damage ------------------------------------------------------------------

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from oned.agent.protocol import Space
 from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.tables import rows
 from oned.model.tables.orders import DUMMY, SSH, Target
@@ -62,6 +64,12 @@ def required_target(call: Call, datastore: Datastore) -> Target:
     )
 
 
+def measured(draft: Draft, oid: int, space: Space) -> None:
+    """Record the space of a datastore that still exists. Kept for callers of release 0.2."""
+    if found := Datastore.load(draft.call.reader, oid):
+        draft.edit(Datastore, found.oid).set_space(space)
+
+
 def check_space(call: Call, datastore: Datastore, size_mb: int) -> None:
     """Refuse an image that does not fit, unless DATASTORE_CAPACITY_CHECK is off."""
     own = datastore.template.get("DATASTORE_CAPACITY_CHECK")
@@ -73,7 +81,7 @@ def check_space(call: Call, datastore: Datastore, size_mb: int) -> None:
     result = call.reader.ask(required_target(call, datastore), query)
     if result["outcome"] != "done":
         raise action_error(f"Cannot measure datastore {datastore.oid}: {result.get('message', '')}")
-    measured = replace(datastore)
-    measured.set_space(result["space"])
-    if size_mb > measured.available_mb:
+    fresh = replace(datastore)
+    fresh.set_space(result["space"])
+    if size_mb > fresh.available_mb:
         raise action_error("Not enough space in datastore")
