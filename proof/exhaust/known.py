@@ -30,7 +30,7 @@ KNOWN: dict[type, tuple[str, str]] = {
     Leadership: (
         "server_id term log writes started heartbeat next_heartbeat term_start progress transfer",
         """round _round_sent quorum_round lease_start _lease_broken round_wanted questions
-        tell_commit_at lease""",
+        tell_commit_at lease ending""",
     ),
     Progress: (
         "next match flow probing inflight",
@@ -42,7 +42,7 @@ KNOWN: dict[type, tuple[str, str]] = {
     HardState: ("term voted_for", ""),
 }
 """What the search knows of the core: the attributes that it freezes and thaws, and those that it
-leaves as they are in a new object, since they serve reads and leases only. An attribute that is new
+leaves as they are in a new object, since they serve only reads, leases and logs. A new attribute
 in the core has to be put in one of the two; until then no search runs."""
 
 _names = {kind: (set(kept.split()), set(left.split())) for kind, (kept, left) in KNOWN.items()}
