@@ -58,3 +58,11 @@ async def test_the_spare_port_is_used_and_an_ignored_unplug_fails(host: Host) ->
     result = await send(leader, hotplug(vm, "unplug", "vdb", seconds=2))
     assert "did not release vdb" in result["message"]
     assert (await send(leader, hotplug(vm, "find", "vdb")))["details"] == {"attached": True}
+
+
+async def test_a_leftover_disk_is_moved_aside(host: Host) -> None:
+    leader, vm = await host.connect(), Vm()
+    await do(leader, vm.prepare(host.image), vm.order("create-disk", disk=VOLUME))
+    await do(leader, vm.order("create-disk", disk=VOLUME))
+    names = [name.partition("-")[0] for name in host.names(vm.directory)]
+    assert names == [".owner", "disk.0", "disk.1", "disk.1.stale"]

@@ -15,6 +15,7 @@ from oned.model.accounts.users import User
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.calls.migrations import PROGRESS, Progress
+from oned.model.pools.reference_sets import REFERENCES, Reference, ReferenceSet
 from oned.model.tables import rows, table
 from oned.model.tables.entry import Statement
 from oned.model.tables.levels import Level
@@ -131,3 +132,16 @@ def test_decisions_write_only_through_a_draft():
     direct = re.compile(r"call\.(change|new_id)\(")
     sources = Path(oned.__file__).parent.rglob("*.py")
     assert {path.parent.name for path in sources if direct.search(path.read_text())} == {"calls"}
+
+
+def test_a_nonempty_set_depends_on_one_of_its_members(known):
+    def is_used(reader):
+        members = ReferenceSet()
+        members.bind(reader, "IMAGE/VMS", 0)
+        return bool(members)
+
+    writes = [REFERENCES.insert(Reference("IMAGE/VMS", 0, vm)) for vm in range(3)]
+    known.write(writes)
+    result, keys = tracked(known, is_used)
+    assert result
+    assert [not keys.isdisjoint(rows.written(each)) for each in writes] == [False, False, True]

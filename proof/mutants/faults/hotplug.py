@@ -6,6 +6,7 @@ from proof.mutants.faults import OPERATIONS
 from proof.mutants.mutant import Edit, Mutant
 
 _ATTACH, _DETACH = f"{OPERATIONS}.disk_attach", f"{OPERATIONS}.disk_detach"
+_CONTRACT = "tests/cloud/test_device_contract.py::test"
 
 MUTANTS = (
     Mutant(
@@ -43,5 +44,23 @@ MUTANTS = (
         "A request to unplug a device does not prove that it is gone.",
         (Edit("oned.agent.actions.devices", "next_request = clock() + _REQUEST_SECONDS", "break"),),
         runs="nic-detach-ignored",
+    ),
+    Mutant(
+        "recover-skips-the-save",
+        "recover --success does not lose a persistent disk's writes.",
+        (Edit(_DETACH, 'self.save if run.step == "save"', 'self.delete if run.step == "save"'),),
+        runs="oned/tests/resources/test_hotplug.py::test_recover_never_skips_a_save",
+    ),
+    Mutant(
+        "device-plugged-twice",
+        "A repeated order finds the device that the first one attached.",
+        (Edit("oned.agent.actions.devices", "if _match(present, xml) is None:", "if True:"),),
+        runs=f"{_CONTRACT}_a_disk_is_safe_until_it_is_unplugged[simulated]",
+    ),
+    Mutant(
+        "leftover-disk-reused",
+        "A new disk never has the data of a former disk with its ID.",
+        (Edit("oned.agent.actions.single_disks", 'if not attempt.noted("vacated"):', "if False:"),),
+        runs=f"{_CONTRACT}_a_leftover_disk_is_moved_aside[simulated]",
     ),
 )

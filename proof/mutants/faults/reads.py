@@ -140,4 +140,9 @@ MUTANTS = (
             ),
         ),
     ),
+    Mutant(
+        "read-barrier-skipped-without-a-lease",
+        "A read skips the barrier only while the leader holds its lease.",
+        (Edit("oned.node.node", "if is_confirmed and not (", "if False and not ("),),
+    ),
 )

@@ -112,4 +112,17 @@ MUTANTS = (
         "The member set survives the purge of the record that made it.",
         (Edit(STORE, "base_term=term, base_configuration=configuration", "base_term=term"),),
     ),
+    Mutant(
+        "purged-before-raft-knows",
+        "Raft never looks for a record that was purged.",
+        (
+            Edit(
+                "oned.node.group_commit",
+                "self._replica.core.log.compact(base, store.term_at(base))",
+                "pass",
+            ),
+        ),
+        runs="oned/tests/node/test_maintenance.py"
+        "::test_a_purge_takes_small_steps_that_raft_knows_of_beforehand",
+    ),
 )

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from proof.mutants.mutant import Edit, Mutant
 
-_DRAFT, _MIGRATIONS, _OPERATIONS = (
+_DRAFT, _MIGRATIONS, _OPERATIONS, _LEASES, _INTERRUPTIONS = (
     f"oned/tests/resources/test_{name}.py::test"
-    for name in ("draft", "data_migrations", "operations")
+    for name in ("draft", "data_migrations", "operations", "leases", "interruptions")
 )
 _LIFECYCLE = "oned.resources.vms.lifecycle"
 
@@ -52,5 +52,36 @@ MUTANTS = (
         "An accepted reboot is carried out before the next operation's first order.",
         (Edit(f"{_LIFECYCLE}.engine", "must_wait=must_wait", "must_wait=False"),),
         runs=f"{_OPERATIONS}_hotplug_does_not_cancel_an_accepted_reboot",
+    ),
+    Mutant(
+        "last-reference-not-tracked",
+        "An image counts as used only by a VM that is not releasing it.",
+        (
+            Edit(
+                "oned.model.pools.reference_sets",
+                "any(member in self for",
+                "any(member not in self.removed for",
+            ),
+        ),
+        runs=f"{_DRAFT}_a_nonempty_set_depends_on_one_of_its_members",
+    ),
+    Mutant(
+        "lease-of-another-freed",
+        "A VM frees only its own leases.",
+        (
+            Edit(
+                "oned.resources.networks.leases",
+                "editor.holder(index) == vm_id",
+                "editor.holder(index) is not None",
+            ),
+        ),
+        runs=f"{_LEASES}_overlapping_ranges_give_every_free_address_in_turn",
+    ),
+    Mutant(
+        "running-guest-treated-as-off",
+        "An operation for a stopped guest does not touch a running guest's disks.",
+        (Edit(f"{_LIFECYCLE}.engine", 'if result.get("running") and', "if False and"),),
+        runs=f"{_INTERRUPTIONS}_an_operation_for_a_stopped_guest_is_aborted_if_an_inspection"
+        "_finds_it_running",
     ),
 )
