@@ -16,6 +16,7 @@ from oned.resources.vms import (
     attributes,
     context,
     disks,
+    domain,
     hardware,
     leniency,
     nics,
@@ -45,6 +46,7 @@ def validate(call: Call, vm: Vm, origin: Origin) -> None:
     hardware.check_capacity(vm.template)
     if not origin.template:
         attributes.validate(vm, Template())
+        attributes.check_level(call, vm.template)
         return
     review = leniency.Review(vm.template)
     if review.faults:
@@ -52,6 +54,7 @@ def validate(call: Call, vm: Vm, origin: Origin) -> None:
     for fault in review.added_to(origin.template):
         raise fault.failure
     attributes.validate(replace(vm, template=review.repaired), Template())
+    attributes.check_level(call, review.repaired)
     vm.template = review.usable
     origin.warnings.extend(fault.warning for fault in review.faults)
 
@@ -98,6 +101,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
     variables = Variables(draft, vm, wanted_context or {})
     if wanted_context is not None:
         vm.spec.set("CONTEXT", context.resolve(draft, vm, wanted_context, variables, origin))
+    domain.check(draft.call, vm)
     requirements.resolve(given, Template(), variables.expand)
     written.record(vm, original, sealing.encrypted_paths(draft.call, Vm.KIND))
     for template in (vm.spec, given):

@@ -7,13 +7,10 @@ from collections.abc import Mapping
 from oned.agent.protocol import Boot, Bridge, Machine, Nic, Prepare, Save
 from oned.model.calls.call import Call
 from oned.resources import images
-from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
-from oned.resources.hosts import Host
-from oned.resources.vms import attributes, disks, domain, hardware, volumes
+from oned.resources.vms import disks, domain, hardware, volumes
 from oned.resources.vms.device_xml import Drive
 from oned.resources.vms.model import Vm
-from oned.template import Vector
 
 
 def machine(call: Call, vm: Vm) -> Machine:
@@ -52,28 +49,14 @@ def boot(call: Call, vm: Vm) -> Boot:
         if nic["VN_MAD"] == "bridge"
     }
     drives = [drive(call, disk) for disk in vm.spec.vectors("DISK")]
-    host = call.view(Host, vm.current_history.hid)
     return Boot(
         action="boot",
         machine=where,
-        xml=domain.build_xml(vm, where, drives, host.template, _cpu_model(call, vm, host)),
+        xml=domain.build_xml(call, vm, where, drives),
         bridges=list(bridges.values()),
         context_disk=disks.file_name(context) if context else "",
         context=dict(context),
     )
-
-
-def _cpu_model(call: Call, vm: Vm, host: Host) -> str:
-    """The model that VM, host, cluster or oned.conf names first; empty for QEMU's default."""
-    own = hardware.section(vm, "CPU_MODEL").get("MODEL", "")
-    # The emulator for i686 cannot provide a 64-bit CPU.
-    if own or hardware.is_legacy(vm) or hardware.section(vm, "OS").get("ARCH") == "i686":
-        return own
-    for holder in (host, call.view(Cluster, host.cluster_id)):
-        named = (holder.template.vector("CPU_MODEL") or Vector()).get("MODEL", "")
-        if model := attributes.CPU_MODEL.canonical(named):
-            return model
-    return attributes.CPU_MODEL.canonical(call.config.default_cpu_model)
 
 
 def save(call: Call, vm: Vm) -> Save | None:

@@ -1,0 +1,73 @@
+"""The attributes and values that zone level 3 does not support.
+
+Those that a topic declares need level 4. The rest are not supported at any level.
+"""
+
+from __future__ import annotations
+
+from oned.config import restricted
+from oned.resources.vms.attributes.topic import Topic
+from oned.template.schema import Schema
+from oned.template.types import UNSUPPORTED, Choice, Unsupported
+
+
+def _unsupported(*names: str) -> dict[str, Unsupported]:
+    return dict.fromkeys(names, UNSUPPORTED)
+
+
+_TRANSFER_MODE = Unsupported("ssh", "local", "shared", "qcow2")
+
+_BACKUP_CONFIG = Schema(
+    {
+        "MODE": Unsupported("FULL"),
+        "FS_FREEZE": Unsupported("NONE"),
+        "INCREMENT_MODE": Unsupported("CBT"),
+        **_unsupported("BACKUP_VOLATILE", "KEEP_LAST", "INTERACTIVE"),
+        "DISK_IDS": Unsupported("-1"),
+    }
+)
+"""Forms send these defaults without asking for a backup."""
+
+REFUSED = Topic(
+    singles={"TM_MAD_SYSTEM": _TRANSFER_MODE},
+    sections={
+        "OS": {
+            "ARCH": Choice(
+                "x86_64", "i686", later=("aarch64", "arm64", "ppc64", "ppc64le", "s390x")
+            ),
+            "FIRMWARE": Unsupported("BIOS"),
+            **_unsupported("KERNEL", "KERNEL_DS", "INITRD", "INITRD_DS", "BOOTLOADER", "UUID"),
+        },
+        "FEATURES": _unsupported("HYPERV", "IOTHREADS", "GIC", "RAS", "PCIHOLE64"),
+        "CPU_MODEL": _unsupported("FEATURES"),
+        "TOPOLOGY": {
+            "PIN_POLICY": Unsupported("NONE"),
+            "NODE_AFFINITY": Unsupported("-1"),
+            **_unsupported("HUGEPAGE_SIZE", "MEMORY_ACCESS"),
+        },
+        "VIDEO": _unsupported("IOMMU", "ATS", "RESOLUTION"),
+        "RAW": _unsupported("DATA"),
+    },
+    devices={
+        "DISK": {
+            "TM_MAD_SYSTEM": _TRANSFER_MODE,
+            "SPARSE": Unsupported("YES"),
+            **_unsupported(*restricted.IO_LIMITS, "IOTHREAD", "SHAREABLE", "LUKS_SECRET"),
+            **_unsupported("RECOVERY_SNAPSHOT_FREQ", "MOUNT_TAG"),
+        },
+        "NIC": {
+            "NETWORK_MODE": Unsupported("manual", "NO"),
+            **_unsupported("SCRIPT", "FLOATING_IP", "FLOATING_ONLY", "PARENT", "EXTERNAL_IP"),
+            **_unsupported("IP6_GLOBAL", "IP6_ULA"),
+        },
+        "CONTEXT": _unsupported("FILES", "FILES_DS", "TOKEN"),
+    },
+    others={
+        "BACKUP_CONFIG": _BACKUP_CONFIG,
+        **_unsupported("PCI", "NUMA_NODE", "NIC_ALIAS", "IOMMU", "TPM", "MEMORY_ENCRYPTION"),
+        **_unsupported("VMGROUP", "SCHED_ACTION", "SCHED_RANK", "SCHED_DS_RANK", "RANK"),
+        **_unsupported("USER_PRIORITY", "HYPERV_OPTIONS", "HYPERV_TIMERS", "SPICE_OPTIONS"),
+        **_unsupported("DEPLOY_ID", "IMPORTED"),
+        "VROUTER_ID": Unsupported("-1"),
+    },
+)

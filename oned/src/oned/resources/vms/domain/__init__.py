@@ -1,0 +1,54 @@
+"""A VM as libvirt's domain XML.
+
+Each topic is a module, discovered automatically, with any of these functions:
+
+``check(call, vm)``   refuses a resolved VM that libvirt would refuse on every host
+``build(domain)``     adds the topic's elements, in no particular order among topics
+``finish(domain)``    adjusts the elements of other topics, after all are built
+
+Paths come from users only through restricted attributes.
+"""
+
+from __future__ import annotations
+
+from importlib import import_module
+from pkgutil import iter_modules
+
+from lxml import etree
+
+from oned.agent.protocol import Machine
+from oned.model.calls.call import Call
+from oned.resources.hosts import Host
+from oned.resources.vms import addresses, device_xml
+from oned.resources.vms.device_xml import Drive, add
+from oned.resources.vms.domain.builder import Domain
+from oned.resources.vms.domain.buses import boot_disks
+from oned.resources.vms.model import Vm
+
+__all__ = ["boot_disks", "build_xml", "check"]
+
+_TOPICS = [import_module(each.name) for each in iter_modules(__path__, f"{__name__}.")]
+_CHECKS, _BUILDERS, _FINISHERS = (
+    [getattr(topic, name) for topic in _TOPICS if hasattr(topic, name)]
+    for name in ("check", "build", "finish")
+)
+
+
+def check(call: Call, vm: Vm) -> None:
+    """Refuse attributes of ``vm.spec`` that do not work together."""
+    for check_topic in _CHECKS:
+        check_topic(call, vm)
+
+
+def build_xml(call: Call, vm: Vm, machine: Machine, drives: list[Drive]) -> str:
+    """Build the domain for the host in the VM's history record."""
+    root = etree.Element("domain", type="kvm" if vm.current_history.vm_mad == "kvm" else "qemu")
+    add(root, "name", machine["domain"])
+    add(root, "uuid", machine["uuid"])
+    add(root, "title", " ".join(vm.name.split()))
+    host = call.view(Host, vm.current_history.hid)
+    domain = Domain(call, vm, host, machine, drives, addresses.layout(vm), root)
+    for extend in (*_BUILDERS, *_FINISHERS):
+        extend(domain)
+    root.append(domain.devices)  # last, as in libvirt's own output
+    return device_xml.to_text(root)

@@ -1,0 +1,76 @@
+"""Drives, NICs and their controllers."""
+
+from __future__ import annotations
+
+import re
+
+from lxml.etree import _Element as Node
+
+from oned.agent.protocol import Machine
+from oned.resources.vms import addresses, device_xml, disks, hardware
+from oned.resources.vms.addresses import Layout
+from oned.resources.vms.device_xml import Drive, add, add_address
+from oned.resources.vms.domain.builder import Domain
+from oned.resources.vms.hardware import section
+from oned.resources.vms.model import Vm
+
+_CONTROLLER = re.compile(r"(sata|usb|virtio-serial)([0-9])")
+
+
+def build(domain: Domain) -> None:
+    vm, devices, layout = domain.vm, domain.devices, domain.layout
+    _add_drives(devices, vm, domain.drives, domain.machine, layout)
+    _add_controllers(devices, vm, layout)
+    devices.extend(device_xml.build_nic(vm, nic, layout) for nic in vm.spec.vectors("NIC"))
+
+
+def boot_disks(vm: Vm, drives: list[Drive]) -> list[str]:
+    """The IDs of the drives to boot from without OS/BOOT: one disk, then one CD.
+
+    Those from before the last attach are preferred, then those with an operating system.
+    """
+    former = section(vm, "OS").get(hardware.BOOT_DISKS, "").split()
+    ranked = sorted(
+        drives,
+        key=lambda it: (it.disk["DISK_ID"] not in former, not it.is_system, it.disk["TARGET"][2:]),
+    )
+    fixed = [drive.disk["DISK_ID"] for drive in ranked if not disks.is_cdrom(drive.disk)]
+    cdroms = [drive.disk["DISK_ID"] for drive in ranked if disks.is_cdrom(drive.disk)]
+    return fixed[:1] + cdroms[:1]
+
+
+def _boot_order(vm: Vm, drives: list[Drive]) -> dict[str, int]:
+    """By DISK_ID. The devices that OS/BOOT names may all have been detached."""
+    given = {it.disk["DISK_ID"]: int(it.disk["ORDER"]) for it in drives if "ORDER" in it.disk}
+    if given or any("ORDER" in nic for nic in vm.spec.vectors("NIC")):
+        return given
+    return {disk_id: order for order, disk_id in enumerate(boot_disks(vm, drives), 1)}
+
+
+def _add_drives(
+    devices: Node, vm: Vm, drives: list[Drive], machine: Machine, layout: Layout
+) -> None:
+    order = _boot_order(vm, drives)
+    if context := section(vm, "CONTEXT"):
+        drives = [*drives, device_xml.context_drive(context)]
+    for drive in sorted(drives, key=lambda drive: drive.disk["TARGET"]):
+        devices.append(node := device_xml.build_drive(vm, drive, machine, layout))
+        if position := order.get(drive.disk["DISK_ID"]):
+            add(node, "boot", order=position)
+
+
+def _add_controllers(devices: Node, vm: Vm, layout: Layout) -> None:
+    """Also declares what libvirt would add itself, or that would move into a detached slot."""
+    if addresses.has_scsi(layout):
+        devices.append(device_xml.build_scsi_controller(vm, layout))
+    if ports := addresses.root_ports(vm, layout):
+        add(devices, "controller", type="pci", index=0, model="pcie-root")
+        for index in range(1, ports + 1):
+            add(devices, "controller", type="pci", index=index, model="pcie-root-port")
+    for key, address in layout.items():
+        if key == addresses.BALLOON:
+            add_address(add(devices, "memballoon", model="virtio"), vm, address)
+        elif found := _CONTROLLER.fullmatch(key):
+            model = "qemu-xhci" if key == addresses.USB else None
+            node = add(devices, "controller", type=found[1], index=found[2], model=model)
+            add_address(node, vm, address)

@@ -1,0 +1,16 @@
+"""The serial port and the guest agent's channel."""
+
+from __future__ import annotations
+
+from oned.resources.vms import hardware
+from oned.resources.vms.device_xml import add
+from oned.resources.vms.domain.builder import Domain
+
+
+def build(domain: Domain) -> None:
+    vm, devices = domain.vm, domain.devices
+    # Cloud images boot with console=ttyS0, and some panic if writing to it fails.
+    add(devices, "serial", type="pty")
+    if hardware.has_guest_agent(vm):
+        channel = add(devices, "channel", type="unix")
+        add(channel, "target", type="virtio", name="org.qemu.guest_agent.0")
