@@ -7,8 +7,6 @@ carries its length and checksum, so that clients can detect truncation.
 from __future__ import annotations
 
 import asyncio
-import base64
-import binascii
 from contextlib import suppress
 from pathlib import Path
 from typing import BinaryIO
@@ -16,11 +14,9 @@ from typing import BinaryIO
 import structlog
 from aiohttp import web
 
-from oned.api.auth import TooManyGuesses
-from oned.api.freshness import REMOVED
+from oned.api.http_access import Refusal, authenticate, session_of
 from oned.api.services import Services
 from oned.errors import StorageError
-from oned.model.accounts import users
 from oned.storage.export import Export
 
 PATH = "/backup"
@@ -38,7 +34,6 @@ BLOCK = 256 * 1024
 STALL_SECONDS = 60.0
 """A client that reads nothing for this long is dropped, since it blocks the next backup."""
 
-_CHALLENGE = {"WWW-Authenticate": 'Basic realm="OpenNebula"'}
 _log = structlog.get_logger()
 
 
@@ -47,51 +42,30 @@ class Backups:
 
     def __init__(self, services: Services) -> None:
         self._database = services.database
-        self._authenticator = services.authenticator
-        self._freshness = services.freshness
+        self._services = services
         self._metrics = services.metrics
         self._now = services.sources.now
         self._under_way = asyncio.Lock()
 
     async def answer(self, request: web.BaseRequest) -> web.StreamResponse:
         """Stream a backup, or return an HTTP error."""
-        if request.method != "GET":
-            return _refusal(405, "A backup is asked for with GET", {"Allow": "GET"})
-        # Without a leader, a backup of what this server has is better than none.
-        await self._freshness.catch_up()
-        if self._database.is_removed:
-            return _refusal(503, REMOVED)
         try:
-            refused = self._refusal_to(
-                request.headers.get("Authorization", ""), request.remote or ""
-            )
-        except TooManyGuesses as error:
-            return _refusal(429, str(error), {"Retry-After": str(error.seconds)})
-        except StorageError as error:
-            return _refusal(503, f"The database cannot be read: {error}")
-        if refused is not None:
-            return refused
-        if self._under_way.locked():
-            return _refusal(503, "Another backup is being made here", {"Retry-After": "10"})
+            await self._admit(request)
+        except Refusal as refusal:
+            return refusal.response
         async with self._under_way:
             return await self._make(request)
 
-    def _refusal_to(self, credentials: str, address: str) -> web.Response | None:
-        """Return an HTTP error unless the credentials are an unrestricted administrator's."""
-        session = _session(credentials)
-        caller = None
-        if session:
-            caller = self._authenticator.caller(
-                session,
-                reader=self._database.reader,
-                version=self._database.table_version(users.KIND.table),
-                address=address,
-            )
-        if caller is None:
-            return _refusal(401, "User or password is wrong", _CHALLENGE)
+    async def _admit(self, request: web.BaseRequest) -> None:
+        if request.method != "GET":
+            raise Refusal(405, "A backup is asked for with GET", {"Allow": "GET"})
+        # Without a leader, a backup of what this server has is better than none.
+        await self._services.freshness.catch_up()
+        caller = authenticate(self._services, session_of(request), request.remote or "")
         if not caller.is_admin or caller.restricted:
-            return _refusal(403, "Only oneadmin, or a user of its group, may take a backup")
-        return None
+            raise Refusal(403, "Only oneadmin, or a user of its group, may take a backup")
+        if self._under_way.locked():
+            raise Refusal(503, "Another backup is being made here", {"Retry-After": "10"})
 
     async def _make(self, request: web.BaseRequest) -> web.StreamResponse:
         started, size = self._now(), 0
@@ -103,7 +77,7 @@ class Backups:
                 size = export.size if whole else 0
                 return response
         except StorageError as error:
-            return _refusal(503, f"No backup could be made: {error}")
+            return Refusal(503, f"No backup could be made: {error}").response
         finally:
             outcome = "success" if size else "failed"
             self._metrics.backup(outcome, self._now() - started, size)
@@ -156,18 +130,3 @@ async def _write(response: web.StreamResponse, file: BinaryIO, size: int) -> Non
         raise OSError("the file has another size than it had")
     async with asyncio.timeout(STALL_SECONDS):
         await response.write_eof()
-
-
-def _session(authorization: str) -> str:
-    """Return ``user:password`` from an HTTP Basic header, or "" if the header is invalid."""
-    scheme, _, token = authorization.partition(" ")
-    if scheme.lower() != "basic":
-        return ""
-    try:
-        return base64.b64decode(token, validate=True).decode()
-    except (binascii.Error, ValueError):
-        return ""
-
-
-def _refusal(status: int, text: str, headers: dict[str, str] | None = None) -> web.Response:
-    return web.Response(status=status, text=f"{text}\n", headers=headers)

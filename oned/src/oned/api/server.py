@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import resource
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -73,6 +73,8 @@ _GRACE_SECONDS = 0.5
 
 _NOT_RUN = {NOT_RUN_HEADER: "1"}
 
+_Route = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
+
 _CONTENT_TYPE = "text/xml"
 _log = structlog.get_logger()
 
@@ -113,7 +115,9 @@ class ApiServer:
         self._turns = services.turns
         self._dispatcher = Dispatcher(services, registry or all_methods(), self._forwarder)
         self.changes = self._dispatcher.changes
-        self._backups = backups.Backups(services)
+        self._routes: dict[str, _Route] = {
+            backups.PATH: backups.Backups(services).answer,
+        }
         self._rejected = services.metrics.reject
         self._bodies = Bodies(
             min(config.xmlrpc.message_size, BODY_MAX),
@@ -224,10 +228,8 @@ class ApiServer:
         return web.BaseRequest(message, payload, protocol, writer, task, task.get_loop())
 
     async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
-        if request.path == backups.PATH:
-            return await self._backup(request)
         if request.path != PATH:
-            return web.Response(status=404, text=f"Calls are taken at {PATH}\n", headers=_NOT_RUN)
+            return await self._route(request)
         if request.method != "POST":
             return web.Response(
                 status=405,
@@ -297,11 +299,15 @@ class ApiServer:
         finally:
             listener.is_at_work(protocol, at_work=False)
 
-    async def _backup(self, request: web.BaseRequest) -> web.StreamResponse:
+    async def _route(self, request: web.BaseRequest) -> web.StreamResponse:
+        """Answer a request that is not XML-RPC, by the first segment of its path."""
+        route = self._routes.get("/" + request.path[1:].partition("/")[0])
+        if route is None:
+            return web.Response(status=404, text=f"Calls are taken at {PATH}\n", headers=_NOT_RUN)
         assert self._listener is not None
         self._listener.is_at_work(request.protocol, at_work=True)
         try:
-            return await self._backups.answer(request)
+            return await route(request)
         finally:
             self._listener.is_at_work(request.protocol, at_work=False)
 

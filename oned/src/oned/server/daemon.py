@@ -22,6 +22,7 @@ from oned.api.server import ApiServer
 from oned.config import Config, Environment
 from oned.controller import Controller
 from oned.controller.drivers.builtin import drivers
+from oned.controller.drivers.ssh.driver import SshDriver
 from oned.errors import (
     DatabaseDamaged,
     DatabaseFailed,
@@ -368,6 +369,7 @@ def _build(config: Config, environment: Environment, store: Store) -> _Parts:
         config.path,
         config.peer.directory,
     )
+    api.changes.services.streams = SshDriver(environment.ssh_directory)
     cloud = Controller(api.changes, drivers(environment.ssh_directory, own_files))
     controller.Metrics(metrics.registry, cloud.ages)
     observers.changed = cloud.changed

@@ -20,6 +20,7 @@ from oned.model.tables import attributes, levels
 from oned.model.tables.entry import Reader
 from oned.sources import Sources
 from oned.transactions.database import ReplicatedDatabase
+from oned.transactions.streams import NoStreams, Streams
 from oned.transactions.turns import Turns
 from oned.transactions.vault import Vault
 
@@ -72,6 +73,7 @@ class TransactionServices:
         self.count_rejection = count_rejection
         self.encode = encode
         self.observed = Observed()
+        self.streams: Streams = NoStreams()
         self.turns = Turns(sources.now)
         self.vault = Vault(keys)
         self.sources = sources

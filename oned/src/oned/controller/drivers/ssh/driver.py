@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from oned.agent.protocol import Token
-from oned.controller.drivers.interface import Connection
+from oned.controller.drivers.interface import Connection, Unreachable
+from oned.model.tables.orders import Target
+from oned.transactions.streams import Stream, StreamError
 
 if TYPE_CHECKING:
     from oned.controller.drivers.ssh.launch import Launcher
@@ -30,6 +33,21 @@ class SshDriver:
         await self.prepare()
         assert self._launcher is not None
         return await self._launcher.connect(host, token)
+
+    @asynccontextmanager
+    async def open(
+        self, target: Target, program: str, request: Mapping[str, object]
+    ) -> AsyncIterator[Stream]:
+        """See ``oned.transactions.streams.Streams``."""
+        if target.driver != "ssh":
+            raise StreamError(f"{target.host} is a {target.driver} host, which runs nothing")
+        await self.prepare()
+        assert self._launcher is not None
+        try:
+            async with self._launcher.stream(target.host, program, request) as stream:
+                yield stream
+        except Unreachable as error:
+            raise StreamError(str(error)) from None
 
     def _load(self) -> Launcher:
         from oned.controller.drivers.ssh import launch  # noqa: PLC0415 (see the module's docstring)

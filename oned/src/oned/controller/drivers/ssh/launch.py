@@ -10,8 +10,12 @@ import asyncio
 import hashlib
 import json
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from contextlib import asynccontextmanager
+from functools import partial
 from pathlib import Path
+from typing import TypeVar
+from weakref import WeakValueDictionary
 
 import asyncssh
 
@@ -22,11 +26,16 @@ from oned.controller.drivers.interface import Unreachable
 from oned.controller.drivers.ssh.connection import AgentConnection, AgentEnded, last_line
 from oned.controller.drivers.ssh.login import Login
 from oned.controller.drivers.ssh.replies import one_line
+from oned.controller.drivers.ssh.streams import WINDOW_BYTES, ProgramStream
 from oned.controller.drivers.ssh.uploads import Uploads
+
+T = TypeVar("T")
 
 VERSIONS = ".oned/agents"
 """In the home directory on a host."""
 START_SECONDS = 9.0
+STREAM_START_SECONDS = 30.0
+_KEEPALIVE_SECONDS = 10
 _NOT_INSTALLED = 99
 _COMMAND_NOT_FOUND = 127
 
@@ -50,32 +59,58 @@ class Launcher:
         version = f"~/{VERSIONS}/{hashlib.sha256(self._bundle).hexdigest()[:16]}"
         installer = shlex.quote(sources["oned/agent/install.py"])
         self._install_command = f"exec python3 -IS -c {installer} {version}"
-        self._start_command = (
-            f"cd {version} || exit {_NOT_INSTALLED}; exec python3 -ES -m oned.agent.serve"
-        )
+        self._run_module = f"cd {version} || exit {_NOT_INSTALLED}; exec python3 -ES -m"
+        self._stream_logins: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def connect(self, host: str, token: Token) -> AgentConnection:
         ssh = await self._login.connect(host)
         try:
-            connection = await self._launch(ssh, host, token)
+            connection = await self._launch(ssh, host, partial(self._start, ssh, host, token))
         except BaseException:
             ssh.abort()
             raise
         connection.on_close(ssh.abort)
         return connection
 
+    @asynccontextmanager
+    async def stream(
+        self, host: str, program: str, request: Mapping[str, object]
+    ) -> AsyncIterator[ProgramStream]:
+        """Run a program on a connection of its own, so that its data delays no order."""
+
+        async def start() -> ProgramStream:
+            command = f"{self._run_module} oned.agent.streams {shlex.quote(program)}"
+            async with asyncio.timeout(STREAM_START_SECONDS):
+                process = await ssh.create_process(command, encoding=None, window=WINDOW_BYTES)
+                stream = ProgramStream(host, process)
+                await stream.begin(request)
+                return stream
+
+        # One login at a time: beyond MaxStartups, sshd would also refuse a new leader.
+        turn = self._stream_logins.setdefault(host, asyncio.Lock())
+        try:
+            async with asyncio.timeout(STREAM_START_SECONDS), turn:
+                ssh = await self._login.connect(host)
+        except TimeoutError:
+            raise Unreachable(f"Too many connections wait for {host}, try again") from None
+        try:
+            ssh.set_keepalive(_KEEPALIVE_SECONDS)
+            yield await self._launch(ssh, host, start)
+        finally:
+            ssh.abort()
+
     async def _launch(
-        self, ssh: asyncssh.SSHClientConnection, host: str, token: Token
-    ) -> AgentConnection:
+        self, ssh: asyncssh.SSHClientConnection, host: str, start: Callable[[], Awaitable[T]]
+    ) -> T:
         try:
             try:
-                return await self._start(ssh, host, token)
+                return await start()
             except AgentEnded as error:
                 _check_python(host, error.status)
                 if error.status != _NOT_INSTALLED:
                     raise
             await self._install(ssh, host)
-            return await self._start(ssh, host, token)
+            return await start()
         except (asyncssh.Error, OSError) as error:
             raise Unreachable(
                 f"Cannot start the agent on {host}: {one_line(str(error)) or 'no answer'}. "
@@ -88,7 +123,7 @@ class Launcher:
         async with asyncio.timeout(START_SECONDS):
             # The window limits what the library buffers, and with that the length of a line.
             process = await ssh.create_process(
-                self._start_command, encoding=None, window=REPLY_BYTES_MAX
+                f"{self._run_module} oned.agent.serve", encoding=None, window=REPLY_BYTES_MAX
             )
             connection = AgentConnection(host, process, Uploads(ssh, self._private))
             await connection.accept(token)

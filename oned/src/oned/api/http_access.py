@@ -1,0 +1,74 @@
+"""Authentication and errors for the paths of the API's port that are not XML-RPC."""
+
+from __future__ import annotations
+
+import base64
+from collections.abc import Mapping
+
+from aiohttp import web
+
+from oned.api.auth import TooManyGuesses
+from oned.api.freshness import REMOVED
+from oned.api.services import Services
+from oned.errors import StorageError
+from oned.model.access.callers import Caller
+from oned.model.accounts import users
+from oned.model.calls.failures import Code, Failure
+
+_CHALLENGE = {"WWW-Authenticate": 'Basic realm="OpenNebula"'}
+_STATUS = {
+    Code.AUTHENTICATION: 401,
+    Code.AUTHORIZATION: 403,
+    Code.NO_EXISTS: 404,
+    Code.RPC_API: 400,
+    Code.INTERNAL: 503,
+}
+
+
+class Refusal(Exception):
+    """A request that is answered with an HTTP error."""
+
+    def __init__(self, status: int, text: str, headers: Mapping[str, str] | None = None) -> None:
+        super().__init__(text)
+        self.status = status
+        self._headers = headers
+
+    @classmethod
+    def of(cls, failure: Failure) -> Refusal:
+        return cls(_STATUS.get(failure.code, 409), failure.text)
+
+    @property
+    def response(self) -> web.Response:
+        return web.Response(status=self.status, text=f"{self}\n", headers=self._headers)
+
+
+def session_of(request: web.BaseRequest) -> str:
+    """Return ``user:password`` from HTTP Basic authentication, or "" if it is missing or bad."""
+    scheme, _, token = request.headers.get("Authorization", "").partition(" ")
+    if scheme.lower() != "basic":
+        return ""
+    try:
+        return base64.b64decode(token, validate=True).decode()
+    except ValueError:
+        return ""
+
+
+def authenticate(services: Services, session: str, address: str) -> Caller:
+    """Check a session against this server's tables, or raise ``Refusal``."""
+    database = services.database
+    if database.is_removed:
+        raise Refusal(503, REMOVED)
+    try:
+        caller = session and services.authenticator.caller(
+            session,
+            reader=database.reader,
+            version=database.table_version(users.KIND.table),
+            address=address,
+        )
+    except TooManyGuesses as error:
+        raise Refusal(429, str(error), {"Retry-After": str(error.seconds)}) from None
+    except StorageError as error:
+        raise Refusal(503, f"The database cannot be read: {error}") from None
+    if not caller:
+        raise Refusal(401, "User or password is wrong", _CHALLENGE)
+    return caller

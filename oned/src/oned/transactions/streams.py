@@ -1,0 +1,50 @@
+"""Byte streams between any server and the programs of ``oned.agent.streams`` on a host."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import AbstractAsyncContextManager
+from typing import Protocol
+
+from oned.errors import OnedError
+from oned.model.tables.orders import Target
+
+
+class StreamError(OnedError):
+    """The host cannot be reached, or its program failed."""
+
+
+class Stream(Protocol):
+    """A program's input and output, with bounded buffers. Methods raise ``StreamError``."""
+
+    async def read(self) -> bytes:
+        """Return the next block, or ``b""`` once the program has ended without an error."""
+        ...
+
+    async def write(self, data: bytes) -> None:
+        """Send data, and wait while the program is behind."""
+        ...
+
+    def write_eof(self) -> None: ...
+
+
+class Streams(Protocol):
+    def open(
+        self, target: Target, program: str, request: Mapping[str, object]
+    ) -> AbstractAsyncContextManager[Stream]:
+        """Start a program, and wait until it has accepted the request.
+
+        Raises:
+            StreamError: also for a dummy host.
+        """
+        ...
+
+
+class NoStreams:
+    """For a server without drivers."""
+
+    def open(
+        self, target: Target, program: str, request: Mapping[str, object]
+    ) -> AbstractAsyncContextManager[Stream]:
+        del program, request
+        raise StreamError(f"this server has no driver {target.driver}")
