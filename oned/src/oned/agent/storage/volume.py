@@ -1,0 +1,39 @@
+"""The operations of a storage backend on one disk or image."""
+
+from __future__ import annotations
+
+from typing import Protocol
+
+from oned.agent.protocol import Location
+
+
+class Volume(Protocol):
+    """A volume and its snapshots. Each method can be killed anywhere and called again.
+
+    Snapshots do not depend on each other, and can be deleted in any order. Only the zone's tables
+    know their tree.
+    """
+
+    async def size_mb(self) -> int:
+        """Return the size that a guest sees."""
+
+    async def grow(self, size_mb: int) -> None:
+        """Grow a volume that no guest has open, if it is smaller."""
+
+    async def snapshots(self) -> list[int]:
+        """List the complete snapshots, in ascending order."""
+
+    async def create_snapshot(self, number: int) -> None:
+        """Record the present content. A guest may be writing."""
+
+    async def revert(self, number: int) -> None:
+        """Give a volume that no guest has open the content and size of a snapshot."""
+
+    async def delete_snapshot(self, number: int) -> None:
+        """Delete a snapshot, if it exists."""
+
+    async def export(self, image: Location, snapshot: int | None) -> None:
+        """Copy a snapshot or the present content to a standalone image. A guest may be writing."""
+
+    async def settle(self) -> None:
+        """Stop the jobs and delete the temporary data that an interrupted method has left."""
