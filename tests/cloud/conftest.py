@@ -6,6 +6,9 @@ from collections.abc import Iterator
 
 import pytest
 
+from lab.cloudlab import gates, servers
+from lab.cloudlab.cloud import Cloud
+from lab.cloudlab.servers import Servers
 from lab.hostlab import guests, records
 from lab.hostlab.lab import Lab, temporary
 
@@ -28,3 +31,22 @@ def linux_image(lab: Lab) -> str:
 def tiny_image(lab: Lab) -> str:
     """The path on every host of a raw image that boots at once and obeys the power button."""
     return lab.share(guests.tiny())
+
+
+@pytest.fixture(scope="module")
+def zone(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers]:
+    """Three servers with the lab's hosts, network and datastore. Their logs must show no bug."""
+    gates.install(lab)
+    with servers.running(tmp_path_factory.mktemp("zone"), lab) as zone:
+        Cloud(zone.client(), lab).register()
+        yield zone
+        assert not zone.exceptions()
+
+
+@pytest.fixture
+def cloud(zone: Servers, lab: Lab) -> Iterator[Cloud]:
+    """The zone's API. After the test, its servers are healed and its VMs and images deleted."""
+    cloud = Cloud(zone.client(), lab)
+    yield cloud
+    zone.heal()
+    cloud.clear()

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
 
 import pytest
 
-from lab.cloudlab import gates, servers
+from lab.cloudlab import gates
 from lab.cloudlab.cloud import Cloud, settle
 from lab.cloudlab.servers import Fault, Servers
 from lab.hostlab import guests
@@ -21,22 +20,6 @@ pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(40
 STOP_SEEN_SECONDS = 5
 SILENCE_SEEN_SECONDS = 20
 """The promise is the monitoring interval plus 15 s. Pings keep it even for an interval of 5 s."""
-
-
-@pytest.fixture(scope="module")
-def zone(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers]:
-    gates.install(lab)
-    with servers.running(tmp_path_factory.mktemp("zone"), lab) as zone:
-        Cloud(zone.client(), lab).register()
-        yield zone
-
-
-@pytest.fixture
-def cloud(zone: Servers, lab: Lab) -> Iterator[Cloud]:
-    cloud = Cloud(zone.client(), lab)
-    yield cloud
-    zone.heal()
-    cloud.clear()
 
 
 @pytest.fixture

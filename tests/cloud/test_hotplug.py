@@ -3,19 +3,16 @@
 from __future__ import annotations
 
 from base64 import b64encode
-from collections.abc import Iterator
-from dataclasses import dataclass
 from typing import Any
 
 import pytest
 from lxml import etree
 
-from lab.cloudlab import gates, servers
 from lab.cloudlab.cloud import DATASTORES, NAME, RECOVER, Cloud, settle, vm_template
 from lab.cloudlab.gates import Moment
-from lab.cloudlab.servers import Fault, Servers
+from lab.cloudlab.guest import Guest
+from lab.cloudlab.servers import Servers
 from lab.hostlab import guests
-from lab.hostlab.lab import Lab
 from oned.cli.programs.onevm.sections import SECTIONS
 from oned.model.vm_states import State
 
@@ -32,74 +29,22 @@ chmod +x /www/cgi-bin/write
 """
 
 
-@pytest.fixture(scope="module")
-def zone(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers]:
-    gates.install(lab)
-    with servers.running(tmp_path_factory.mktemp("zone"), lab) as zone:
-        Cloud(zone.client(), lab).register()
-        yield zone
+def sees(guest: Guest, *, sizes: set[int], nics: int) -> dict[str, Any]:
+    """Wait until the guest has extra disks of these sizes, and the NICs that the API shows."""
+    macs = {mac.text for mac in guest.cloud.info("vm", guest.vm).iterfind("TEMPLATE/NIC/MAC")}
+    assert len(macs) == nics
+
+    def matches(found: dict[str, Any]) -> bool:
+        extra = {disk["size_mb"] for disk in found["disks"].values() if disk["size_mb"] < 10}
+        in_context = {mac for key, mac in found["context"].items() if key.endswith("_MAC")}
+        return (extra, set(found["nics"]), in_context) == (sizes, macs, macs)
+
+    return guest.shows(matches)
 
 
-@pytest.fixture
-def cloud(zone: Servers, lab: Lab) -> Iterator[Cloud]:
-    cloud = Cloud(zone.client(), lab)
-    yield cloud
-    zone.heal()
-    cloud.clear()
-
-
-@dataclass
-class Guest:
-    cloud: Cloud
-    zone: Servers
-    vm: int
-    state: State = State.RUNNING
-
-    def change(self, method: str, device: str | int) -> None:
-        self.cloud.call(f"vm.{method}", self.vm, device)
-        self._wait()
-
-    def change_and_kill(self, method: str, device: str | int, action: str, moment: Moment) -> None:
-        """Kill the leader while the host is at this moment of the action."""
-        leader, term = self.zone.leader()
-        self.cloud.client = self.zone.client(avoiding=leader)
-        with gates.hold(self.cloud.lab, term, f"vm-{self.vm}", action, moment) as gate:
-            self.cloud.call(f"vm.{method}", self.vm, device)
-            settle(lambda: not gate.is_reached() and self.cloud.call("vm.log", self.vm))
-            self.zone.inject(Fault.KILL, leader)
-            settle(lambda: gates.lowest_term(self.cloud.lab) == term)
-        self._wait()
-        self.zone.heal()
-
-    def act(self, action: str, state: State) -> None:
-        self.cloud.call("vm.action", action, self.vm)
-        self.state = state
-        self._wait()
-
-    def sees(self, *, sizes: set[int], nics: int) -> dict[str, Any]:
-        """Wait until the guest has extra disks of these sizes, and the NICs that the API shows."""
-        macs = {mac.text for mac in self.cloud.info("vm", self.vm).iterfind("TEMPLATE/NIC/MAC")}
-        assert len(macs) == nics
-        found: dict[str, Any] = {}
-
-        def problem() -> object:
-            found.update(guests.details(self.cloud.address(self.vm)))
-            if not found:
-                return "the guest does not answer"
-            extra = {disk["size_mb"] for disk in found["disks"].values() if disk["size_mb"] < 10}
-            in_context = {mac for key, mac in found["context"].items() if key.endswith("_MAC")}
-            return (extra, set(found["nics"]), in_context) != (sizes, macs, macs) and found
-
-        settle(problem)
-        return found
-
-    def files(self) -> list[str]:
-        directory = self.cloud.lab.hosts[1].path(f"{DATASTORES}/0/{self.vm}")
-        return sorted(file.name for file in directory.glob("disk.*"))
-
-    def _wait(self) -> None:
-        self.cloud.wait_for_vm(self.vm, self.state)
-        assert self.cloud.info("vm", self.vm).findtext(".//ERROR") is None
+def files(guest: Guest) -> list[str]:
+    directory = guest.cloud.lab.hosts[1].path(f"{DATASTORES}/0/{guest.vm}")
+    return sorted(file.name for file in directory.glob("disk.*"))
 
 
 def boot(cloud: Cloud, zone: Servers, machine: str) -> Guest:
@@ -113,8 +58,8 @@ def boot(cloud: Cloud, zone: Servers, machine: str) -> Guest:
             NETWORK = YES, PASSWORD = secret,
             START_SCRIPT_BASE64 = "{b64encode(START_SCRIPT).decode()}"]
     """
-    guest = Guest(cloud, zone, cloud.deploy(template, cloud.lab.hosts[1]))
-    guests.wait_for_page(cloud.address(guest.vm))
+    guest = Guest.boot(cloud, zone, template)
+    guest.page()
     return guest
 
 
@@ -132,21 +77,27 @@ def test_each_operation_survives_the_leader(cloud: Cloud, zone: Servers) -> None
     image = cloud.import_image("data", guests.tiny(), "PERSISTENT = YES")
     guest, disk = boot(cloud, zone, "pc"), f"DISK = [IMAGE_ID = {image}]"
 
-    guest.change_and_kill("attach", disk, "plug", Moment.DURING)
-    guest.change_and_kill("attachnic", NIC, "plug", Moment.AFTER)
-    assert guest.sees(sizes={1}, nics=2)["context"]["PASSWORD"] == "secret"
+    with guest.leader_killed("plug", Moment.DURING):
+        guest.call("attach", disk)
+    with guest.leader_killed("plug", Moment.AFTER):
+        guest.call("attachnic", NIC)
+    assert sees(guest, sizes={1}, nics=2)["context"]["PASSWORD"] == "secret"
     assert guests.page(cloud.address(guest.vm), "/cgi-bin/write?vdb") == {"status": 0}
 
-    guest.change_and_kill("detach", 2, "unplug", Moment.AFTER)
-    guest.change_and_kill("detachnic", 1, "unplug", Moment.DURING)
-    guest.sees(sizes=set(), nics=1)
+    with guest.leader_killed("unplug", Moment.AFTER):
+        guest.call("detach", 2)
+    with guest.leader_killed("unplug", Moment.DURING):
+        guest.call("detachnic", 1)
+    sees(guest, sizes=set(), nics=1)
     assert guests.page(cloud.address(guest.vm))["boots"] == 1
 
     guest.act("poweroff-hard", State.POWEROFF)
-    guest.change_and_kill("attach", disk, "create-disk", Moment.BEFORE)
-    assert guest.files() == ["disk.0", "disk.1", "disk.2"]
-    guest.change_and_kill("detach", 2, "save-disk", Moment.AFTER)
-    assert guest.files() == ["disk.0", "disk.1"]
+    with guest.leader_killed("create-disk", Moment.BEFORE):
+        guest.call("attach", disk)
+    assert files(guest) == ["disk.0", "disk.1", "disk.2"]
+    with guest.leader_killed("save-disk", Moment.AFTER):
+        guest.call("detach", 2)
+    assert files(guest) == ["disk.0", "disk.1"]
     assert cloud.image_file(image).read_bytes().startswith(b"from the guest")
     assert cloud.info("image", image).findtext("RUNNING_VMS") == "0"
     assert cloud.pool("vn")[0].findtext("USED_LEASES") == "1"
@@ -159,16 +110,16 @@ def test_devices_keep_their_addresses(cloud: Cloud, zone: Servers, machine: str)
         guest.change("attach", volatile(size, prefix))
     guest.change("attachnic", NIC)
     guest.change("attachnic", NIC)
-    guest.sees(sizes={2, 3, 4, 5}, nics=3)
+    sees(guest, sizes={2, 3, 4, 5}, nics=3)
     for method, number in (("detach", 2), ("detach", 3), ("detachnic", 1)):
         guest.change(method, number)
-    before = slots(guest.sees(sizes={4, 5}, nics=2))
+    before = slots(sees(guest, sizes={4, 5}, nics=2))
 
     guest.act("poweroff-hard", State.POWEROFF)
     guest.change("attach", volatile(6, "vd"))
     guest.change("attachnic", NIC)
     guest.act("resume", State.RUNNING)
-    assert before.items() < slots(guest.sees(sizes={4, 5, 6}, nics=3)).items()
+    assert before.items() < slots(sees(guest, sizes={4, 5, 6}, nics=3)).items()
 
 
 def test_a_guest_that_ignores_the_request_keeps_its_disk(cloud: Cloud, zone: Servers) -> None:
@@ -189,7 +140,7 @@ def test_a_guest_that_ignores_the_request_keeps_its_disk(cloud: Cloud, zone: Ser
     cloud.call("vm.recover", guest.vm, RECOVER["success"])
     cloud.wait_for_vm(guest.vm, State.RUNNING)
     assert len(cloud.info("vm", guest.vm).findall("TEMPLATE/DISK")) == 2
-    assert "disk.1" in guest.files()
+    assert "disk.1" in files(guest)
     assert "vdb" in host.virsh("domblklist", f"one-{guest.vm}")
 
 

@@ -12,7 +12,7 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
-from lab.cloudlab import gates, servers
+from lab.cloudlab import gates
 from lab.cloudlab.cloud import DATASTORES, MIGRATABLE, RECOVER, Cloud, settle, vm_template
 from lab.cloudlab.gates import Gate, Moment
 from lab.cloudlab.servers import Fault, Servers
@@ -119,15 +119,6 @@ class Scene:
         assert all(it.executes_from < it.paused_since == math.inf for it in left)
         [disk] = self.disks()
         assert disk.parts[-3].endswith(str(self.datastore)), self.error()
-
-
-@pytest.fixture(scope="module")
-def zone(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Servers]:
-    gates.install(lab)
-    with servers.running(tmp_path_factory.mktemp("zone"), lab) as zone:
-        Cloud(zone.client(), lab).register()
-        yield zone
-        assert not zone.exceptions()
 
 
 @pytest.fixture
