@@ -29,8 +29,34 @@ class Token(TypedDict):
     term: int
 
 
-class Location(TypedDict):
-    """A file on a storage host. Without a ``host`` it is on a mount that every host has."""
+class Ceph(TypedDict):
+    """How a host connects to a Ceph cluster. Empty values leave Ceph's defaults. None is secret.
+
+    Attributes:
+        monitors: each as ``host:port``.
+        config: the path of ceph.conf on the host.
+        key_file: the path of the user's key there, if it is in no keyring.
+        secret: the UUID under which libvirt has that key.
+        data_pool: an erasure-coded pool for the data of new images.
+    """
+
+    monitors: list[str]
+    config: str
+    user: str
+    key_file: str
+    secret: str
+    data_pool: str
+
+
+class _LocationOptions(TypedDict, total=False):
+    ceph: Ceph
+
+
+class Location(_LocationOptions):
+    """A file on a storage host. Without a ``host`` it is on a mount that every host has.
+
+    With ``ceph`` it is an RBD image, and ``path`` is ``pool/image``.
+    """
 
     host: str
     path: str
@@ -50,6 +76,7 @@ class _MachineOptions(TypedDict, total=False):
     storage: str
     epoch: int
     nics: list[Nic]
+    volumes: list[Disk]
 
 
 class Machine(_MachineOptions):
@@ -58,6 +85,7 @@ class Machine(_MachineOptions):
     Attributes:
         storage: a key of ``oned.agent.storage.BACKENDS``; ``local`` by default.
         epoch: grows with each placement of the VM. Shared storage requires it.
+        volumes: its disks that are RBD images.
     """
 
     directory: str
@@ -67,6 +95,8 @@ class Machine(_MachineOptions):
 
 class _DiskOptions(TypedDict, total=False):
     kind: Literal["copy", "thin", "link"]
+    volume: Location
+    is_cdrom: bool
 
 
 class Disk(_DiskOptions):
@@ -74,6 +104,7 @@ class Disk(_DiskOptions):
 
     ``filesystem`` is what an empty one is formatted with: ``ext4``, ``swap``, or nothing.
     A ``thin`` disk holds only the changes to its source, and a ``link`` is the source itself.
+    With ``volume``, the disk is that RBD image and has no file.
     """
 
     name: str
@@ -216,12 +247,14 @@ class Stat(TypedDict):
 
 class _MeasureOptions(TypedDict, total=False):
     vms: list[int]
+    ceph: Ceph
 
 
 class Measure(_MeasureOptions):
     """Ask for the ``space`` of a datastore's directory.
 
     For a shared system datastore, ``vms`` are the zone's VMs. Other directories are ``orphans``.
+    With ``ceph``, the directory is the name of a pool.
     """
 
     query: Literal["measure"]

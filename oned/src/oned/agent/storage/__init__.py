@@ -9,14 +9,19 @@ from oned.agent import disks
 from oned.agent.attempt import Attempt
 from oned.agent.errors import AgentError
 from oned.agent.protocol import Disk, Machine
-from oned.agent.storage.interface import Store
+from oned.agent.storage.file_volume import FileVolume
+from oned.agent.storage.interface import Store, Volume
 from oned.agent.storage.local import LocalStore
+from oned.agent.storage.pooled import PooledStore
+from oned.agent.storage.rbd_volume import RbdVolume
 from oned.agent.storage.shared import SharedStore
 
 BACKENDS: dict[str, Callable[[Attempt, Machine], Store]] = {
     "local": LocalStore,
     "shared": SharedStore,
+    "ceph": LocalStore,
 }
+"""The kind of directory that each backend gives a VM. Any of them can have RBD disks beside it."""
 
 
 def of(attempt: Attempt, machine: Machine) -> Store:
@@ -24,9 +29,18 @@ def of(attempt: Attempt, machine: Machine) -> Store:
     name = machine.get("storage", "local")
     if name not in BACKENDS:
         raise AgentError(f"This release has no storage backend {name}. Finish the zone's upgrade")
-    return BACKENDS[name](attempt, machine)
+    store = BACKENDS[name](attempt, machine)
+    return PooledStore(attempt, machine, store) if machine.get("volumes") else store
+
+
+def volume(attempt: Attempt, machine: Machine, disk: Disk) -> Volume:
+    """Choose the backend of one disk."""
+    if "volume" in disk:
+        return RbdVolume(attempt, machine, disk)
+    return FileVolume(attempt, machine, disk, of(attempt, machine))
 
 
 def mounts(machine: Machine, volumes: Iterable[Disk] = ()) -> list[str]:
     """The directories on this host of a VM's system datastore, and of these volumes' images."""
-    return [dirname(machine["directory"]), *disks.mounts(it["source"] for it in volumes)]
+    images = (it["source"] for it in volumes if "volume" not in it)
+    return [dirname(machine["directory"]), *disks.mounts(images)]

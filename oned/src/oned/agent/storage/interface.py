@@ -7,8 +7,21 @@ from typing import Protocol
 from oned.agent.protocol import Disk
 
 
+class Volume(Protocol):
+    """One disk of a VM. Each method inspects first, so it can be repeated after a crash."""
+
+    async def create(self) -> None:
+        """Create an empty volume or clone an image. An existing volume stays as it is."""
+
+    async def set_aside(self) -> None:
+        """Rename what an earlier disk with this ID has left, unless a guest uses it."""
+
+    async def delete(self) -> None:
+        """Delete the volume and its unfinished copies, but never its image."""
+
+
 class Store(Protocol):
-    """The volumes of one VM. Each method inspects first, so it can be repeated after a crash."""
+    """A VM's directory and the files in it. Each method can be repeated after a crash."""
 
     def path(self, name: str) -> str:
         """The path of a file in the VM's directory."""

@@ -16,7 +16,7 @@ from oned.resources import images
 from oned.resources.datastores import Datastore
 from oned.resources.datastores.backends import BY_TM_MAD
 from oned.resources.images import Image
-from oned.resources.vms.disks import file_name
+from oned.resources.vms.disks import file_name, is_cdrom
 from oned.resources.vms.model import Vm
 from oned.template import Vector
 
@@ -103,6 +103,24 @@ def _suits(driver: str, datastore: Datastore) -> bool:
 def is_in_place(disk: Mapping[str, str]) -> bool:
     """Whether the guest uses the image itself."""
     return disk.get("LN_TARGET") == "NONE" and disk.get("CLONE") == "NO"
+
+
+def is_pooled(disk: Mapping[str, str]) -> bool:
+    """Whether a DISK is an RBD image, rather than a file in the VM's directory."""
+    return disk.get("DISK_TYPE") == "RBD"
+
+
+def files(disks: Iterable[Mapping[str, str]]) -> list[Mapping[str, str]]:
+    """The disks that are in the VM's directory."""
+    return [disk for disk in disks if not is_pooled(disk)]
+
+
+def is_on_shared_storage(call: Call, vm: Vm) -> bool:
+    """Whether the disks of a deployed VM outlast its host. A CD-ROM can be copied again."""
+    if call.view(Datastore, vm.current_history.ds_id).backend.is_shared:
+        return True
+    disks = vm.spec.vectors("DISK")
+    return any(map(is_pooled, disks)) and all(map(is_cdrom, files(disks)))
 
 
 def system_mb(disks: Iterable[Mapping[str, str]]) -> int:

@@ -1,0 +1,80 @@
+"""Primitives for Ceph: RBD images, the blocklist and libvirt's secret."""
+
+from __future__ import annotations
+
+from typing import Protocol
+
+from oned.agent.protocol import Ceph, Space
+from oned.agent.system import Facet, Lock
+
+
+class Cluster(Protocol):
+    """Images are named ``pool/image``, snapshots ``pool/image@snapshot``. Changes are durable.
+
+    Each method raises ``Unavailable`` if the cluster does not answer.
+    """
+
+    async def space(self, pool: str) -> Space: ...
+
+    async def names(self, pool: str) -> list[str]: ...
+
+    async def metadata(self, image: str) -> dict[str, str] | None:
+        """None if the image is missing. Clones and copies inherit the metadata."""
+
+    async def set_metadata(self, image: str, key: str, value: str) -> None: ...
+
+    async def remove_metadata(self, image: str, key: str) -> None:
+        """Remove a key, if it exists."""
+
+    async def clients(self, image: str) -> list[str]:
+        """The addresses of those who have it open. A dead client is listed for 30 more seconds."""
+
+    async def create(self, image: str, size_mb: int) -> None: ...
+
+    async def clone(self, snapshot: str, image: str) -> None: ...
+
+    async def grow(self, image: str, size_mb: int) -> None:
+        """Grow an image if it is smaller."""
+
+    async def rename(self, image: str, target: str) -> None:
+        """Fails if the target exists."""
+
+    async def snapshots(self, image: str) -> list[str]: ...
+
+    async def create_snapshot(self, snapshot: str) -> None:
+        """Create a snapshot, unless it exists."""
+
+    async def remove_snapshot(self, snapshot: str) -> None:
+        """Its clones keep their data."""
+
+    # These take long. They may be cancelled, and then leave a partial image.
+
+    async def copy(self, source: str, image: str) -> None:
+        """Create an independent copy of an image or a snapshot."""
+
+    async def upload(self, path: str, disk_format: str, image: str) -> None:
+        """Write a file's content into an empty image."""
+
+    async def roll_back(self, snapshot: str) -> None:
+        """Give the image the snapshot's content and size."""
+
+    async def remove(self, image: str) -> None:
+        """Delete an image without snapshots, or its remains. ``Unavailable`` while it is open."""
+
+    # An address is ``IP:0/NONCE`` for one client, and ``IP:0/0`` for all clients on a host.
+
+    async def blocklist(self) -> list[str]: ...
+
+    async def block(self, address: str, seconds: int) -> None: ...
+
+    async def unblock(self, address: str) -> None: ...
+
+    async def provide_secret(self) -> None:
+        """Give libvirt the user's key, unless an administrator has."""
+
+
+class Clusters(Protocol):
+    def __call__(self, ceph: Ceph, lock: Lock | None = None) -> Cluster: ...
+
+
+CEPH = Facet[Clusters]("ceph")

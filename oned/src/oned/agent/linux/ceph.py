@@ -1,0 +1,170 @@
+"""Ceph, through its programs ``rbd`` and ``ceph``."""
+
+from __future__ import annotations
+
+import errno
+import json
+import re
+from typing import Any
+
+from oned.agent.errors import Failed, Unavailable
+from oned.agent.facets.ceph import Clusters
+from oned.agent.linux import ceph_secrets, programs
+from oned.agent.linux.programs import ProgramFailed
+from oned.agent.protocol import Ceph, Space
+from oned.agent.system import MB, Lock
+
+_CONNECT_SECONDS = 10
+_ANSWER_SECONDS = 60
+"""Longer than the 30 seconds for which a change waits for a dead client's lock."""
+_NO_ANSWER = re.compile(r"timed out|still has watchers|Resource temporarily unavailable")
+_LOG_PREFIX = re.compile(r"\d{4}-\d\d-\d\dT\S+ \w+ +-?\d+ ")
+# A missing pool, keyring or ceph.conf has the same error number as a missing image.
+_NO_IMAGE = r"(error opening image \S+|delete error): \(2\)"
+
+
+class _Cluster:
+    def __init__(self, ceph: Ceph, lock: Lock | None = None) -> None:
+        self._ceph, self._lock = ceph, lock
+        options = {
+            "id": ceph["user"],
+            "conf": ceph["config"],
+            "keyfile": ceph["key_file"],
+            "mon_host": ",".join(ceph["monitors"]),
+            "client_mount_timeout": str(_CONNECT_SECONDS),
+            "rbd_default_data_pool": ceph["data_pool"],
+            "rbd_default_clone_format": "2",  # needs no protected snapshots
+        }
+        self._options = {name: value for name, value in options.items() if value}
+
+    async def space(self, pool: str) -> Space:
+        pools = (await self._query("ceph", "df", "detail"))["pools"]
+        stats = {it["name"]: it["stats"] for it in pools}
+        data_pool = self._ceph["data_pool"] or pool
+        if missing := {pool, data_pool} - stats.keys():
+            raise Failed(f"Ceph has no pool {min(missing)}. See: ceph osd pool ls")
+        used, free = stats[data_pool]["stored"], stats[data_pool]["max_avail"]
+        if quota := stats[data_pool].get("quota_bytes"):
+            free = max(0, min(free, quota - used))
+        return Space(total_mb=(used + free) // MB, used_mb=used // MB, free_mb=free // MB)
+
+    async def names(self, pool: str) -> list[str]:
+        return list(await self._query("rbd", "ls", pool))
+
+    async def metadata(self, image: str) -> dict[str, str] | None:
+        try:
+            return dict(await self._query("rbd", "image-meta", "list", image))
+        except ProgramFailed as error:
+            if re.search(_NO_IMAGE, str(error)):
+                return None
+            raise
+
+    async def set_metadata(self, image: str, key: str, value: str) -> None:
+        await self._rbd("image-meta", "set", image, key, value)
+
+    async def remove_metadata(self, image: str, key: str) -> None:
+        await self._rbd("image-meta", "remove", image, key, tolerated="no existing metadata key")
+
+    async def clients(self, image: str) -> list[str]:
+        return [it["address"] for it in (await self._query("rbd", "status", image))["watchers"]]
+
+    async def create(self, image: str, size_mb: int) -> None:
+        await self._rbd("create", f"--size={size_mb}M", image)
+
+    async def clone(self, snapshot: str, image: str) -> None:
+        await self._rbd("clone", snapshot, image)
+
+    async def grow(self, image: str, size_mb: int) -> None:
+        if (await self._query("rbd", "info", image))["size"] < size_mb * MB:
+            await self._rbd("resize", "--no-progress", f"--size={size_mb}M", image)
+
+    async def rename(self, image: str, target: str) -> None:
+        # It takes several writes, so it is never killed.
+        await self._rbd("rename", image, target, seconds=None, outlives_agent=True)
+
+    async def snapshots(self, image: str) -> list[str]:
+        return [it["name"] for it in await self._query("rbd", "snap", "ls", image)]
+
+    async def create_snapshot(self, snapshot: str) -> None:
+        await self._rbd("snap", "create", "--no-progress", snapshot, tolerated="File exists")
+
+    async def remove_snapshot(self, snapshot: str) -> None:
+        try:
+            await self._rbd("snap", "rm", "--no-progress", snapshot)
+        except ProgramFailed as error:
+            if "is protected" not in str(error):  # as OpenNebula leaves them
+                raise
+            await self._rbd("snap", "unprotect", snapshot)
+            await self._rbd("snap", "rm", "--no-progress", snapshot)
+
+    async def copy(self, source: str, image: str) -> None:
+        await self._rbd("copy", "--no-progress", source, image, seconds=None)
+
+    async def upload(self, path: str, disk_format: str, image: str) -> None:
+        options = (f"{name}={value}".replace(":", r"\:") for name, value in self._options.items())
+        convert = ("convert", "-n", "-W", "--target-is-zero", "-t", "writeback", "-O", "raw")
+        target = ":".join(("rbd", image, *options))
+        try:
+            await programs.run(
+                "qemu-img", *convert, "-f", disk_format, path, target, lock=self._lock
+            )
+        except ProgramFailed as error:
+            raise _explained(error) from error
+
+    async def roll_back(self, snapshot: str) -> None:
+        await self._rbd("snap", "rollback", "--no-progress", snapshot, seconds=None)
+
+    async def remove(self, image: str) -> None:
+        await self._rbd("rm", "--no-progress", image, seconds=None, tolerated=_NO_IMAGE)
+
+    async def blocklist(self) -> list[str]:
+        return list((await self._query("ceph", "osd", "dump"))["blocklist"])
+
+    async def block(self, address: str, seconds: int) -> None:
+        await self._run("ceph", "osd", "blocklist", "add", address, str(seconds))
+
+    async def unblock(self, address: str) -> None:
+        await self._run("ceph", "osd", "blocklist", "rm", address)
+
+    async def provide_secret(self) -> None:
+        if self._ceph["secret"]:
+            await ceph_secrets.provide(self._ceph)
+
+    async def _query(self, *command: str) -> Any:
+        try:
+            return json.loads((await self._run(*command, "--format=json")).strip() or "{}")
+        except ValueError:
+            raise Failed(f"The output of {' '.join(command)} is not JSON") from None
+
+    async def _rbd(self, *arguments: str, tolerated: str = "", **options: Any) -> None:
+        try:
+            await self._run("rbd", *arguments, **options)
+        except ProgramFailed as error:
+            if not (tolerated and re.search(tolerated, str(error))):
+                raise
+
+    async def _run(self, program: str, *arguments: str, **options: Any) -> str:
+        settings = (f"--{name}={value}" for name, value in self._options.items())
+        options = {"seconds": _ANSWER_SECONDS, "lock": self._lock, **options}
+        try:
+            return await programs.run(program, *settings, *arguments, **options)
+        except ProgramFailed as error:
+            raise _explained(error) from error
+
+
+def facet() -> Clusters:
+    return _Cluster
+
+
+def _explained(error: ProgramFailed) -> Exception:
+    text = _LOG_PREFIX.sub("", str(error))
+    if error.status < 0 or error.status == errno.ETIMEDOUT or _NO_ANSWER.search(text):
+        return Unavailable(f"Ceph is busy or does not answer: {text}")
+    if error.status == errno.ESHUTDOWN or "transport endpoint shutdown" in text:
+        return Failed("This host is on Ceph's blocklist. See: ceph osd blocklist ls")
+    if re.search("Unknown (protocol|driver) 'rbd'|Unable to load block driver", text):
+        install = programs.install_command("qemu-block-extra", "qemu-kvm-block-rbd")
+        return Failed(f"QEMU lacks its RBD driver. Run on the host: {install}")
+    if "EACCES" in text:
+        text += ". Check the user's capabilities with: ceph auth get client.CEPH_USER"
+    return ProgramFailed(text, error.status)

@@ -1,0 +1,140 @@
+"""RBD images are complete or absent, and carry their owner's name.
+
+A restored zone gives out IDs again, so a name such as ``one-7`` does not tell whose image it is.
+Each is filled under a temporary name, marked with its owner's subject, and then renamed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
+from posixpath import dirname
+
+from oned.agent import disks
+from oned.agent.attempt import Attempt, clock
+from oned.agent.errors import Failed, Superseded, Unavailable
+from oned.agent.facets.ceph import CEPH
+from oned.agent.protocol import Disk, Location
+
+OWNER = "onezone.owner"
+BASE = "snap"
+"""The snapshot of an image from which the disks of VMs are cloned, as in OpenNebula."""
+
+_WATCH_SECONDS = 40
+"""Ceph forgets a client 30 seconds after it has died."""
+_POLL_SECONDS = 2
+
+
+class RbdImage:
+    """An image, and the subject that owns it: by default that of the order."""
+
+    def __init__(self, attempt: Attempt, location: Location, subject: str = "") -> None:
+        self.name = location["path"]
+        self.cluster = attempt.system.facet(CEPH)(location["ceph"], attempt.lock)
+        self._attempt = attempt
+        subject = subject or attempt.order["subject"]
+        self._zone = attempt.fence.token["history"].partition(".")[0]
+        self._owner = f"{self._zone} {subject}"
+        self._partial = f"{self.name}.part-{subject}"
+
+    async def metadata(self) -> dict[str, str] | None:
+        return await self.cluster.metadata(self.name)
+
+    def is_owned(self, metadata: Mapping[str, str] | None) -> bool:
+        return metadata is not None and metadata.get(OWNER) == self._owner
+
+    async def publish(self, write: Callable[[str], Awaitable[None]]) -> None:
+        """Have ``write`` create a temporary image and rename that, unless the image exists."""
+        attempt, cluster, found = self._attempt, self.cluster, await self.metadata()
+        if self.is_owned(found):
+            return
+        if found is not None:
+            await self.set_aside(found)
+        try:
+            # An agent that a new leader fenced off leaves its finished copy to the next one.
+            if not attempt.noted(f"complete {self.name}"):
+                await attempt.check()
+                await attempt.interruptible(cluster.remove(self._partial))
+                await attempt.interruptible(write(self._partial))
+                await cluster.set_metadata(self._partial, OWNER, self._owner)
+                await attempt.note(f"complete {self.name}", True)
+            await attempt.check()
+        except (Failed, Superseded):
+            with suppress(Failed, Unavailable):
+                await attempt.interruptible(cluster.remove(self._partial))
+            raise
+        await cluster.rename(self._partial, self.name)
+
+    async def create(self, disk: Disk, scratch: str) -> None:
+        """Create a thin clone, a copy or an empty image. A file system is built in ``scratch``."""
+        cluster, source = self.cluster, disk["source"]
+
+        async def write(new: str) -> None:
+            await self._attempt.say(f"Creating {self.name}")
+            if source is None:
+                await cluster.create(new, disk["size_mb"])
+                if disk["filesystem"]:
+                    await self._format(new, disk, scratch)
+                return
+            if disk.get("kind") == "thin":
+                if BASE not in await cluster.snapshots(source["path"]):
+                    await cluster.create_snapshot(f"{source['path']}@{BASE}")
+                await cluster.clone(f"{source['path']}@{BASE}", new)
+            else:
+                await cluster.copy(source["path"], new)
+            await cluster.grow(new, disk["size_mb"])
+
+        await self.publish(write)
+
+    async def set_aside(self, metadata: Mapping[str, str]) -> None:
+        """Rename an image of this zone. Another cloud may still need one that is not."""
+        if not metadata.get(OWNER, "").startswith(f"{self._zone} "):
+            raise Failed(
+                f"{self.name} exists, and this zone did not create it. Give the zone a pool of its"
+                f" own, or run: rbd rename {self.name} NEW_NAME"
+            )
+        await self.require_unused()
+        aside = f"{self.name}.aside-{self._attempt.unique_name()}"
+        await self._attempt.say(f"{self.name} is left over: renaming it to {aside}")
+        await self._attempt.check()
+        await self.cluster.rename(self.name, aside)
+
+    async def delete(self) -> None:
+        """Delete the image, its snapshots and an unfinished copy. That of another owner stays."""
+        attempt, cluster, found = self._attempt, self.cluster, await self.metadata()
+        if self.is_owned(found):
+            await self.require_unused()
+            await self.remove_snapshots()
+        # An interrupted removal leaves data behind, although the name is gone.
+        is_foreign = found is not None and not self.is_owned(found)
+        for name in (self._partial,) if is_foreign else (self.name, self._partial):
+            await attempt.check()
+            await attempt.interruptible(cluster.remove(name))
+
+    async def remove_snapshots(self, only: str = "") -> None:
+        for name in await self.cluster.snapshots(self.name):
+            if only in ("", name):
+                await self._attempt.check()
+                await self.cluster.remove_snapshot(f"{self.name}@{name}")
+
+    async def require_unused(self) -> None:
+        """RBD's exclusive lock passes between writers, so only this check keeps a second out."""
+        deadline = clock() + _WATCH_SECONDS
+        while clients := await self.cluster.clients(self.name):
+            if clock() > deadline or self._attempt.is_overdue:
+                raise Failed(
+                    f"{self.name} is in use by a guest or another client at {clients[0]}."
+                    " To find that guest, look for ZOMBIES in: onehost show"
+                )
+            await self._attempt.say(f"Waiting for {clients[0]} to close {self.name}")
+            await self._attempt.pause(_POLL_SECONDS)
+
+    async def _format(self, image: str, disk: Disk, scratch: str) -> None:
+        system, lock = self._attempt.system, self._attempt.lock
+        await system.make_directory(dirname(scratch))
+        path = f"{scratch}.part-format"
+        try:
+            await system.create_disk(path, "raw", disk["size_mb"], disk["filesystem"], lock)
+            await self.cluster.upload(path, "raw", image)
+        finally:
+            await disks.remove_partial(system, disks.local(scratch))
