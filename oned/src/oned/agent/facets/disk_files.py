@@ -1,0 +1,41 @@
+"""Primitives that inspect, copy and resize disk files. The format is given, and never probed."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import NamedTuple, Protocol
+
+from oned.agent.system import Facet, Lock
+
+
+class FileInfo(NamedTuple):
+    """The header of a disk file.
+
+    Attributes:
+        backing: the absolute path of its backing file; empty without one.
+        internal: the Unix time of each internal snapshot, by name.
+    """
+
+    size_mb: int
+    backing: str
+    internal: Mapping[str, int]
+
+
+class DiskFiles(Protocol):
+    async def describe(self, path: str, disk_format: str) -> FileInfo:
+        """A guest may have the file open."""
+
+    async def create_like(self, source: str, path: str, disk_format: str, lock: Lock) -> None:
+        """Create an empty file with the exact size and the backing file of another one."""
+
+    async def convert(self, source: str, path: str, backing: str, lock: Lock) -> None:
+        """Copy a qcow2 file without its internal snapshots. ``backing`` is its own, or empty."""
+
+    async def resize(self, path: str, disk_format: str, size_mb: int, lock: Lock) -> None:
+        """Grow a file that no guest has open."""
+
+    async def delete_internal(self, path: str, name: str, lock: Lock) -> None:
+        """Delete an internal snapshot of a qcow2 file that no guest has open."""
+
+
+DISK_FILES = Facet[DiskFiles]("disk_files")

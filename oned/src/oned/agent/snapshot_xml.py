@@ -1,0 +1,81 @@
+"""libvirt's description of a system snapshot, which is kept in ``<name>.xml`` beside the disks."""
+
+from __future__ import annotations
+
+from xml.etree import ElementTree as ET
+
+from oned.agent.errors import Failed
+
+_OF_THE_HOST = {
+    ".": ("cputune", "numatune", "seclabel"),
+    "os": ("kernel", "initrd"),
+    "devices": ("emulator", "disk", "interface", "graphics", "tpm"),
+}
+"""Elements with paths, ports, passwords or limits. A revert keeps them as they are now."""
+
+
+def describe(name: str, time: int, domain_xml: str) -> str:
+    snapshot = ET.Element("domainsnapshot")
+    for tag, text in (("name", name), ("state", "running"), ("creationTime", str(time))):
+        ET.SubElement(snapshot, tag).text = text
+    ET.SubElement(snapshot, "memory", snapshot="internal")
+    snapshot.append(_parse(domain_xml))
+    for graphics in snapshot.iter("graphics"):
+        graphics.attrib.pop("passwd", None)
+    return ET.tostring(snapshot, encoding="unicode")
+
+
+def creation_time(snapshot_xml: str) -> int:
+    return int(_parse(snapshot_xml).findtext("creationTime", "0"))
+
+
+def for_revert(snapshot_xml: str, domain_xml: str) -> str:
+    """Adapt a snapshot to the domain's present host.
+
+    Raises:
+        Failed: the guest would get resources that the VM no longer has, or lose new ones.
+    """
+    snapshot, present = _parse(snapshot_xml), _parse(domain_xml)
+    (saved,) = snapshot.iterfind("domain")
+    then, now = _resources(saved), _resources(present)
+    for name in then:
+        if then[name] != now[name]:
+            raise Failed(
+                f"The snapshot has {name} {then[name] or 'none'}, but the VM has"
+                f" {now[name] or 'none'}. Undo that change first"
+            )
+    for path, tags in _OF_THE_HOST.items():
+        for old, new in zip(saved.iterfind(path), present.iterfind(path)):
+            old[:] = [it for it in old if it.tag not in tags] + [it for it in new if it.tag in tags]
+    return ET.tostring(snapshot, encoding="unicode")
+
+
+def _resources(domain: ET.Element) -> dict[str, str]:
+    def devices(kind: str, tag: str, key: str) -> str:
+        found = (
+            f"{name.get(key)}{_address(device)}"
+            for device in domain.iterfind(f"devices/{kind}")
+            for name in device.iterfind(tag)
+        )
+        return ", ".join(sorted(found))
+
+    return {
+        "hypervisor": domain.get("type", ""),
+        "memory": f"{domain.findtext('memory')} KiB",
+        "vCPUs": "".join(it.get("current", it.text or "") for it in domain.iterfind("vcpu")),
+        "disks": devices("disk", "target", "dev"),
+        "NICs": devices("interface", "mac", "address"),
+        "host devices": devices("hostdev", ".", "type"),
+    }
+
+
+def _address(device: ET.Element) -> str:
+    found = device.find("address[@type='pci']")
+    return "" if found is None else f" at {found.get('bus')}:{found.get('slot')}"
+
+
+def _parse(xml: str) -> ET.Element:
+    try:
+        return ET.fromstring(xml)  # noqa: S314 (written by libvirt)
+    except ET.ParseError as error:
+        raise Failed(f"The snapshot's description is damaged: {error}") from error

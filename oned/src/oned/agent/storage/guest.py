@@ -1,0 +1,71 @@
+"""A disk that a running guest has open. Only QEMU can resize it or copy it consistently."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass
+
+from oned.agent.attempt import POLL_SECONDS, Attempt
+from oned.agent.errors import Failed, Unavailable
+from oned.agent.facets.migrations import MIGRATIONS, Drive
+from oned.agent.facets.snapshots import SNAPSHOTS
+from oned.agent.migration import convergence
+
+
+@dataclass(frozen=True)
+class Guest:
+    """A domain, and the disk's target device in it."""
+
+    attempt: Attempt
+    uuid: str
+    device: str
+
+    async def resize(self, size_mb: int) -> None:
+        await self.attempt.check()
+        libvirt = self.attempt.system.facet(SNAPSHOTS)
+        await libvirt.resize_drive(self.uuid, self.device, size_mb, self.attempt.lock)
+
+    @asynccontextmanager
+    async def quiesced(self) -> AsyncIterator[None]:
+        """Freeze the file systems if there is a guest agent. Otherwise data is crash-consistent."""
+        try:
+            with suppress(Failed, Unavailable):
+                await self.attempt.system.facet(SNAPSHOTS).freeze(self.uuid, self.attempt.lock)
+            yield
+        finally:
+            await self._thaw()
+
+    async def copy_to(self, path: str, disk_format: str) -> None:
+        """Fill a file of the same size and backing file with the disk as it is when this ends."""
+        attempt, libvirt = self.attempt, self.attempt.system.facet(MIGRATIONS)
+        await libvirt.start_mirror(self.uuid, self.device, path, disk_format, attempt.lock)
+        delay = POLL_SECONDS
+        while not (drive := await self._drive()).is_in_sync:
+            if drive.mirror is None:
+                raise Failed(f"The copy to {path} failed. Is its datastore full?")
+            await attempt.say(f"Copying {self.device}: {convergence.describe(drive.mirror)}")
+            await asyncio.sleep(delay)
+            delay = convergence.POLL_SECONDS
+        await attempt.system.sync(path)  # QEMU's last flush must be short: the guest waits for it.
+        async with self.quiesced():
+            await libvirt.end_mirror(self.uuid, self.device, attempt.lock, pivot=False)
+
+    async def settle(self) -> None:
+        """End the copy and the freeze that an interrupted attempt may have left."""
+        if (await self._drive()).mirror:
+            await self.attempt.check()
+            libvirt = self.attempt.system.facet(MIGRATIONS)
+            await libvirt.end_mirror(self.uuid, self.device, self.attempt.lock, pivot=False)
+        await self._thaw()
+
+    async def _thaw(self) -> None:
+        with suppress(Failed):
+            await self.attempt.system.facet(SNAPSHOTS).thaw(self.uuid, self.attempt.lock)
+
+    async def _drive(self) -> Drive:
+        drives = await self.attempt.system.facet(MIGRATIONS).drives(self.uuid)
+        if self.device not in drives:
+            raise Failed(f"The domain has lost its disk {self.device}")
+        return drives[self.device]
