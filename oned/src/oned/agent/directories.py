@@ -117,7 +117,7 @@ def _owner(attempt: Attempt) -> bytes:
 
 def scratch_path(attempt: Attempt, directory: str, suffix: str) -> str:
     """The directory's name while it is created or deleted. The suffix keeps hosts apart."""
-    return f"{split(directory)[0]}/.{quote(attempt.order['subject'], safe='')}{suffix}"
+    return f"{split(directory)[0]}/.{quote(journal.name_of(attempt.order), safe='')}{suffix}"
 
 
 def _locked(system: System, directory: str) -> AbstractAsyncContextManager[None]:

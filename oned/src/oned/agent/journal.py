@@ -59,6 +59,12 @@ def lock_path(system: System, name: str) -> str:
     return f"{directory(system)}/locks/{quote(name, safe='')}"
 
 
+def name_of(order: Order) -> str:
+    """A stored copy has a journal of its own, because its VM may run on the same host."""
+    machine = order["work"].get("machine", {})
+    return order["subject"] + (f".stored-{machine['epoch']}" if machine.get("is_stored") else "")
+
+
 def cancelled() -> Result:
     return {"outcome": "cancelled", "message": "The host has received a later order"}
 
@@ -70,8 +76,8 @@ class Journal:
         self._system = system
         self._fence = fence
         self._order = order
-        self._path = f"{directory(system)}/orders/{quote(order['subject'], safe='')}.json"
-        self._locks = lock_path(system, order["subject"])
+        self._path = f"{directory(system)}/orders/{quote(name_of(order), safe='')}.json"
+        self._locks = lock_path(system, name_of(order))
 
     async def try_lock(self) -> Lock | None:
         """The lock of whoever works on the subject."""

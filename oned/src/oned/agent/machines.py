@@ -28,7 +28,7 @@ _POWER_BUTTON_SECONDS = 3
 
 async def is_running(system: System, machine: Machine) -> bool:
     """By UUID: a domain with the same name may be another VM, from before a restore."""
-    return machine["uuid"] in (await system.domains()).values()
+    return not machine.get("is_stored") and machine["uuid"] in (await system.domains()).values()
 
 
 async def prepare(attempt: Attempt, work: Prepare) -> Result:

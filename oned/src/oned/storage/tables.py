@@ -69,6 +69,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
         "disk_mb",
         "port",
         "remaining",
+        "directory",
     ),
     "quota_usage": ("holder", "owner_id", "item", "item_id", "amount"),
     "resched_marks": ("vm", "host_id"),
@@ -335,6 +336,7 @@ CREATE: tuple[str, ...] = (
     disk_mb INTEGER NOT NULL,
     port INTEGER NOT NULL,
     remaining TEXT NOT NULL,
+    directory TEXT NOT NULL,
     PRIMARY KEY (vm, epoch)
 )
  WITHOUT ROWID""",
@@ -697,6 +699,7 @@ MYSQL: tuple[str, ...] = (
     disk_mb BIGINT NOT NULL,
     port BIGINT NOT NULL,
     remaining LONGTEXT NOT NULL,
+    directory LONGTEXT NOT NULL,
     PRIMARY KEY (vm, epoch)
 )""",
     """CREATE TABLE IF NOT EXISTS quota_usage (

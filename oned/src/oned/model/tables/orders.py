@@ -56,7 +56,7 @@ class OpenOrder(NamedTuple):
     def row(self, key: str) -> Attribute:
         """Build its row. Release 0.2 refuses unknown fields, so unused ones are left out."""
         fields = self._asdict()
-        if self.host_id < 0:
+        if self.host_id == -1:
             del fields["operation"], fields["step"], fields["host_id"]
         return Attribute(key, json.dumps(fields, separators=(",", ":")))
 

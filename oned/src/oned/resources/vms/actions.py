@@ -22,7 +22,6 @@ from oned.resources.vms.steps.power import UP
 from oned.template import Template
 
 _FORMER_NAMES = {"shutdown": "terminate", "shutdown-hard": "terminate-hard"}
-_LATER = ("stop", "undeploy", "undeploy-hard")
 
 _RECOVERIES = {
     0: ("failure", "recover"),
@@ -63,7 +62,7 @@ def register(registry: Registry) -> None:
         Parameter("datastore_id", Type.INT, default=-1),
         Parameter("extra", Type.STRING, default=""),
         rights=("ADMIN VM", "MANAGE HOST"),
-        summary="Start a pending virtual machine on a host",
+        summary="Start a pending, stopped or undeployed virtual machine on a host",
     )
     registry.write(
         "one.vm.recover",
@@ -92,8 +91,6 @@ def _action(call: Call, name: str, oid: int) -> int:
     operation = name.removesuffix("-hard")
     vm = call.load_authorized(Vm, oid, lifecycle.right(call, operation))
     kinds = [each for each in lifecycle.KINDS.values() if name in each.KIND.actions]
-    if not kinds and name in _LATER:
-        raise not_supported(f'Action "{name}"')
     if not kinds:
         raise action_error(f'Action "{name}" is not supported')
     if (vm.lifecycle_state, operation) != (State.DONE, "terminate"):
@@ -162,7 +159,7 @@ def _deploy(call: Call, oid: int, host_id: int, enforce: bool, ds_id: int, extra
             datastore = call.load_authorized(Datastore, ds_id, Right.USE)
         if enforce:
             deployment.check_capacity(vm, host)
-            if lack := volumes.lack_of_space(vm.spec.vectors("DISK"), datastore):
+            if lack := volumes.refusal(vm, datastore):
                 raise action_error(lack)
         deployment.deploy(draft, vm, host, datastore, by=call.caller.uname)
     return oid

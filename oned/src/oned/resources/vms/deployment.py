@@ -8,13 +8,15 @@ from oned.model.calls.failures import action_error, not_supported
 from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import OFFLINE, Host
-from oned.resources.vms import holdings, lifecycle, volumes
+from oned.resources.vms import holdings, lifecycle, storing, volumes
 from oned.resources.vms.model import Vm
 
 
 def default_datastore(call: Call, vm: Vm, host: Host) -> Datastore:
     """Choose the system datastore of a host's cluster that suits the VM best."""
     cluster = call.load(Cluster, host.cluster_id)
+    if storing.is_stored(vm) and vm.current_history.ds_id in cluster.datastores:
+        return call.load(Datastore, vm.current_history.ds_id)
     if found := [it for it in Datastore.load_all(call.reader, cluster.datastores) if it.is_system]:
         return min(found, key=lambda datastore: volumes.rank(vm, datastore))
     raise action_error(
@@ -35,7 +37,10 @@ def check_capacity(vm: Vm, host: Host) -> None:
 
 def deploy(draft: Draft, vm: Vm, host: Host, datastore: Datastore, *, by: str) -> None:
     """Open the VM's history record on a host, and order its disks there."""
-    operation = lifecycle.create("deploy", host_id=host.oid, datastore_id=datastore.oid)
+    kind = "deploy"
+    if storing.is_stored(vm):
+        kind = "deploy-stopped" if storing.has_memory(vm) else "deploy-undeployed"
+    operation = lifecycle.create(kind, host_id=host.oid, datastore_id=datastore.oid)
     if not lifecycle.accepts(draft, vm, operation):
         raise action_error(f"Deploy action is not available for state {vm.lifecycle_state.name}")
     if host.state == OFFLINE:

@@ -13,7 +13,8 @@ from oned.resources.vms import lifecycle, work
 from oned.resources.vms.lifecycle import engine, store
 from oned.resources.vms.model import Vm
 
-WATCHED = (State.RUNNING, State.UNKNOWN, State.POWEROFF, State.BOOT_FAILURE)
+_NOT_BOOTED = (State.BOOT_FAILURE, State.BOOT_UNDEPLOY_FAILURE, State.BOOT_STOPPED_FAILURE)
+WATCHED = (State.RUNNING, State.UNKNOWN, State.POWEROFF, State.SUSPENDED, *_NOT_BOOTED)
 """The states that are compared with the reports of hosts."""
 
 _STATES = (
@@ -54,7 +55,7 @@ def _inspect(draft: Draft, vm: Vm) -> None:
         return  # an inspection would cancel it
     if found.open is None:
         lifecycle.start(draft, draft.update(vm), lifecycle.create("inspect"), cause=cause)
-    elif found.state is State.BOOT_FAILURE:
+    elif found.state in _NOT_BOOTED:
         with store.editing(draft, draft.update(vm)) as run, engine.transition(run, cause):
             engine.recover(run, success=False)  # it has failed, unless the host finds it running
 

@@ -68,9 +68,9 @@ def _operation(run: Run, row: OpenOrder | None, **fields: object) -> str:
 def _order(run: Run, row: OpenOrder) -> str:
     progress = run.call.reader.observed.orders.get(row.order["id"], Progress())
     action = row.order["work"]["action"]
-    if progress.is_unreachable:
+    if progress.is_unreachable and row.host_id >= 0:
         advice = f"onehost show {row.host_id}"
-    elif action == "shutdown" and run.current.kind in ("poweroff", "terminate"):
+    elif action == "shutdown" and run.current.kind in ("poweroff", "terminate", "undeploy"):
         advice = f"onevm {run.current.kind} --hard {row.oid}"
     else:
         advice = f"onevm log {row.oid}"

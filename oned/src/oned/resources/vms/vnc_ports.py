@@ -57,14 +57,14 @@ def assign_second(draft: Draft, vm: Vm, host: int) -> int:
     """Take a port on a migration's target, the same number if possible: see ``assign``."""
     if (port := port_of(vm)) is None:
         return 0
-    take = _take_requested if _was_requested(draft, vm, port) else _take_any
+    take = _take_requested if was_requested(draft, vm, port) else _take_any
     return take(draft, vm, host, port)
 
 
 def assign_next(draft: Draft, vm: Vm) -> int | None:
     """Take the next free port on the VM's host; None if it asked for its own, or none is free."""
     host, old = vm.current_history.hid, port_of(vm)
-    if old is None or _was_requested(draft, vm, old):
+    if old is None or was_requested(draft, vm, old):
         return None
     new = _search(draft, host, old + 1)
     return new and _take(draft, vm, host, new)
@@ -74,7 +74,7 @@ def release(draft: Draft, host: int, port: int) -> None:
     draft.delete(attributes.ROWS, _row(host, port))
 
 
-def _was_requested(draft: Draft, vm: Vm, port: int) -> bool:
+def was_requested(draft: Draft, vm: Vm, port: int) -> bool:
     holder = draft.get(attributes.ROWS, _row(vm.current_history.hid, port))
     return holder is not None and holder.body.endswith(_REQUESTED)
 

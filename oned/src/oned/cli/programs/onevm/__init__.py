@@ -52,7 +52,7 @@ PROGRAM = Program(
     ),
     lists=("TEMPLATE/DISK", "TEMPLATE/NIC", "HISTORY_RECORDS/HISTORY"),
     later=(
-        *("stop", "undeploy", "resize", "updateconf"),
+        *("resize", "updateconf"),
         *("pci-attach", "pci-detach", "sg-attach", "sg-detach"),
         *(
             f"{kind}-{verb}"

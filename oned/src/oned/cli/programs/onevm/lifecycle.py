@@ -55,7 +55,16 @@ COMMANDS = (
         hard="Do not wait for the guest",
     ),
     action("suspend", "Save the memory of VMs on their hosts, and stop them.", "suspending"),
-    action("resume", "Start VMs that are powered off or suspended.", "resuming"),
+    action("stop", "Save the memory of VMs, and free their hosts.", "stopping"),
+    action(
+        "undeploy",
+        "Shut VMs down and free their hosts. They keep their disks and addresses.",
+        "undeploying",
+        hard="Do not wait for the guest",
+    ),
+    action(
+        "resume", "Start VMs that are powered off, suspended, stopped or undeployed.", "resuming"
+    ),
     action("reboot", "Reboot VMs.", "rebooting", hard="Reset, without asking the guest"),
     action(
         "terminate",

@@ -145,7 +145,7 @@ def _handle(run: Run, row: OpenOrder, result: Result) -> None:
     operation = _decode(run.current)
     step = operation.STEPS[run.step]
     if row.operation != run.current.id:  # its first step waited for this order
-        if result.get("running") and run.began_in is State.POWEROFF:
+        if result.get("running") and run.began_in in (State.POWEROFF, State.SUSPENDED):
             _withdraw(run, operation)
         else:
             _continue(run, operation, step)
@@ -208,7 +208,8 @@ def _end(run: Run, state: State) -> None:
     vm = run.vm
     _show(run, state)
     run.open = None
-    assert state.is_on_host == run.has(Role.HOME), f"VM {vm.oid} cannot be {state.name}"
+    has_host = run.has(Role.HOME) and not run.is_stored
+    assert state.is_on_host == has_host, f"VM {vm.oid} cannot be {state.name}"
     if state is State.RUNNING:
         vm.deploy_id = hardware.section(vm, "OS")["UUID"]
         record = vm.current_history

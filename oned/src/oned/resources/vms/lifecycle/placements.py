@@ -19,7 +19,7 @@ class Role(StrEnum):
     """A VM has at most one placement in each role, except for retired ones."""
 
     HOME = "home"
-    """The one in its history record."""
+    """The one in its history record, or the stored one of a VM without a host."""
     TARGET = "target"
     """The destination of a migration, before the handover."""
     SOURCE = "source"
@@ -31,10 +31,14 @@ class Role(StrEnum):
 class Placement(NamedTuple):
     """A VM on one host and system datastore.
 
+    A *stored* placement holds the files of a stopped or undeployed VM, and books nothing. Its
+    ``host_id`` is negative and unique, and its ``hostname`` is a storage host, or empty for any.
+
     Attributes:
         epoch: higher than that of all earlier placements; 0 if it began below level 4.
         port: of the console; 0 without one.
         remaining: for a retired one, the work that its host has yet to do, as a JSON list.
+        directory: for a stored one, where its files are if they have left the system datastore.
     """
 
     vm: int
@@ -51,6 +55,11 @@ class Placement(NamedTuple):
     disk_mb: int
     port: int
     remaining: str = ""
+    directory: str = ""
+
+    @property
+    def is_stored(self) -> bool:
+        return self.host_id < 0
 
     @property
     def booked(self) -> Capacity:
@@ -79,7 +88,10 @@ PLACEMENTS = Table("placements", Placement, key=2, level=Level.OPERATIONS, has_c
 
 def rebook(draft: Draft, vm: int, before: Sequence[Placement], after: Sequence[Placement]) -> None:
     """Book the difference in capacity, and free unused ports. A VM counts once on each host."""
-    old, new = ({each.host_id: each.booked for each in side} for side in (before, after))
+    old, new = (
+        {each.host_id: each.booked for each in side if not each.is_stored}
+        for side in (before, after)
+    )
     for host_id in sorted(old | new):
         if old.get(host_id) != new.get(host_id):
             host = draft.edit(Host, host_id)

@@ -14,7 +14,7 @@ from oned.model.tables.orders import OpenOrder
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Capacity, Host
-from oned.resources.vms import holdings, transitions, vnc_ports, volumes, work
+from oned.resources.vms import holdings, storing, transitions, vnc_ports, volumes, work
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement, Role, rebook
 from oned.resources.vms.model import Vm
 
@@ -90,6 +90,11 @@ class Run:
         """The order that the open operation waits for; None if it is parked."""
         return next((each for each in self.orders.values() if each.purpose != RETIRE), None)
 
+    @property
+    def is_stored(self) -> bool:
+        """Whether the VM's home is a stored placement."""
+        return self.has(Role.HOME) and self.placement(Role.HOME).is_stored
+
     def control(self, action: str, role: Role = Role.HOME) -> Work:
         """Build the work of an action that needs only the machine."""
         return {"action": action, "machine": work.machine(self.call, self.vm_at(role))}
@@ -121,6 +126,8 @@ class Run:
 
     def split_record(self, action: int) -> None:
         """Begin a new history record because the VM's size changes."""
+        if self.is_stored:
+            return
         self.set_reason(action)
         self.new_record()
         if self.began_in is State.RUNNING:
@@ -206,6 +213,11 @@ class Run:
         """Write an order. It replaces the host's open one, which the host's journal cancels."""
         if self.call.has(PLACEMENTS.level):
             wanted = {**wanted, "machine": {**wanted["machine"], "epoch": placement.epoch}}
+        if placement.is_stored:
+            directory = placement.directory or wanted["machine"]["directory"]
+            wanted["machine"].update(directory=directory, is_stored=True, nics=[])
+            hostname = placement.hostname or storing.working_host(self.call, self.vm)
+            placement = placement._replace(hostname=hostname)
         row = ordering.build(
             self.draft,
             self.vm,
@@ -229,7 +241,7 @@ class Run:
     def resize_home(self) -> None:
         """Book the VM's present size on its host."""
         home = self.placement(Role.HOME)
-        if holdings.capacity(self.vm) != home.booked:
+        if not home.is_stored and holdings.capacity(self.vm) != home.booked:
             needs = self._needs(self.call.view(Datastore, home.ds_id))
             self.revise(home._replace(**needs._asdict()))
 

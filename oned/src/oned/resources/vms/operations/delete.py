@@ -15,6 +15,7 @@ from oned.resources.vms.lifecycle import (
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps import power, teardown
 from oned.resources.vms.steps.teardown import PLACED, UNPLACED, Teardown
+from oned.resources.vms.storing import STORED
 
 _HISTORY_ACTION = 13
 
@@ -28,7 +29,7 @@ class Delete(Teardown):
 
     KIND = Kind(
         "delete",
-        begins_in=(*UNPLACED, *PLACED),
+        begins_in=(*UNPLACED, *STORED, *PLACED),
         ends_in=(State.DONE,),
         actions={name: {"is_terminate": True} for name in ("terminate", "terminate-hard")},
         level=Level.VMS,
@@ -42,7 +43,7 @@ class Delete(Teardown):
         return run.state is State.PROLOG_FAILURE if self.is_terminate else run.state.exists
 
     def begin(self, run: Run) -> Next:
-        if run.began_in in UNPLACED:
+        if not run.has(Role.HOME):
             return COMMIT
         run.set_reason(_HISTORY_ACTION)
         return self.tear_down(run)
@@ -59,7 +60,7 @@ class Forget(Operation):
 
     KIND = Kind(
         "delete-db",
-        begins_in=(*UNPLACED, *PLACED),
+        begins_in=(*UNPLACED, *STORED, *PLACED),
         ends_in=(State.DONE,),
         level=Level.VMS,
         replaces=power.HIDDEN,

@@ -13,6 +13,7 @@ from oned.resources.vms.lifecycle import (
     Run,
     step,
 )
+from oned.resources.vms.operations import suspend
 from oned.resources.vms.steps import power
 
 _HISTORY_ACTION = 44
@@ -23,7 +24,7 @@ class Inspect(Operation):
 
     KIND = Kind(
         "inspect",
-        begins_in=(*power.UP, State.POWEROFF),
+        begins_in=(*power.UP, State.POWEROFF, State.SUSPENDED),
         ends_in=(State.RUNNING, State.POWEROFF),
         level=Level.VMS,
         replaces=power.HIDDEN,
@@ -38,7 +39,9 @@ class Inspect(Operation):
 
     @step(None)
     def inspect(self, run: Run) -> Work:
-        """Look for the domain."""
+        """Look for the domain. If a suspended guest runs, delete its outdated checkpoint."""
+        if run.state is State.SUSPENDED:
+            return suspend.checkpoint(run.call, run.vm, "inspect")
         return run.control("inspect")
 
     @inspect.result
@@ -49,7 +52,9 @@ class Inspect(Operation):
         return COMMIT
 
     def commit(self, run: Run) -> State:
-        if self.is_running and run.state is State.POWEROFF:
+        if run.state is State.SUSPENDED and not self.is_running:
+            return run.state
+        if self.is_running and run.state not in power.UP:
             run.new_record()
         elif not self.is_running and run.state in power.UP:
             run.stamp("retime")

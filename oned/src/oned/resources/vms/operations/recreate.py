@@ -9,13 +9,18 @@ from oned.resources.vms.lifecycle import (
     COMMIT,
     Kind,
     Next,
+    Role,
     Run,
 )
 from oned.resources.vms.steps import power, teardown
-from oned.resources.vms.steps.teardown import PLACED, UNPLACED, Teardown
+from oned.resources.vms.steps.teardown import PLACED, Teardown
+from oned.resources.vms.storing import STORED
 
 _HISTORY_ACTION = 14
-_ENDING = (State.EPILOG, State.EPILOG_FAILURE, State.CLEANUP_DELETE)
+_ENDING = (
+    *(state for state in State if state.name.startswith("EPILOG")),
+    *(State.CLEANUP_DELETE, State.SAVE_STOP, State.SHUTDOWN_UNDEPLOY),
+)
 
 
 class Recreate(Teardown):
@@ -23,7 +28,7 @@ class Recreate(Teardown):
 
     KIND = Kind(
         "recreate",
-        begins_in=(State.PENDING, State.HOLD, *PLACED),
+        begins_in=(State.PENDING, State.HOLD, *STORED, *PLACED),
         ends_in=(State.PENDING,),
         level=Level.VMS,
         replaces=power.HIDDEN,
@@ -33,10 +38,10 @@ class Recreate(Teardown):
         return run.state in self.KIND.begins_in
 
     def begin(self, run: Run) -> Next:
-        if run.began_in in UNPLACED:
+        if not run.has(Role.HOME):
             return COMMIT
         if run.began_in in _ENDING:
-            # Terminating is never refused, so it may have taken these quotas unchecked.
+            # Leaving a host is never refused, so it may have taken these quotas unchecked.
             holdings.check_running_quota(run.draft, run.vm)
         run.set_reason(_HISTORY_ACTION)
         return self.tear_down(run)

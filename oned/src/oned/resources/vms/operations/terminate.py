@@ -13,11 +13,13 @@ from oned.resources.vms.lifecycle import (
     FAIL,
     Kind,
     Next,
+    Role,
     Run,
     step,
 )
 from oned.resources.vms.steps import power, teardown
 from oned.resources.vms.steps.teardown import PLACED, UNPLACED, Teardown
+from oned.resources.vms.storing import STORED
 
 _HISTORY_ACTIONS = {False: 27, True: 28}
 _FAILED = tuple(it for it in PLACED if it.is_failure and it is not State.PROLOG_FAILURE)
@@ -28,7 +30,7 @@ class Terminate(Teardown):
 
     KIND = Kind(
         "terminate",
-        begins_in=(*UNPLACED, *power.UP, State.POWEROFF, State.SUSPENDED, *_FAILED),
+        begins_in=(*UNPLACED, *STORED, *power.UP, State.POWEROFF, State.SUSPENDED, *_FAILED),
         ends_in=(State.DONE, State.RUNNING),
         actions={"terminate": {}, "terminate-hard": {"hard": True}},
         level=Level.VMS,
@@ -43,7 +45,7 @@ class Terminate(Teardown):
         return is_forced or run.state in _FAILED or super().may_begin(run)
 
     def begin(self, run: Run) -> Next:
-        if run.began_in in UNPLACED:
+        if not run.has(Role.HOME):
             return COMMIT
         if run.began_in in (*power.UP, State.SHUTDOWN):
             run.set_reason(_HISTORY_ACTIONS[self.hard])
@@ -72,11 +74,16 @@ class Terminate(Teardown):
         return self._epilog(run)
 
     def _epilog(self, run: Run) -> Next:
+        # While a resumed VM has its stored copy, the one on its host may be incomplete.
+        is_arriving = run.has(Role.SOURCE) and run.placement(Role.SOURCE).is_stored
+        self.role = Role.SOURCE if is_arriving else Role.HOME
         # A VM that was never booted has written nothing, and may lack its disks.
         was_booted = run.vm.deploy_id or run.vm.current_history.rstime
         return self.save if was_booted and work.save(run.call, run.vm) else self.tear_down(run)
 
-    @step(State.EPILOG, seconds=COPY_SECONDS, fails_to=State.EPILOG_FAILURE)
+    @step(
+        State.EPILOG, on=lambda self: self.role, seconds=COPY_SECONDS, fails_to=State.EPILOG_FAILURE
+    )
     def save(self, run: Run) -> Work:
         """Copy persistent disks back to their images."""
         wanted = work.save(run.call, run.vm)

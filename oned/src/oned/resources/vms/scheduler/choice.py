@@ -63,6 +63,7 @@ class Request(NamedTuple):
     may_use_host: Callable[[int], bool]
     may_use_datastore: Callable[[int], bool]
     uncleared_hosts: frozenset[int] = frozenset()
+    can_resume_on: Callable[[int], bool] = lambda _host: True
 
 
 class Placement(NamedTuple):
@@ -116,6 +117,10 @@ def _suitable_hosts(request: Request, hosts: Iterable[HostOffer]) -> Iterator[Ho
     hosts = _some(
         (host for host in hosts if host.oid not in request.uncleared_hosts),
         "The suitable hosts have not yet removed an earlier copy of the VM",
+    )
+    hosts = _some(
+        (host for host in hosts if request.can_resume_on(host.oid)),
+        "No suitable host has the VM_MAD with which the VM last ran",
     )
     return _some(
         (host for host in hosts if request.has_port_on(host.oid)),

@@ -1,0 +1,83 @@
+"""Moves the files of stopped and undeployed VMs to a storage host and back.
+
+The hypervisor runs both copies, so a storage host needs no login on other hosts.
+"""
+
+from __future__ import annotations
+
+from posixpath import dirname
+from typing import Literal, TypedDict
+
+from oned.agent import directories, disks, machines, storage, trees
+from oned.agent.action import Action
+from oned.agent.attempt import Attempt
+from oned.agent.errors import Failed
+from oned.agent.migration import target
+from oned.agent.migration.protocol import Receive
+from oned.agent.protocol import Location, Machine, Result
+
+
+class Reserve(TypedDict):
+    """Create the VM's directory on a storage host, or on a datastore that ``is_mounted``."""
+
+    action: Literal["reserve"]
+    machine: Machine
+    is_mounted: bool
+
+
+class Transfer(TypedDict):
+    """Copy the VM's files to the directory ``stored``, or from it. Without one, they stay.
+
+    ``migration`` marks a fetched directory as incomplete, until ``adopt`` or ``discard``.
+    """
+
+    action: Literal["store", "fetch"]
+    machine: Machine
+    stored: Location | None
+    migration: str
+
+
+async def reserve(attempt: Attempt, work: Reserve) -> Result:
+    directory = work["machine"]["directory"]
+    if work["is_mounted"]:
+        await attempt.mounts.require_shared(dirname(dirname(directory)))
+    await directories.claim(attempt, directory)
+    return {"outcome": "done"}
+
+
+async def store(attempt: Attempt, work: Transfer) -> Result:
+    machine = work["machine"]
+    if await machines.is_running(attempt.system, machine):
+        raise Failed(f"{machine['domain']} is running, so its disks cannot be stored")
+    await storage.of(attempt, machine).require()
+    if stored := work["stored"]:
+        await trees.copy_directory(attempt, disks.local(machine["directory"]), stored)
+    return {"outcome": "done"}
+
+
+async def fetch(attempt: Attempt, work: Transfer) -> Result:
+    machine, stored = work["machine"], work["stored"]
+    arrival = Receive(
+        action="receive",
+        machine=machine,
+        migration=work["migration"],
+        source=stored,
+        copies=[],
+        blanks=[],
+        is_patient=True,
+    )
+    await target.receive(attempt, arrival)
+    if stored:
+        await trees.copy_directory(attempt, stored, disks.local(machine["directory"]))
+    return {"outcome": "done"}
+
+
+def _mounts(work: Transfer) -> list[str]:
+    return storage.mounts(work["machine"]) + disks.mounts([work["stored"]])
+
+
+ACTIONS = {
+    "reserve": Action(reserve, lambda work: storage.mounts(work["machine"])),
+    "store": Action(store, _mounts),
+    "fetch": Action(fetch, _mounts),
+}

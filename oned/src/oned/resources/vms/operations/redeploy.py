@@ -1,0 +1,184 @@
+"""``resume`` and ``deploy`` of a VM that was stopped or undeployed."""
+
+from __future__ import annotations
+
+from oned.agent.migration.protocol import Adopt, Arrival
+from oned.agent.protocol import Result, Work
+from oned.model.calls.failures import action_error
+from oned.model.vm_states import State
+from oned.resources.datastores import Datastore
+from oned.resources.hosts.model import Host
+from oned.resources.vms import spec, storing, work
+from oned.resources.vms.lifecycle import (
+    ABORT,
+    COMMIT,
+    COPY_SECONDS,
+    FAIL,
+    Kind,
+    Next,
+    Operation,
+    Role,
+    Run,
+    step,
+)
+from oned.resources.vms.operations import suspend
+from oned.resources.vms.steps import power, storage
+
+
+class Resubmit(Operation):
+    """Let the scheduler find a host for a stopped or undeployed VM."""
+
+    KIND = Kind("resubmit", storing.STORED, (State.PENDING,), {"resume": {}})
+
+    def begin(self, run: Run) -> Next:
+        spec.set_automatic_requirements(run.vm, sorted(spec.clusters(run.call, run.vm) or ()))
+        return COMMIT
+
+    def commit(self, _run: Run) -> State:
+        return State.PENDING
+
+
+class _Return(Operation):
+    """The stored copy is deleted only after the host's is complete and in the log.
+
+    Attributes:
+        migration: marks the directory that this operation creates.
+        former_directory: the one that a checkpoint names.
+    """
+
+    host_id: int = -1
+    datastore_id: int = -1
+    migration: str = ""
+    former_directory: str = ""
+    is_running: bool = False
+    has_checkpoint: bool = False
+
+    def begin(self, run: Run) -> Next:
+        call, vm = run.call, run.vm
+        host, datastore = call.view(Host, self.host_id), call.view(Datastore, self.datastore_id)
+        if reason := storing.host_refusal(vm, host) or storing.datastore_refusal(vm, datastore):
+            raise action_error(reason)
+        self.has_checkpoint = storing.has_memory(vm)
+        self.former_directory = work.machine(call, vm)["directory"]
+        run.revise(run.placement(Role.HOME)._replace(role=Role.SOURCE.value))
+        run.place(Role.HOME, host, datastore)
+        self.migration = f"{run.placement(Role.HOME).epoch}-{call.now}"
+        run.stamp("pstime")
+        return self.fetch
+
+    @step(None, seconds=COPY_SECONDS)
+    def fetch(self, run: Run) -> Work:
+        """Copy the VM's directory from the storage host, unless all hosts share it."""
+        return storage.transfer(run, "fetch", self.migration)
+
+    @fetch.result
+    def fetched(self, run: Run, result: Result) -> Next:
+        if result["outcome"] != "done":
+            return FAIL
+        storage.drop(run, Role.SOURCE)
+        return self.adopt
+
+    @step(None)
+    def adopt(self, run: Run) -> Work:
+        """The host takes over the VM's volumes."""
+        return Adopt(
+            action="adopt",
+            machine=work.machine(run.call, run.vm),
+            former_directory=self.former_directory,
+            port=run.placement(Role.HOME).port,
+        )
+
+    @adopt.result
+    def adopted(self, run: Run, result: Result) -> Next:
+        if result["outcome"] != "done":
+            return FAIL
+        run.stamp("petime", "rstime")
+        return self.start
+
+    @step(None, seconds=COPY_SECONDS)
+    def start(self, run: Run) -> Work:
+        """Boot the guest, or continue it from its checkpoint."""
+        if self.has_checkpoint:
+            return suspend.checkpoint(run.call, run.vm, "restore")
+        return work.boot(run.call, run.vm)
+
+    @start.result
+    def started(self, run: Run, result: Result) -> Next:
+        has_booted = not (self.has_checkpoint and result.get("running")) and power.has_booted(
+            run, result
+        )
+        # A restore that failed may have left its domain paused.
+        self.is_running = has_booted or result["outcome"] == "done"
+        if self.is_running:
+            return COMMIT
+        run.stamp("retime")
+        return FAIL
+
+    @step(None, seconds=COPY_SECONDS)
+    def inspect(self, run: Run) -> Work:
+        """After `recover`: the VM stays on its new host, as it is found there."""
+        return suspend.checkpoint(run.call, run.vm, "inspect")
+
+    @inspect.result
+    def inspected(self, run: Run, result: Result) -> Next:
+        self.is_running = result.get("running", False)
+        self.has_checkpoint &= result.get("details", {}).get("saved") is not False
+        if not self.is_running:
+            run.stamp("retime")
+        return COMMIT
+
+    def commit(self, _run: Run) -> State:
+        if self.is_running:
+            return State.RUNNING
+        return State.SUSPENDED if self.has_checkpoint else State.POWEROFF
+
+    def abort(self, run: Run) -> State:
+        works = [run.control("release")]
+        if not storage.is_shared(run):
+            machine = work.machine(run.call, run.vm)
+            works.append(Arrival(action="discard", machine=machine, migration=self.migration))
+        storage.move_back(run)
+        run.retire(Role.SOURCE, *works)
+        run.set_reason(storing.STOP if self.has_checkpoint else storing.UNDEPLOY)
+        run.vm.current_history.close(run.call.now)
+        return State.STOPPED if self.has_checkpoint else State.UNDEPLOYED
+
+    def recover(self, run: Run, *, success: bool) -> Next:
+        """No verdict skips the copy. Until it is complete, a failure frees the host again."""
+        if run.step in ("start", "inspect"):
+            return self.inspect
+        return ABORT if run.step == "fetch" and not success else self.retry(run)
+
+    def retry(self, run: Run) -> Next:
+        # The checkpoint must name the console's port, which may have changed after the failure.
+        return self.adopt if run.state is State.BOOT_STOPPED_FAILURE else super().retry(run)
+
+
+class DeployStopped(_Return):
+    """Bring a stopped VM to a host, and continue its guest."""
+
+    KIND = Kind(
+        "deploy-stopped",
+        begins_in=(State.STOPPED, State.PENDING, State.HOLD),
+        ends_in=(State.RUNNING, State.STOPPED, State.SUSPENDED, State.POWEROFF),
+    )
+
+    fetch = _Return.fetch.shown_as(State.PROLOG_RESUME, fails_to=State.PROLOG_RESUME_FAILURE)
+    adopt = _Return.adopt.shown_as(State.PROLOG_RESUME, fails_to=State.PROLOG_RESUME_FAILURE)
+    start = _Return.start.shown_as(State.BOOT_STOPPED, fails_to=State.BOOT_STOPPED_FAILURE)
+    inspect = _Return.inspect.shown_as(State.BOOT_STOPPED)
+
+
+class DeployUndeployed(_Return):
+    """Bring an undeployed VM to a host, and boot it."""
+
+    KIND = Kind(
+        "deploy-undeployed",
+        begins_in=(State.UNDEPLOYED, State.PENDING, State.HOLD),
+        ends_in=(State.RUNNING, State.UNDEPLOYED, State.POWEROFF),
+    )
+
+    fetch = _Return.fetch.shown_as(State.PROLOG_UNDEPLOY, fails_to=State.PROLOG_UNDEPLOY_FAILURE)
+    adopt = _Return.adopt.shown_as(State.PROLOG_UNDEPLOY, fails_to=State.PROLOG_UNDEPLOY_FAILURE)
+    start = _Return.start.shown_as(State.BOOT_UNDEPLOY, fails_to=State.BOOT_UNDEPLOY_FAILURE)
+    inspect = _Return.inspect.shown_as(State.BOOT_UNDEPLOY)

@@ -1,0 +1,203 @@
+"""``stop``, ``undeploy`` and ``undeploy-hard``, which free a VM's host and keep its files."""
+
+from __future__ import annotations
+
+from oned.agent.actions.stored_files import Reserve
+from oned.agent.protocol import Result, Work
+from oned.model.vm_states import State
+from oned.resources.vms import storing, work
+from oned.resources.vms.lifecycle import (
+    ABORT,
+    COMMIT,
+    COPY_SECONDS,
+    FAIL,
+    Kind,
+    Next,
+    Operation,
+    Role,
+    Run,
+    step,
+)
+from oned.resources.vms.operations import suspend
+from oned.resources.vms.steps import power, storage
+
+
+class _Leave(Operation):
+    """The host's copy is deleted only after the stored one is complete and in the log."""
+
+    is_running: bool = False
+    has_checkpoint: bool = False
+
+    def plan(self, run: Run, reason: int) -> Next:
+        run.set_reason(reason)
+        self.has_checkpoint = run.began_in is State.SUSPENDED
+        self.is_running = run.began_in.counts_as_running
+        if not run.has(Role.TARGET):
+            storage.plan(run)
+        return self.reserve if run.placement(Role.TARGET).directory else self._proceed(run)
+
+    def halt(self) -> Next:
+        """Return the step that stops a running guest."""
+        raise NotImplementedError
+
+    def _proceed(self, run: Run) -> Next:
+        if self.is_running:
+            return self.halt()
+        run.stamp("estime")
+        return self.store
+
+    @step(None, on=Role.TARGET)
+    def reserve(self, run: Run) -> Work:
+        """The storage host creates a directory, before the guest is disturbed."""
+        machine, stored = work.machine(run.call, run.vm), run.placement(Role.TARGET)
+        return Reserve(action="reserve", machine=machine, is_mounted=not stored.hostname)
+
+    @reserve.result
+    def reserved(self, run: Run, result: Result) -> Next:
+        return self._proceed(run) if result["outcome"] == "done" else self.inspect
+
+    @step(None, seconds=COPY_SECONDS)
+    def store(self, run: Run) -> Work:
+        """Copy the VM's directory to the storage host, unless all hosts share it."""
+        return storage.transfer(run, "store")
+
+    @store.result
+    def stored(self, run: Run, result: Result) -> Next:
+        if result.get("running"):
+            return self.inspect
+        if result["outcome"] != "done":
+            return FAIL
+        storage.move_in(run)
+        if storage.is_shared(run):
+            run.unplace(Role.SOURCE)
+            return COMMIT
+        return self.delete
+
+    @step(None, on=Role.SOURCE)
+    def delete(self, run: Run) -> Work:
+        """Delete the host's copy."""
+        return run.control("delete", Role.SOURCE)
+
+    @delete.result
+    def deleted(self, run: Run, result: Result) -> Next:
+        if result["outcome"] == "done":
+            run.unplace(Role.SOURCE)
+        return COMMIT
+
+    @step(None, seconds=COPY_SECONDS)
+    def inspect(self, run: Run) -> Work:
+        """After an error or `recover --failure`: the VM stays on its host, as it is found there."""
+        return suspend.checkpoint(run.call, run.vm, "inspect")
+
+    @inspect.result
+    def inspected(self, _run: Run, result: Result) -> Next:
+        self.is_running = result.get("running", self.is_running)
+        self.has_checkpoint = result.get("details", {}).get("saved", self.has_checkpoint) is True
+        return ABORT
+
+    def commit(self, run: Run) -> State:
+        if run.has(Role.SOURCE):
+            run.retire(Role.SOURCE, run.control("delete", Role.SOURCE))
+        run.vm.current_history.close(run.call.now)
+        return State.STOPPED if self.has_checkpoint else State.UNDEPLOYED
+
+    def abort(self, run: Run) -> State:
+        storage.drop(run, Role.TARGET)
+        record = run.vm.current_history
+        record.estime = 0
+        if self.is_running:
+            return State.RUNNING
+        if record.rstime and not record.retime:
+            run.stamp("retime")
+        return State.SUSPENDED if self.has_checkpoint else State.POWEROFF
+
+    def wants_guest(self, _run: Run) -> bool:
+        return False
+
+    def recover(self, run: Run, *, success: bool) -> Next:
+        """No verdict skips the copy: the disks would be lost."""
+        if run.step == "delete":
+            return COMMIT
+        return self.retry(run) if success else self.inspect
+
+
+class Stop(_Leave):
+    """Save a guest's memory, and free its host. It can continue on another one."""
+
+    KIND = Kind(
+        "stop",
+        begins_in=(State.RUNNING, State.SUSPENDED),
+        ends_in=(State.STOPPED, State.SUSPENDED, State.POWEROFF),
+        actions={"stop": {}},
+        checks_quota=False,
+    )
+
+    def begin(self, run: Run) -> Next:
+        return self.plan(run, storing.STOP)
+
+    reserve = _Leave.reserve.shown_as(
+        {State.RUNNING: State.SAVE_STOP, State.SUSPENDED: State.EPILOG_STOP}
+    )
+
+    def halt(self) -> Next:
+        return self.save
+
+    @step(State.SAVE_STOP, seconds=COPY_SECONDS)
+    def save(self, run: Run) -> Work:
+        """Before `store`: write the memory of a running guest to a checkpoint."""
+        self.has_checkpoint = True  # until the host says otherwise: a boot would outdate it
+        return suspend.checkpoint(run.call, run.vm, "save")
+
+    @save.result
+    def saved(self, run: Run, result: Result) -> Next:
+        if result["outcome"] != "done":
+            return self.inspect
+        self.is_running = False
+        run.stamp("retime")
+        return self._proceed(run)
+
+    store = _Leave.store.shown_as(State.EPILOG_STOP, fails_to=State.EPILOG_STOP_FAILURE)
+    inspect = _Leave.inspect.shown_as(State.SAVE_STOP)
+
+
+class Undeploy(_Leave):
+    """Shut a guest down, and free its host. It can boot from its disks on another one."""
+
+    KIND = Kind(
+        "undeploy",
+        begins_in=(*power.UP, State.POWEROFF),
+        ends_in=(State.UNDEPLOYED, State.RUNNING, State.POWEROFF),
+        actions={"undeploy": {}, "undeploy-hard": {"hard": True}},
+        checks_quota=False,
+    )
+
+    hard: bool = False
+
+    def may_begin(self, run: Run) -> bool:
+        is_forced = self.hard and run.state is State.SHUTDOWN_UNDEPLOY and run.step != "inspect"
+        return is_forced or super().may_begin(run)
+
+    def begin(self, run: Run) -> Next:
+        is_hard = self.hard and run.began_in is not State.POWEROFF
+        return self.plan(run, storing.UNDEPLOY_HARD if is_hard else storing.UNDEPLOY)
+
+    reserve = _Leave.reserve.shown_as(
+        dict.fromkeys((*power.UP, State.SHUTDOWN_UNDEPLOY), State.SHUTDOWN_UNDEPLOY)
+        | {State.POWEROFF: State.EPILOG_UNDEPLOY}
+    )
+
+    def halt(self) -> Next:
+        return self.shutdown
+
+    @step(State.SHUTDOWN_UNDEPLOY, seconds=lambda call: call.config.shutdown_timeout_seconds)
+    def shutdown(self, run: Run) -> Work:
+        """Before `store`: ask a running guest to shut down, or with `--hard` cut its power."""
+        return run.control("destroy" if self.hard else "shutdown")
+
+    @shutdown.result
+    def stopped(self, run: Run, result: Result) -> Next:
+        self.is_running = not power.has_stopped(run, result)
+        return ABORT if self.is_running else self._proceed(run)
+
+    store = _Leave.store.shown_as(State.EPILOG_UNDEPLOY, fails_to=State.EPILOG_UNDEPLOY_FAILURE)
+    inspect = _Leave.inspect.shown_as(State.SHUTDOWN_UNDEPLOY)

@@ -1,0 +1,68 @@
+"""The stored placement of a stopped or undeployed VM."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from oned.agent.actions.stored_files import Transfer
+from oned.agent.protocol import Location
+from oned.model.tables.orders import DUMMY
+from oned.resources.datastores import Datastore
+from oned.resources.vms import storing, vnc_ports, work
+from oned.resources.vms.lifecycle import Placement, Role, Run
+from oned.resources.vms.lifecycle.placements import PLACEMENTS
+
+
+def is_shared(run: Run) -> bool:
+    return run.call.view(Datastore, run.placement(Role.HOME).ds_id).backend.is_shared
+
+
+def plan(run: Run) -> None:
+    """Add the stored placement as the VM's target. Refuses if its files have nowhere to go."""
+    new = _renewed(run, run.placement(Role.HOME))._replace(hostname="")
+    if new.vm_mad != DUMMY and not is_shared(run):
+        keeper = storing.keeper(run.call, run.vm)
+        # No late order, and no restored zone that repeats epochs, can name this directory.
+        directory = f"{keeper.base_path}/stored/{new.vm}-{new.epoch}-{run.call.now}"
+        new = new._replace(hostname=keeper.storage_host, directory=directory)
+    run.placements = [*run.placements, new]
+
+
+def move_in(run: Run) -> None:
+    """Make the stored target the VM's home, and its host the source."""
+    home = run.placement(Role.HOME)
+    if not vnc_ports.was_requested(run.draft, run.vm, home.port):
+        vnc_ports.show(run.vm, 0)
+    run.revise(home._replace(role=Role.SOURCE.value))
+    run.revise(run.placement(Role.TARGET)._replace(role=Role.HOME.value))
+
+
+def move_back(run: Run) -> None:
+    """As ``move_in``, for a VM whose stored placement is still its source."""
+    stored, record = run.placement(Role.SOURCE), run.vm.current_history
+    run.end(stored)
+    run.placements = [*run.placements, _renewed(run, stored)]
+    move_in(run)
+    record.ds_id, record.tm_mad = stored.ds_id, stored.tm_mad
+
+
+def drop(run: Run, role: Role) -> None:
+    """End a stored placement. Its copy of the files is deleted in the background."""
+    works = [run.control("delete", role)] if run.placement(role).directory else []
+    run.retire(role, *works)
+
+
+def transfer(run: Run, action: Literal["store", "fetch"], migration: str = "") -> Transfer:
+    stored = run.placement(Role.TARGET if action == "store" else Role.SOURCE)
+    return Transfer(
+        action=action,
+        machine=work.machine(run.call, run.vm),
+        stored=Location(host=stored.hostname, path=stored.directory) if stored.directory else None,
+        migration=migration,
+    )
+
+
+def _renewed(run: Run, like: Placement) -> Placement:
+    epoch = run.draft.new_id(PLACEMENTS.name)
+    unbooked = like._replace(cpu=0, memory_kb=0, disk_mb=0, port=0)
+    return unbooked._replace(epoch=epoch, role=Role.TARGET.value, host_id=-2 - epoch)
