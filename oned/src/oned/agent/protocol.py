@@ -6,6 +6,7 @@ it during an upgrade: add optional keys, and never change what a key means.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Any, Literal, TypedDict, Union
 
@@ -20,6 +21,12 @@ CHECKPOINT = "checkpoint"
 
 STAT_SECONDS = 50
 """A host answers a ``Stat`` within this time, before the leader and its client give up."""
+
+
+def vm_of_volume(name: str) -> str:
+    """The VM's ID in the name of an RBD disk, such as ``one-3-7-0``; empty for other names."""
+    found = re.fullmatch(r"one-(?:sys|[0-9]+)-([0-9]+)-[0-9]+(\.part-.*)?", name)
+    return found[1] if found else ""
 
 
 class Token(TypedDict):
@@ -50,12 +57,14 @@ class Ceph(TypedDict):
 
 class _LocationOptions(TypedDict, total=False):
     ceph: Ceph
+    owner: str
 
 
 class Location(_LocationOptions):
     """A file on a storage host. Without a ``host`` it is on a mount that every host has.
 
-    With ``ceph`` it is an RBD image, and ``path`` is ``pool/image``.
+    With ``ceph`` it is an RBD image, and ``path`` is ``pool/image``. ``owner`` is the subject
+    that it belongs to, by default that of the order.
     """
 
     host: str

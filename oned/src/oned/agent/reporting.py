@@ -10,9 +10,10 @@ from posixpath import basename
 from oned.agent import directories, halts
 from oned.agent.attempt import clock
 from oned.agent.errors import Failed, Stalled, Unavailable
+from oned.agent.facets.ceph import CEPH, Cluster
 from oned.agent.fence import Fence
 from oned.agent.mounts import SPACE_SECONDS, Mounts
-from oned.agent.protocol import Measure, Report, Result
+from oned.agent.protocol import Measure, Report, Result, vm_of_volume
 from oned.agent.watch import DomainWatch
 
 _WATCH_SECONDS = 0.5
@@ -24,12 +25,23 @@ _ORPHANS_MAX = 100
 
 
 async def measure(mounts: Mounts, query: Measure) -> Result:
+    if "ceph" in query:
+        return await _measure_pool(mounts.system.facet(CEPH)(query["ceph"]), query)
     directory = query["directory"]
     result = Result(outcome="done", space=await mounts.space(directory))
     if "vms" in query:
         await mounts.require_shared(directory)
         names = await mounts.read(mounts.system.names, directory, SPACE_SECONDS)
         unknown = set(filter(directories.is_vm, names)) - set(map(str, query["vms"]))
+        result["orphans"] = sorted(unknown)[:_ORPHANS_MAX]
+    return result
+
+
+async def _measure_pool(cluster: Cluster, query: Measure) -> Result:
+    result = Result(outcome="done", space=await cluster.space(query["directory"]))
+    if "vms" in query:
+        names, known = await cluster.names(query["directory"]), {"", *map(str, query["vms"])}
+        unknown = (it for it in names if ".aside-" in it or vm_of_volume(it) not in known)
         result["orphans"] = sorted(unknown)[:_ORPHANS_MAX]
     return result
 

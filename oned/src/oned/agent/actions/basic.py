@@ -2,10 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable
 from posixpath import dirname
+from typing import Any
 
-from oned.agent import disks, images, machines, storage
+from oned.agent import disks, images, machines, rbd_images, storage
 from oned.agent.action import Action
+from oned.agent.attempt import Attempt
+from oned.agent.protocol import Result
+
+_Handler = Callable[[Attempt, Any], Awaitable[Result]]
+
+
+def _by_backend(file: _Handler, rbd: _Handler) -> _Handler:
+    return lambda attempt, work: (rbd if "volume" in work else file)(attempt, work)
+
 
 ACTIONS = {
     "prepare": Action(machines.prepare, lambda it: storage.mounts(it["machine"], it["disks"])),
@@ -19,9 +30,14 @@ ACTIONS = {
     "save": Action(
         machines.save, lambda it: storage.mounts(it["machine"]) + disks.mounts(it["disks"].values())
     ),
-    "import": Action(images.import_file, lambda it: [dirname(it["path"])]),
-    "create": Action(
-        images.create, lambda it: [it["directory"], *disks.mounts([it["disk"]["source"]])]
+    "import": Action(
+        _by_backend(images.import_file, rbd_images.import_file), lambda it: [dirname(it["path"])]
     ),
-    "remove": Action(images.remove, lambda it: [dirname(it["path"])]),
+    "create": Action(
+        _by_backend(images.create, rbd_images.create),
+        lambda it: [it["directory"], *disks.mounts([it["disk"]["source"]])],
+    ),
+    "remove": Action(
+        _by_backend(images.remove, rbd_images.remove), lambda it: [dirname(it["path"])]
+    ),
 }

@@ -141,7 +141,8 @@ def _identity(device: ET.Element) -> tuple[str, ...]:
     """The target is not enough: after a restore, it may belong to a device that nobody knows."""
     if device.tag == "controller":
         return device.tag, device.get("type", ""), device.get("index", "")
-    source, mac = _value(device, "source", "file"), _value(device, "mac", "address")
+    source = _value(device, "source", "file") or _value(device, "source", "name")
+    mac = _value(device, "mac", "address")
     return device.tag, _value(device, "target", "dev"), basename(source), mac.lower()
 
 

@@ -7,6 +7,7 @@ import json
 import re
 from typing import Any
 
+from oned.agent import formats
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.ceph import Clusters
 from oned.agent.linux import ceph_secrets, programs
@@ -68,6 +69,9 @@ class _Cluster:
     async def clients(self, image: str) -> list[str]:
         return [it["address"] for it in (await self._query("rbd", "status", image))["watchers"]]
 
+    async def size_mb(self, image: str) -> int:
+        return formats.megabytes((await self._query("rbd", "info", image))["size"])
+
     async def create(self, image: str, size_mb: int) -> None:
         await self._rbd("create", f"--size={size_mb}M", image)
 
@@ -75,7 +79,7 @@ class _Cluster:
         await self._rbd("clone", snapshot, image)
 
     async def grow(self, image: str, size_mb: int) -> None:
-        if (await self._query("rbd", "info", image))["size"] < size_mb * MB:
+        if await self.size_mb(image) < size_mb:
             await self._rbd("resize", "--no-progress", f"--size={size_mb}M", image)
 
     async def rename(self, image: str, target: str) -> None:

@@ -10,6 +10,7 @@ from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.migrations import ARRIVED, MIGRATIONS
 from oned.agent.migration.protocol import Adopt, Arrival, Receive
 from oned.agent.protocol import CHECKPOINT, Disk, Location, Machine, Result
+from oned.agent.storage import pooled
 
 _INCOMING = ".incoming-"
 """Followed by the ID of the migration that created the directory, until the VM is adopted."""
@@ -18,6 +19,7 @@ _INCOMING = ".incoming-"
 async def receive(attempt: Attempt, work: Receive) -> Result:
     machine, source = work["machine"], work["source"]
     await network.before(attempt, machine.get("nics", ()))
+    await pooled.prepare_arrival(attempt, machine)
     if source is None:
         await storage.of(attempt, machine).require()
         return {"outcome": "done"}

@@ -26,13 +26,11 @@ _POLL_SECONDS = 2
 
 
 class RbdImage:
-    """An image, and the subject that owns it: by default that of the order."""
-
-    def __init__(self, attempt: Attempt, location: Location, subject: str = "") -> None:
+    def __init__(self, attempt: Attempt, location: Location) -> None:
         self.name = location["path"]
         self.cluster = attempt.system.facet(CEPH)(location["ceph"], attempt.lock)
         self._attempt = attempt
-        subject = subject or attempt.order["subject"]
+        subject = location.get("owner", attempt.order["subject"])
         self._zone = attempt.fence.token["history"].partition(".")[0]
         self._owner = f"{self._zone} {subject}"
         self._partial = f"{self.name}.part-{subject}"

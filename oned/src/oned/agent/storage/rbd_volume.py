@@ -12,18 +12,21 @@ from hashlib import sha256
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
 from oned.agent.protocol import Disk, Machine
-from oned.agent.storage.rbd import BASE, RbdImage
+from oned.agent.storage.guest import Guest
+from oned.agent.storage.rbd import BASE
+from oned.agent.storage.rbd_snapshots import RbdDisk
 
 _EPOCH = "onezone.epoch."
 _EVICTION_SECONDS = 30 * 24 * 3600
 """For one client of a fenced host. Nobody removes these entries, so they must expire."""
 
 
-class RbdVolume:
-    def __init__(self, attempt: Attempt, machine: Machine, disk: Disk) -> None:
-        self._attempt, self._machine, self._disk = attempt, machine, disk
-        self._image = RbdImage(attempt, disk["volume"])
-        self._name, self._cluster = self._image.name, self._image.cluster
+class RbdVolume(RbdDisk):
+    def __init__(
+        self, attempt: Attempt, machine: Machine, disk: Disk, guest: Guest | None = None
+    ) -> None:
+        super().__init__(attempt, disk["volume"], guest)
+        self._machine, self._disk = machine, disk
         self._is_link = disk.get("kind") == "link"
         # A restored zone repeats epochs, and a persistent image passes from VM to VM.
         history = sha256(attempt.fence.token["history"].encode()).hexdigest()[:12]
@@ -61,6 +64,7 @@ class RbdVolume:
             return
         if not is_open:
             await self._image.require_unused()
+            await self._finish_revert(found)
         if key not in found:
             await self._attempt.check()
             await self._cluster.set_metadata(self._name, key, "taken")

@@ -15,13 +15,14 @@ from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.resources.clusters import DEFAULT
+from oned.resources.datastores import ceph
 from oned.resources.datastores.backends import BY_TM_MAD, DERIVED, LOCAL
 from oned.resources.datastores.model import LIMIT, NO_DRIVER, Datastore, Type
 from oned.template import Template, types
 from oned.template.schema import Schema
 
 _OTHER_DRIVERS = (
-    *("ceph", "dev", "fs_lvm", "fs_lvm_ssh", "interactive", "iscsi_libvirt", "lvm", "netapp"),
+    *("dev", "fs_lvm", "fs_lvm_ssh", "interactive", "iscsi_libvirt", "lvm", "netapp"),
     *("purefa", "restic", "rsync", "virtiofs"),
 )
 
@@ -56,8 +57,6 @@ class _Subnet(types.Type[str]):
 class _StorageHost(types.Type[str]):
     def parse(self, text: str) -> str:
         host = types.bare(text)
-        if re.search(r"[\s,]", host):
-            raise types.NotSupported(("one host",))
         if "%" in host or not is_host(host):  # an IPv6 scope can be any text
             raise types.BadValue("a host name or an IP address.")
         return host
@@ -74,11 +73,11 @@ SCHEMA = Schema(
         **dict.fromkeys(("SAFE_DIRS", "RESTRICTED_DIRS"), _Directories()),
         **dict.fromkeys(_LATER, types.UNSUPPORTED),
         "SAFE_ADDRESSES": ADDRESSES,
-        "BRIDGE_LIST": _StorageHost(),
+        "BRIDGE_LIST": types.ListOf(_StorageHost(), " ", most=64),
         "LIMIT_MB": LIMIT,
         "QCOW2_STANDALONE": types.BOOLEAN,
         "DRIVER": types.Choice("raw", "qcow2"),
-        "DISK_TYPE": types.Unsupported("FILE"),
+        "DISK_TYPE": types.Unsupported("FILE", "RBD"),
         "COMPATIBLE_SYS_DS": types.NEVER,
     },
     guarded=(*_GUARDS, "SAFE_ADDRESSES", "DATASTORE_CAPACITY_CHECK", "LIMIT_TRANSFER_BW"),
@@ -88,6 +87,18 @@ SCHEMA = Schema(
         **dict.fromkeys(("QCOW2_OPTIONS", "NO_DECOMPRESS"), types.UNSUPPORTED),
     },
 )
+
+
+_CEPH = Schema(
+    {
+        **ceph.SETTINGS,
+        "DRIVER": types.Choice("raw"),
+        "RBD_FORMAT": types.Unsupported("2"),
+        "CEPH_TRASH": types.UNSUPPORTED,
+    },
+    guarded=tuple(ceph.SETTINGS),
+)
+"""Checked whole, since a datastore may have had these attributes before it moved to Ceph."""
 
 
 def first_datastores(config: Config, uname: str, gname: str) -> list[Datastore]:
@@ -130,7 +141,7 @@ def apply_template(datastore: Datastore, has_level: Callable[[int], bool]) -> No
         datastore.tm_mad = _driver(datastore, "TM_MAD", datastore.tm_mad, tuple(BY_TM_MAD))
         derived = datastore.backend.system_attributes()
     else:
-        datastore.ds_mad = _driver(datastore, "DS_MAD", datastore.ds_mad, ("fs", DUMMY))
+        datastore.ds_mad = _driver(datastore, "DS_MAD", datastore.ds_mad, ("fs", "ceph", DUMMY))
         datastore.tm_mad = _driver(datastore, "TM_MAD", datastore.tm_mad, tuple(BY_TM_MAD))
         # Below its level a backend's images are always copied, and count in quotas as copies.
         backend = datastore.backend if has_level(datastore.backend.level) else LOCAL
@@ -138,14 +149,38 @@ def apply_template(datastore: Datastore, has_level: Callable[[int], bool]) -> No
         if datastore.tm_mad == "qcow2" and not template.get("DRIVER"):
             template.set("DRIVER", "qcow2")
     _check_base_path(datastore)
+    _apply_backend(datastore)
     for name in ("NAME", "BASE_PATH", *DERIVED):
         template.remove(name)
-    for name, value in (derived | {"TYPE": kind.name, "DISK_TYPE": "FILE"}).items():
+    for name, value in (
+        derived | {"TYPE": kind.name, "DISK_TYPE": datastore.backend.disk_type.name}
+    ).items():
         template.set(name, value)
     # In OpenNebula, setting SAFE_DIRS alone lets users read every file of the storage host.
     if not template.get("RESTRICTED_DIRS"):
         template.set("RESTRICTED_DIRS", "/")
         template.set("SAFE_DIRS", template.get("SAFE_DIRS") or "/var/tmp")  # noqa: S108
+
+
+def _apply_backend(datastore: Datastore) -> None:
+    template, disk_type = datastore.template, datastore.backend.disk_type
+    if datastore.backend.has_pool:
+        if datastore.type == Type.FILE_DS:
+            raise internal_error("A FILE_DS cannot be on Ceph: use DS_MAD=fs.")
+        checks.validate(_CEPH, template)
+        template.set("DRIVER", "raw")
+        if template.get("STAGING_DIR"):
+            checks.warn(
+                template, f"STAGING_DIR has no effect: imports are staged in {datastore.base_path}."
+            )
+    elif len(datastore.bridge.split()) > 1:
+        raise not_supported("Without Ceph, a BRIDGE_LIST other than one host")
+    elif (
+        datastore.disk_type == disk_type and types.bare(template.get("DISK_TYPE")).upper() == "RBD"
+    ):
+        raise internal_error("DISK_TYPE RBD needs TM_MAD ceph.")
+    ceph.check(datastore)
+    datastore.disk_type = disk_type
 
 
 def _type(text: str) -> Type:

@@ -2,11 +2,17 @@
 
 from __future__ import annotations
 
+from enum import IntEnum
 from typing import NamedTuple
 
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.template.types import BOOLEAN
+
+
+class DiskType(IntEnum):
+    FILE = 0
+    RBD = 3
 
 
 class Backend(NamedTuple):
@@ -20,6 +26,8 @@ class Backend(NamedTuple):
         thin_formats: the formats of the images that it clones without copying them.
         can_migrate: a VM can move to another system datastore of this backend.
         can_migrate_live: it can do so while it runs.
+        has_pool: its images and volatile disks are RBD images, which all hosts reach. The
+            other capabilities are about a VM's directory, which has the remaining files.
     """
 
     name: str
@@ -28,11 +36,21 @@ class Backend(NamedTuple):
     thin_formats: tuple[str, ...]
     can_migrate: bool
     can_migrate_live: bool
+    has_pool: bool = False
+
+    @property
+    def is_central(self) -> bool:
+        """Whether any host can work on its images and measure its space."""
+        return self.is_shared or self.has_pool
+
+    @property
+    def disk_type(self) -> DiskType:
+        return DiskType.RBD if self.has_pool else DiskType.FILE
 
     def system_attributes(self) -> dict[str, str]:
         """The capabilities as OpenNebula shows them in a system datastore's template."""
         return {
-            "SHARED": BOOLEAN.format(self.is_shared),
+            "SHARED": BOOLEAN.format(self.is_central),
             "DS_MIGRATE": BOOLEAN.format(self.can_migrate),
             "DS_LIVE_MIGRATE": BOOLEAN.format(self.can_migrate_live),
             "DS_MIGRATE_SNAP": "NO",
@@ -40,6 +58,8 @@ class Backend(NamedTuple):
 
     def image_attributes(self) -> dict[str, str]:
         """The same for an image datastore. Shared images can also be copied to local storage."""
+        if self.has_pool:
+            return {"LN_TARGET": "NONE", "CLONE_TARGET": "SELF"}
         copied = {"LN_TARGET": "SYSTEM", "CLONE_TARGET": "SYSTEM", "DISK_TYPE": "FILE"}
         if not self.is_shared:
             return copied
@@ -58,8 +78,24 @@ SHARED = Backend(
     can_migrate=True,
     can_migrate_live=True,
 )
+CEPH = Backend(
+    "ceph",
+    Level.OPERATIONS,
+    is_shared=False,
+    thin_formats=("raw",),
+    can_migrate=False,
+    can_migrate_live=False,
+    has_pool=True,
+)
 
-BY_TM_MAD = {"ssh": LOCAL, "local": LOCAL, DUMMY: LOCAL, "shared": SHARED, "qcow2": SHARED}
+BY_TM_MAD = {
+    "ssh": LOCAL,
+    "local": LOCAL,
+    DUMMY: LOCAL,
+    "shared": SHARED,
+    "qcow2": SHARED,
+    "ceph": CEPH,
+}
 
 DERIVED = frozenset(
     name for it in BY_TM_MAD.values() for name in it.system_attributes() | it.image_attributes()

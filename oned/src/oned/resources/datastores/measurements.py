@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from oned.agent.protocol import Measure, Result
+from oned.agent.protocol import Measure, Result, vm_of_volume
 from oned.model.calls.call import Call
 from oned.model.calls.draft import save
 from oned.model.pools import xml
 from oned.model.tables import rows
 from oned.model.vm_states import State
+from oned.resources.datastores import ceph
 from oned.resources.datastores.model import Datastore
 from oned.template import Template
 
@@ -26,22 +27,25 @@ def settings(datastore: Datastore) -> Template:
 
 def query(call: Call, datastore: Datastore) -> Measure:
     asked = Measure(query="measure", directory=datastore.base_path)
+    if datastore.backend.has_pool:
+        asked["directory"], asked["ceph"] = ceph.pool(datastore), ceph.connection(datastore)
     if datastore.is_system:
         asked["vms"] = _live_vms(call)
     return asked
 
 
 def record(call: Call, oid: int, result: Result) -> None:
-    """Store the space, and a system datastore's error and orphans, if any of them has changed."""
+    """Store the space, and the error and orphans of a system or Ceph datastore, if changed."""
     datastore = Datastore.load(call.reader, oid)
     if datastore is None or not datastore.has_own_space:
         return
     before = datastore.body()
     if "space" in result:
         datastore.set_space(result["space"])
-    if datastore.is_system:
+    if datastore.is_system or datastore.backend.has_pool:
         if orphans := set(result.get("orphans", ())):
-            orphans -= set(map(str, _live_vms(call)))  # They may be newer than the query.
+            live = set(map(str, _live_vms(call)))  # They may be newer than the query.
+            orphans = {it for it in orphans if (vm_of_volume(it) or it) not in live}
         findings = {"ERROR": result.get("message", ""), "ORPHANS": ", ".join(sorted(orphans))}
         for name, text in findings.items():
             if text:

@@ -7,7 +7,7 @@ from dataclasses import replace
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft, save
-from oned.model.calls.failures import internal_error
+from oned.model.calls.failures import internal_error, unauthorized
 from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, ownership, sealing, verbs
@@ -15,8 +15,9 @@ from oned.model.common.resource import Resource, at_most
 from oned.model.tables import orders, rows
 from oned.model.vm_states import State
 from oned.resources import clusters
-from oned.resources.datastores import attributes
+from oned.resources.datastores import attributes, ceph
 from oned.resources.datastores.attributes import MOVED
+from oned.resources.datastores.backends import CEPH
 from oned.resources.datastores.model import DISABLED, READY, Datastore
 from oned.template import Template
 
@@ -43,6 +44,15 @@ def _in_use(call: Call, datastore: Datastore) -> str | None:
 def _check_level(call: Call, datastore: Datastore) -> None:
     if datastore.is_system:
         call.require(datastore.backend.level, f"A system datastore with TM_MAD {datastore.tm_mad}")
+    elif "ceph" in (datastore.ds_mad, datastore.tm_mad):
+        call.require(CEPH.level, "A Ceph datastore")
+
+
+def _check_ceph_rights(call: Call, datastore: Datastore, former: dict[str, str]) -> None:
+    changed = ceph.settings(datastore).items() ^ former.items()
+    if changed and not call.caller.is_admin:
+        name, _ = min(changed)
+        raise unauthorized(call.caller.uid, f"Template includes a restricted attribute {name}")
 
 
 def _updated(call: Call, datastore: Datastore, former: Template) -> None:
@@ -52,13 +62,16 @@ def _updated(call: Call, datastore: Datastore, former: Template) -> None:
     datastore.template.remove(MOVED)
     attributes.apply_template(datastore, call.has)
     _check_level(call, datastore)
+    _check_ceph_rights(call, datastore, ceph.settings(old))
     if datastore.oid == 0 and not datastore.is_system:
         raise internal_error("Cannot update template. Datastore 0 must be a SYSTEM_DS.")
     is_replaced = (datastore.type, datastore.is_dummy) != (old.type, old.is_dummy)
     is_moved = datastore.storage_host != old.storage_host or datastore.backend != old.backend
     is_replaced |= datastore.is_system and datastore.backend != old.backend
+    is_replaced |= ceph.pool(datastore) != ceph.pool(old)
     if is_replaced and (reason := _in_use(call, old)):
-        raise internal_error(f"Cannot update template. TYPE and drivers must stay: {reason}")
+        kept = "POOL_NAME, TYPE" if old.backend.has_pool else "TYPE"
+        raise internal_error(f"Cannot update template. {kept} and drivers must stay: {reason}")
     if is_moved and datastore.images:
         _check_no_dependents(call, old)
         _check_move(call, datastore, is_confirmed=is_confirmed)
@@ -143,6 +156,7 @@ def _allocate(call: Call, given: TemplateArgument, cluster_id: int) -> int:
         datastore = draft.insert(call.own(Datastore(name=template.get("NAME"))))
         attributes.initialize(datastore, template, call.config, call.has)
         _check_level(call, datastore)
+        _check_ceph_rights(call, datastore, {})
         RESOURCE.quota(call, datastore.uid, datastore.oid)(datastore)
         sealing.seal(draft, Datastore.KIND, template, old=Template())
         clusters.join(draft, datastore, cluster_id)

@@ -14,7 +14,6 @@ from oned.model.pools.elements import (
     OWNER,
     PERMISSIONS,
     TEMPLATE,
-    constant,
     ids,
     number,
     quoted,
@@ -25,7 +24,7 @@ from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables import orders
 from oned.model.tables.levels import Level
 from oned.resources.clusters import Member
-from oned.resources.datastores.backends import BY_TM_MAD, Backend
+from oned.resources.datastores.backends import BY_TM_MAD, Backend, DiskType
 from oned.template import types
 
 READY, DISABLED = 0, 1
@@ -56,7 +55,7 @@ class Datastore(Member):
         elements=(
             *(ID, *OWNER, NAME, PERMISSIONS),
             *(quoted("ds_mad"), quoted("tm_mad"), quoted("base_path")),
-            *(number("type"), constant("DISK_TYPE", "0"), number("state"), ids("clusters")),
+            *(number("type"), number("disk_type"), number("state"), ids("clusters")),
             *(number("total_mb"), number("free_mb"), number("used_mb")),
             *(references("images"), TEMPLATE),
         ),
@@ -71,6 +70,7 @@ class Datastore(Member):
     tm_mad: str = ""
     base_path: str = ""
     type: int = Type.IMAGE_DS
+    disk_type: int = DiskType.FILE
     state: int = READY
     total_mb: int = 0
     free_mb: int = 0
@@ -97,17 +97,17 @@ class Datastore(Member):
     @property
     def has_own_space(self) -> bool:
         """False for a local system datastore: each host reports its own part of that."""
-        return not self.is_system or self.backend.is_shared
+        return not self.is_system or self.backend.is_central
 
     @property
     def bridge(self) -> str:
-        """The host that creates and deletes its images, if it names one."""
+        """The host that creates and deletes its images, if it names one. Ceph may have several."""
         return self.template.get("BRIDGE_LIST").strip()
 
     @property
     def storage_host(self) -> str:
         """The host from which others copy its images; empty when each host has them."""
-        return "" if self.backend.is_shared or self.is_dummy else self.bridge
+        return "" if self.backend.is_central or self.is_dummy else self.bridge
 
     @property
     def available_mb(self) -> int:

@@ -16,6 +16,7 @@ from oned.resources.hosts.model import MONITORED, Host
 from oned.template import types
 
 _HOSTS = rows.loose(Host.KIND.table, "SELECT body FROM host_pool ORDER BY oid")
+_NAMED = rows.loose(Host.KIND.table, "SELECT body FROM host_pool WHERE name = ?")
 _DUMMY = Target(DUMMY, "dummy-storage")
 
 
@@ -29,8 +30,8 @@ def target(call: Call, datastore: Datastore, turn: int = 0) -> Target | None:
     if datastore.is_dummy:
         return _DUMMY
     if datastore.bridge:
-        return Target(SSH, datastore.bridge)
-    if not datastore.backend.is_shared:
+        return Target(SSH, _choose_bridge(call, datastore.bridge.split(), turn))
+    if not datastore.backend.is_central:
         return None
     working: list[Target] = []
     drivers = set()
@@ -47,15 +48,24 @@ def target(call: Call, datastore: Datastore, turn: int = 0) -> Target | None:
     return _DUMMY if datastore.is_system and drivers == {DUMMY} else None
 
 
+def _choose_bridge(call: Call, names: list[str], turn: int) -> str:
+    """Skip the hosts that are known not to work, unless that leaves none."""
+    if len(names) > 1:
+        bodies = (body for name in names for (body,) in call.reader.rows(*_NAMED(name)))
+        down = {it.name for it in map(Host.parse, map(str, bodies)) if it.state != MONITORED}
+        names = [name for name in names if name not in down] or names
+    return names[turn % len(names)]
+
+
 def required_target(call: Call, datastore: Datastore) -> Target:
     """See ``target``; without one, a ``Failure`` says what to set."""
     if found := target(call, datastore):
         return found
     update = f"echo BRIDGE_LIST=HOST | onedatastore update {datastore.oid} --append"
-    if datastore.backend.is_shared:
+    if datastore.backend.is_central:
         raise action_error(
             f"No host in the clusters of datastore {datastore.oid} is MONITORED. See"
-            f' "onehost list", or name a host that has it mounted: {update}'
+            f' "onehost list", or name a host that reaches its storage: {update}'
         )
     raise action_error(
         f"Datastore {datastore.oid} has no storage host, and front-ends keep no images. Name one"

@@ -17,7 +17,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, internal_error, not_supported, unauthorized
 from oned.model.common import checks, sealing, usage, verbs
 from oned.resources import datastores
-from oned.resources.datastores import Datastore
+from oned.resources.datastores import Datastore, ceph
 from oned.resources.datastores.attributes import ADDRESSES, directories
 from oned.resources.images import attributes, files
 from oned.resources.images.model import RESOURCE, Image, State, Type, check_count, parse_type
@@ -84,8 +84,12 @@ def clone(
     )
     if datastore.type != datastores.Type.IMAGE_DS:
         raise action_error("Clone only supported for IMAGE_DS Datastores")
-    if datastore.is_dummy != home.is_dummy:
+    if (datastore.is_dummy, datastore.disk_type) != (home.is_dummy, home.disk_type):
         raise action_error("Clone only supported to same DS_MAD Datastores")
+    if not ceph.is_same_cluster(datastore, home):
+        raise action_error(
+            "Clone only supported to Datastores with the same CEPH_HOST and CEPH_CONF"
+        )
     with verbs.creating(Image.KIND):
         if original.state not in (State.READY, State.USED, State.CLONE):
             raise internal_error(f"Cannot clone image in state: {original.state_name}")
@@ -128,6 +132,8 @@ def _without_effect(image: Image, given: Template) -> Iterator[str]:
         yield "PERSISTENT has no effect on a CDROM, which is read-only."
     if image.path and checks.optional(given, "SIZE", types.Size(), 0) not in {0, image.size}:
         yield "SIZE has no effect with PATH. For a larger disk, set SIZE in the VM's DISK."
+    if image.format == "raw" and attributes.FORMAT.read(given.get("FORMAT"), "raw") != "raw":
+        yield "FORMAT has no effect on Ceph, where all images are raw."
     if image.path and given.get("FS"):
         yield "FS has no effect with PATH."
 
@@ -184,7 +190,10 @@ def _describe_file(image: Image, datastore: Datastore) -> None:
     if image.source:
         if not given:
             raise internal_error("SOURCE needs FORMAT to be set.")
-        if not (_is_line(image.source) and image.source.startswith("/")):
+        if datastore.backend.has_pool:
+            if not ceph.IMAGE_NAME.fullmatch(image.source) or given.lower() != "raw":
+                raise internal_error("On Ceph, SOURCE must be POOL/IMAGE, and FORMAT must be raw.")
+        elif not (_is_line(image.source) and image.source.startswith("/")):
             raise internal_error("SOURCE must be an absolute path on the storage host.")
         image.state = State.READY
     elif image.type == Type.CDROM:
@@ -194,6 +203,8 @@ def _describe_file(image: Image, datastore: Datastore) -> None:
     image.format = attributes.FORMAT.read(given or datastore.template.get("DRIVER") or "raw", "")
     if not image.format:
         raise internal_error("FORMAT must be raw or qcow2.")
+    if datastore.backend.has_pool:
+        image.format = "raw"
 
 
 def _is_line(path: str) -> bool:
@@ -222,6 +233,7 @@ def _insert(draft: Draft, image: Image, datastore: Datastore) -> None:
     call = draft.call
     image.regtime = image.modtime = call.now
     image.datastore_id, image.datastore = datastore.oid, datastore.name
+    image.disk_type = datastore.disk_type
     image.persistent &= image.type != Type.CDROM
     draft.insert(call.own(image))
     usage.charge(draft, image.uid, image.gid, image.usage())

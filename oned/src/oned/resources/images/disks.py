@@ -12,7 +12,9 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks, references
 from oned.model.pools.objects import PoolObject
-from oned.resources.datastores import Datastore
+from oned.model.tables import orders
+from oned.resources.datastores import Datastore, ceph, check_space
+from oned.resources.datastores.backends import DiskType
 from oned.resources.images import attributes
 from oned.resources.images.model import Image, State, Type
 from oned.template import types
@@ -45,6 +47,8 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
         )
     size = checks.optional(disk, "SIZE", attributes.SIZE, image.size)
     _check_size(image, size)
+    if image.is_pooled and not image.persistent and image.type != Type.CDROM:
+        check_space(call, call.view(Datastore, image.datastore_id), size)  # for the clone
     inherited = {name: image.template.get(name) for name in attributes.OF_DISKS.fields}
     image.vms.add(vm.oid)
     image.update_state()
@@ -81,11 +85,13 @@ def _image_keys(image: Image) -> dict[str, str]:
     }
     if image.is_locked:
         keys["CLONING"] = "YES"
+    kind = DiskType(image.disk_type).name
     if image.type == Type.CDROM:
-        return keys | {"TYPE": "CDROM", "CLONE": "NO", "SAVE": "NO", "READONLY": "YES"}
+        kind = "RBD_CDROM" if image.is_pooled else "CDROM"
+        return keys | {"TYPE": kind, "CLONE": "NO", "SAVE": "NO", "READONLY": "YES"}
     if image.persistent:
-        return keys | {"TYPE": "FILE", "CLONE": "NO", "SAVE": "YES", "PERSISTENT": "YES"}
-    return keys | {"TYPE": "FILE", "CLONE": "YES", "SAVE": "NO"}
+        return keys | {"TYPE": kind, "CLONE": "NO", "SAVE": "YES", "PERSISTENT": "YES"}
+    return keys | {"TYPE": kind, "CLONE": "YES", "SAVE": "NO"}
 
 
 def _datastore_keys(datastore: Datastore) -> dict[str, str]:
@@ -95,6 +101,7 @@ def _datastore_keys(datastore: Datastore) -> dict[str, str]:
         "DATASTORE_ID": str(datastore.oid),
         "CLUSTER_ID": ",".join(map(str, sorted(datastore.clusters))),
         **{name: datastore.template.get(name) for name in copied},
+        **ceph.settings(datastore),
     }
 
 
@@ -116,4 +123,9 @@ def release(draft: Draft, image_id: int, vm_id: int, *, damaged: bool = False) -
 
 def location(call: Call, image: Image) -> Location:
     """Where hosts find the file of an image."""
-    return Location(host=call.view(Datastore, image.datastore_id).storage_host, path=image.source)
+    datastore = call.view(Datastore, image.datastore_id)
+    if not image.is_pooled:
+        return Location(host=datastore.storage_host, path=image.source)
+    found = ceph.location(datastore, image.source)
+    found["owner"] = f"{orders.name(Image.KIND.root, image.oid)}-{image.regtime}"
+    return found

@@ -15,7 +15,8 @@ from oned.model.pools.objects import NO_OID
 from oned.model.tables import orders
 from oned.model.tables.orders import OpenOrder, Target
 from oned.resources import datastores
-from oned.resources.datastores import Datastore
+from oned.resources.datastores import Datastore, ceph
+from oned.resources.images.disks import location
 from oned.resources.images.model import RESOURCE, Image, State
 
 _FORCED = "forced"
@@ -26,6 +27,8 @@ _TIMEOUT_MAX_SECONDS = 7 * 24 * 3600
 
 def new_source(call: Call, datastore: Datastore, image: Image) -> str:
     """A path that no other image has, even when a restored database gives its id again."""
+    if datastore.backend.has_pool:  # OpenNebula's name. The host checks whose image it is.
+        return f"{ceph.pool(datastore)}/one-{image.oid}"
     return f"{datastore.base_path}/{_prefix(image)}{call.fresh[:16]}"
 
 
@@ -33,8 +36,23 @@ def _prefix(image: Image) -> str:
     return f"image-{image.oid}-"
 
 
+def _is_registered(image: Image) -> bool:
+    name = PurePosixPath(image.source).name
+    return name != f"one-{image.oid}" if image.is_pooled else not name.startswith(_prefix(image))
+
+
+def for_backend(call: Call, image: Image, work: Work) -> Work:
+    """Redirect the work on an image's file to its RBD image, if it has one."""
+    if not image.is_pooled:
+        return work
+    volume, directory = location(call, image), call.view(Datastore, image.datastore_id).base_path
+    staged = f"{directory}/{volume['owner']}.staged"
+    return {**work, "volume": volume, "directory": directory, "path": staged}
+
+
 def order(draft: Draft, image: Image, target: Target, work: Work, purpose: str = "") -> None:
     seconds = min(_TIMEOUT_SECONDS + image.size, _TIMEOUT_MAX_SECONDS)
+    work = for_backend(draft.call, image, work)
     new = ordering.build(
         draft, image, target, work, created=image.regtime, timeout_seconds=seconds, purpose=purpose
     )
@@ -53,8 +71,7 @@ def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
     call = draft.call
     found = call.load_authorized(Image, oid, Right.ADMIN if force else Right.MANAGE)
     _check_unused(found, force=force)
-    is_registered = not PurePosixPath(found.source).name.startswith(_prefix(found))
-    if is_registered or (force and found.state == State.DELETE):
+    if _is_registered(found) or (force and found.state == State.DELETE):
         _drop(draft, draft.edit(Image, oid))  # a file that was given as SOURCE is not ours
     elif found.state != State.DELETE:
         # Only the host that copies can cancel the copy.

@@ -31,6 +31,7 @@ from oned.model.pools.elements import (
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables.levels import Level
+from oned.resources.datastores.backends import DiskType
 from oned.resources.images import attributes, urls
 from oned.template import Template, types
 
@@ -80,7 +81,7 @@ class Image(PoolObject):
     """An image.
 
     Attributes:
-        source: its file.
+        source: its file, or its RBD image.
         path: where that was copied from. A URL's secrets are shown to the owner alone.
         format: raw or qcow2; empty during an import, and when the file could not be created.
         size: in MB, as a guest sees it.
@@ -92,7 +93,7 @@ class Image(PoolObject):
         type=ObjectType.IMAGE,
         root="IMAGE",
         elements=(
-            *(ID, *OWNER, NAME, LOCK, PERMISSIONS, number("type"), constant("DISK_TYPE", "0")),
+            *(ID, *OWNER, NAME, LOCK, PERMISSIONS, number("type"), number("disk_type")),
             *(flag("persistent"), number("regtime"), number("modtime")),
             *(quoted("source"), quoted("path"), quoted("format"), quoted("fs"), number("size")),
             *(number("state"), number("state", "PREV_STATE")),
@@ -109,6 +110,7 @@ class Image(PoolObject):
     )
 
     type: int = Type.OS
+    disk_type: int = DiskType.FILE
     persistent: bool = False
     regtime: int = 0
     modtime: int = 0
@@ -145,6 +147,10 @@ class Image(PoolObject):
     def is_locked(self) -> bool:
         """Whether its file is still being created."""
         return self.state in (State.LOCKED, State.LOCKED_USED, State.LOCKED_USED_PERS)
+
+    @property
+    def is_pooled(self) -> bool:
+        return self.disk_type == DiskType.RBD
 
     @property
     def has_failed(self) -> bool:

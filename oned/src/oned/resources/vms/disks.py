@@ -9,6 +9,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.resources import images
+from oned.resources.datastores import ceph
 from oned.resources.images import Image
 from oned.resources.images.attributes import stays_writable
 from oned.resources.vms import attributes, hardware
@@ -18,6 +19,7 @@ from oned.template.types import BOOLEAN, bare
 
 _DERIVED = (
     *("DISK_ID", "ORDER", "SOURCE", "CLONE", "SAVE", "PERSISTENT", "CLONING", "IMAGE_STATE"),
+    *("RBD_NAME", *ceph.SETTINGS),
     *("DATASTORE", "DATASTORE_ID", "CLUSTER_ID", "TM_MAD", "DISK_TYPE", "ATTACH", "VOLUME_TYPE"),
     *("CLONE_TARGET", "LN_TARGET", "ORIGINAL_SIZE", "SIZE_PREV", "DISK_SNAPSHOT_TOTAL_SIZE"),
 )
@@ -119,7 +121,7 @@ def has_image(disk: Mapping[str, str]) -> bool:
 
 
 def is_cdrom(disk: Mapping[str, str]) -> bool:
-    return disk.get("TYPE") == "CDROM"
+    return disk.get("TYPE") in ("CDROM", "RBD_CDROM")
 
 
 def is_read_only(disk: Mapping[str, str]) -> bool:

@@ -16,11 +16,11 @@ from oned.resources.vms.model import Vm
 
 
 def capacity(vm: Vm) -> Capacity:
-    """Return its needs on a host that stores all of its disks."""
+    """Return its needs on a host that stores all of its files."""
     return Capacity(
         cpu=ceil(Decimal(vm.spec.get("CPU")) * 100),
         memory_kb=int(vm.spec.get("MEMORY")) * 1024,
-        disk_mb=sum(int(disk["SIZE"]) for disk in vm.spec.vectors("DISK")),
+        disk_mb=sum(int(disk["SIZE"]) for disk in volumes.files(vm.spec.vectors("DISK"))),
     )
 
 
@@ -44,6 +44,8 @@ def usage(vm: Vm) -> Usage:
         for vector in vm.spec.vectors(device)
         if f"{section}_ID" in vector
     )
+    for disk in filter(volumes.is_cloned_in_pool, vm.spec.vectors("DISK")):
+        references["DATASTORE", disk["DATASTORE_ID"], "SIZE"] += int(disk["SIZE"])
     own = {("VM", key, name): amount for key in clusters for name, amount in amounts.items()}
     return {**own, **references}
 

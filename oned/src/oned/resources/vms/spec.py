@@ -97,6 +97,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
         for device in found:
             vm.spec.add(name, Vector(device))
     set_automatic_requirements(vm, _common_clusters(vm))
+    volumes.check_pooled_mode(vm)
 
     variables = Variables(draft, vm, wanted_context or {})
     if wanted_context is not None:

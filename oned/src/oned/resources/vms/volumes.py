@@ -9,15 +9,17 @@ from lxml import etree
 from oned.agent.protocol import Disk, Location, Machine
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import action_error, not_supported
 from oned.model.common import checks
 from oned.model.tables.orders import DUMMY
 from oned.resources import images
 from oned.resources.datastores import Datastore
 from oned.resources.datastores.backends import BY_TM_MAD
 from oned.resources.images import Image
+from oned.resources.vms import rbd
 from oned.resources.vms.disks import file_name, is_cdrom
 from oned.resources.vms.model import Vm
+from oned.resources.vms.rbd import is_pooled as is_pooled  # noqa: PLC0414
 from oned.template import Vector
 
 _MODE = "TM_MAD_SYSTEM"
@@ -29,6 +31,14 @@ def check_mode(call: Call, vm: Vm) -> None:
         call.require(backend.level, f"{_MODE} {mode}")
 
 
+def check_pooled_mode(vm: Vm) -> None:
+    """Refuse a new VM that asks for local copies of Ceph images."""
+    for disk in filter(is_pooled, vm.spec.vectors("DISK")):
+        mode = (disk.get(_MODE) or vm.spec.get(_MODE)).lower()
+        if mode in BY_TM_MAD and not BY_TM_MAD[mode].is_central:
+            raise not_supported(f"{_MODE} {mode} for the Ceph image {disk['IMAGE_ID']}")
+
+
 def bind(draft: Draft, vm: Vm, datastore: Datastore) -> None:
     """Decide how each disk is created, when a VM is deployed. This may change its quota usage."""
     if reason := _wrong_mode(vm, datastore):
@@ -38,14 +48,19 @@ def bind(draft: Draft, vm: Vm, datastore: Datastore) -> None:
     disks = [dict(disk) for disk in vm.spec.vectors("DISK")]
     vm.spec.remove("DISK")
     for disk in disks:
-        bind_disk(draft, disk, datastore)
+        bind_disk(draft, vm, disk, datastore)
         vm.spec.add("DISK", Vector(disk))
 
 
-def bind_disk(draft: Draft, disk: MutableMapping[str, str], datastore: Datastore) -> None:
+def bind_disk(draft: Draft, vm: Vm, disk: MutableMapping[str, str], datastore: Datastore) -> None:
     """Record on a new DISK how it is created, so that later settings cannot reinterpret it."""
     call, backend = draft.call, datastore.backend
     disk.pop("VOLUME_TYPE", None)
+    rbd.bind(disk, vm.oid, datastore)
+    if is_pooled(disk):
+        if size_mb := system_mb([disk]):
+            draft.edit(Datastore, datastore.oid).debit(size_mb)
+        return
     if "IMAGE_ID" in disk:
         disk["LN_TARGET"] = "SYSTEM"
     if not backend.is_shared:
@@ -67,8 +82,9 @@ def refusal(vm: Vm, datastore: Datastore) -> str:
 
 def lack_of_space(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> str:
     """Empty if the disks fit at their full size. Local storage is part of a host's capacity."""
-    if not datastore.backend.is_shared:
+    if not datastore.has_own_space:
         return ""
+    disks = [disk for disk in disks if not _is_on_host(disk, datastore)]
     if not datastore.total_mb:
         return (
             f"System datastore {datastore.oid} is not measured yet."
@@ -105,9 +121,9 @@ def is_in_place(disk: Mapping[str, str]) -> bool:
     return disk.get("LN_TARGET") == "NONE" and disk.get("CLONE") == "NO"
 
 
-def is_pooled(disk: Mapping[str, str]) -> bool:
-    """Whether a DISK is an RBD image, rather than a file in the VM's directory."""
-    return disk.get("DISK_TYPE") == "RBD"
+def is_cloned_in_pool(disk: Mapping[str, str]) -> bool:
+    """Whether it takes space in its image's datastore, rather than in the system datastore."""
+    return is_pooled(disk) and disk.get("CLONE") == "YES"
 
 
 def files(disks: Iterable[Mapping[str, str]]) -> list[Mapping[str, str]]:
@@ -125,12 +141,21 @@ def is_on_shared_storage(call: Call, vm: Vm) -> bool:
 
 def system_mb(disks: Iterable[Mapping[str, str]]) -> int:
     """The size to which these disks can grow in a system datastore."""
-    return sum(int(disk["SIZE"]) for disk in disks if not is_in_place(disk))
+    return sum(
+        int(disk["SIZE"]) for disk in disks if not (is_in_place(disk) or is_cloned_in_pool(disk))
+    )
 
 
 def host_mb(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> int:
     """The space that they need on a host's own disk."""
-    return 0 if datastore.backend.is_shared else sum(int(disk["SIZE"]) for disk in disks)
+    return sum(int(disk["SIZE"]) for disk in disks if _is_on_host(disk, datastore))
+
+
+def _is_on_host(disk: Mapping[str, str], datastore: Datastore) -> bool:
+    """Also for a DISK that is not bound yet."""
+    if "IMAGE_ID" in disk:
+        return not (datastore.backend.is_shared or is_pooled(disk))
+    return not datastore.backend.is_central
 
 
 def image_of(call: Call, disk: Mapping[str, str]) -> Image | None:
@@ -149,7 +174,10 @@ def reference(call: Call, disk: Mapping[str, str]) -> Disk:
         size_mb=int(disk["SIZE"]),
         filesystem="" if image else filesystem,
     )
-    if is_in_place(disk):
+    if is_pooled(disk):
+        volume["volume"], volume["is_cdrom"] = rbd.location(call, disk), is_cdrom(disk)
+        volume["kind"] = "link" if is_in_place(disk) else "thin" if image else "copy"
+    elif is_in_place(disk):
         volume["kind"] = "link"
     # Release 0.2 stored any VOLUME_TYPE that a user wrote, but never this LN_TARGET.
     elif disk.get("LN_TARGET") == "NONE" and disk.get("VOLUME_TYPE") == "THIN":
@@ -166,6 +194,9 @@ def save_target(call: Call, disk: Mapping[str, str]) -> Location | None:
 
 def add_source(node: etree._Element, machine: Machine, volume: Disk) -> None:
     """Name a volume and its whole backing chain in libvirt's ``<disk>``."""
+    if "volume" in volume:
+        rbd.add_source(node, volume["volume"])
+        return
     path, image = f"{machine['directory']}/{volume['name']}", volume["source"]
     kind = volume.get("kind")
     node.set("type", "file")

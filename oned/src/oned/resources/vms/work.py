@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from oned.agent.actions.placements import TakeOver
 from oned.agent.protocol import Boot, Bridge, Machine, Nic, Prepare, Save
 from oned.model.calls.call import Call
 from oned.resources import images
@@ -15,13 +16,16 @@ from oned.resources.vms.model import Vm
 
 def machine(call: Call, vm: Vm) -> Machine:
     datastore = call.view(Datastore, vm.current_history.ds_id)
-    return Machine(
+    found = Machine(
         directory=f"{datastore.base_path}/{vm.oid}",
         domain=f"one-{vm.oid}",
         uuid=hardware.section(vm, "OS")["UUID"],
         storage=datastore.backend.name,
         nics=[nic(each) for each in vm.spec.vectors("NIC")],
     )
+    if pooled := list(filter(volumes.is_pooled, vm.spec.vectors("DISK"))):
+        found["volumes"] = [volumes.reference(call, disk) for disk in pooled]
+    return found
 
 
 def nic(given: Mapping[str, str]) -> Nic:
@@ -37,6 +41,14 @@ def nic(given: Mapping[str, str]) -> Nic:
 def prepare(call: Call, vm: Vm) -> Prepare:
     files = [volumes.reference(call, disk) for disk in vm.spec.vectors("DISK")]
     return Prepare(action="prepare", machine=machine(call, vm), disks=files)
+
+
+def take_over(call: Call, vm: Vm, port: int = 0) -> TakeOver:
+    """For a VM on shared storage whose former host is fenced."""
+    is_shared = call.view(Datastore, vm.current_history.ds_id).backend.is_shared
+    cdroms = filter(disks.is_cdrom, volumes.files(vm.spec.vectors("DISK")))
+    copies = None if is_shared else [volumes.reference(call, disk) for disk in cdroms]
+    return TakeOver(action="take-over", machine=machine(call, vm), disks=copies, port=port)
 
 
 def boot(call: Call, vm: Vm) -> Boot:

@@ -52,7 +52,7 @@ def add_disk(draft: Draft, vm: Vm, given: Vector, origin: Origin) -> int:
     if "IMAGE_ID" in disk:
         _check_cluster(vm, disk, f"Image [{disk['IMAGE_ID']}]")
     datastore = call.load(Datastore, vm.current_history.ds_id)
-    volumes.bind_disk(draft, disk, datastore)
+    volumes.bind_disk(draft, vm, disk, datastore)
     _check_space(call, vm, disk, datastore)
     drives = [work.drive(call, each) for each in vm.spec.vectors("DISK")]
     hardware.set_item(vm, "OS", hardware.BOOT_DISKS, " ".join(domain.boot_disks(vm, drives)))

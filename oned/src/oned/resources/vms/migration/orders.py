@@ -87,13 +87,14 @@ def _mirrors(run: Run) -> dict[str, Disk]:
         return files
     return {
         disk["TARGET"]: files[disk["TARGET"]]
-        for disk in run.vm.spec.vectors("DISK")
+        for disk in volumes.files(run.vm.spec.vectors("DISK"))
         if not (disks.is_cdrom(disk) or disks.is_read_only(disk))
     }
 
 
 def _volumes(run: Run, *, with_context: bool = True) -> dict[str, Disk]:
-    found = {it["TARGET"]: volumes.reference(run.call, it) for it in run.vm.spec.vectors("DISK")}
+    files = volumes.files(run.vm.spec.vectors("DISK"))
+    found = {it["TARGET"]: volumes.reference(run.call, it) for it in files}
     if with_context and (context := hardware.section(run.vm, "CONTEXT")):
         found[context["TARGET"]] = Disk(
             name=disks.file_name(context), source=None, format="raw", size_mb=1, filesystem=""

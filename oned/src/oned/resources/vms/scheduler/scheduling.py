@@ -119,7 +119,7 @@ class Batch:
                 self._screening.accepts(DATASTORES, oid),
                 volumes.refusal(vm, it),
                 volumes.is_native(vm, it),
-                it.backend.is_shared,
+                it.has_own_space and not volumes.host_mb(vm.spec.vectors("DISK"), it),
             )
             for oid, it in self._stores.items()
         }

@@ -56,7 +56,8 @@ class Teardown(Operation):
     def delete(self, run: Run) -> Work:
         """Delete the volumes of each placement, the newest first."""
         # Release 0.2 knows only one order for both steps.
-        return run.control("delete" if run.call.has(Level.OPERATIONS) else "cleanup", self.role)
+        work = run.control("delete" if run.call.has(Level.OPERATIONS) else "cleanup", self.role)
+        return {**work, "with_volumes": True} if "volumes" in work["machine"] else work
 
     @delete.result
     def deleted(self, run: Run, result: Result) -> Next:
