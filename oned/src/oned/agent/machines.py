@@ -6,7 +6,7 @@ from contextlib import suppress
 from functools import partial
 from posixpath import join
 
-from oned.agent import context, disks, files, halts, network, storage
+from oned.agent import context, disks, files, halts, network, snapshot_files, storage
 from oned.agent.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.errors import Failed, Stale, Unavailable, Uncertain
 from oned.agent.protocol import (
@@ -184,6 +184,7 @@ async def save_disk(attempt: Attempt, machine: Machine, name: str, image: Locati
     if not attempt.noted(f"saved {name}"):
         path = f"{machine['directory']}/{name}"
         await disks.publish(attempt, image, partial(_copy_back, attempt, path, image))
+        await snapshot_files.save(attempt, path, image)
         await attempt.note(f"saved {name}", True)
 
 

@@ -8,7 +8,7 @@ from oned.agent import machines, storage
 from oned.agent.action import Action
 from oned.agent.attempt import Attempt
 from oned.agent.protocol import Disk, Machine, Result
-from oned.agent.storage.file_volume import require_closed
+from oned.agent.storage.file_content import require_closed
 
 
 class DiskWork(TypedDict):

@@ -8,7 +8,9 @@ from posixpath import dirname
 from oned.agent import disks
 from oned.agent.attempt import Attempt
 from oned.agent.errors import AgentError
-from oned.agent.protocol import Disk, Machine
+from oned.agent.protocol import Disk, Location, Machine
+from oned.agent.storage.content import Content
+from oned.agent.storage.file_content import FileContent
 from oned.agent.storage.file_volume import FileVolume
 from oned.agent.storage.interface import Store, Volume
 from oned.agent.storage.local import LocalStore
@@ -38,6 +40,11 @@ def volume(attempt: Attempt, machine: Machine, disk: Disk) -> Volume:
     if "volume" in disk:
         return RbdVolume(attempt, machine, disk)
     return FileVolume(attempt, machine, disk, of(attempt, machine))
+
+
+def image_content(attempt: Attempt, image: Location, disk_format: str) -> Content:
+    """Open an image that no VM uses, on its storage host."""
+    return FileContent(attempt, image["path"], disk_format, None)
 
 
 def mounts(machine: Machine, volumes: Iterable[Disk] = ()) -> list[str]:

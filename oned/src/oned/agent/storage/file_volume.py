@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from oned.agent import files
+from oned.agent import files, snapshot_files
 from oned.agent.attempt import Attempt
-from oned.agent.errors import Failed
-from oned.agent.facets.volumes import VOLUMES
 from oned.agent.protocol import Disk, Machine
+from oned.agent.storage.content import Content
+from oned.agent.storage.file_content import FileContent, require_closed
+from oned.agent.storage.guest import Guest
 from oned.agent.storage.interface import Store
 
 
@@ -17,19 +18,28 @@ class FileVolume:
     async def create(self) -> None:
         await self._store.create(self._disk)
 
-    async def set_aside(self) -> None:
-        attempt, name = self._attempt, self._disk["name"]
+    async def open(self, guest: Guest | None) -> Content:
         await self._store.require()
-        if name in await attempt.system.names(self._machine["directory"]):
-            path = self._store.path(name)
-            await require_closed(attempt, path)
-            await attempt.check()
-            await files.rename(attempt.system, path, f"{path}.stale-{attempt.unique_name()}")
+        path = data_path(self._machine, self._disk)
+        return FileContent(self._attempt, path, self._disk["format"], guest)
+
+    async def set_aside(self) -> None:
+        attempt = self._attempt
+        await self._store.require()
+        present = await attempt.system.names(self._machine["directory"])
+        for name in (self._disk["name"], snapshot_files.directory(self._disk["name"])):
+            if name in present:
+                path = self._store.path(name)
+                await require_closed(attempt, path)
+                await attempt.check()
+                await files.rename(attempt.system, path, f"{path}.stale-{attempt.unique_name()}")
 
     async def delete(self) -> None:
         await self._store.delete(self._disk["name"])
 
 
-async def require_closed(attempt: Attempt, path: str) -> None:
-    if await attempt.system.facet(VOLUMES).is_in_use(path):
-        raise Failed(f"{path} is in use by a guest. Power the VM off, and try again")
+def data_path(machine: Machine, disk: Disk) -> str:
+    """Return the file that a guest writes to."""
+    if disk["source"] and disk.get("kind") == "link":
+        return disk["source"]["path"]
+    return f"{machine['directory']}/{disk['name']}"

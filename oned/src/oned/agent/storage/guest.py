@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
@@ -40,16 +39,18 @@ class Guest:
     async def copy_to(self, path: str, disk_format: str) -> None:
         """Fill a file of the same size and backing file with the disk as it is when this ends."""
         attempt, libvirt = self.attempt, self.attempt.system.facet(MIGRATIONS)
+        await attempt.check()
         await libvirt.start_mirror(self.uuid, self.device, path, disk_format, attempt.lock)
         delay = POLL_SECONDS
         while not (drive := await self._drive()).is_in_sync:
             if drive.mirror is None:
                 raise Failed(f"The copy to {path} failed. Is its datastore full?")
             await attempt.say(f"Copying {self.device}: {convergence.describe(drive.mirror)}")
-            await asyncio.sleep(delay)
+            await attempt.pause(delay)
             delay = convergence.POLL_SECONDS
         await attempt.system.sync(path)  # QEMU's last flush must be short: the guest waits for it.
         async with self.quiesced():
+            await attempt.check()
             await libvirt.end_mirror(self.uuid, self.device, attempt.lock, pivot=False)
 
     async def settle(self) -> None:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from typing import Protocol
 
 from oned.agent.protocol import Disk
+from oned.agent.storage.content import Content
+from oned.agent.storage.guest import Guest
 
 
 class Volume(Protocol):
@@ -12,6 +14,9 @@ class Volume(Protocol):
 
     async def create(self) -> None:
         """Create an empty volume or clone an image. An existing volume stays as it is."""
+
+    async def open(self, guest: Guest | None) -> Content:
+        """Return its data, or raise ``Failed`` if this placement may not change it."""
 
     async def set_aside(self) -> None:
         """Rename what an earlier disk with this ID has left, unless a guest uses it."""

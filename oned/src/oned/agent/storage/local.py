@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from oned.agent import directories, disks
+from oned.agent import directories, disks, snapshot_files
 from oned.agent.attempt import Attempt
 from oned.agent.protocol import Disk, Machine
 
@@ -28,10 +28,14 @@ class LocalStore:
     async def create(self, disk: Disk) -> None:
         await self.require()
         await disks.create(self._attempt, self._directory, disk)
+        if image := disk["source"]:
+            copy = disks.local(self.path(disk["name"]))
+            await snapshot_files.copy(self._attempt, image, copy, disk.get("snapshots", ()))
 
     async def delete(self, name: str) -> None:
         await self.require()
         await disks.delete(self._attempt, self.path(name))
+        await snapshot_files.delete_all(self._attempt, self.path(name))
 
     async def delete_all(self) -> None:
         await directories.delete(self._attempt, self._directory)

@@ -1,4 +1,4 @@
-"""The operations of a storage backend on one disk or image."""
+"""The operations of a storage backend on the data of one disk or image."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Protocol
 from oned.agent.protocol import Location
 
 
-class Volume(Protocol):
+class Content(Protocol):
     """A volume and its snapshots. Each method can be killed anywhere and called again.
 
     Snapshots do not depend on each other, and can be deleted in any order. Only the zone's tables
@@ -18,7 +18,7 @@ class Volume(Protocol):
         """Return the size that a guest sees."""
 
     async def grow(self, size_mb: int) -> None:
-        """Grow a volume that no guest has open, if it is smaller."""
+        """Grow the volume if it is smaller. A guest that has it open sees the new size."""
 
     async def snapshots(self) -> list[int]:
         """List the complete snapshots, in ascending order."""
@@ -36,4 +36,4 @@ class Volume(Protocol):
         """Copy a snapshot or the present content to a standalone image. A guest may be writing."""
 
     async def settle(self) -> None:
-        """Stop the jobs and delete the temporary data that an interrupted method has left."""
+        """After an interrupted method, delete its temporary data and make its effect durable."""

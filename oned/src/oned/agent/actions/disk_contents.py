@@ -1,0 +1,104 @@
+"""Resize, snapshots and save-as of disks, and snapshots of images, on any storage backend."""
+
+from __future__ import annotations
+
+from typing import Literal, TypedDict, get_args
+
+from oned.agent import disks, machines, storage
+from oned.agent.action import Action
+from oned.agent.attempt import Attempt
+from oned.agent.errors import Failed
+from oned.agent.facets.migrations import MIGRATIONS
+from oned.agent.protocol import Disk, Location, Machine, Result
+from oned.agent.storage.content import Content
+from oned.agent.storage.guest import Guest
+
+Verb = Literal[
+    "resize-disk",
+    "create-disk-snapshot",
+    "revert-disk-snapshot",
+    "delete-disk-snapshot",
+    "export-disk",
+    "settle-disk",
+]
+
+
+class _ChangeOptions(TypedDict, total=False):
+    snapshot: int
+    image: Location
+
+
+class ChangeDisk(_ChangeOptions):
+    """Act on one disk. ``device`` is its name in the domain, or empty if it is read-only.
+
+    resize-disk  grow it to its ``size_mb``
+    export-disk  copy it or its ``snapshot`` to a new ``image``
+    settle-disk  clean up after another action, and report ``size_mb`` and the ``snapshots``
+    """
+
+    action: Verb
+    machine: Machine
+    disk: Disk
+    device: str
+
+
+class ChangeImage(TypedDict):
+    """Revert an image that no VM uses to its one listed snapshot, or delete the listed ones."""
+
+    action: Literal["revert-image", "delete-image-snapshots"]
+    image: Location
+    format: str
+    snapshots: list[int]
+
+
+async def change_disk(attempt: Attempt, work: ChangeDisk) -> Result:
+    action, content = work["action"], await _open(attempt, work)
+    if action == "resize-disk":
+        await content.grow(work["disk"]["size_mb"])
+    elif action == "create-disk-snapshot":
+        await content.create_snapshot(work["snapshot"])
+    elif action == "revert-disk-snapshot":
+        await content.revert(work["snapshot"])
+    elif action == "delete-disk-snapshot":
+        await content.delete_snapshot(work["snapshot"])
+    elif action == "export-disk":
+        await content.export(work["image"], work.get("snapshot"))
+    else:
+        await content.settle()
+        details = {"snapshots": await content.snapshots()}
+        return {"outcome": "done", "size_mb": await content.size_mb(), "details": details}
+    return {"outcome": "done"}
+
+
+async def change_image(attempt: Attempt, work: ChangeImage) -> Result:
+    content = storage.image_content(attempt, work["image"], work["format"])
+    change = content.revert if work["action"] == "revert-image" else content.delete_snapshot
+    for number in work["snapshots"]:
+        await change(number)
+    return {"outcome": "done"}
+
+
+async def _open(attempt: Attempt, work: ChangeDisk) -> Content:
+    """Ask libvirt whether a guest has the disk: it may have stopped since the order was written."""
+    system, machine, guest = attempt.system, work["machine"], None
+    if work["device"] and await machines.is_running(system, machine):
+        if work["action"] == "revert-disk-snapshot":
+            raise Failed(f"{machine['domain']} is running, so its disk cannot be reverted")
+        if work["device"] in await system.facet(MIGRATIONS).drives(machine["uuid"]):
+            guest = Guest(attempt, machine["uuid"], work["device"])
+            await guest.settle()
+    return await storage.volume(attempt, machine, work["disk"]).open(guest)
+
+
+ACTIONS = {
+    **dict.fromkeys(
+        get_args(Verb),
+        Action(change_disk, lambda work: storage.mounts(work["machine"], [work["disk"]])),
+    ),
+    **dict.fromkeys(
+        ("revert-image", "delete-image-snapshots"),
+        Action(
+            change_image, lambda it: [] if "ceph" in it["image"] else disks.mounts([it["image"]])
+        ),
+    ),
+}

@@ -1,0 +1,131 @@
+"""System snapshots: a guest's memory and disks at one moment, stored inside its qcow2 files."""
+
+from __future__ import annotations
+
+from typing import Literal, TypedDict
+
+from oned.agent import disks, files, machines, network, snapshot_xml, storage
+from oned.agent.action import Action
+from oned.agent.attempt import Attempt
+from oned.agent.errors import Failed
+from oned.agent.facets.disk_files import DISK_FILES
+from oned.agent.facets.snapshots import SNAPSHOTS
+from oned.agent.protocol import Disk, Machine, Result
+from oned.agent.storage.file_volume import data_path
+
+Verb = Literal["create-snapshot", "revert-snapshot", "delete-snapshot", "settle-snapshot"]
+
+
+class SystemSnapshot(TypedDict):
+    """Act on the snapshot ``name``. ``disks`` are the VM's writable qcow2 files."""
+
+    action: Verb
+    machine: Machine
+    name: str
+    disks: list[Disk]
+
+
+def description_file(name: str) -> str:
+    return f"{name}.xml"
+
+
+async def create(attempt: Attempt, work: SystemSnapshot) -> Result:
+    if not attempt.noted("complete"):
+        # An interrupted attempt, or an earlier VM of a persistent image, may have used the name.
+        await delete(attempt, work)
+        libvirt, uuid, name = attempt.system.facet(SNAPSHOTS), work["machine"]["uuid"], work["name"]
+        domain = await _definition(attempt, work)
+        await attempt.say(f"Saving the memory and disks of {work['machine']['domain']}")
+        await attempt.check()
+        await libvirt.create(uuid, name, attempt.lock)
+        times = await _times(attempt, work)
+        for path in times:
+            await attempt.system.sync(path)
+        xml = snapshot_xml.describe(name, max(times.values(), default=0), domain)
+        await files.replace(attempt.system, _description(work), xml.encode())
+        await attempt.note("complete", True)
+    return {"outcome": "done"}
+
+
+async def revert(attempt: Attempt, work: SystemSnapshot) -> Result:
+    """All checks come first: libvirt destroys the guest before it reads the snapshot."""
+    system, machine, name = attempt.system, work["machine"], work["name"]
+    if not attempt.noted("complete"):
+        await storage.of(attempt, machine).require()
+        # A second revert would discard what the guest has written since the first.
+        machines.require_not_issued(attempt)
+        saved = (await system.read(_description(work)) or b"").decode(errors="replace")
+        if not saved:
+            raise Failed(f"{_description(work)} is missing")
+        xml = snapshot_xml.for_revert(saved, await _definition(attempt, work))
+        times = await _times(attempt, work)
+        for disk in work["disks"]:
+            if times.get(data_path(machine, disk)) != snapshot_xml.creation_time(saved):
+                raise Failed(f"{disk['name']} is not the disk that the VM had at the snapshot")
+        await machines.note_issued(attempt)
+        await system.facet(SNAPSHOTS).revert(machine["uuid"], name, xml, attempt.lock)
+        await attempt.note("complete", True)
+    await network.after(attempt, machine.get("nics", ()))
+    return {"outcome": "done"}
+
+
+async def delete(attempt: Attempt, work: SystemSnapshot) -> Result:
+    system, machine, name = attempt.system, work["machine"], work["name"]
+    await storage.of(attempt, machine).require()
+    times = await _times(attempt, work)
+    if times and await machines.is_running(system, machine):
+        xml = snapshot_xml.describe(name, max(times.values()), await _definition(attempt, work))
+        await attempt.check()
+        await system.facet(SNAPSHOTS).delete(machine["uuid"], name, xml, attempt.lock)
+    else:
+        for path in times:
+            await attempt.check()
+            await system.facet(DISK_FILES).delete_internal(path, name, attempt.lock)
+    for path in times:
+        await system.sync(path)
+    await disks.delete(attempt, _description(work))
+    return {"outcome": "done"}
+
+
+async def settle(attempt: Attempt, work: SystemSnapshot) -> Result:
+    """Clean up after an interrupted action, and report whether the snapshot ``exists``."""
+    system, machine = attempt.system, work["machine"]
+    await storage.of(attempt, machine).require()
+    if await machines.is_running(system, machine):
+        await attempt.check()
+        await system.facet(SNAPSHOTS).forget(machine["uuid"], work["name"], attempt.lock)
+        await network.after(attempt, machine.get("nics", ()))
+    return {"outcome": "done", "details": {"exists": bool(await _times(attempt, work))}}
+
+
+async def _definition(attempt: Attempt, work: SystemSnapshot) -> str:
+    if not await machines.is_running(attempt.system, work["machine"]):
+        raise Failed(f"{work['machine']['domain']} is not running")
+    return await attempt.system.facet(SNAPSHOTS).definition(work["machine"]["uuid"])
+
+
+async def _times(attempt: Attempt, work: SystemSnapshot) -> dict[str, int]:
+    """Return the snapshot's time in each file that has it."""
+    times = {}
+    for disk in work["disks"]:
+        path = data_path(work["machine"], disk)
+        info = await attempt.system.facet(DISK_FILES).describe(path, disk["format"])
+        if work["name"] in info.internal:
+            times[path] = info.internal[work["name"]]
+    return times
+
+
+def _description(work: SystemSnapshot) -> str:
+    return f"{work['machine']['directory']}/{description_file(work['name'])}"
+
+
+def _mounts(work: SystemSnapshot) -> list[str]:
+    return storage.mounts(work["machine"], work["disks"])
+
+
+ACTIONS = {
+    "create-snapshot": Action(create, _mounts),
+    "revert-snapshot": Action(revert, _mounts),
+    "delete-snapshot": Action(delete, _mounts),
+    "settle-snapshot": Action(settle, _mounts),
+}

@@ -1,0 +1,151 @@
+"""Resizes, snapshots and exports a raw or qcow2 file.
+
+A snapshot is a copy of the file: of a thin clone, only of its changes. The guest keeps writing to
+the same path, so no failure can leave it unclear which file has the current data.
+
+OpenNebula stores qcow2 snapshots under the same names as a chain of layers, with the disk as a link
+to the top one. Copies keep their backing file, so they can stand beside such layers.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from posixpath import dirname
+
+from oned.agent import disks, files, snapshot_files
+from oned.agent.attempt import Attempt
+from oned.agent.errors import Failed
+from oned.agent.facets.disk_files import DISK_FILES
+from oned.agent.facets.trees import TREES
+from oned.agent.facets.volumes import VOLUMES
+from oned.agent.protocol import Location
+from oned.agent.storage.guest import Guest
+
+
+class FileContent:
+    def __init__(self, attempt: Attempt, path: str, disk_format: str, guest: Guest | None) -> None:
+        self._attempt, self._system = attempt, attempt.system
+        self._path, self._format, self._guest = path, disk_format, guest
+        self._directory = snapshot_files.directory(path)
+        self._qemu = attempt.system.facet(DISK_FILES)
+
+    async def size_mb(self) -> int:
+        return (await self._qemu.describe(await self._current(), self._format)).size_mb
+
+    async def grow(self, size_mb: int) -> None:
+        if await self.size_mb() < size_mb:
+            if self._guest:
+                await self._guest.resize(size_mb)
+            else:
+                await require_closed(self._attempt, path := await self._current())
+                await self._attempt.check()
+                await self._qemu.resize(path, self._format, size_mb, self._attempt.lock)
+        await self._system.sync(self._path)
+
+    async def snapshots(self) -> list[int]:
+        numbers = await snapshot_files.numbers(self._system, disks.local(self._path))
+        return [it for it in numbers if not await self._is_current(self._snapshot(it))]
+
+    async def create_snapshot(self, number: int) -> None:
+        attempt, path = self._attempt, self._snapshot(number)
+        if await self._is_current(path):
+            raise Failed(f"{path} is the disk's top layer. Create the snapshot again")
+        # A restored zone gives out IDs again.
+        if not attempt.noted("vacated"):
+            if await self._system.exists(path):
+                await attempt.check()
+                await files.rename(self._system, path, f"{path}.stale-{attempt.unique_name()}")
+            await attempt.note("vacated", True)
+        if not await disks.is_published(self._system, path):
+            await self._system.make_directory(self._directory)
+            await disks.publish(attempt, disks.local(path), self._capture)
+
+    async def revert(self, number: int) -> None:
+        await require_closed(self._attempt, path := await self._current())
+        write = partial(self._duplicate, self._snapshot(number))
+        await disks.publish(self._attempt, disks.local(path), write)
+
+    async def delete_snapshot(self, number: int) -> None:
+        path = self._snapshot(number)
+        if await self._system.exists(self._directory) and not await self._is_layer(path):
+            await disks.delete(self._attempt, path)
+
+    async def export(self, image: Location, snapshot: int | None) -> None:
+        if await self._system.exists(image["path"], image["host"]):
+            await self._system.sync(dirname(image["path"]), image["host"])
+        else:
+            await self._remove_scratch()
+            await self._system.facet(TREES).make_directory(dirname(image["path"]), image["host"])
+            write = partial(self._export, snapshot, image["host"])
+            await disks.publish(self._attempt, image, write)
+        await self._remove_scratch()
+
+    async def settle(self) -> None:
+        await self._remove_scratch()
+        await self._system.sync(self._path)
+        await self._system.sync(dirname(self._path))
+
+    async def _export(self, snapshot: int | None, host: str, target: str) -> None:
+        lock = self._attempt.lock
+        source = await self._current() if snapshot is None else self._snapshot(snapshot)
+        if self._guest and snapshot is None:
+            await self._capture(source := self._scratch())
+        await self._attempt.say(f"Copying {self._path} to {dirname(target)}")
+        info = await self._qemu.describe(source, self._format)
+        # Internal snapshots contain the guest's memory, which must not end up in an image.
+        if info.backing or info.internal:
+            flat = self._scratch() if host else target
+            await self._qemu.convert(source, flat, "", lock)
+            source = flat
+        if source != target:
+            await self._system.copy(disks.local(source), Location(host=host, path=target), lock)
+
+    async def _capture(self, target: str) -> None:
+        path = await self._current()
+        if self._guest:
+            await self._qemu.create_like(path, target, self._format, self._attempt.lock)
+            await self._guest.copy_to(target, self._format)
+        else:
+            await require_closed(self._attempt, path)
+            await self._duplicate(path, target)
+
+    async def _duplicate(self, source: str, target: str) -> None:
+        await self._attempt.say(f"Copying {source}")
+        info, lock = await self._qemu.describe(source, self._format), self._attempt.lock
+        if info.internal:
+            await self._qemu.convert(source, target, info.backing, lock)
+        else:
+            await self._system.copy(disks.local(source), disks.local(target), lock)
+
+    async def _is_layer(self, path: str) -> bool:
+        """Whether the disk or another snapshot needs this file, in a chain from OpenNebula."""
+        system = self._system
+        if dirname(await self._current()) != await system.real_path(self._directory):
+            return False
+        needed = {await self._current()}
+        for number in await snapshot_files.numbers(system, disks.local(self._path)):
+            if backing := (await self._qemu.describe(self._snapshot(number), self._format)).backing:
+                needed.add(await system.real_path(backing))
+        return await system.real_path(path) in needed
+
+    async def _current(self) -> str:
+        return await self._system.real_path(self._path)
+
+    async def _is_current(self, path: str) -> bool:
+        return await self._system.real_path(path) == await self._current()
+
+    def _snapshot(self, number: int) -> str:
+        return snapshot_files.path_of(self._path, number)
+
+    def _scratch(self) -> str:
+        """Named like an unfinished copy, so that it is also deleted with the disk."""
+        return f"{self._path}.part-{self._attempt.unique_name()}"
+
+    async def _remove_scratch(self) -> None:
+        await self._attempt.check()
+        await disks.remove_partial(self._system, disks.local(self._path))
+
+
+async def require_closed(attempt: Attempt, path: str) -> None:
+    if await attempt.system.facet(VOLUMES).is_in_use(path):
+        raise Failed(f"{path} is in use by a guest. Power the VM off, and try again")
