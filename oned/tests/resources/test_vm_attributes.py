@@ -36,7 +36,7 @@ REFUSED = {
     "VCPU=2 VCPU=4": "Only one VCPU",
     "VCPU=256": "VCPU must be an integer from 1 to 255",
     "VCPU=[A=2]": "VCPU must be a single value",
-    "OS=[MACHINE=virt]": "MACHINE must be pc, q35",
+    "OS=[MACHINE=isapc]": "MACHINE must be pc, q35",
     "CPU_MODEL=[MODEL=host]": "MODEL must be host-model",
 }
 

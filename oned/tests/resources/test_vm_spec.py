@@ -108,9 +108,9 @@ def test_a_wrong_template_is_refused(inventory, text, reason):
     "text",
     [
         *("PCI=[CLASS=0300]", "NIC_ALIAS=[PARENT=a]", "SCHED_RANK=FREE_CPU", "AS_UID=2"),
-        *("OS=[KERNEL=/etc/shadow]", "OS=[FIRMWARE=/etc/shadow]", "CONTEXT=[FILES=/etc/shadow]"),
+        *("OS=[KERNEL=/etc/shadow]", "OS=[BOOTLOADER=/etc/shadow]", "CONTEXT=[FILES=/etc/shadow]"),
         *("NIC=[NETWORK_MODE=auto]", "NIC=[BRIDGE=br0]", "NIC=[NETWORK_ID=0, SCRIPT=/bin/sh]"),
-        *("RAW=[DATA=x]", "TOPOLOGY=[NODE_AFFINITY=0]", "DISK=[IMAGE_ID=0, TOTAL_IOPS_SEC=1]"),
+        *("TOPOLOGY=[NODE_AFFINITY=0]", "DISK=[IMAGE_ID=0, SHAREABLE=YES]"),
     ],
 )
 def test_what_is_not_built_says_so(inventory, text):

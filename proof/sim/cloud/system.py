@@ -192,7 +192,7 @@ class SimSystem:
     async def domains_version(self) -> int | None:
         return len(self.host.events) + self.host.halts_and_resumes
 
-    async def start_domain(self, xml: str, lock: Lock) -> None:
+    async def start_domain(self, xml: str, lock: Lock, *, validate: bool = False) -> None:  # noqa: ARG002
         seconds = self.host.health.start_seconds
         await self.virsh("start", seconds, lambda: self.host.start(xml), lock)
 

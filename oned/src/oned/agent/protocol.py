@@ -85,6 +85,7 @@ class _MachineOptions(TypedDict, total=False):
     storage: str
     epoch: int
     nics: list[Nic]
+    state_files: list[str]
     volumes: list[Disk]
 
 
@@ -93,6 +94,7 @@ class Machine(_MachineOptions):
 
     Attributes:
         storage: a key of ``oned.agent.storage.BACKENDS``; ``local`` by default.
+        state_files: UEFI variables and TPM state in the directory, from the first boot on.
         epoch: grows with each placement of the VM. Shared storage requires it.
         volumes: its disks that are RBD images.
     """
@@ -138,7 +140,11 @@ class Prepare(TypedDict):
     disks: list[Disk]
 
 
-class Boot(TypedDict):
+class _BootOptions(TypedDict, total=False):
+    validate: bool
+
+
+class Boot(_BootOptions):
     """Start a transient domain, unless it runs.
 
     ``context`` has the variables of ``context.sh`` for the CD in the file ``context_disk``; there

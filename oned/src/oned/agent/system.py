@@ -141,8 +141,8 @@ class System(Protocol):
     async def domains_version(self) -> int | None:
         """A number that is cheap to get and changes with the domains; None if there is none."""
 
-    async def start_domain(self, xml: str, lock: Lock) -> None:
-        """Start a transient domain."""
+    async def start_domain(self, xml: str, lock: Lock, *, validate: bool = False) -> None:
+        """Start a transient domain. With ``validate``, the XML must match libvirt's schema."""
 
     async def signal_domain(self, uuid: str, signal: Signal, lock: Lock) -> None:
         """Fails if there is no such domain. ``shutdown`` only presses the power button."""

@@ -6,7 +6,6 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import NamedTuple
 
-from oned.config import restricted
 from oned.template import types
 from oned.template.schema import Schema
 
@@ -51,28 +50,11 @@ RESERVED = {
     "RESERVED_MEM": Reserved(types.Size(-_MOST, _MOST, "KB"), "a size in KB or with a unit (2G)"),
 }
 
-_MODEL = types.Pattern(r"\w[\w.-]{0,63}", "a CPU model of libvirt")
-
-
-def _refusing(*names: str) -> Schema:
-    return Schema(dict.fromkeys(names, types.UNSUPPORTED))
-
-
 CLUSTER = Schema(
     {
         **RESERVED,
-        "CPU_MODEL": Schema({"MODEL": _MODEL, "FEATURES": types.UNSUPPORTED}, closed=True),
         "PIN_POLICY": types.Unsupported("NONE"),
     },
     guarded=tuple(RESERVED),
-    ignored={
-        **dict.fromkeys(
-            ("ONE_DRS", "RAW", "EMULATOR", "HYPERV_OPTIONS", "SPICE_OPTIONS"), types.UNSUPPORTED
-        ),
-        # In OpenNebula these vectors are defaults for VMs. Limits and protections are refused.
-        **dict.fromkeys(("OS", "FEATURES", "VIDEO"), _refusing()),
-        "DISK": _refusing(*restricted.IO_LIMITS),
-        "NIC": _refusing(*restricted.FILTERS, *restricted.BANDWIDTH_LIMITS),
-        "GRAPHICS": _refusing("PASSWD", "RANDOM_PASSWD"),
-    },
+    ignored={"ONE_DRS": types.UNSUPPORTED},
 )

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
-from oned.agent import disks, files, machines, network, storage
+from oned.agent import disks, files, machines, network, storage, tpm
 from oned.agent.action import Action
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
@@ -76,8 +76,9 @@ async def _restore(attempt: Attempt, machine: Machine, path: str) -> None:
         raise Failed(f"{path} is missing, so the guest's memory is lost. Its disks are unchanged")
     await attempt.say(f"Restoring the memory of {machine['domain']}")
     await network.before(attempt, machine.get("nics", ()))
-    await attempt.check()
-    await attempt.system.facet(CHECKPOINTS).restore(path, attempt.lock)
+    async with tpm.started(attempt, machine):
+        await attempt.check()
+        await attempt.system.facet(CHECKPOINTS).restore(path, attempt.lock)
 
 
 async def _continue(attempt: Attempt, machine: Machine, path: str) -> None:

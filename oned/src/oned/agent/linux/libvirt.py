@@ -87,9 +87,10 @@ async def domain_types() -> set[str]:
     return {domain.attrib["type"] for domain in found}
 
 
-async def start_domain(xml: str, lock: Lock) -> None:
+async def start_domain(xml: str, lock: Lock, *, validate: bool = False) -> None:
     """Without a timeout: while libvirt may still start it, virsh has to keep the VM's lock."""
-    await change("create", "/proc/self/fd/0", text=xml, lock=lock, outlives_agent=True)
+    options = ["--validate"] if validate else []
+    await change("create", "/proc/self/fd/0", *options, text=xml, lock=lock, outlives_agent=True)
 
 
 async def signal_domain(uuid: str, signal: Signal, lock: Lock) -> None:

@@ -178,11 +178,14 @@ def facet() -> Migrations:
 
 
 def relocated(xml: str, directories: dict[str, str], port: int) -> str:
-    """Return a domain's XML with its disks in other directories, and another port unless 0."""
+    """Return a domain's XML with its files in other directories, and another port unless 0."""
     domain = ET.fromstring(xml)  # noqa: S314
     for source in domain.iterfind("devices/disk/source[@file]"):
         directory, name = os.path.split(source.attrib["file"])
         source.set("file", os.path.join(directories.get(directory, directory), name))
+    for variables in domain.iterfind("os/nvram"):
+        directory, name = os.path.split(variables.text or "")
+        variables.text = os.path.join(directories.get(directory, directory), name)
     for graphics in domain.iterfind("devices/graphics") if port else ():
         graphics.set("port", str(port))
     return ET.tostring(domain, encoding="unicode")

@@ -7,13 +7,20 @@ from typing import Literal, TypedDict
 from oned.agent.protocol import Disk, Location, Machine
 
 
-class Receive(TypedDict):
+class _ReceiveOptions(TypedDict, total=False):
+    state_files: list[str]
+    is_live: bool
+
+
+class Receive(_ReceiveOptions):
     """Prepare the target: its networks, and the VM's directory.
 
     Attributes:
         source: the VM's present directory; None if the target shares it.
         copies: the files to copy from there, which no guest writes to.
         blanks: the disks to create without their data: links, and those that are mirrored later.
+        state_files: further files to copy, if they exist. A running guest brings newer content.
+        is_live: a running guest will arrive, and needs its TPM.
         is_patient: wait for a source that does not answer, instead of failing.
     """
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
-from oned.agent import directories, disks, machines, network, storage
+from oned.agent import directories, disks, machines, network, storage, tpm
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.migrations import ARRIVED, MIGRATIONS
@@ -22,18 +22,28 @@ async def receive(attempt: Attempt, work: Receive) -> Result:
     await pooled.prepare_arrival(attempt, machine)
     if source is None:
         await storage.of(attempt, machine).require()
-        return {"outcome": "done"}
+    else:
+        await _receive_files(attempt, work, source)
+    if work.get("is_live"):
+        await tpm.start(attempt, machine)
+    return {"outcome": "done"}
+
+
+async def _receive_files(attempt: Attempt, work: Receive, source: Location) -> None:
+    machine = work["machine"]
     try:
         await _claim(attempt, work, source)
         for name in work["copies"]:
             await _copy(attempt, _inside(source, name), f"{machine['directory']}/{name}")
+        for name in work.get("state_files", ()):
+            if await attempt.system.exists(f"{source['path']}/{name}", source["host"]):
+                await _copy(attempt, _inside(source, name), f"{machine['directory']}/{name}")
         for disk in work["blanks"]:
             await _create_blank(attempt, machine, source, disk)
     except Unavailable as error:
         if work["is_patient"]:
             raise
         raise Failed(str(error)) from error
-    return {"outcome": "done"}
 
 
 async def adopt(attempt: Attempt, work: Adopt) -> Result:

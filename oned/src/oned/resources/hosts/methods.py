@@ -17,6 +17,7 @@ from oned.resources import clusters, host_settings
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.hosts import reports
 from oned.resources.hosts.model import DISABLED, INIT, MONITORED, OFFLINE, Host
+from oned.resources.vm_settings import defaults
 from oned.template import Template, types
 
 _STATUS = {1: DISABLED, 2: OFFLINE}
@@ -28,9 +29,7 @@ _SCHEMA = replace(
         **host_settings.CLUSTER.fields,
         "IM_MAD": _DRIVER,
         "VM_MAD": _DRIVER,
-        "EMULATOR": types.Pattern(r"/[\w./+-]{1,255}", "an absolute path"),
     },
-    ignored={name: it for name, it in host_settings.CLUSTER.ignored.items() if name != "EMULATOR"},
 )
 
 
@@ -51,7 +50,8 @@ def _cascade(draft: Draft, host: Host) -> None:
     draft.edit(Cluster, host.cluster_id).hosts.discard(host.oid)
 
 
-def _reserve(call: Call, host: Host, _former: Template) -> None:
+def _updated(call: Call, host: Host, old: Template) -> None:
+    defaults.check(call, host, old)
     host.follow(call.load(Cluster, host.cluster_id))
 
 
@@ -65,7 +65,7 @@ RESOURCE: Resource[Host] = Resource(
     delete_right=Right.ADMIN,
     delete_blocker=_delete_blocker,
     cascade=_cascade,
-    after_update=_reserve,
+    after_update=_updated,
     show=reports.with_sample,
     normalize_template=Host.normalize_template,
 )

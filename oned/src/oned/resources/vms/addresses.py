@@ -72,7 +72,9 @@ def store(vm: Vm, known: Layout) -> None:
 def root_ports(vm: Vm, found: Layout) -> int:
     """The number of PCI Express root ports to declare."""
     used = _numbers(found, "pci")
-    return max(_ROOT_PORTS, max(used) + _SPARE_ROOT_PORTS) if used and hardware.is_q35(vm) else 0
+    return (
+        max(_ROOT_PORTS, max(used) + _SPARE_ROOT_PORTS) if used and hardware.is_express(vm) else 0
+    )
 
 
 def has_scsi(found: Layout) -> bool:
@@ -95,7 +97,7 @@ def _with_drives(vm: Vm, known: Layout) -> Layout:
 
 def _with_pci(vm: Vm, known: Layout) -> Layout:
     # On pc, slots 0 and 1 are the chipset's, and a video device takes slot 2.
-    first = 1 if hardware.is_q35(vm) else 3 if hardware.has_video(vm) else 2
+    first = 1 if hardware.is_express(vm) else 3 if hardware.has_video(vm) else 2
     found, last_disk = dict(known), first
     for key in _pci_devices(vm, known):
         # Linux names disks in the order of their slots, so vdb must not get a gap before vda.
@@ -107,14 +109,14 @@ def _with_pci(vm: Vm, known: Layout) -> Layout:
 
 
 def _pci_devices(vm: Vm, drives: Layout) -> Iterator[str]:
-    is_q35 = hardware.is_q35(vm)
+    is_express = hardware.is_express(vm)
     yield from (name("NIC", nic) for nic in vm.spec.vectors("NIC"))
     if has_scsi(drives):
         yield SCSI
-    if is_q35:
+    if is_express:
         yield USB
     last_sata = max(_numbers(drives, "sata"), default=-1) // SATA_PORTS
-    yield from (f"sata{index}" for index in range(1 if is_q35 else 0, last_sata + 1))
+    yield from (f"sata{index}" for index in range(1 if is_express else 0, last_sata + 1))
     if hardware.has_guest_agent(vm):
         yield SERIAL
     yield from (name("DISK", disk) for disk in _drives(vm) if disks.bus(vm, disk) == "virtio")
@@ -134,7 +136,7 @@ def _numbers(found: Layout, bus: str) -> set[int]:
 
 
 def _is_full(vm: Vm, found: Layout) -> bool:
-    return not hardware.is_q35(vm) and max(_numbers(found, "pci"), default=0) > _LAST_SLOT
+    return not hardware.is_express(vm) and max(_numbers(found, "pci"), default=0) > _LAST_SLOT
 
 
 def _has_legacy_bridge(vm: Vm, found: Layout) -> bool:

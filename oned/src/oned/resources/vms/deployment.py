@@ -8,7 +8,7 @@ from oned.model.calls.failures import action_error, not_supported
 from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import OFFLINE, Host
-from oned.resources.vms import holdings, lifecycle, storing, volumes
+from oned.resources.vms import architectures, holdings, lifecycle, storing, volumes
 from oned.resources.vms.model import Vm
 
 
@@ -47,6 +47,7 @@ def deploy(draft: Draft, vm: Vm, host: Host, datastore: Datastore, *, by: str) -
         raise action_error("Host is offline, cannot use it to deploy VM")
     if host.target is None:
         raise not_supported(f"VM_MAD {host.vm_mad}")
+    architectures.check(vm, host)
     if not datastore.is_system:
         raise action_error(f"datastore [{datastore.oid}] is not a system datastore.")
     if host.cluster_id not in datastore.clusters:

@@ -9,10 +9,11 @@ from lxml import etree
 from lxml.etree import _Element as Node
 
 from oned.agent.protocol import Disk, Machine
+from oned.resources.vm_settings import io_limits
 from oned.resources.vms import addresses, disks, hardware, volumes
 from oned.resources.vms.addresses import Address, Layout
-from oned.resources.vms.hardware import section
 from oned.resources.vms.model import Vm
+from oned.template.types import Integer
 
 _DEFAULT_NIC_QUEUES_MAX = 8
 """Each queue takes a thread and two file descriptors on the host."""
@@ -46,7 +47,7 @@ def add_address(node: Node, vm: Vm, address: Address | None) -> None:
         case ("scsi", target):
             add(node, "address", type="drive", controller=0, target=target, unit=0)
         case ("pci", number):
-            bus, slot = (number, 0) if hardware.is_q35(vm) else (0, number)
+            bus, slot = (number, 0) if hardware.is_express(vm) else (0, number)
             add(node, "address", type="pci", bus=bus, slot=slot)
         case _:
             pass
@@ -55,7 +56,9 @@ def add_address(node: Node, vm: Vm, address: Address | None) -> None:
 def build_drive(vm: Vm, drive: Drive, machine: Machine, layout: Layout) -> Node:
     disk, is_cdrom, bus = drive.disk, disks.is_cdrom(drive.disk), disks.bus(vm, drive.disk)
     node = etree.Element("disk", device="cdrom" if is_cdrom else "disk")
-    queues = disk.get("VIRTIO_BLK_QUEUES") or section(vm, "FEATURES").get("VIRTIO_BLK_QUEUES")
+    queues = disk.get("VIRTIO_BLK_QUEUES") or hardware.effective(vm, "FEATURES").get(
+        "VIRTIO_BLK_QUEUES"
+    )
     add(
         node,
         "driver",
@@ -67,11 +70,16 @@ def build_drive(vm: Vm, drive: Drive, machine: Machine, layout: Layout) -> Node:
         error_policy=None if is_cdrom else "enospace",
         discard=None if is_cdrom else disk.get("DISCARD", "unmap"),
         queues=_queues(vm, queues) if bus == "virtio" else None,
+        iothread=_io_thread(vm, disk) if bus == "virtio" else None,
     )
     volumes.add_source(node, machine, drive.volume)
     add(node, "target", dev=disk["TARGET"], bus=bus)
     if is_cdrom or disks.is_read_only(disk):
         add(node, "readonly")
+    if limits := io_limits.read(disk):
+        tuning = add(node, "iotune")
+        for key, value in sorted(limits.items()):
+            add(tuning, key.lower(), str(value))
     if "SERIAL" in disk:
         add(node, "serial", disk["SERIAL"])
     add_address(node, vm, layout.get(addresses.name("DISK", disk)))
@@ -85,6 +93,7 @@ def context_drive(context: Mapping[str, str]) -> Drive:
 
 
 def build_nic(vm: Vm, nic: Mapping[str, str], layout: Layout) -> Node:
+    nic = {**hardware.pinned_defaults(vm, "NIC"), **nic}
     node, model = etree.Element("interface", type="bridge"), nic.get("MODEL", "virtio")
     add(node, "source", bridge=nic["BRIDGE"])
     add(node, "mac", address=nic["MAC"])
@@ -102,10 +111,22 @@ def build_nic(vm: Vm, nic: Mapping[str, str], layout: Layout) -> Node:
 
 def build_scsi_controller(vm: Vm, layout: Layout) -> Node:
     node = etree.Element("controller", type="scsi", index="0", model="virtio-scsi")
-    if queues := _queues(vm, section(vm, "FEATURES").get("VIRTIO_SCSI_QUEUES")):
-        add(node, "driver", queues=queues)
+    queues = _queues(vm, hardware.effective(vm, "FEATURES").get("VIRTIO_SCSI_QUEUES"))
+    thread = hardware.io_threads(vm) or None
+    if queues or thread:
+        add(node, "driver", queues=queues, iothread=thread)
     add_address(node, vm, layout.get(addresses.SCSI))
     return node
+
+
+def named_io_thread(disk: Mapping[str, str]) -> int:
+    """0 if the disk names none."""
+    return Integer().read(disk.get("IOTHREAD", ""), 0)
+
+
+def _io_thread(vm: Vm, disk: Mapping[str, str]) -> int | None:
+    count = hardware.io_threads(vm)
+    return (named_io_thread(disk) or int(disk["DISK_ID"]) % count + 1) if count else None
 
 
 def _queues(vm: Vm, value: str | None) -> int | None:

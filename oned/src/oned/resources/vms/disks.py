@@ -138,9 +138,11 @@ def bus(vm: Vm, disk: Mapping[str, str]) -> str:
     prefix = disk["TARGET"][:2]
     if prefix == "vd":
         return "virtio"
+    if hardware.is_arm(vm):
+        return "scsi"
     if hardware.is_q35(vm) and (prefix == "hd" or is_cdrom(disk)):
         return "sata"
-    return "ide" if prefix == "hd" else hardware.section(vm, "OS").get("SD_DISK_BUS", "scsi")
+    return "ide" if prefix == "hd" else hardware.effective(vm, "OS").get("SD_DISK_BUS", "scsi")
 
 
 def _is_system(draft: Draft, disk: Mapping[str, str]) -> bool:
@@ -189,7 +191,7 @@ def _assign_targets(vm: Vm, disks: list[dict[str, str]]) -> None:
     """Given targets count first; the others get the lowest free letter, in this order."""
     taken: set[str] = set()
     for disk in sorted(disks, key=lambda disk: not disk.get("TARGET")):
-        prefix = disk.get("DEV_PREFIX") or ("sd" if hardware.is_q35(vm) else "hd")
+        prefix = disk.get("DEV_PREFIX") or ("sd" if hardware.is_express(vm) else "hd")
         free = (prefix + letter for letter in ascii_lowercase if prefix + letter not in taken)
         target = disk["TARGET"] = disk.get("TARGET") or next(free)
         if target in taken:

@@ -7,13 +7,18 @@ every host is refused at creation.
 from __future__ import annotations
 
 from base64 import urlsafe_b64encode
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from functools import lru_cache
 from hashlib import sha256
 from math import prod
+from typing import NamedTuple
+from urllib.parse import parse_qsl, urlencode
 from uuid import UUID
 
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
+from oned.resources.vm_settings import fields
+from oned.resources.vm_settings.defaults import PINNED
 from oned.resources.vms import attributes
 from oned.resources.vms.model import Vm
 from oned.template import Template, Vector
@@ -32,6 +37,17 @@ The default CPU model cannot be stored as CPU_MODEL/MODEL: Terraform would plan 
 
 ADDRESSES, BOOT_DISKS = "BUS_ADDRESSES", "BOOT_DISKS"
 """Items of OS that preserve the bus addresses and the boot order when devices come and go."""
+
+_DEFAULTS = "HARDWARE_DEFAULTS"
+"""The item of OS with the defaults that host, cluster and zone had at the first deployment."""
+
+INTERNAL_ITEMS = ("UUID", _VERSION, ADDRESSES, BOOT_DISKS, _DEFAULTS)
+"""The items of OS that only the server sets."""
+
+_CAN_BE_OFF = {
+    name: [key for key, kind in schema.fields.items() if isinstance(kind, fields.OrOff)]
+    for name, schema in attributes.SECTIONS.items()
+}
 
 
 def check_capacity(given: Template) -> None:
@@ -76,17 +92,50 @@ def section(vm: Vm, name: str) -> Vector:
     return vm.spec.vector(name) or Vector()
 
 
+def effective(vm: Vm, name: str) -> dict[str, str]:
+    """A section with its pinned defaults, and without the items that are turned off."""
+    found, own = pinned_defaults(vm, name), vm.spec.vector(name)
+    if own:
+        found.update(own.items())
+    return without_disabled(name, found)
+
+
+def without_disabled(name: str, items: Mapping[str, str]) -> dict[str, str]:
+    found = dict(items)
+    for key in _CAN_BE_OFF[name]:
+        if key in found and fields.is_off(found[key]):
+            del found[key]
+    return found
+
+
+def pinned_defaults(vm: Vm, name: str) -> dict[str, str]:
+    stored = section(vm, "OS").get(_DEFAULTS)
+    return dict(_parse_defaults(stored, name)) if stored and name in PINNED else {}
+
+
+@lru_cache(maxsize=64)
+def _parse_defaults(stored: str, name: str) -> Mapping[str, str]:
+    """Validates them again, because release 0.2 stores any item that a user writes."""
+    items = {path.removeprefix(f"{name}."): text for path, text in parse_qsl(stored)}
+    return fields.valid_items(PINNED[name], items)
+
+
+def store_defaults(vm: Vm, vectors: Mapping[str, Mapping[str, str]]) -> None:
+    paths = {f"{name}.{key}": it for name, items in vectors.items() for key, it in items.items()}
+    set_item(vm, "OS", _DEFAULTS, urlencode(paths))
+
+
 def set_item(vm: Vm, name: str, key: str, value: str) -> None:
     vm.spec.set(name, Vector({**section(vm, name), key: value}))
 
 
 def has_guest_agent(vm: Vm) -> bool:
-    return checks.is_yes(section(vm, "FEATURES"), "GUEST_AGENT", default=True)
+    return checks.is_yes(effective(vm, "FEATURES"), "GUEST_AGENT", default=True)
 
 
 def has_video(vm: Vm) -> bool:
     """Whether the domain has a video device, which libvirt adds by itself for a console."""
-    model = section(vm, "VIDEO").get("TYPE", "auto")
+    model = effective(vm, "VIDEO").get("TYPE", "auto")
     if model == "auto":
         return not is_legacy(vm) or bool(section(vm, "GRAPHICS"))
     return model != "none"
@@ -96,9 +145,73 @@ def vcpus(vm: Vm) -> int:
     return int(vm.spec.get("VCPU", "1"))
 
 
+def io_threads(vm: Vm) -> int:
+    return int(effective(vm, "FEATURES").get("IOTHREADS", 0))
+
+
+def names_architecture(system: Mapping[str, str]) -> bool:
+    return "ARCH" in system or "MACHINE" in system
+
+
+def implies_arm(system: Mapping[str, str]) -> bool:
+    """Whether these items of OS describe an aarch64 guest."""
+    if "ARCH" in system:
+        return system["ARCH"] == fields.ARM
+    return system.get("MACHINE", "").startswith("virt")
+
+
+def is_arm(vm: Vm) -> bool:
+    return _platform(vm).is_arm
+
+
+def firmware(vm: Vm) -> str:
+    """BIOS, UEFI, or the path of a UEFI firmware."""
+    return _platform(vm).firmware
+
+
+def has_secure_boot(vm: Vm) -> bool:
+    return _platform(vm).has_secure_boot
+
+
+def needs_smm(vm: Vm) -> bool:
+    """Whether the firmware protects its variables with x86's System Management Mode."""
+    return _platform(vm).needs_smm
+
+
+def machine_type(vm: Vm) -> str:
+    """Empty for libvirt's default, which is pc."""
+    return _platform(vm).machine
+
+
 def is_q35(vm: Vm) -> bool:
     """Whether the machine has SATA instead of IDE."""
-    return "q35" in section(vm, "OS").get("MACHINE", "")
+    return "q35" in machine_type(vm)
+
+
+def is_express(vm: Vm) -> bool:
+    """Whether the machine has PCI Express ports instead of slots. It then has no IDE."""
+    platform = _platform(vm)
+    return platform.is_arm or "q35" in platform.machine
+
+
+class _Platform(NamedTuple):
+    is_arm: bool = False
+    firmware: str = "BIOS"
+    has_secure_boot: bool = False
+    needs_smm: bool = False
+    machine: str = ""
+
+
+def _platform(vm: Vm) -> _Platform:
+    system = effective(vm, "OS")
+    arm, machine = implies_arm(system), system.get("MACHINE", "")
+    loader = system.get("FIRMWARE", "UEFI" if arm else "BIOS")
+    if loader != "UEFI" and not loader.startswith("/"):  # release 0.2 stored any spelling of BIOS
+        return _Platform(arm, machine=machine or ("virt" if arm else ""))
+    is_secure = checks.is_yes(system, "FIRMWARE_SECURE")
+    smm = not arm and (is_secure or loader.endswith((".secboot.fd", ".ms.fd", ".snakeoil.fd")))
+    machine = machine or ("virt" if arm else "q35" if smm else "")
+    return _Platform(arm, loader, is_secure, smm, machine)
 
 
 def is_legacy(vm: Vm) -> bool:
@@ -107,7 +220,7 @@ def is_legacy(vm: Vm) -> bool:
 
 
 def _os(values: dict[str, str], uuid: UUID) -> None:
-    for key in (ADDRESSES, BOOT_DISKS):  # clients copy OS from other VMs
+    for key in INTERNAL_ITEMS:  # clients copy OS from other VMs
         values.pop(key, None)
     values |= {"UUID": str(uuid), _VERSION: "2"}
 

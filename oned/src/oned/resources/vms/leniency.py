@@ -13,6 +13,7 @@ from oned.model.calls.failures import Code, Failure
 from oned.model.common import checks
 from oned.resources.images.attributes import check_read_only
 from oned.resources.networks.attributes import GUEST
+from oned.resources.vm_settings.fields import SWITCHES
 from oned.resources.vms import attributes, context, hardware
 from oned.template import Attribute, Template, Value, Vector
 from oned.template.schema import Schema, near_miss
@@ -27,7 +28,7 @@ _OF_NIC = dict.fromkeys((*GUEST, "NETWORK_MODE", "EXTERNAL_IP", "IP6_GLOBAL", "I
 _UNCHECKED_ITEMS: Mapping[str, Mapping[str, str]] = {
     "OS": {"FIRMWARE_SECURE": ""},
     "FEATURES": {
-        **dict.fromkeys(attributes.SWITCHES, "NO"),
+        **dict.fromkeys(SWITCHES, "NO"),
         **dict.fromkeys(("MIGRATE_COMPRESSED", "PCIHOLE64"), ""),
     },
     "GRAPHICS": {"RANDOM_PASSWD": "YES"},

@@ -9,7 +9,7 @@ from oned.agent.protocol import Boot, Bridge, Machine, Nic, Prepare, Save
 from oned.model.calls.call import Call
 from oned.resources import images
 from oned.resources.datastores import Datastore
-from oned.resources.vms import disks, domain, hardware, volumes
+from oned.resources.vms import disks, domain, firmware, hardware, volumes
 from oned.resources.vms.device_xml import Drive
 from oned.resources.vms.model import Vm
 
@@ -25,6 +25,8 @@ def machine(call: Call, vm: Vm) -> Machine:
     )
     if pooled := list(filter(volumes.is_pooled, vm.spec.vectors("DISK"))):
         found["volumes"] = [volumes.reference(call, disk) for disk in pooled]
+    if state_files := firmware.state_files(vm):
+        found["state_files"] = state_files
     return found
 
 
@@ -61,7 +63,7 @@ def boot(call: Call, vm: Vm) -> Boot:
         if nic["VN_MAD"] == "bridge"
     }
     drives = [drive(call, disk) for disk in vm.spec.vectors("DISK")]
-    return Boot(
+    order = Boot(
         action="boot",
         machine=where,
         xml=domain.build_xml(call, vm, where, drives),
@@ -69,6 +71,9 @@ def boot(call: Call, vm: Vm) -> Boot:
         context_disk=disks.file_name(context) if context else "",
         context=dict(context),
     )
+    if domain.needs_validation(call, vm):
+        order["validate"] = True
+    return order
 
 
 def save(call: Call, vm: Vm) -> Save | None:

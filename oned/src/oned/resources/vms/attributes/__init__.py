@@ -16,15 +16,14 @@ from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.resources.networks.attributes import LINK
+from oned.resources.vm_settings.fields import is_off
 from oned.resources.vms.attributes.core import (
     CORE,
-    CPU_MODEL,
     CPUS_MAX,
     DISKS_MAX,
     EXPANDED_CONTEXT,
     NICS_MAX,
     OF_HOST,
-    SWITCHES,
     TOPOLOGY,
     VCPUS_MAX,
     VOLATILE_DISK,
@@ -32,18 +31,16 @@ from oned.resources.vms.attributes.core import (
 from oned.resources.vms.attributes.level3 import REFUSED
 from oned.resources.vms.attributes.topic import Topic, merge
 from oned.resources.vms.model import Vm
-from oned.template import Template
+from oned.template import Attribute, Template
 from oned.template.schema import InvalidAttribute, Repeated, Schema
 from oned.template.types import Unsupported, bare
 
 __all__ = [
     "CPUS_MAX",
-    "CPU_MODEL",
     "DISKS_MAX",
     "EXPANDED_CONTEXT",
     "NICS_MAX",
     "OF_HOST",
-    "SWITCHES",
     "TOPOLOGY",
     "VCPUS_MAX",
     "VOLATILE_DISK",
@@ -111,9 +108,15 @@ def validate(vm: Vm, old: Template) -> None:
     for name in sorted(names & VECTORS.keys()):
         if len(new.values(name)) > REPEATS_MAX:
             raise internal_error(f"Too many {name} attributes: more than {REPEATS_MAX}")
-    changed = Template.stored(attribute for attribute in new if attribute.name in names)
+    changed = Template.stored(it for it in new if it.name in names and not _declines(it))
     for schema in (VM, owner):
         checks.validate(schema, changed, old, vm.spec)
+
+
+def _declines(attribute: Attribute) -> bool:
+    """Whether it is a value such as TPM = NO, which stays valid once that vector is supported."""
+    name, value, _ = attribute
+    return name in REFUSED.others and name in VECTORS and isinstance(value, str) and is_off(value)
 
 
 def items(name: str, vector: Mapping[str, str]) -> dict[str, str]:

@@ -66,7 +66,7 @@ REFUSED = Topic(
         "BACKUP_CONFIG": _BACKUP_CONFIG,
         **_unsupported("PCI", "NUMA_NODE", "NIC_ALIAS", "IOMMU", "TPM", "MEMORY_ENCRYPTION"),
         **_unsupported("VMGROUP", "SCHED_ACTION", "SCHED_RANK", "SCHED_DS_RANK", "RANK"),
-        **_unsupported("USER_PRIORITY", "HYPERV_OPTIONS", "HYPERV_TIMERS", "SPICE_OPTIONS"),
+        **_unsupported("USER_PRIORITY", "HYPERV_OPTIONS", "SPICE_OPTIONS"),
         **_unsupported("DEPLOY_ID", "IMPORTED"),
         "VROUTER_ID": Unsupported("-1"),
     },

@@ -20,12 +20,14 @@ from oned.agent.protocol import Machine
 from oned.model.calls.call import Call
 from oned.resources.hosts import Host
 from oned.resources.vms import addresses, device_xml
+from oned.resources.vms.defaults import Defaults
 from oned.resources.vms.device_xml import Drive, add
 from oned.resources.vms.domain.builder import Domain
-from oned.resources.vms.domain.buses import boot_disks
+from oned.resources.vms.domain.buses import boot_disks, check_disk
+from oned.resources.vms.domain.raw import merge, needs_validation
 from oned.resources.vms.model import Vm
 
-__all__ = ["boot_disks", "build_xml", "check"]
+__all__ = ["boot_disks", "build_xml", "check", "check_disk", "needs_validation"]
 
 _TOPICS = [import_module(each.name) for each in iter_modules(__path__, f"{__name__}.")]
 _CHECKS, _BUILDERS, _FINISHERS = (
@@ -47,8 +49,9 @@ def build_xml(call: Call, vm: Vm, machine: Machine, drives: list[Drive]) -> str:
     add(root, "uuid", machine["uuid"])
     add(root, "title", " ".join(vm.name.split()))
     host = call.view(Host, vm.current_history.hid)
-    domain = Domain(call, vm, host, machine, drives, addresses.layout(vm), root)
+    domain = Domain(call, vm, host, machine, drives, addresses.layout(vm), Defaults(call, vm), root)
     for extend in (*_BUILDERS, *_FINISHERS):
         extend(domain)
+    merge(domain)
     root.append(domain.devices)  # last, as in libvirt's own output
     return device_xml.to_text(root)

@@ -10,8 +10,11 @@ from oned.agent.protocol import Machine
 from oned.model.calls.call import Call
 from oned.resources.hosts import Host
 from oned.resources.vms.addresses import Layout
+from oned.resources.vms.defaults import Defaults
 from oned.resources.vms.device_xml import Drive, add
 from oned.resources.vms.model import Vm
+
+_SPARE_SLOTS = range(30, 7, -1)
 
 
 @dataclass(frozen=True)
@@ -24,6 +27,7 @@ class Domain:
     machine: Machine
     drives: list[Drive]
     layout: Layout
+    defaults: Defaults
     root: Node
 
     def node(self, path: str) -> Node:
@@ -33,6 +37,15 @@ class Domain:
             child = parent.find(tag)
             parent = add(parent, tag) if child is None else child
         return parent
+
+    def place_on_root_bus(self, device: Node) -> None:
+        """Give a high PCI slot to a device outside the layout.
+
+        libvirt would take the lowest free one, which the layout gives to the next disk or NIC.
+        """
+        used = {it.get("slot") for it in self.devices.iterfind("*/address[@bus='0']")}
+        if slot := next((it for it in _SPARE_SLOTS if str(it) not in used), None):
+            add(device, "address", type="pci", bus=0, slot=slot)
 
     @property
     def devices(self) -> Node:

@@ -3,10 +3,15 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 
 from lxml.etree import _Element as Node
 
 from oned.agent.protocol import Machine
+from oned.model.calls.call import Call
+from oned.model.calls.failures import internal_error
+from oned.model.common import checks
+from oned.resources.vm_settings import io_limits
 from oned.resources.vms import addresses, device_xml, disks, hardware
 from oned.resources.vms.addresses import Layout
 from oned.resources.vms.device_xml import Drive, add, add_address
@@ -17,9 +22,27 @@ from oned.resources.vms.model import Vm
 _CONTROLLER = re.compile(r"(sata|usb|virtio-serial)([0-9])")
 
 
+def check(_call: Call, vm: Vm) -> None:
+    for disk in vm.spec.vectors("DISK"):
+        with checks.within(f"DISK {disk['DISK_ID']}"):
+            check_disk(vm, disk)
+
+
+def check_disk(vm: Vm, disk: Mapping[str, str]) -> None:
+    io_limits.check(disk)
+    if thread := device_xml.named_io_thread(disk):
+        if thread > hardware.io_threads(vm):
+            raise internal_error(f"IOTHREAD = {thread} needs as many FEATURES/IOTHREADS")
+        if disks.bus(vm, disk) != "virtio":
+            raise internal_error("IOTHREAD needs a virtio disk: set DEV_PREFIX=vd")
+
+
 def build(domain: Domain) -> None:
     vm, devices, layout = domain.vm, domain.devices, domain.layout
-    _add_drives(devices, vm, domain.drives, domain.machine, layout)
+    if threads := hardware.io_threads(vm):
+        add(domain.root, "iothreads", str(threads))
+    drives = [it._replace(disk=domain.defaults.complete_disk(it.disk)) for it in domain.drives]
+    _add_drives(devices, vm, drives, domain.machine, layout)
     _add_controllers(devices, vm, layout)
     devices.extend(device_xml.build_nic(vm, nic, layout) for nic in vm.spec.vectors("NIC"))
 

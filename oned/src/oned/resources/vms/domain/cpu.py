@@ -1,42 +1,77 @@
-"""The CPU model and topology."""
+"""The CPU's model, features and topology."""
 
 from __future__ import annotations
 
+from math import gcd
+
 from oned.model.calls.call import Call
-from oned.resources.clusters import Cluster
-from oned.resources.hosts import Host
-from oned.resources.vms import attributes, hardware
+from oned.model.calls.failures import internal_error
+from oned.resources.vm_settings.fields import CPU_FEATURES, CPU_MODEL, CPU_MODES, is_arm_cpu
+from oned.resources.vms import hardware
 from oned.resources.vms.device_xml import add
 from oned.resources.vms.domain.builder import Domain
-from oned.resources.vms.hardware import section
 from oned.resources.vms.model import Vm
-from oned.template import Vector
+
+
+def check(_call: Call, vm: Vm) -> None:
+    model = hardware.section(vm, "CPU_MODEL").get("MODEL", "")
+    if not _suits(vm, model):
+        architecture = "aarch64" if is_arm_cpu(model) else "x86_64"
+        raise internal_error(f"The CPU model {model} needs OS/ARCH = {architecture}")
 
 
 def build(domain: Domain) -> None:
-    vm, root, model = domain.vm, domain.root, _cpu_model(domain.call, domain.vm, domain.host)
-    topology = section(vm, "TOPOLOGY")
-    if not model and "CORES" not in topology:
-        return
-    cpu = domain.node("cpu")
-    if model == "host-passthrough" and root.get("type") == "qemu":
-        cpu.set("mode", "maximum")  # an emulator cannot pass the host's CPU through
-    elif model in {"host-passthrough", "host-model"}:
-        cpu.set("mode", model)
+    wanted = _settings(domain)
+    features = CPU_FEATURES.read(wanted.get("FEATURES", ""), ())
+    model = wanted.get("MODEL") or _fallback_model(domain, has_features=bool(features))
+    if model == "host-passthrough" and domain.root.get("type") == "qemu":
+        domain.node("cpu").set("mode", "maximum")  # an emulator cannot pass the host's CPU through
+    elif model in CPU_MODES.words:
+        domain.node("cpu").set("mode", model)
     elif model:
-        add(cpu, "model", model, fallback="forbid")
+        add(domain.node("cpu"), "model", model, fallback="forbid")
+    policies = {it.lstrip("+-"): "disable" if it[0] == "-" else "require" for it in features}
+    for name, policy in policies.items():
+        add(domain.node("cpu"), "feature", policy=policy, name=name)
+
+
+def finish(domain: Domain) -> None:
+    """The topology must cover the vCPUs that can be added later, so it gets more sockets."""
+    topology = hardware.section(domain.vm, "TOPOLOGY")
     if "CORES" in topology:
-        add(cpu, "topology", **{key.lower(): topology[key] for key in attributes.TOPOLOGY})
+        count = int(domain.root.findtext("vcpu", ""))
+        threads = gcd(count, int(topology["THREADS"]))
+        cores = gcd(count // threads, int(topology["CORES"]))
+        sockets = count // threads // cores
+        add(domain.node("cpu"), "topology", sockets=sockets, cores=cores, threads=threads)
 
 
-def _cpu_model(call: Call, vm: Vm, host: Host) -> str:
-    """The model that VM, host, cluster or oned.conf names first; empty for QEMU's default."""
-    own = hardware.section(vm, "CPU_MODEL").get("MODEL", "")
-    # The emulator for i686 cannot provide a 64-bit CPU.
-    if own or hardware.is_legacy(vm) or hardware.section(vm, "OS").get("ARCH") == "i686":
-        return own
-    for holder in (host, call.view(Cluster, host.cluster_id)):
-        named = (holder.template.vector("CPU_MODEL") or Vector()).get("MODEL", "")
-        if model := attributes.CPU_MODEL.canonical(named):
-            return model
-    return attributes.CPU_MODEL.canonical(call.config.default_cpu_model)
+def _suits(vm: Vm, model: str) -> bool:
+    return not model or model in CPU_MODES.words or is_arm_cpu(model) == hardware.is_arm(vm)
+
+
+def _keeps_qemu_default(vm: Vm) -> bool:
+    """The emulator for i686 cannot provide a 64-bit CPU."""
+    return hardware.is_legacy(vm) or _is_32_bit(vm)
+
+
+def _is_32_bit(vm: Vm) -> bool:
+    return hardware.effective(vm, "OS").get("ARCH") == "i686"
+
+
+def _settings(domain: Domain) -> dict[str, str]:
+    vm, found = domain.vm, dict(hardware.section(domain.vm, "CPU_MODEL"))
+    for items in () if _keeps_qemu_default(vm) else domain.defaults.layers("CPU_MODEL"):
+        if _suits(vm, items.get("MODEL", "")):
+            found = items | found
+    return hardware.without_disabled("CPU_MODEL", found)
+
+
+def _fallback_model(domain: Domain, *, has_features: bool) -> str:
+    vm, configured = domain.vm, CPU_MODEL.canonical(domain.call.config.default_cpu_model)
+    if hardware.is_arm(vm):
+        return "host-passthrough" if domain.root.get("type") == "kvm" else "cortex-a72"
+    if not _keeps_qemu_default(vm):
+        return configured
+    # libvirt takes features only with a model.
+    return ("qemu32" if _is_32_bit(vm) else "qemu64") if has_features else ""

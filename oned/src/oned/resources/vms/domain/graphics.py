@@ -2,37 +2,94 @@
 
 from __future__ import annotations
 
-from lxml.etree import _Element as Node
-
-from oned.resources.vms import hardware
+from oned.model.calls.call import Call
+from oned.model.calls.failures import internal_error
+from oned.model.common.checks import is_yes
+from oned.resources.vms import addresses, hardware
 from oned.resources.vms.device_xml import add, add_address
 from oned.resources.vms.domain.builder import Domain
 from oned.resources.vms.hardware import section
 from oned.resources.vms.model import Vm
 
+_VIRTIO_OPTIONS = ("IOMMU", "ATS")
+_WITHOUT_RESOLUTION = ("none", "cirrus")
+
+
+def check(_call: Call, vm: Vm) -> None:
+    video, model = hardware.without_disabled("VIDEO", section(vm, "VIDEO")), _video_model(vm)
+    if "RESOLUTION" in video and model in _WITHOUT_RESOLUTION:
+        raise internal_error("VIDEO/RESOLUTION needs TYPE = vga, virtio or qxl")
+    for key in _VIRTIO_OPTIONS:
+        if is_yes(video, key) and model != "virtio":
+            raise internal_error(f"VIDEO/{key} needs TYPE = virtio")
+    if hardware.is_arm(vm) and any(it.get("BUS") == "ps2" for it in vm.spec.vectors("INPUT")):
+        raise internal_error("INPUT: an aarch64 guest needs BUS=usb or BUS=virtio")
+
 
 def build(domain: Domain) -> None:
-    vm, devices, layout = domain.vm, domain.devices, domain.layout
-    if graphics := section(vm, "GRAPHICS"):
+    if graphics := section(domain.vm, "GRAPHICS"):
+        items = {**domain.defaults.vector("GRAPHICS"), **graphics}
         add(
-            devices,
+            domain.devices,
             "graphics",
-            type=graphics["TYPE"].lower(),
-            autoport="no" if "PORT" in graphics else "yes",
-            **{key.lower(): graphics.get(key) for key in ("LISTEN", "PORT", "PASSWD", "KEYMAP")},
+            type=items["TYPE"].lower(),
+            autoport="no" if "PORT" in items else "yes",
+            **{key.lower(): items.get(key) for key in ("LISTEN", "PORT", "PASSWD", "KEYMAP")},
         )
-    _add_video(devices, vm)
+    _add_video(domain)
+    _add_inputs(domain)
+
+
+def finish(domain: Domain) -> None:
+    """Add the channel of SPICE's agent, for the clipboard and the size of the screen."""
+    vm, devices = domain.vm, domain.devices
+    if section(vm, "GRAPHICS").get("TYPE") != "SPICE" or hardware.is_legacy(vm):
+        return
+    if addresses.SERIAL not in domain.layout:
+        domain.place_on_root_bus(add(devices, "controller", type="virtio-serial", index=0))
+    channel = add(devices, "channel", type="spicevmc")
+    add(channel, "target", type="virtio", name="com.redhat.spice.0")
+
+
+def _video_model(vm: Vm) -> str:
+    """Empty to leave it to libvirt, which adds a device only for a console."""
+    video = hardware.effective(vm, "VIDEO")
+    if (model := video.get("TYPE", "auto")) != "auto":
+        return model
+    if not hardware.has_video(vm):
+        return ""
+    if hardware.is_arm(vm):
+        return "virtio"
+    # libvirt's choice, cirrus, limits the framebuffer of a UEFI guest to 1024x768.
+    if "RESOLUTION" in video or hardware.firmware(vm) != "BIOS":
+        return "vga"
+    if hardware.is_legacy(vm) or (section(vm, "GRAPHICS") and "VRAM" not in video):
+        return ""
+    return "vga"  # some boot loaders need one even without a console
+
+
+def _add_video(domain: Domain) -> None:
+    if not (model := _video_model(domain.vm)):
+        return
+    video, device = hardware.effective(domain.vm, "VIDEO"), add(domain.devices, "video")
+    options = {key.lower(): "on" for key in _VIRTIO_OPTIONS if is_yes(video, key)}
+    if options and model == "virtio":
+        add(device, "driver", **options)
+    node = add(device, "model", type=model, vram=video.get("VRAM"))
+    if "RESOLUTION" in video and model not in _WITHOUT_RESOLUTION:
+        width, height = video["RESOLUTION"].split("x")
+        add(node, "resolution", x=width, y=height)
+    if hardware.is_arm(domain.vm) and model != "none":
+        domain.place_on_root_bus(device)
+
+
+def _add_inputs(domain: Domain) -> None:
+    vm, is_arm = domain.vm, hardware.is_arm(domain.vm)
     for number, device in enumerate(vm.spec.vectors("INPUT")):
-        node = add(devices, "input", type=device.get("TYPE", "tablet"), bus=device.get("BUS"))
-        add_address(node, vm, layout.get(f"input{number}"))
-
-
-def _add_video(devices: Node, vm: Vm) -> None:
-    video = section(vm, "VIDEO")
-    model = video.get("TYPE", "auto")
-    if model == "auto":
-        # libvirt adds a device only for a console, but some boot loaders need one in any case.
-        if hardware.is_legacy(vm) or (section(vm, "GRAPHICS") and "VRAM" not in video):
-            return
-        model = "vga"
-    add(add(devices, "video"), "model", type=model, vram=video.get("VRAM"))
+        bus = device.get("BUS", "usb" if is_arm else None)
+        node = add(domain.devices, "input", type=device.get("TYPE", "tablet"), bus=bus)
+        add_address(node, vm, domain.layout.get(f"input{number}"))
+    # Only x86 machines have a keyboard and a mouse built in.
+    for kind in ("keyboard", "tablet") if is_arm and section(vm, "GRAPHICS") else ():
+        if domain.devices.find(f"input[@type='{kind}']") is None:
+            add(domain.devices, "input", type=kind, bus="usb")

@@ -1,29 +1,53 @@
-"""The machine type, its features, clock and power management."""
+"""The architecture and machine type, with their features, clock and power management."""
 
 from __future__ import annotations
 
+from oned.model.calls.call import Call
+from oned.model.calls.failures import internal_error
 from oned.model.common.checks import is_yes
+from oned.model.tables.levels import Level
+from oned.resources.vm_settings.fields import ARM
+from oned.resources.vms import hardware
 from oned.resources.vms.device_xml import add
 from oned.resources.vms.domain.builder import Domain
-from oned.resources.vms.hardware import section
+from oned.resources.vms.model import Vm
+from oned.template.types import bare
+
+
+def check(call: Call, vm: Vm) -> None:
+    is_arm = hardware.is_arm(vm)
+    features = hardware.without_disabled("FEATURES", hardware.section(vm, "FEATURES"))
+    if is_arm != hardware.machine_type(vm).startswith("virt"):
+        raise internal_error("OS/MACHINE must be virt for aarch64, and pc or q35 for x86")
+    if is_arm:
+        call.require(Level.OPERATIONS, "An aarch64 guest")
+    if "GIC" in features and not is_arm:
+        raise internal_error("FEATURES/GIC needs OS/ARCH = aarch64")
+    for name in ("APIC", "PAE", "HYPERV", "PVPANIC") if is_arm else ():
+        if is_yes(features, name):
+            raise internal_error(f"FEATURES/{name} is only for x86 guests")
 
 
 def build(domain: Domain) -> None:
-    vm, root = domain.vm, domain.root
-    system, features = section(vm, "OS"), section(vm, "FEATURES")
-    add(domain.node("os"), "type", "hvm", arch=system.get("ARCH"), machine=system.get("MACHINE"))
-    enabled = domain.node("features")
-    for name in ("ACPI", "APIC", "PAE"):
+    vm, is_arm = domain.vm, hardware.is_arm(domain.vm)
+    features = hardware.effective(vm, "FEATURES")
+    architecture = ARM if is_arm else hardware.effective(vm, "OS").get("ARCH")
+    machine = hardware.machine_type(vm) or None
+    add(domain.node("os"), "type", "hvm", arch=architecture, machine=machine)
+    for name in ("ACPI",) if is_arm else ("ACPI", "APIC", "PAE"):
         if is_yes(features, name, default=name == "ACPI"):
-            add(enabled, name.lower())
-    add(root, "clock", offset="localtime" if is_yes(features, "LOCALTIME") else "utc")
+            add(domain.node("features"), name.lower())
+    domain.node("clock").set("offset", "localtime" if is_yes(features, "LOCALTIME") else "utc")
     # A crashed domain that libvirt destroyed would look like a guest that powered itself off.
-    add(root, "on_crash", "preserve")
-    power = add(root, "pm")  # no action wakes a sleeping guest
-    add(power, "suspend-to-mem", enabled="no")
-    add(power, "suspend-to-disk", enabled="no")
-
-    if emulator := vm.spec.get("EMULATOR") or domain.host.template.get("EMULATOR"):
+    add(domain.root, "on_crash", "preserve")
+    named = vm.spec.get("EMULATOR") or bare(domain.host.template.get("EMULATOR"))
+    if emulator := named or domain.defaults.single("EMULATOR"):
         add(domain.devices, "emulator", emulator)
+    if is_arm:
+        if "GIC" in features:
+            add(domain.node("features"), "gic", version=features["GIC"])
+        return
+    for state in ("mem", "disk"):  # no action wakes a sleeping guest
+        add(domain.node("pm"), f"suspend-to-{state}", enabled="no")
     if is_yes(features, "PVPANIC"):  # not by default: it keeps a guest from rebooting itself
         add(domain.devices, "panic", model="isa")

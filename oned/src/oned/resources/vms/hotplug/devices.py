@@ -49,6 +49,7 @@ def add_disk(draft: Draft, vm: Vm, given: Vector, origin: Origin) -> int:
     call = draft.call
     _check_count(vm, "DISK", attributes.DISKS_MAX)
     disk = disks.resolve_another(draft, vm, given, origin)
+    domain.check_disk(vm, disk)
     if "IMAGE_ID" in disk:
         _check_cluster(vm, disk, f"Image [{disk['IMAGE_ID']}]")
     datastore = call.load(Datastore, vm.current_history.ds_id)

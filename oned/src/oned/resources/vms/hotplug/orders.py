@@ -8,6 +8,7 @@ from oned.agent.actions.devices import ChangeContext, Hotplug
 from oned.agent.actions.single_disks import DiskWork
 from oned.agent.protocol import Result
 from oned.resources.vms import addresses, device_xml, disks, hardware, volumes, work
+from oned.resources.vms.defaults import Defaults
 from oned.resources.vms.device_xml import to_text
 from oned.resources.vms.hotplug import devices
 from oned.resources.vms.lifecycle import Run
@@ -28,6 +29,7 @@ def volume(
 def disk(run: Run, action: _Action, disk_id: int) -> Hotplug:
     vm, machine, layout = run.vm, work.machine(run.call, run.vm), addresses.layout(run.vm)
     drive = work.drive(run.call, devices.get(vm, "DISK", disk_id))
+    drive = drive._replace(disk=Defaults(run.call, vm).complete_disk(drive.disk))
     is_scsi = disks.bus(vm, drive.disk) == "scsi"
     return Hotplug(
         action=action,

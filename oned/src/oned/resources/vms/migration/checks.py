@@ -11,7 +11,7 @@ from oned.model.calls.failures import action_error, not_supported
 from oned.model.tables.orders import DUMMY
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import OFFLINE, Host
-from oned.resources.vms import deployment, holdings, spec, volumes
+from oned.resources.vms import architectures, deployment, holdings, spec, volumes
 from oned.resources.vms.migration.tables import ROUTES
 from oned.resources.vms.model import Vm
 
@@ -24,6 +24,7 @@ def check_target(call: Call, vm: Vm, host: Host, datastore: Datastore) -> None:
         raise not_supported(f"VM_MAD {host.vm_mad}")
     if (host.oid, datastore.oid) == (now.hid, now.ds_id):
         raise action_error(f"VM is already running on host [{now.hid}] and datastore [{now.ds_id}]")
+    architectures.check(vm, host)
     clusters = spec.clusters(call, vm)
     if clusters is not None and host.cluster_id not in clusters:
         raise action_error(

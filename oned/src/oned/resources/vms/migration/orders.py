@@ -56,6 +56,7 @@ def receive(run: Run, migration: str) -> Receive:
     """Prepare the files that a running guest needs on its target."""
     order = prepare(run, migration)
     _add_files(order, _volumes(run), _mirrors(run))
+    order["is_live"] = True
     return order
 
 
@@ -71,6 +72,7 @@ def send(run: Run, migration: str, *, recall: bool = False) -> Send:
 
 
 def _add_files(order: Receive, found: dict[str, Disk], mirrors: dict[str, Disk]) -> None:
+    order["state_files"] = order["machine"].get("state_files", [])
     for device, volume in found.items():
         if device in mirrors or volume.get("kind") == "link":
             order["blanks"].append(volume)

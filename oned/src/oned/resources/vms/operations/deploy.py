@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from oned.agent.protocol import Result, Work
+from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
-from oned.resources.vms import volumes, work
+from oned.resources.vms import defaults, domain, volumes, work
 from oned.resources.vms.lifecycle import (
     COMMIT,
     COPY_SECONDS,
@@ -34,9 +35,13 @@ class Deploy(Operation):
 
     def begin(self, run: Run) -> Next:
         datastore = run.call.view(Datastore, self.datastore_id)
+        host = run.draft.edit(Host, self.host_id)
+        if defaults.pin(run.call, run.vm, host):
+            with checks.within(f"With the defaults of host [{host.oid}]"):
+                domain.check(run.call, run.vm)
         teardown.set_saving(run.vm, "YES")  # it may be recreated after its disks were saved
         volumes.bind(run.draft, run.vm, datastore)
-        run.place(Role.HOME, run.draft.edit(Host, self.host_id), datastore)
+        run.place(Role.HOME, host, datastore)
         run.stamp("pstime")
         return self.prepare
 

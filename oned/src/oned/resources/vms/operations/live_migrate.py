@@ -7,6 +7,7 @@ from oned.agent.protocol import Result, Work
 from oned.model.calls.failures import action_error
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
+from oned.resources.vms import firmware
 from oned.resources.vms.lifecycle import COPY_SECONDS, FAIL, Kind, Next, Role, Run, step
 from oned.resources.vms.migration import orders
 from oned.resources.vms.migration.move import Move
@@ -26,6 +27,11 @@ class LiveMigrate(Move):
             backend = run.call.load(Datastore, self.datastore_id).backend
             if not backend.can_migrate_live:
                 raise action_error("This datastore's driver cannot move the disks of a running VM")
+            if firmware.state_files(run.vm):
+                raise action_error(
+                    "UEFI variables and TPM state cannot move to another datastore while the guest"
+                    " runs. Migrate it without --live"
+                )
             if not orders.is_same_host(run, Role.TARGET):
                 raise action_error(
                     "A live migration cannot change both the host and the system datastore."

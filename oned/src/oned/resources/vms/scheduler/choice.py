@@ -63,6 +63,7 @@ class Request(NamedTuple):
     may_use_host: Callable[[int], bool]
     may_use_datastore: Callable[[int], bool]
     uncleared_hosts: frozenset[int] = frozenset()
+    has_architecture: Callable[[int], bool] = lambda _: True
     can_resume_on: Callable[[int], bool] = lambda _host: True
 
 
@@ -109,6 +110,10 @@ def _suitable_hosts(request: Request, hosts: Iterable[HostOffer]) -> Iterator[Ho
     hosts = _some(
         (host for host in hosts if request.clusters is None or host.cluster in request.clusters),
         "No host is in a cluster that has the VM's images and networks",
+    )
+    hosts = _some(
+        (host for host in hosts if request.has_architecture(host.oid)),
+        "No host can run the VM's architecture",
     )
     hosts = _some(
         (host for host in hosts if request.accepts_host(host.oid)),

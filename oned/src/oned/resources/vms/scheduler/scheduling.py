@@ -24,6 +24,7 @@ from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import MONITORED, Host
 from oned.resources.vms import (
     allocation,
+    architectures,
     deployment,
     holdings,
     spec,
@@ -136,6 +137,7 @@ def build_request(call: Call, vm: Vm, offers: Offers, screening: Screening) -> R
         has_port_on=lambda host: port is None or vnc_ports.is_free(call, host, port),
         may_use_host=lambda host: may(Right.MANAGE, offers.hosts[host]),
         may_use_datastore=lambda datastore: may(Right.USE, offers.datastores[datastore]),
+        has_architecture=lambda host: architectures.runs_on(vm, offers.hosts[host]),
         uncleared_hosts=frozenset(it.host_id for it in placed if it.role == Role.RETIRED),
     )
 

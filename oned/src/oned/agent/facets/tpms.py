@@ -1,0 +1,27 @@
+"""The processes that emulate TPMs. Each is identified by the socket that QEMU connects to."""
+
+from __future__ import annotations
+
+from typing import Protocol
+
+from oned.agent.protocol import Machine
+from oned.agent.system import Facet
+
+TPM_STATE = "tpm2-00.permall"
+"""swtpm's file in a VM's directory."""
+
+
+def tpm_socket(machine: Machine) -> str:
+    """The same on every host and datastore, since a migrating domain keeps it."""
+    return f"/var/lib/one/.tpm/{machine['uuid']}"
+
+
+class Tpms(Protocol):
+    async def start(self, socket: str, directory: str) -> None:
+        """Start an emulator with its state in a directory. It ends with the domain that uses it."""
+
+    async def stop(self, socket: str) -> None:
+        """End the emulator, if there is one, and wait for that. No domain may be using it."""
+
+
+TPMS: Facet[Tpms] = Facet("tpms")

@@ -1,0 +1,102 @@
+"""Attributes that hold pieces of libvirt's domain XML.
+
+Only their structure is checked here. The host validates the domain with its own libvirt's schema.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from lxml import etree
+from lxml.etree import _Element as Node
+
+from oned.template.types import BadValue, Text, Type
+
+QEMU = "http://libvirt.org/schemas/domain/qemu/1.0"
+
+_TEXT = Text(32 * 1024)
+_ELEMENTS_MAX = 512
+
+_OF_SERVER = ("name", "uuid", "memory", "currentMemory", "maxMemory", "vcpu")
+"""Orders identify a domain by these, or quotas count them."""
+
+_OF_DOMAIN = (
+    *("blkiotune", "clock", "cpu", "cputune", "defaultiothread", "description", "devices"),
+    *("features", "genid", "hwuuid", "iothreadids", "iothreads", "keywrap", "launchSecurity"),
+    *("memoryBacking", "memtune", "metadata", "numatune", "on_crash", "on_lockfailure"),
+    *("on_poweroff", "on_reboot", "os", "perf", "pm", "resource", "seclabel", "sysinfo"),
+    *("throttlegroups", "title", "vcpus"),
+    *(f"{{{QEMU}}}{tag}" for tag in ("capabilities", "commandline", "deprecation", "override")),
+)
+_DEVICES = (
+    *("audio", "channel", "console", "controller", "crypto", "disk", "emulator", "filesystem"),
+    *("graphics", "hostdev", "hub", "input", "interface", "iommu", "lease", "memballoon", "memory"),
+    *("nvram", "panic", "parallel", "pstore", "redirdev", "redirfilter", "rng", "serial", "shmem"),
+    *("smartcard", "sound", "tpm", "video", "vsock", "watchdog"),
+)
+_ENLIGHTENMENTS = (
+    *("avic", "direct", "emsr_bitmap", "evmcs", "extended", "frequencies", "ipi"),
+    *("reenlightenment", "relaxed", "reset", "runtime", "spinlocks", "stimer", "synic"),
+    *("tlbflush", "vapic", "vendor_id", "vpindex", "xmm_input"),
+)
+
+
+def parse(text: str) -> Node:
+    """Parse a sequence of elements into the children of a new node. It can have no DTD."""
+    parser = etree.XMLParser(remove_blank_text=True, remove_comments=True, remove_pis=True)
+    try:
+        root = etree.fromstring(f'<xml xmlns:qemu="{QEMU}">{_TEXT.parse(text)}</xml>', parser)
+    except etree.XMLSyntaxError as error:
+        raise BadValue(f"well-formed XML (the error is in its line {error.lineno})") from None
+    if root.xpath("text()[normalize-space()]"):
+        raise BadValue("XML elements, with no text around them")
+    if sum(1 for _ in root.iterdescendants()) > _ELEMENTS_MAX:
+        raise BadValue(f"XML with at most {_ELEMENTS_MAX} elements")
+    return root
+
+
+@dataclass(frozen=True)
+class _Fragment(Type[str]):
+    check: Callable[[Node], None]
+
+    def parse(self, text: str) -> str:
+        self.check(parse(text))
+        return text
+
+
+def _check_identity(root: Node) -> None:
+    for node in root:
+        if node.tag in _OF_SERVER:
+            raise BadValue(f"XML without <{node.tag!s}>, which the server sets")
+
+
+def _check_domain(root: Node) -> None:
+    _check_identity(root)
+    _check_children(root, _OF_DOMAIN, "domain")
+    for devices in root.iterfind("devices"):
+        _check_children(devices, _DEVICES, "devices")
+
+
+def _check_children(parent: Node, known: tuple[str, ...], place: str) -> None:
+    for node in parent:
+        if node.tag not in known:
+            raise BadValue(f"valid for libvirt, which has no <{node.tag!s:.60}> in <{place}>")
+
+
+def _check_switches(root: Node, known: tuple[str, ...], place: str) -> None:
+    """Any user may set these, so their values must be plain words."""
+    for node in root.iter():
+        _check_children(node, known, place)
+        if not all(re.fullmatch(r"[\w .-]{1,32}", it, re.ASCII) for it in node.values()):
+            raise BadValue("XML whose attributes are words or numbers")
+
+
+UNVALIDATED = _Fragment(_check_identity)
+DOMAIN = _Fragment(_check_domain)
+DEVICES = _Fragment(lambda root: _check_children(root, _DEVICES, "devices"))
+HYPERV = {
+    "HYPERV_OPTIONS": _Fragment(lambda root: _check_switches(root, _ENLIGHTENMENTS, "hyperv")),
+    "HYPERV_TIMERS": _Fragment(lambda root: _check_switches(root, ("timer", "catchup"), "clock")),
+}
