@@ -18,6 +18,7 @@ PREPARATIONS = {
     "Prometheus": "-m lab.apt promtool",
     "host lab": "-m lab.hostlab prepare",
     "Debian guest": "-m lab.hostlab prepare-debian",
+    "Ceph": "-m lab.hostlab prepare-ceph",
     "Debian machines": "-m tests.hosts.debian",
     "cluster images": "tools/cluster build",
     "Helm": "-m lab.goprograms helm",
@@ -132,6 +133,7 @@ SLOW = (
         needs=("host lab",),
         workers_per_cpu=1,
     ),
+    Part("ceph", ("tests/cloud/ceph/",), needs=("host lab", "Ceph"), workers_per_cpu=1),
     Part("bare-metal", ("tests/hosts/",), needs=("network tools", "MariaDB", "Debian machines")),
     Part("apiserver", ("tests/apiserver/",), needs=("Helm", "API server", "cert-manager")),
     _on_kind(

@@ -8,13 +8,15 @@ import sys
 from pathlib import Path
 
 from lab import apt
-from lab.hostlab import guests, packages
+from lab.hostlab import ceph, guests, packages
 from lab.hostlab.lab import DEFAULT_FOLDER, Lab
 from lab.processes import BenchmarkError
 
 VERBS = {
     "prepare": "install the lab's packages and build its guests",
     "prepare-debian": "build the guest with Debian's initramfs and cloud-init",
+    "prepare-ceph": "install the packages of Ceph",
+    "ceph": "start a Ceph cluster, and print the attributes for its datastores",
     "up": "start hosts; those that run are kept",
     "status": "list the hosts and their guests",
     "ssh": "log in to a host as oneadmin",
@@ -47,7 +49,7 @@ def main() -> None:
     arguments = _arguments()
     lab = Lab(arguments.dir)
     match arguments.verb:
-        case "prepare" | "prepare-debian" if reason := packages.unsupported():
+        case "prepare" | "prepare-debian" | "prepare-ceph" if reason := packages.unsupported():
             print(f"note: tests with virtual machines will be skipped: {reason}")
         case "prepare":
             packages.install()
@@ -56,6 +58,13 @@ def main() -> None:
             packages.install()
             apt.provide(["mmdebstrap"])
             guests.build(guests.DEBIAN_SOURCE)
+        case "prepare-ceph":
+            packages.install(*ceph.PACKAGES)
+        case "ceph":
+            if not lab.hosts:
+                sys.exit("error: start the hosts first: python -m lab.hostlab up")
+            (cluster := ceph.Ceph(lab)).start()
+            print(cluster.attributes)
         case "up":
             lab.up(arguments.count)
             _status(lab)

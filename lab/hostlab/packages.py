@@ -36,15 +36,15 @@ def require() -> None:
     """Raise NotBuilt unless a lab can start."""
     if reason := unsupported():
         raise NotBuilt(reason)
-    if missing := _missing():
-        raise NotBuilt(f"the host lab needs {', '.join(missing)}: python -m lab.hostlab prepare")
+    if absent := missing(PACKAGES):
+        raise NotBuilt(f"the host lab needs {', '.join(absent)}: python -m lab.hostlab prepare")
 
 
-def install() -> None:
+def install(*more: str) -> None:
     """Install what is missing."""
-    apt.install(_missing())
+    apt.install(missing((*PACKAGES, *more)))
 
 
-def _missing() -> list[str]:
+def missing(wanted: tuple[str, ...]) -> list[str]:
     lines = run("dpkg-query", "-Wf", "${Package} ${db:Status-Status}\n").splitlines()
-    return [package for package in PACKAGES if f"{package} installed" not in lines]
+    return [package for package in wanted if f"{package} installed" not in lines]

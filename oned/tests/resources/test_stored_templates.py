@@ -31,7 +31,7 @@ MALFORMED = [
 ]
 UNSUPPORTED = [
     ("BACKUP_CONFIG=[MODE=INCREMENT]", "BACKUP_CONFIG", "BACKUP_CONFIG", None),
-    ("DISK=[IMAGE_ID=0, TM_MAD_SYSTEM=ceph]", "DISK/TM_MAD_SYSTEM", "DISK/TM_MAD_SYSTEM", None),
+    ("DISK=[IMAGE_ID=0, TM_MAD_SYSTEM=lvm]", "DISK/TM_MAD_SYSTEM", "DISK/TM_MAD_SYSTEM", None),
 ]
 
 
@@ -105,7 +105,7 @@ def test_templates_store_what_a_vm_cannot_have(inventory, text):
 @pytest.mark.parametrize(
     ("text", "error"),
     [
-        ("TM_MAD_SYSTEM=ceph", "TM_MAD_SYSTEM other than"),
+        ("TM_MAD_SYSTEM=lvm", "TM_MAD_SYSTEM other than"),
         ("NIC=[NETWORK_ID=0, NETWORK_MODE=auto]", "NETWORK_MODE other than"),
         ("NIC=[NETWORK_ID=0] NIC_DEFAULT=[FILTER=clean-traffic]", "FILTER is not supported"),
         ("NIC=[NETWORK_ID=0, DNS=ns] " * 9, "Too many NIC"),

@@ -19,7 +19,7 @@ REFUSED = {
     "SCHED_ACTION=[ACTION=terminate]": "SCHED_ACTION is not supported yet",
     "VMGROUP=[VMGROUP_ID=0, ROLE=db]": "VMGROUP is not supported yet",
     "BACKUP_CONFIG=[KEEP_LAST=3]": "BACKUP_CONFIG: KEEP_LAST is not supported yet",
-    "DISK=[IMAGE_ID=0, TM_MAD_SYSTEM=ceph]": "DISK 0: TM_MAD_SYSTEM other than",
+    "DISK=[IMAGE_ID=0, TM_MAD_SYSTEM=lvm]": "DISK 0: TM_MAD_SYSTEM other than",
     "DISK=[IMAGE_ID=0, SIZ=9000]": "Did you mean SIZE",
     "NIC=[NETWORK_ID=0, NETWORK_MASK=24x]": "NIC 0: NETWORK_MASK must be",
     "CONTEXT=[TOKEN=true]": "TOKEN is not supported yet",

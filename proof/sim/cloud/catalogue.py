@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from proof.discovery import modules_of
-from proof.sim.cloud.declarations import LOCAL, Case, Verb
+from proof.sim.cloud.declarations import CEPH, LOCAL, Case, Verb
+from proof.sim.cloud.operations.ceph import ON_CEPH
 
 
 def _collect(name: str) -> dict[str, Any]:
@@ -20,6 +21,6 @@ FAILURE_STATES: dict[str, tuple[str, ...]] = _collect("FAILURE_STATES")
 CASES: dict[str, tuple[Case, str]] = {
     name if storage == LOCAL else f"{name}:{storage}": (case, storage)
     for name, case in _collect("CASES").items()
-    for storage in case.storages
+    for storage in ((*case.storages, CEPH) if name in ON_CEPH else case.storages)
 }
 """Each case with its storage, by names such as ``resume`` and ``resume:shared``."""

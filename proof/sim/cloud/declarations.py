@@ -8,6 +8,7 @@ from typing import NamedTuple
 from proof.sim.cloud.tables import Tables, Vm
 
 LOCAL, SHARED = STORAGES = ("local", "shared")
+CEPH = "ceph"
 OS_IMAGE, PERSISTENT_IMAGE = 0, 1
 
 

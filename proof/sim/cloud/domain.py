@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from xml.etree import ElementTree as ET
 
 from oned.agent.errors import Failed
+from proof.sim.cloud import ceph
 from proof.sim.cloud.files import DiskImage, File, FileSystem
 
 
@@ -68,7 +69,7 @@ class Domain:
         """Open a device's backing chain, and return its entry for ``disks`` if it has one."""
         if device.tag != "disk":
             return {}
-        chain = [self._files.open(source.attrib["file"]) for source in device.iter("source")]
+        chain = [ceph.open_source(self._files, source) for source in device.iter("source")]
         is_writable = chain and device.get("device", "disk") == "disk"
         return {target_of(device): chain[0]} if is_writable else {}
 

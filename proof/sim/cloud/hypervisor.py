@@ -10,6 +10,7 @@ from typing import NoReturn, TypeVar
 
 from oned.agent.errors import AgentError, Failed, Unavailable
 from oned.agent.system import Signal
+from proof.sim.cloud.ceph import RbdImage
 from proof.sim.cloud.domain import Domain
 from proof.sim.cloud.files import File, FileSystem
 
@@ -190,7 +191,7 @@ class Hypervisor:
 
     def is_locked(self, file: object) -> bool:
         """Whether QEMU on any host holds the file's image lock."""
-        return any(
+        return not isinstance(file, RbdImage) and any(
             file in (*domain.disks.values(), *(it.file for it in domain.mirrors.values()))
             for peer in self.peers.values()
             for domain in peer.domains.values()

@@ -15,6 +15,7 @@ from typing_extensions import override
 
 from oned.agent.protocol import Order, Result, Token
 from proof.discovery import modules_of
+from proof.sim.cloud import ceph
 from proof.sim.cloud.catalogue import FAILURE_STATES
 from proof.sim.cloud.checks import accounts, domains
 from proof.sim.cloud.domain import Domain
@@ -202,7 +203,7 @@ class Judge(Observer):
 
     @override
     def changed(self, path: str) -> None:
-        if path.startswith(DATASTORES):
+        if path.startswith((DATASTORES, ceph.ROOT)):
             self.require(self.storage.check(self.tables))
 
     @override

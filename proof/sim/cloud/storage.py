@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Mapping
 from itertools import count
 
+from proof.sim.cloud import ceph
 from proof.sim.cloud.domain import Domain
 from proof.sim.cloud.evidence import Findings
 from proof.sim.cloud.files import Content, Directory, DiskImage, File
@@ -22,7 +23,7 @@ from proof.sim.cloud.tables import (
 )
 
 STORAGE_HOST = "storage"
-FINAL_NAME = re.compile(rf"{DATASTORES}/\d+/(\d+|\d+/disk\.\d+|image-[^.]+)")
+FINAL_NAME = re.compile(rf"{DATASTORES}/\d+/(\d+|\d+/disk\.\d+|image-[^.]+)|{ceph.ROOT}/[^.]+")
 """Of a VM's directory, a disk or an image."""
 
 _IMAGES = f"{DATASTORES}/{IMAGE_DATASTORE}/"
@@ -88,7 +89,7 @@ class Storage:
 
     def _synced(self, host: str, path: str) -> Content | None:
         """What is there now and after a power failure. Either version of a replaced file may be."""
-        files = self._hosts[host].files
+        files, path = self._hosts[host].files, ceph.path_of(path)
         return files.read(path, synced=True) if files.find(path) else None
 
     def _directories(self, tables: Tables, host: Hypervisor, oid: int) -> Findings:
@@ -139,6 +140,8 @@ class Storage:
 
     def _copies(self, tables: Tables, vm: Vm, disk: dict[str, str]) -> list[Content | None]:
         """A live migration hands the guest over before the tables can know."""
+        if "RBD_NAME" in disk:
+            return [self._synced(STORAGE_HOST, disk["RBD_NAME"])]
         if vm.host and is_in_place(disk):
             image = tables.images[int(disk["IMAGE_ID"])]
             return [self._synced(vm.host, image.findtext("SOURCE", ""))]

@@ -11,7 +11,7 @@ from proof.chaos.clients import Answer
 from proof.linearizability import Outcome
 from proof.sim.clients import SimCaller
 from proof.sim.cloud.catalogue import VERBS
-from proof.sim.cloud.declarations import OS_IMAGE, SHARED
+from proof.sim.cloud.declarations import CEPH, LOCAL, OS_IMAGE
 from proof.sim.cloud.storage import STORAGE_HOST
 from proof.sim.cloud.tables import IMAGE_DATASTORE, SYSTEM_DATASTORES, Vm
 from proof.sim.cloud.world import HYPERVISORS, UPLOAD, CloudWorld
@@ -60,7 +60,7 @@ class Users:
             self._must("one.vn.chmod", 0, *everybody),
             self._must("one.template.chmod", 0, *everybody),
         )
-        shared = SYSTEM_DATASTORES if self._world.storage == SHARED else ()
+        shared = SYSTEM_DATASTORES if self._world.storage != LOCAL else ()
         await until(lambda: all(map(self._is_measured, (IMAGE_DATASTORE, *shared))))
         await self.create_image(empty=False)
         await self.create_image(empty=True)
@@ -70,9 +70,10 @@ class Users:
 
     async def _add_datastores(self) -> None:
         driver = f"TM_MAD = {self._world.storage}\n"
-        await self._must(
-            "one.datastore.update", IMAGE_DATASTORE, f"{driver}BRIDGE_LIST = {STORAGE_HOST}", 1
-        )
+        images = f"BRIDGE_LIST = {STORAGE_HOST}\n"
+        if self._world.storage == CEPH:
+            driver, images = f"{driver}CEPH_USER = libvirt\n", f"{images}DS_MAD = ceph"
+        await self._must("one.datastore.update", IMAGE_DATASTORE, driver + images, 1)
         # A shared datastore is measured at once only if a host is monitored.
         await until(
             lambda: any(it.findtext("STATE") == "2" for it in self._judge.tables.hosts.values())

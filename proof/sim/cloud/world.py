@@ -16,7 +16,8 @@ from oned.node import Node, Observers, Settings
 from oned.raft.timing import Options
 from oned.raft.types import Member
 from oned.resources.catalogue import LATEST
-from proof.sim.cloud.declarations import SHARED
+from proof.sim.cloud import ceph
+from proof.sim.cloud.declarations import CEPH, SHARED
 from proof.sim.cloud.driver import SimDriver
 from proof.sim.cloud.files import Directory, DiskImage
 from proof.sim.cloud.hypervisor import DATASTORES, Hypervisor
@@ -94,6 +95,8 @@ class CloudWorld(World):
             export = Directory(is_shared=True)
             for name in names if oid == IMAGE_DATASTORE else HYPERVISORS:
                 self.hosts[name].files.mount(f"{DATASTORES}/{oid}", export)
+        if storage == CEPH:
+            ceph.connect(host.files for host in self.hosts.values())
         self.hosts[STORAGE_HOST].files.put(UPLOAD, DiskImage("qcow2", size_mb=16))
 
     @override

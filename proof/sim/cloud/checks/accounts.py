@@ -38,7 +38,13 @@ def _usage(tables: Tables, owner: str, oid: int) -> Counter[str]:
             used[f"{prefix}CPU"] += vm.cpu
             used[f"{prefix}MEMORY"] += 100 * vm.memory_mb
         for disk in vm.disks:
-            used["VM//SYSTEM_DISK_SIZE"] += 0 if is_in_place(disk) else 100 * int(disk["SIZE"])
+            is_beside_image = disk.get("CLONE_TARGET") == "SELF"
+            quota = (
+                f"DATASTORE/{disk['DATASTORE_ID']}/SIZE"
+                if is_beside_image
+                else "VM//SYSTEM_DISK_SIZE"
+            )
+            used[quota] += 0 if is_in_place(disk) else 100 * int(disk["SIZE"])
             if "IMAGE_ID" in disk:
                 used[f"IMAGE/{disk['IMAGE_ID']}/RVMS"] += 100
         for nic in vm.nics:

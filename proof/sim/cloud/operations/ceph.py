@@ -1,0 +1,9 @@
+"""The cases of the other modules that also run on Ceph: those that reach its own code."""
+
+ON_CEPH = (
+    *("create", "resume", "terminate-hard", "terminate-persistent"),
+    *("recover-delete", "recover-recreate"),
+    *("image-import", "image-create", "image-clone", "image-delete"),
+    *("disk-attach", "disk-attach-off", "disk-attach-fails", "disk-detach"),
+    *("live-migrate", "live-migrate-recalled", "live-migrate-deleted", "migrate"),
+)
