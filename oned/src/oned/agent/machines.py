@@ -6,7 +6,7 @@ from contextlib import suppress
 from functools import partial
 from posixpath import join
 
-from oned.agent import context, disks, files, halts, network, snapshot_files, storage
+from oned.agent import context, disks, files, halts, network, snapshot_files, storage, tpm
 from oned.agent.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.errors import Failed, Stale, Unavailable, Uncertain
 from oned.agent.protocol import (
@@ -60,9 +60,12 @@ async def boot(attempt: Attempt, work: Boot) -> Result:
     if work["context_disk"]:
         path = join(machine["directory"], work["context_disk"])
         await files.replace(system, path, context.build_cd(work["context"]))
-    await note_issued(attempt)
     try:
-        await system.start_domain(work["xml"], attempt.lock)
+        async with tpm.started(attempt, machine):
+            await note_issued(attempt)
+            await system.start_domain(
+                work["xml"], attempt.lock, validate=work.get("validate", False)
+            )
     except Failed:
         await network.clean(attempt, nics)
         raise
@@ -141,6 +144,7 @@ async def destroy(attempt: Attempt, work: Control) -> Result:
         except Failed:
             if await is_running(system, machine):
                 raise
+    await tpm.stop(attempt, machine)
     await network.clean(attempt, machine.get("nics", ()))
     return {"outcome": "done", "running": False}
 
