@@ -17,6 +17,7 @@ VERBS = {
     "prepare-debian": "build the guest with Debian's initramfs and cloud-init",
     "prepare-ceph": "install the packages of Ceph",
     "ceph": "start a Ceph cluster, and print the attributes for its datastores",
+    "prepare-uefi": "install UEFI firmware and swtpm, and build the guest for Secure Boot",
     "up": "start hosts; those that run are kept",
     "status": "list the hosts and their guests",
     "ssh": "log in to a host as oneadmin",
@@ -49,7 +50,9 @@ def main() -> None:
     arguments = _arguments()
     lab = Lab(arguments.dir)
     match arguments.verb:
-        case "prepare" | "prepare-debian" | "prepare-ceph" if reason := packages.unsupported():
+        case "prepare" | "prepare-debian" | "prepare-uefi" | "prepare-ceph" if (
+            reason := packages.unsupported()
+        ):
             print(f"note: tests with virtual machines will be skipped: {reason}")
         case "prepare":
             packages.install()
@@ -65,6 +68,9 @@ def main() -> None:
                 sys.exit("error: start the hosts first: python -m lab.hostlab up")
             (cluster := ceph.Ceph(lab)).start()
             print(cluster.attributes)
+        case "prepare-uefi":
+            packages.install(*packages.UEFI)
+            guests.build(guests.UEFI_SOURCE)
         case "up":
             lab.up(arguments.count)
             _status(lab)

@@ -20,10 +20,12 @@ from lab.processes import wait_until
 
 SOURCE = Path(__file__).resolve().parent / "guest"
 DEBIAN_SOURCE = SOURCE.with_name("debian")
+UEFI_SOURCE = SOURCE.with_name("uefi")
 CACHE = goprograms.CACHE.parent / "hostlab"
 LINUX_MEMORY_MB = 128
 TINY_MEMORY_MB = 16
 DEBIAN_MEMORY_MB = 512
+UEFI_MEMORY_MB = 384
 PROBE_SECONDS = 10
 """With KVM the guest boots in about a second. If it takes this long, emulation is faster."""
 
@@ -41,6 +43,11 @@ def tiny() -> Path:
 def debian() -> Path:
     """A qcow2 image with Debian's kernel, initramfs, growroot, systemd and cloud-init."""
     return _built("debian.qcow2", DEBIAN_SOURCE, "prepare-debian")
+
+
+def uefi() -> Path:
+    """A qcow2 image for Secure Boot, which keeps a counter in its TPM and one in its firmware."""
+    return _built("uefi.qcow2", UEFI_SOURCE, "prepare-uefi")
 
 
 def tiny_boots(disk: Path) -> int:
