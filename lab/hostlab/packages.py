@@ -13,6 +13,8 @@ PACKAGES = (
     # for hosts
     *("qemu-system-x86", "qemu-utils", "libvirt-daemon-system", "libvirt-clients", "python3"),
     *("openssh-server", "openssh-client", "sudo", "iproute2", "iptables", "nftables", "procps"),
+    # to unpack images
+    "zstd",
     # to read context CDs in tests
     "genisoimage",
     # to build the guests

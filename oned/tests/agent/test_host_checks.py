@@ -3,7 +3,6 @@
 import os
 import random
 import struct
-import tarfile
 
 import pytest
 
@@ -41,9 +40,8 @@ def test_safe_addresses_allow_only_what_they_name():
 @pytest.mark.parametrize(
     ("start", "kind"),
     [
-        pytest.param(tarfile.TarInfo("vm.ovf").tobuf(), "tar", id="tar"),
         (b"PK\x03\x04\x14\0", "zip"),
-        (b"\x28\xb5\x2f\xfd\x04", "zstd"),
+        (b"# Disk DescriptorFile\r\n", "-flat.vmdk"),
         (b"7z\xbc\xaf\x27\x1c\0", "7z"),
         (b"\xef\xbb\xbf\r\n <!DOCTYPE html>", "HTML"),
         ("<HTML>".encode("utf-16"), "HTML"),

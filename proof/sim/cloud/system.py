@@ -10,7 +10,7 @@ from posixpath import normpath
 from typing import TypeVar, cast
 
 from oned.agent.errors import Failed, Unavailable
-from oned.agent.protocol import Bridge, Location, Report, Space
+from oned.agent.protocol import Bridge, Location, Reading, Report, Space
 from oned.agent.system import Facet, ImageInfo, Lock, Signal, Storage
 from proof.sim.clock import WALL_START
 from proof.sim.cloud.files import Content, DiskImage
@@ -136,7 +136,10 @@ class SimSystem:
         disk = self.disk(path)
         self.host.files.write(path, replace(disk, size_mb=max(size_mb, disk.size_mb)))
 
-    async def examine(self, source: str, safe_addresses: Sequence[str]) -> ImageInfo:  # noqa: ARG002
+    async def examine(
+        self, source: str, safe_addresses: Sequence[str], reading: Reading
+    ) -> ImageInfo:
+        del safe_addresses, reading
         disk = self.disk(source)
         return ImageInfo(disk.format, disk.size_mb, disk.external)
 
@@ -146,9 +149,10 @@ class SimSystem:
         target: str,
         limit_mb: int,  # noqa: ARG002
         safe_addresses: Sequence[str],
+        reading: Reading,
     ) -> ImageInfo:
         await self.fill({"host": "", "path": target}, self.disk(source))
-        return await self.examine(source, safe_addresses)
+        return await self.examine(source, safe_addresses, reading)
 
     def disk(self, path: str, host: str = "") -> DiskImage:
         content = self.host.peer(host).files.read(path)

@@ -13,22 +13,23 @@ from oned.agent.errors import Failed
 
 _SECTOR = 512
 _EXTRACT = "Extract the disk from it, and import that"
-_DECOMPRESS = "Decompress it first: only one layer of gzip, bzip2 or xz is supported"
+_DECOMPRESS = "Decompress it first: gzip, bzip2, xz and zstd are supported"
+_UNZIP = "Upload it with oneimage create --upload: zip cannot be unpacked from a URL or an archive"
+_MERGE = "Import its -flat.vmdk, or merge its files with: qemu-img convert -O qcow2 FILE NEW_FILE"
 _CHECK = "Check that PATH is the file itself, and not a download, login or error page"
 _FILES = (
-    (rb"PK(\x03\x04|\x05\x06|\x07\x08)", "a zip archive", _EXTRACT),
+    (rb"PK(\x03\x04|\x05\x06|\x07\x08)", "a zip archive", _UNZIP),
     (rb"7z\xbc\xaf\x27\x1c", "a 7z archive", _EXTRACT),
     (rb"Rar!\x1a\x07", "a RAR archive", _EXTRACT),
     (rb"07070[127][0-9A-Fa-f]{70}", "a cpio archive", _EXTRACT),
     (rb"!<arch>\n|\xed\xab\xee\xdb|MSCF\0{4}", "a software package or an archive", _EXTRACT),
     (rb"VMA\0\0\0\0\x01", "a Proxmox backup archive", _EXTRACT),
-    (rb"\x28\xb5\x2f\xfd|[\x50-\x5f]\x2a\x4d\x18", "compressed with zstd", _DECOMPRESS),
+    (rb"(\xef\xbb\xbf)?\s*# Disk DescriptorFile", "a VMDK descriptor", _MERGE),
     (rb"\x04\x22\x4d\x18|\x02\x21\x4c\x18", "compressed with lz4", _DECOMPRESS),
     (rb"LZIP\x01", "compressed with lzip", _DECOMPRESS),
     (rb"\x89LZO\0", "compressed with lzop", _DECOMPRESS),
     (rb"\x5d\0\0(?!\0\0)", "compressed with lzma", _DECOMPRESS),
     (rb"\x1f\x9d\x90", "compressed with compress (.Z)", _DECOMPRESS),
-    (rb"\x1f\x8b\x08|BZh[1-9]1AY|\xfd7zXZ\0", "compressed twice", _DECOMPRESS),
     (rb"version https://git-lfs", "a Git LFS pointer", _CHECK),
     (rb"d8:announce", "a torrent file", _CHECK),
     (rb"%PDF-", "a PDF document", _CHECK),
@@ -47,8 +48,6 @@ def check_kind(start: bytes) -> None:
     """Raise ``Failed`` if the first bytes of a file show that it is not a disk."""
     if _has_boot_sector(start):
         return
-    if _is_tar(start):
-        raise Failed(f"The image is a tar archive or an OVA, not a disk. {_EXTRACT}")
     for magic, kind, advice in _FILES:
         if re.match(magic, start):
             raise Failed(f"The image is {kind}, not a disk. {advice}")
@@ -61,20 +60,28 @@ def check_kind(start: bytes) -> None:
 
 def check_length(start: bytes, size: int) -> None:
     """Raise ``Failed`` if a raw disk ends before its partitions or its file system do."""
-    padded = start.ljust(2 * _ISO_OFFSET, b"\0")
-    needed = _iso_end(padded) or _partitions_end(padded) or _ext_end(padded)
-    if size < needed:
+    if size < (needed := _declared_length(start)):
         raise Failed(
             f"The image is cut off: it has {size} bytes, but its partitions or file system need"
             f" {needed}. Download or copy it again"
         )
 
 
+def is_disk(start: bytes) -> bool:
+    """Whether a file begins with a boot sector or a known file system."""
+    return _has_boot_sector(start) or bool(_declared_length(start))
+
+
+def _declared_length(start: bytes) -> int:
+    padded = start.ljust(2 * _ISO_OFFSET, b"\0")
+    return _iso_end(padded) or _partitions_end(padded) or _ext_end(padded)
+
+
 def _has_boot_sector(start: bytes) -> bool:
     return start.startswith(b"\x55\xaa", _SECTOR - 2)
 
 
-def _is_tar(start: bytes) -> bool:
+def is_tar(start: bytes) -> bool:
     """By the header's checksum, since the oldest format has no magic number."""
     try:
         tarfile.TarInfo.frombuf(start[:_SECTOR], "latin-1", "replace")

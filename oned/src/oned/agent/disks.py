@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from posixpath import split
 
-from oned.agent import files
+from oned.agent import files, progress
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed, Superseded, Unavailable
 from oned.agent.facets.volumes import VOLUMES
@@ -95,7 +95,8 @@ async def create(attempt: Attempt, directory: str, disk: Disk) -> None:
     async def write(temporary: str) -> None:
         if source:
             await attempt.say(f"Copying {display(source)} to {path}")
-            await system.copy(source, local(temporary), lock)
+            async with progress.of_copy(attempt, source, temporary):
+                await system.copy(source, local(temporary), lock)
             await system.grow_disk(temporary, disk["format"], disk["size_mb"], lock)
         else:
             await attempt.say(f"Creating {path}")

@@ -17,11 +17,10 @@ _EXTERNAL_DATA_FILE = 1 << 2
 _OTHERS = (
     # These would be harmless as raw disks, but would not boot.
     ("vmdk", 0, b"KDMV"),
-    ("vmdk", 0, b"# Disk DescriptorFile"),
     ("vhd", 0, b"conectix"),
     ("vhdx", 0, b"vhdxfile"),
     ("vdi", 64, b"\x7f\x10\xda\xbe"),
-    ("vmdk", 0, b"COWD"),
+    ("vmdk (VMFS sparse)", 0, b"COWD"),
     ("parallels", 0, b"WithoutFreeSpace"),
     ("parallels", 0, b"WithouFreSpacExt"),
     ("qed", 0, b"QED\0"),

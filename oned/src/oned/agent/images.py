@@ -6,11 +6,20 @@ import asyncio
 from collections.abc import Sequence
 from posixpath import dirname
 
-from oned.agent import disks, formats
+from oned.agent import disks, formats, progress
 from oned.agent.attempt import Attempt
 from oned.agent.errors import AgentError, Failed, Stalled, Uncertain
 from oned.agent.mounts import Mounts
-from oned.agent.protocol import LOOPBACK, STAT_SECONDS, Create, Import, Origin, Remove, Result
+from oned.agent.protocol import (
+    LOOPBACK,
+    STAT_SECONDS,
+    Create,
+    Import,
+    Origin,
+    Reading,
+    Remove,
+    Result,
+)
 from oned.agent.system import ImageInfo
 
 PRIVATE_DIRECTORIES = ("/etc/one", "/var/lib/one", "/proc", "/sys")
@@ -20,7 +29,11 @@ _UPLOAD_RETRIES = 2
 async def stat(mounts: Mounts, origin: Origin) -> Result:
     async def examine() -> ImageInfo:
         source = await _permitted_source(mounts, origin, f"{mounts.system.home}/datastores")
-        return await mounts.system.examine(source, _safe_addresses(origin, source))
+        # These would take too long here. The import applies them.
+        reading = origin.get("reading", Reading()).copy()
+        reading.pop("checksums", None)
+        reading.pop("bytes_per_second", None)
+        return await mounts.system.examine(source, _safe_addresses(origin, source), reading)
 
     task = asyncio.ensure_future(examine())
     try:
@@ -29,10 +42,10 @@ async def stat(mounts: Mounts, origin: Origin) -> Result:
         task.cancel()
     if not task.done():
         raise Failed(
-            f"The image's size is still unknown after {STAT_SECONDS} seconds. Download and"
-            " decompress it on the storage host, and give that file's path"
+            f"The image's size is still unknown after {STAT_SECONDS} seconds. Download it, and"
+            " upload it with: oneimage create --upload --path FILE"
         )
-    _check(info := task.result())
+    check(info := task.result())
     return {"outcome": "done", "format": info.format, "size_mb": info.size_mb}
 
 
@@ -42,10 +55,13 @@ async def import_file(attempt: Attempt, work: Import) -> Result:
     async def write(temporary: str) -> None:
         source = await _permitted_source(attempt.mounts, work["origin"], dirname(dirname(path)))
         await attempt.say(f"Importing {path}")  # Not the source: a URL may contain a password.
+        reading = work["origin"].get("reading", Reading()).copy()
+        reading["progress"] = f"{temporary}.progress"
         try:
-            info = await system.fetch(
-                source, temporary, limit_mb, _safe_addresses(work["origin"], source)
-            )
+            async with progress.from_file(attempt, reading["progress"]):
+                info = await system.fetch(
+                    source, temporary, limit_mb, _safe_addresses(work["origin"], source), reading
+                )
         except Failed as error:
             retries = attempt.noted("upload retries") or 0
             if source != work["origin"].get("fallback") or retries >= _UPLOAD_RETRIES:
@@ -53,7 +69,7 @@ async def import_file(attempt: Attempt, work: Import) -> Result:
             # No result: the leader may have died, and the next one may have the file too.
             await attempt.note("upload retries", retries + 1)
             raise AgentError(str(error)) from error
-        _check(info)
+        check(info)
         if info.size_mb > limit_mb:
             raise Failed(f"The image has {info.size_mb} MB, but only {limit_mb} MB are allowed")
         await attempt.note("image", {"format": info.format, "size_mb": info.size_mb})
@@ -84,7 +100,8 @@ async def remove(attempt: Attempt, work: Remove) -> Result:
     return {"outcome": "done"}
 
 
-def _check(info: ImageInfo) -> None:
+def check(info: ImageInfo) -> None:
+    """Raise ``Failed`` unless a guest may use such a disk."""
     # Through a backing file or a data file, a guest could read any file of its host.
     if info.external:
         problem = "has a backing file or an external data file"
@@ -103,6 +120,8 @@ def _safe_addresses(origin: Origin, source: str) -> Sequence[str]:
 async def _permitted_source(mounts: Mounts, origin: Origin, datastores: str) -> str:
     """The URL, or the real path of a file that users may import."""
     given = origin["path"]
+    if origin.get("is_upload"):
+        return await mounts.system.real_path(given)
     if given.startswith(("http://", "https://")):
         return given
     if not given.startswith("/") or "\0" in given:

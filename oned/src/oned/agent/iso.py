@@ -1,17 +1,23 @@
-"""A CD image with one file: ISO 9660 (ECMA-119), with Rock Ridge for Unix and Joliet for Windows.
+"""A CD image without subdirectories: ISO 9660, with Rock Ridge for Unix and Joliet for Windows.
 
 Written here so that hosts need no mkisofs. The same input gives the same bytes.
 """
 
 from __future__ import annotations
 
+import re
 import struct
+from collections.abc import Mapping
 from typing import NamedTuple
 
 _SECTOR = 2048
 _DATE = bytes([100, 1, 1, 0, 0, 0, 0])  # 2000-01-01, UTC
 _NO_DATE = b"0" * 16 + b"\0"
-_PADDING_SECTORS = 32  # Some readers read ahead, and fail at the end of the disc.
+
+TRAILER = bytes(32 * _SECTOR)
+"""Ends an image. Some readers read ahead, and fail at the end of the disc."""
+NAME_BYTES_MAX = 100
+"""Of a file's name in UTF-8. A directory record has at most 255 bytes, and Joliet uses UTF-16."""
 
 
 class _Tree(NamedTuple):
@@ -22,36 +28,68 @@ class _Tree(NamedTuple):
     escapes: bytes
     path_tables: int
     root: int
+    length: int = _SECTOR
 
 
 # Sectors 0 to 15 are unused, and 16 to 18 have the volume descriptors.
 _PRIMARY = _Tree(1, "ascii", b"", path_tables=19, root=23)
 _JOLIET = _Tree(2, "utf-16-be", b"%/E", path_tables=21, root=24)
-_CONTENT = 25
 
 
 def build(label: str, name: str, content: bytes) -> bytes:
-    """The image. ``name`` has at most eight characters, a dot, and three more."""
-    total = _CONTENT + len(_whole_sectors(content)) // _SECTOR + _PADDING_SECTORS
-    directory = _mode(0o040555)
-    rock_ridge = _field(b"SP", b"\xbe\xef\0") + _field(b"ER", b"\x0a\0\0\x01RRIP_1991A")
-    file = _mode(0o100444) + _field(b"NM", b"\0" + name.encode())
+    """Return an image with one file."""
+    return header(label, {name: len(content)}) + content + padding(len(content)) + TRAILER
+
+
+def header(label: str, sizes: Mapping[str, int]) -> bytes:
+    """Return the start of an image. The files follow in order, each with its ``padding``."""
+    # The length of a directory does not depend on the sector numbers in it.
+    primary, joliet = (
+        tree._replace(length=len(_directory(tree, sizes, 0))) for tree in (_PRIMARY, _JOLIET)
+    )
+    joliet = joliet._replace(root=primary.root + _sectors(primary.length))
+    first = joliet.root + _sectors(joliet.length)
+    total = first + sum(map(_sectors, sizes.values())) + _sectors(len(TRAILER))
     parts = [
         bytes(16 * _SECTOR),
-        _descriptor(_PRIMARY, label, total),
-        _descriptor(_JOLIET, label, total),
+        *(_descriptor(tree, label, total) for tree in (primary, joliet)),
         b"\xffCD001\x01",
-        *(_path_table(tree, order) for tree in (_PRIMARY, _JOLIET) for order in "<>"),
-        _root(_PRIMARY, b"\0", rock_ridge + directory)
-        + _root(_PRIMARY, b"\1", directory)
-        + _record(f"{name.upper()};1".encode(), _CONTENT, len(content), extensions=file),
-        _root(_JOLIET, b"\0")
-        + _root(_JOLIET, b"\1")
-        + _record(name.encode(_JOLIET.encoding), _CONTENT, len(content)),
-        content,
-        bytes(_PADDING_SECTORS * _SECTOR),
+        *(_path_table(tree, order) for tree in (primary, joliet) for order in "<>"),
+        *(_directory(tree, sizes, first) for tree in (primary, joliet)),
     ]
     return b"".join(map(_whole_sectors, parts))
+
+
+def padding(size: int) -> bytes:
+    return bytes(-size % _SECTOR)
+
+
+def _directory(tree: _Tree, sizes: Mapping[str, int], sector: int) -> bytes:
+    """Return the root directory of files whose content begins at ``sector``."""
+    is_primary, records = tree.kind == _PRIMARY.kind, {}
+    for number, (name, size) in enumerate(sizes.items()):
+        key = _short_name(name, number) if is_primary else name.encode(tree.encoding)
+        unix = _mode(0o100555) + _field(b"NM", b"\0" + name.encode()) if is_primary else b""
+        records[key] = _record(key, sector, size, extensions=unix)
+        sector += _sectors(size)
+    rock_ridge = _field(b"SP", b"\xbe\xef\0") + _field(b"ER", b"\x0a\0\0\x01RRIP_1991A")
+    mode = _mode(0o040555) if is_primary else b""
+    data = _root(tree, b"\0", rock_ridge + mode if is_primary else b"") + _root(tree, b"\1", mode)
+    for _, record in sorted(records.items()):
+        if len(data) % _SECTOR + len(record) > _SECTOR:  # No record may span two sectors.
+            data = _whole_sectors(data)
+        data += record
+    return _whole_sectors(data)
+
+
+def _short_name(name: str, number: int) -> bytes:
+    """Return a unique 8.3 name, for readers without Rock Ridge and Joliet."""
+    fits = re.fullmatch(r"[a-z0-9_]{1,8}\.[a-z0-9_]{1,3}", name)
+    return f"{name.upper() if fits else f'FILE{number}.'};1".encode()
+
+
+def _sectors(size: int) -> int:
+    return -(-size // _SECTOR)
 
 
 def _descriptor(tree: _Tree, label: str, total_sectors: int) -> bytes:
@@ -85,7 +123,7 @@ def _path_table(tree: _Tree, byte_order: str) -> bytes:
 
 def _root(tree: _Tree, name: bytes, extensions: bytes = b"") -> bytes:
     """The root directory as ``.`` (named 0) or as ``..`` (named 1)."""
-    return _record(name, tree.root, _SECTOR, flags=2, extensions=extensions)
+    return _record(name, tree.root, tree.length, flags=2, extensions=extensions)
 
 
 def _record(

@@ -6,7 +6,7 @@ from contextlib import suppress
 from functools import partial
 from posixpath import join
 
-from oned.agent import context, disks, files, halts, network, snapshot_files, storage, tpm
+from oned.agent import context, disks, halts, network, snapshot_files, storage, tpm, vm_files
 from oned.agent.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.errors import Failed, Stale, Unavailable, Uncertain
 from oned.agent.protocol import (
@@ -34,6 +34,7 @@ async def is_running(system: System, machine: Machine) -> bool:
 async def prepare(attempt: Attempt, work: Prepare) -> Result:
     store = storage.of(attempt, work["machine"])
     await store.claim()
+    await vm_files.provide(attempt, work["machine"])
     for disk in work["disks"]:
         await store.create(disk)
     return {"outcome": "done"}
@@ -56,10 +57,11 @@ async def boot(attempt: Attempt, work: Boot) -> Result:
     # A restored zone may not know of a suspension. This boot outdates that memory.
     if await system.exists(checkpoint := join(machine["directory"], CHECKPOINT)):
         await disks.delete(attempt, checkpoint)
+    await vm_files.provide(attempt, machine)
     await network.before(attempt, nics)
     if work["context_disk"]:
         path = join(machine["directory"], work["context_disk"])
-        await files.replace(system, path, context.build_cd(work["context"]))
+        await context.write_cd(attempt, machine, path, work["context"])
     try:
         async with tpm.started(attempt, machine):
             await note_issued(attempt)

@@ -19,6 +19,9 @@ HALTED = "The domain is "
 CHECKPOINT = "checkpoint"
 """The file in a VM's directory that holds the memory of a suspended guest."""
 
+CONTEXT_FILE = "file."
+"""Followed by an image's ID, this names the copy of a context file in a VM's directory."""
+
 STAT_SECONDS = 50
 """A host answers a ``Stat`` within this time, before the leader and its client give up."""
 
@@ -81,7 +84,16 @@ class Nic(TypedDict):
     mac: str
 
 
+class VmFile(TypedDict):
+    """A kernel, an initrd, or with ``name_on_cd`` a context file, in a VM's directory."""
+
+    name: str
+    name_on_cd: str
+    source: Location
+
+
 class _MachineOptions(TypedDict, total=False):
+    files: list[VmFile]
     storage: str
     epoch: int
     nics: list[Nic]
@@ -188,7 +200,27 @@ class Save(TypedDict):
     disks: dict[str, Location]
 
 
+class Reading(TypedDict, total=False):
+    """How to read a user's file.
+
+    Attributes:
+        verbatim: it is not a disk, so it is neither unpacked nor checked.
+        member: the name of the disk in an archive.
+        checksums: of the file as given, in hexadecimal, by hashlib's name for the algorithm.
+        bytes_per_second: limits a download.
+        progress: a file that gets a line of progress. The agent sets this itself.
+    """
+
+    verbatim: bool
+    member: str
+    checksums: dict[str, str]
+    bytes_per_second: int
+    progress: str
+
+
 class _OriginOptions(TypedDict, total=False):
+    reading: Reading
+    is_upload: bool
     fallback: str
     safe_addresses: list[str]
 
@@ -198,6 +230,8 @@ class Origin(_OriginOptions):
 
     A driver may add ``fallback`` for a host that lacks the file: the URL of the leader's copy,
     which works only during this call.
+
+    With ``is_upload``, the path is a staging file that the server chose, and is not checked.
 
     ``safe_addresses`` are the loopback and link-local networks that a URL may lead to. Orders of
     release 0.2 lack the key, and keep that release's rule: ``LOOPBACK``.

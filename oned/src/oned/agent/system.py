@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Generic, Literal, NamedTuple, Protocol, TypeVar
 
-from oned.agent.protocol import Bridge, Location, Report, Space
+from oned.agent.protocol import Bridge, Location, Reading, Report, Space
 
 MB = 1 << 20
 
@@ -119,13 +119,23 @@ class System(Protocol):
     async def grow_disk(self, path: str, disk_format: str, size_mb: int, lock: Lock) -> None:
         """Grow a disk if it is smaller."""
 
-    async def examine(self, source: str, safe_addresses: Sequence[str]) -> ImageInfo:
+    async def examine(
+        self, source: str, safe_addresses: Sequence[str], reading: Reading
+    ) -> ImageInfo:
         """What ``fetch`` would return."""
 
     async def fetch(
-        self, source: str, target: str, limit_mb: int, safe_addresses: Sequence[str]
+        self,
+        source: str,
+        target: str,
+        limit_mb: int,
+        safe_addresses: Sequence[str],
+        reading: Reading,
     ) -> ImageInfo:
-        """Copy and decompress a real path or a URL. Fails once it is clearly above the limit."""
+        """Copy, unpack and convert a real path or a URL. Fails once it is clearly above the limit.
+
+        The names of scratch files begin with ``target``.
+        """
 
     # libvirt. A start or a destroy is never cancelled: libvirt might still carry it out later.
 

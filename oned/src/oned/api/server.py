@@ -12,7 +12,7 @@ from typing import Any
 import structlog
 from aiohttp import HttpVersion11, web
 
-from oned.api import backups
+from oned.api import backups, uploads
 from oned.api.answers import LongAnswer
 from oned.api.bodies import SMALL, Bodies, Refused
 from oned.api.dispatcher import Dispatcher, Envelope
@@ -116,6 +116,7 @@ class ApiServer:
         self._dispatcher = Dispatcher(services, registry or all_methods(), self._forwarder)
         self.changes = self._dispatcher.changes
         self._routes: dict[str, _Route] = {
+            uploads.PATH: uploads.Uploads(services).answer,
             backups.PATH: backups.Backups(services).answer,
         }
         self._rejected = services.metrics.reject

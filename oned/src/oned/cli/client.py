@@ -15,7 +15,7 @@ import socket
 import ssl
 import time
 import xmlrpc.client
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -197,7 +197,11 @@ class Client:
 
     @contextmanager
     def answer(
-        self, method: str, path: str | None, body: bytes | None, headers: dict[str, str]
+        self,
+        method: str,
+        path: str | None,
+        body: bytes | Iterable[bytes] | None,
+        headers: dict[str, str],
     ) -> Iterator[http.client.HTTPResponse]:
         """The answer to one request, whatever its status; ``path`` is the endpoint's if None.
 

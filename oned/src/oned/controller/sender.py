@@ -69,7 +69,8 @@ class Sender:
 
     def _slot(self, row: OpenOrder) -> AbstractAsyncContextManager[None]:
         """Only new images wait. Orders of VMs, and those that cancel a copy, never do."""
-        if row.order["work"]["action"] not in ("import", "create"):
+        work = row.order["work"]
+        if (work.get("work") or work)["action"] not in ("import", "create", "await-upload"):
             return nullcontext()
         return self._copies.hold(row.target, self._changes.read(results.copy_account, row))
 

@@ -56,6 +56,12 @@ def bare(text: str) -> str:
     return text
 
 
+def is_off(text: str) -> bool:
+    """Whether a value is empty, zero or a spelling of NO."""
+    given = bare(text)
+    return not given or given.lower() in _NO or _number(given) == 0
+
+
 class Type(ABC, Generic[T]):
     """The type of a plain value."""
 
@@ -245,7 +251,7 @@ class Unsupported(Type[str]):
 
     def parse(self, text: str) -> str:
         given = bare(text)
-        if not given or (not self.neutral and (given.lower() in _NO or _number(given) == 0)):
+        if not given or (not self.neutral and is_off(given)):
             return given
         for word in self.neutral:
             if word.upper() in {given.upper(), BOOLEAN.canonical(given)}:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
-from oned.agent import disks, files, machines, network, storage, tpm
+from oned.agent import disks, files, machines, network, storage, tpm, vm_files
 from oned.agent.action import Action
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
@@ -74,6 +74,7 @@ async def _publish(attempt: Attempt, path: str) -> bool:
 async def _restore(attempt: Attempt, machine: Machine, path: str) -> None:
     if not await _publish(attempt, path):
         raise Failed(f"{path} is missing, so the guest's memory is lost. Its disks are unchanged")
+    await vm_files.provide(attempt, machine)
     await attempt.say(f"Restoring the memory of {machine['domain']}")
     await network.before(attempt, machine.get("nics", ()))
     async with tpm.started(attempt, machine):

@@ -7,7 +7,7 @@ from posixpath import basename
 from typing import Literal, TypedDict
 from xml.etree import ElementTree as ET
 
-from oned.agent import context, files, machines, network, storage
+from oned.agent import context, machines, network, storage, vm_files
 from oned.agent.action import Action
 from oned.agent.attempt import Attempt, clock
 from oned.agent.errors import Failed
@@ -113,9 +113,10 @@ async def change_context(attempt: Attempt, work: ChangeContext) -> Result:
     store, devices = storage.of(attempt, machine), system.facet(DEVICES)
     await store.require()
     await attempt.say(f"Changing the context CD of {machine['domain']}")
+    await vm_files.provide(attempt, machine)
     # QEMU keeps the old file open, so a full datastore leaves the guest with its old CD.
     await attempt.check()
-    await files.replace(system, store.path(work["context_disk"]), context.build_cd(work["context"]))
+    await context.write_cd(attempt, machine, store.path(work["context_disk"]), work["context"])
     empty = _parse(work["device"])
     empty[:] = [child for child in empty if child.tag not in ("source", "backingStore")]
     await attempt.check()

@@ -13,7 +13,7 @@ from typing import BinaryIO
 from oned.agent import formats
 from oned.agent.errors import Failed
 from oned.agent.linux import files, programs, remote
-from oned.agent.protocol import Location
+from oned.agent.protocol import Location, Reading
 from oned.agent.system import ImageInfo, Lock
 
 _CHECK_LIMITS = (f"--data={1 << 30}", "--cpu=300", "--core=0")
@@ -81,15 +81,25 @@ async def grow(path: str, disk_format: str, size_mb: int, lock: Lock) -> None:
         await _qemu_img(lock, "resize", "-f", disk_format, path, f"{size_mb}M")
 
 
-async def examine(source: str, safe_addresses: Sequence[str] = ()) -> ImageInfo:
-    return await _download(source=source, safe_addresses=safe_addresses)
+async def examine(
+    source: str, safe_addresses: Sequence[str] = (), reading: Reading | None = None
+) -> ImageInfo:
+    return await _download(source=source, safe_addresses=safe_addresses, reading=reading or {})
 
 
 async def fetch(
-    source: str, target: str, limit_mb: int, safe_addresses: Sequence[str] = ()
+    source: str,
+    target: str,
+    limit_mb: int,
+    safe_addresses: Sequence[str] = (),
+    reading: Reading | None = None,
 ) -> ImageInfo:
     info = await _download(
-        source=source, safe_addresses=safe_addresses, target=target, limit_mb=limit_mb
+        source=source,
+        safe_addresses=safe_addresses,
+        reading=reading or {},
+        target=target,
+        limit_mb=limit_mb,
     )
     # qemu-img would open the external files. The caller refuses such an image.
     if info.format == "qcow2" and not info.external:

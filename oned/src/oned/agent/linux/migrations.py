@@ -186,6 +186,9 @@ def relocated(xml: str, directories: dict[str, str], port: int) -> str:
     for variables in domain.iterfind("os/nvram"):
         directory, name = os.path.split(variables.text or "")
         variables.text = os.path.join(directories.get(directory, directory), name)
+    for file in (*domain.iterfind("os/kernel"), *domain.iterfind("os/initrd")):
+        directory, name = os.path.split(file.text or "")
+        file.text = os.path.join(directories.get(directory, directory), name)
     for graphics in domain.iterfind("devices/graphics") if port else ():
         graphics.set("port", str(port))
     return ET.tostring(domain, encoding="unicode")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
-from oned.agent import directories, disks, machines, network, storage, tpm
+from oned.agent import directories, disks, machines, network, storage, tpm, vm_files
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.migrations import ARRIVED, MIGRATIONS
@@ -33,6 +33,7 @@ async def _receive_files(attempt: Attempt, work: Receive, source: Location) -> N
     machine = work["machine"]
     try:
         await _claim(attempt, work, source)
+        await vm_files.provide(attempt, machine)
         for name in work["copies"]:
             await _copy(attempt, _inside(source, name), f"{machine['directory']}/{name}")
         for name in work.get("state_files", ()):

@@ -81,6 +81,7 @@ class Section(NamedTuple):
         apart: how many empty lines are before it.
         each: path of elements; the section is repeated for each, and is about that element.
         method: full name of a method whose answer the section is about, instead of the object.
+        when: the method is called only for objects that pass this test.
         lists_vms: ``rows`` are ids of VMs, and the table is that of ``onevm list``.
         keeps_header: that table is printed even without VMs.
         padding: width of the facts' values. It is OpenNebula's, since scripts compare them.
@@ -104,6 +105,7 @@ class Section(NamedTuple):
     hidden: tuple[str, ...] = ()
     flag: Flag | None = None
     keeps_header: bool = True
+    when: Callable[[_Element], bool] | None = None
 
 
 def id_list(title: str, path: str) -> Section:

@@ -56,7 +56,7 @@ def _documents(
     for section in sections:
         if not section.method:
             yield section, found
-        elif not has_failed:
+        elif not has_failed and (section.when is None or section.when(found)):
             try:
                 oid = number(found, "ID")
                 yield section, session.within(_METHOD_SECONDS).document(section.method, oid)

@@ -27,7 +27,7 @@ _OTHER_DRIVERS = (
 )
 
 _LENGTH_MAX = 4096
-_LATER = ("CACHE_ENABLE", "LIMIT_TRANSFER_BW", "NFS_AUTO_ENABLE", "REPLICA_HOST")
+_LATER = ("CACHE_ENABLE", "NFS_AUTO_ENABLE", "REPLICA_HOST")
 
 
 def directories(text: str) -> list[str]:
@@ -62,6 +62,13 @@ class _StorageHost(types.Type[str]):
         return host
 
 
+class _Bandwidth(types.Size):
+    def is_empty(self, text: str) -> bool:
+        return types.is_off(text)
+
+
+BANDWIDTH = _Bandwidth(1024, 1 << 40, "B")
+COMPATIBLE, IDS = "COMPATIBLE_SYS_DS", types.ListOf(types.Integer(), ",", most=64)
 ADDRESSES = types.ListOf(_Subnet(), " ", most=64)
 MOVED = "IMAGES_MOVED"
 
@@ -78,7 +85,8 @@ SCHEMA = Schema(
         "QCOW2_STANDALONE": types.BOOLEAN,
         "DRIVER": types.Choice("raw", "qcow2"),
         "DISK_TYPE": types.Unsupported("FILE", "RBD"),
-        "COMPATIBLE_SYS_DS": types.NEVER,
+        COMPATIBLE: IDS,
+        "LIMIT_TRANSFER_BW": BANDWIDTH,
     },
     guarded=(*_GUARDS, "SAFE_ADDRESSES", "DATASTORE_CAPACITY_CHECK", "LIMIT_TRANSFER_BW"),
     rewritten=(*_GUARDS, "DRIVER"),

@@ -13,10 +13,11 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, ownership, sealing, verbs
 from oned.model.common.resource import Resource, at_most
 from oned.model.tables import orders, rows
+from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources import clusters
 from oned.resources.datastores import attributes, ceph
-from oned.resources.datastores.attributes import MOVED
+from oned.resources.datastores.attributes import BANDWIDTH, COMPATIBLE, IDS, MOVED
 from oned.resources.datastores.backends import CEPH
 from oned.resources.datastores.model import DISABLED, READY, Datastore
 from oned.template import Template
@@ -42,6 +43,9 @@ def _in_use(call: Call, datastore: Datastore) -> str | None:
 
 
 def _check_level(call: Call, datastore: Datastore) -> None:
+    for name, kind in ((COMPATIBLE, IDS), ("LIMIT_TRANSFER_BW", BANDWIDTH)):
+        if not kind.is_empty(datastore.template.get(name)):
+            call.require(Level.OPERATIONS, name)
     if datastore.is_system:
         call.require(datastore.backend.level, f"A system datastore with TM_MAD {datastore.tm_mad}")
     elif "ceph" in (datastore.ds_mad, datastore.tm_mad):

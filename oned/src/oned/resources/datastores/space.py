@@ -80,11 +80,14 @@ def measured(draft: Draft, oid: int, space: Space) -> None:
         draft.edit(Datastore, found.oid).set_space(space)
 
 
+def is_checked(call: Call, datastore: Datastore) -> bool:
+    own = datastore.template.get("DATASTORE_CAPACITY_CHECK")
+    return types.BOOLEAN.read(own, call.config.images.capacity_check)
+
+
 def check_space(call: Call, datastore: Datastore, size_mb: int) -> None:
     """Refuse an image that does not fit, unless DATASTORE_CAPACITY_CHECK is off."""
-    own = datastore.template.get("DATASTORE_CAPACITY_CHECK")
-    is_checked = types.BOOLEAN.read(own, call.config.images.capacity_check)
-    if not is_checked or size_mb <= datastore.available_mb:
+    if not is_checked(call, datastore) or size_mb <= datastore.available_mb:
         return
     # The last measurement may be minutes old, and a new datastore has none.
     query = measurements.query(call, datastore)

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
+from oned.model.tables.levels import Level
 from oned.template import types
 from oned.template.schema import Schema
 
@@ -35,7 +37,15 @@ OF_DISKS = Schema(
 )
 """What a VM's disk inherits."""
 
-_LATER = ("FROM_APP", "FROM_BACKUP_DS", "PERSISTENT_TYPE", "LUKS_SECRET", "MD5", "SHA1")
+_LATER = ("FROM_APP", "FROM_BACKUP_DS", "LUKS_SECRET")
+
+MEMBER, UPLOAD = "ARCHIVE_MEMBER", "UPLOAD_BYTES"
+UPLOAD_BYTES = types.Integer(0, SIZE.most << 20)
+CHECKSUMS = {
+    name: types.Pattern(f"[0-9a-f]{{{digits}}}", f"{digits} hexadecimal digits", lower=True)
+    for name, digits in (("MD5", 32), ("SHA1", 40), ("SHA256", 64), ("SHA512", 128))
+}
+_PERSISTENT_TYPE = types.Choice("IMMUTABLE", later=("SHAREABLE",))
 
 TEMPLATE = Schema(
     {
@@ -43,11 +53,28 @@ TEMPLATE = Schema(
         **dict.fromkeys(_LATER, types.NEVER),
         "DISK_TYPE": types.Unsupported("FILE"),
         "PERSISTENT": types.BOOLEAN,
+        "PERSISTENT_TYPE": _PERSISTENT_TYPE,
         # How these are read depends on where the image comes from.
         **dict.fromkeys(("TYPE", "PATH", "SOURCE", "SIZE", "FORMAT", "DRIVER", "FS"), types.TEXT),
     },
     guarded=("PERSISTENT", "READONLY", "DEV_PREFIX"),
 )
+
+
+def check_level(call: Call, values: checks.Values, stored: checks.Values) -> None:
+    """Refuse the new attributes that a leader of release 0.2 would ignore."""
+    for name in ("MD5", "SHA1", "PERSISTENT_TYPE", MEMBER, UPLOAD):
+        if types.bare(text := values.get(name, "")) and text != stored.get(name, ""):
+            call.require(Level.OPERATIONS, name)
+
+
+def check_size(size_mb: int) -> None:
+    if size_mb > SIZE.most:
+        raise internal_error(f"An image has {SIZE.most} MB at most")
+
+
+def is_immutable(values: checks.Values) -> bool:
+    return _PERSISTENT_TYPE.read(values.get("PERSISTENT_TYPE", ""), "") == "IMMUTABLE"
 
 
 def stays_writable(values: checks.Values) -> bool:

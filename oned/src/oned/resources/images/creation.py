@@ -6,7 +6,8 @@ import re
 from collections.abc import Iterator
 from pathlib import PurePosixPath
 
-from oned.agent.protocol import LOOPBACK, Create, Disk, Import, Location, Origin, Stat
+from oned.agent.formats import megabytes
+from oned.agent.protocol import Create, Disk, Import, Location, Origin, Stat
 from oned.model.access.permissions import Right
 from oned.model.accounts import preferences
 from oned.model.accounts.groups import Group
@@ -16,10 +17,12 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, internal_error, not_supported, unauthorized
 from oned.model.common import checks, sealing, usage, verbs
+from oned.model.tables.levels import Level
+from oned.model.tables.orders import Target
 from oned.resources import datastores
 from oned.resources.datastores import Datastore, ceph
-from oned.resources.datastores.attributes import ADDRESSES, directories
-from oned.resources.images import attributes, files
+from oned.resources.images import attributes, files, origins, uploads
+from oned.resources.images.attributes import UPLOAD
 from oned.resources.images.model import RESOURCE, Image, State, Type, check_count, parse_type
 from oned.template import Template, types
 
@@ -42,28 +45,38 @@ def allocate(draft: Draft, template: Template, datastore_id: int, *, check_space
         image = _from_template(call, template, datastore)
         target = datastores.required_target(call, datastore)
     _check_quotas(call, datastore, max(image.size, 1))
-    origin = _origin(call, datastore, image.path)
+    origin = origins.origin(call, datastore, image)
+    length = checks.optional(given, UPLOAD, attributes.UPLOAD_BYTES, None)
     if image.path:
-        result = call.reader.ask(target, Stat(query="stat", origin=origin))
-        if result["outcome"] != "done":
-            reason = result.get("message", "")
-            raise internal_error(f"Cannot determine Image SIZE on host {target.host}: {reason}")
-        image.size = max(result["size_mb"], 1)
-        if image.size > attributes.SIZE.most:
-            raise internal_error(f"An image has {attributes.SIZE.most} MB at most")
+        image.size = max(
+            _ask_size(call, target, origin) if length is None else megabytes(length), 1
+        )
         _check_quotas(call, datastore, image.size)
     if warning := " ".join(_without_effect(image, given)):
         template.set("WARNING", warning)
-    if not image.source and (check_space or not call.caller.is_admin):
+    check_space = check_space or not call.caller.is_admin
+    if check_space and not image.source:
         datastores.check_space(call, datastore, image.size)
     sealing.seal(draft, Image.KIND, template, old=Template())
     _insert(draft, image, datastore)
-    if image.path:
+    if length is not None and not datastore.is_dummy:
+        wait = uploads.wait(call, datastore, image.oid, length, origin["reading"])
+        files.order(draft, image, target, wait, "" if check_space else uploads.UNCHECKED)
+    elif image.path:
         work = Import(action="import", path=image.source, origin=origin, size_mb=image.size)
         files.order(draft, image, target, work)
     elif image.is_locked:
         files.order(draft, image, target, _create(image, None))
     return image
+
+
+def _ask_size(call: Call, target: Target, origin: Origin) -> int:
+    result = call.reader.ask(target, Stat(query="stat", origin=origin))
+    if result["outcome"] != "done":
+        reason = result.get("message", "")
+        raise internal_error(f"Cannot determine Image SIZE on host {target.host}: {reason}")
+    attributes.check_size(result["size_mb"])
+    return result["size_mb"]
 
 
 def clone(
@@ -82,6 +95,8 @@ def clone(
         create(Image.KIND),
         needs(Right.USE, datastore, Datastore.KIND),
     )
+    if original.is_file:
+        raise action_error("KERNEL, RAMDISK and CONTEXT images cannot be cloned.")
     if datastore.type != datastores.Type.IMAGE_DS:
         raise action_error("Clone only supported for IMAGE_DS Datastores")
     if (datastore.is_dummy, datastore.disk_type) != (home.is_dummy, home.disk_type):
@@ -128,8 +143,13 @@ def _check_quotas(call: Call, datastore: Datastore, size_mb: int) -> None:
 
 def _without_effect(image: Image, given: Template) -> Iterator[str]:
     """Name the values that cannot apply. OpenNebula accepts them, so clients send them."""
-    if image.type == Type.CDROM and checks.is_yes(given, "PERSISTENT"):
-        yield "PERSISTENT has no effect on a CDROM, which is read-only."
+    if not image.may_persist and checks.is_yes(given, "PERSISTENT"):
+        yield f"PERSISTENT has no effect on a {Type(image.type).name}, which is read-only."
+    if attributes.is_immutable(given) and not image.persistent:
+        yield "PERSISTENT_TYPE has no effect while the image is not persistent."
+    for name in (*attributes.CHECKSUMS, attributes.MEMBER):
+        if given.get(name) and not image.path:
+            yield f"{name} has no effect without PATH."
     if image.path and checks.optional(given, "SIZE", types.Size(), 0) not in {0, image.size}:
         yield "SIZE has no effect with PATH. For a larger disk, set SIZE in the VM's DISK."
     if image.format == "raw" and attributes.FORMAT.read(given.get("FORMAT"), "raw") != "raw":
@@ -143,6 +163,7 @@ def _from_template(call: Call, template: Template, datastore: Datastore) -> Imag
     if datastore.is_system:
         raise internal_error("New images can only be allocated in a files or image datastore.")
     check_count(template)
+    attributes.check_level(call, template, {})
     checks.accept(attributes.TEMPLATE, template)
     persistent = template.get("PERSISTENT") or _default(call, "DEFAULT_IMAGE_PERSISTENT_NEW")
     image = Image(
@@ -153,23 +174,40 @@ def _from_template(call: Call, template: Template, datastore: Datastore) -> Imag
         source=types.bare(template.get("SOURCE")),
         template=template,
     )
-    if datastore.type == datastores.Type.FILE_DS:
-        raise internal_error(
-            "Only IMAGES of type KERNEL, RAMDISK and CONTEXT can be registered in a FILE_DS"
-            " datastore"
-        )
+    _check_type(call, image, datastore)
     verbs.check_free_name(call, RESOURCE, image.name)
-    if image.path:
+    if types.bare(template.get(UPLOAD)):
+        _check_upload(image)
+    elif image.path:
         _check_import(image)
     else:
         _describe_file(image, datastore)
-    for name in _IN_BODY:
+    for name in (*_IN_BODY, UPLOAD):
         template.remove(name)
-    if image.type != Type.CDROM:
+    if image.may_persist:
         template.set("DEV_PREFIX", template.get("DEV_PREFIX") or call.config.default_device_prefix)
         attributes.check_read_only([template], [])
     RESOURCE.quota(call, call.caller.uid, image.oid)(image)
     return image
+
+
+def _check_type(call: Call, image: Image, datastore: Datastore) -> None:
+    kinds = "IMAGES of type KERNEL, RAMDISK and CONTEXT"
+    if datastore.type != datastores.Type.FILE_DS:
+        if image.is_file:
+            raise internal_error(f"{kinds} cannot be registered in an IMAGE_DS datastore")
+    elif image.is_file:
+        call.require(Level.OPERATIONS, f"An image of type {Type(image.type).name}")
+    else:
+        raise internal_error(f"Only {kinds} can be registered in a FILE_DS datastore")
+
+
+def _check_upload(image: Image) -> None:
+    """The PATH of an upload is only a label."""
+    if image.source or not (image.path and _is_line(image.path)):
+        raise internal_error(f"{UPLOAD} needs a PATH with the file's name, and no SOURCE.")
+    if not any(types.bare(image.template.get(name)) for name in attributes.CHECKSUMS):
+        raise internal_error(f"{UPLOAD} needs the file's checksum in SHA256.")
 
 
 def _check_import(image: Image) -> None:
@@ -196,7 +234,7 @@ def _describe_file(image: Image, datastore: Datastore) -> None:
         elif not (_is_line(image.source) and image.source.startswith("/")):
             raise internal_error("SOURCE must be an absolute path on the storage host.")
         image.state = State.READY
-    elif image.type == Type.CDROM:
+    elif not image.may_persist:
         raise internal_error("No PATH nor SOURCE in template.")
     image.size = checks.required(template, "SIZE", attributes.SIZE)
     image.fs = checks.optional(template, "FS", attributes.FILE_SYSTEM, "")
@@ -219,22 +257,12 @@ def _default(call: Call, name: str) -> str:
     return ""
 
 
-def _origin(call: Call, datastore: Datastore, path: str) -> Origin:
-    addresses = ADDRESSES.read(datastore.template.get("SAFE_ADDRESSES"), ())
-    return Origin(
-        path=path,
-        safe_dirs=directories(datastore.template.get("SAFE_DIRS")),
-        restricted_dirs=directories(datastore.template.get("RESTRICTED_DIRS")),
-        safe_addresses=[*addresses, *(LOOPBACK if call.caller.is_admin else ())],
-    )
-
-
 def _insert(draft: Draft, image: Image, datastore: Datastore) -> None:
     call = draft.call
     image.regtime = image.modtime = call.now
     image.datastore_id, image.datastore = datastore.oid, datastore.name
     image.disk_type = datastore.disk_type
-    image.persistent &= image.type != Type.CDROM
+    image.persistent &= image.may_persist
     draft.insert(call.own(image))
     usage.charge(draft, image.uid, image.gid, image.usage())
     image.source = image.source or files.new_source(call, datastore, image)

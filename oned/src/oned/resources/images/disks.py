@@ -14,8 +14,9 @@ from oned.model.common import checks, references
 from oned.model.pools.objects import PoolObject
 from oned.model.tables import orders
 from oned.resources.datastores import Datastore, ceph, check_space
+from oned.resources.datastores.attributes import COMPATIBLE
 from oned.resources.datastores.backends import DiskType
-from oned.resources.images import attributes
+from oned.resources.images import attributes, uploads
 from oned.resources.images.model import Image, State, Type
 from oned.template import types
 
@@ -37,14 +38,15 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
     call = draft.call
     image = draft.edit(Image, references.find_id(call, Image.KIND, disk, vm.uid))
     call.authorize(needs(Right.USE, image, Image.KIND))
-    if image.state in (State.USED_PERS, State.LOCKED_USED_PERS):
+    if image.is_file:
         raise internal_error(
-            f"Cannot acquire image {image.oid}, it is persistent and already in use"
+            f"Image {image.oid} is of type {Type(image.type).name}, so it cannot be used as a DISK"
         )
-    if not (image.is_locked or image.state in (State.READY, State.USED)):
+    if uploads.waiting_order(call, image):
         raise internal_error(
-            f"Cannot acquire image {image.oid}, it is in state: {image.state_name}"
+            f"Cannot acquire image {image.oid}, its size is unknown until it is uploaded"
         )
+    _check_state(image)
     size = checks.optional(disk, "SIZE", attributes.SIZE, image.size)
     _check_size(image, size)
     if image.is_pooled and not image.persistent and image.type != Type.CDROM:
@@ -60,6 +62,32 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
         **_datastore_keys(call.view(Datastore, image.datastore_id)),
         "SIZE": str(size),
     }
+
+
+def acquire_file(draft: Draft, vm: PoolObject, reference: Mapping[str, str], kind: Type) -> Image:
+    """Take a kernel, initrd or context file for a VM. ``reference`` names it as a DISK would."""
+    call = draft.call
+    image = draft.edit(Image, references.find_id(call, Image.KIND, reference, vm.uid))
+    call.authorize(needs(Right.USE, image, Image.KIND))
+    if image.type != kind:
+        raise internal_error(
+            f"Needs an image of type {kind.name}, but image {image.oid} is {Type(image.type).name}"
+        )
+    _check_state(image)
+    image.vms.add(vm.oid)
+    image.update_state()
+    return image
+
+
+def _check_state(image: Image) -> None:
+    if image.state in (State.USED_PERS, State.LOCKED_USED_PERS):
+        raise internal_error(
+            f"Cannot acquire image {image.oid}, it is persistent and already in use"
+        )
+    if not (image.is_locked or image.state in (State.READY, State.USED)):
+        raise internal_error(
+            f"Cannot acquire image {image.oid}, it is in state: {image.state_name}"
+        )
 
 
 def _check_size(image: Image, size: int) -> None:
@@ -90,7 +118,9 @@ def _image_keys(image: Image) -> dict[str, str]:
         kind = "RBD_CDROM" if image.is_pooled else "CDROM"
         return keys | {"TYPE": kind, "CLONE": "NO", "SAVE": "NO", "READONLY": "YES"}
     if image.persistent:
-        return keys | {"TYPE": kind, "CLONE": "NO", "SAVE": "YES", "PERSISTENT": "YES"}
+        keys |= {"TYPE": kind, "CLONE": "NO", "SAVE": "YES", "PERSISTENT": "YES"}
+        is_immutable = attributes.is_immutable(image.template)
+        return keys | {"SAVE": "NO", "READONLY": "YES"} if is_immutable else keys
     return keys | {"TYPE": kind, "CLONE": "YES", "SAVE": "NO"}
 
 
@@ -101,6 +131,7 @@ def _datastore_keys(datastore: Datastore) -> dict[str, str]:
         "DATASTORE_ID": str(datastore.oid),
         "CLUSTER_ID": ",".join(map(str, sorted(datastore.clusters))),
         **{name: datastore.template.get(name) for name in copied},
+        **checks.given({COMPATIBLE: datastore.template.get(COMPATIBLE)}),
         **ceph.settings(datastore),
     }
 

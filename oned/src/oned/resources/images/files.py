@@ -4,22 +4,25 @@ from __future__ import annotations
 
 from pathlib import PurePosixPath
 
+from oned.agent.actions.uploads import EndUpload
 from oned.agent.protocol import Remove, Result, Work
+from oned.agent.system import MB
 from oned.model.access.permissions import Right
 from oned.model.calls import ordering
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action_error, internal_error
+from oned.model.calls.failures import Failure, action_error, internal_error
 from oned.model.common import usage, verbs
 from oned.model.pools.objects import NO_OID
 from oned.model.tables import orders
 from oned.model.tables.orders import OpenOrder, Target
 from oned.resources import datastores
 from oned.resources.datastores import Datastore, ceph
+from oned.resources.images import uploads
 from oned.resources.images.disks import location
 from oned.resources.images.model import RESOURCE, Image, State
 
-_FORCED = "forced"
+_FORCED, _DISCARDED = "forced", "discarded"
 _TIMEOUT_SECONDS = 3600
 """For an order, with one more second for each megabyte, and a week at most."""
 _TIMEOUT_MAX_SECONDS = 7 * 24 * 3600
@@ -50,13 +53,25 @@ def for_backend(call: Call, image: Image, work: Work) -> Work:
     return {**work, "volume": volume, "directory": directory, "path": staged}
 
 
-def order(draft: Draft, image: Image, target: Target, work: Work, purpose: str = "") -> None:
-    seconds = min(_TIMEOUT_SECONDS + image.size, _TIMEOUT_MAX_SECONDS)
+def order(
+    draft: Draft, image: Image, target: Target, work: Work, purpose: str = "", *, staged: str = ""
+) -> None:
+    """Store an image's order. ``staged`` is an upload's file, to delete after the work."""
+    seconds = _timeout_seconds(image, work)
     work = for_backend(draft.call, image, work)
+    if staged:
+        work = EndUpload(action="end-upload", staged=staged, work=work)
     new = ordering.build(
         draft, image, target, work, created=image.regtime, timeout_seconds=seconds, purpose=purpose
     )
     draft.put(orders.ROWS, new.row(orders.name(new.kind, new.oid)))
+
+
+def _timeout_seconds(image: Image, work: Work) -> int:
+    if work["action"] == "await-upload":  # Clients may be slow. An idle one times out sooner.
+        return _TIMEOUT_MAX_SECONDS
+    rate: int = work.get("origin", {}).get("reading", {}).get("bytes_per_second", MB)
+    return min(_TIMEOUT_SECONDS + image.size * MB // min(rate, MB), _TIMEOUT_MAX_SECONDS)
 
 
 def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
@@ -70,7 +85,7 @@ def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
     """
     call = draft.call
     found = call.load_authorized(Image, oid, Right.ADMIN if force else Right.MANAGE)
-    _check_unused(found, force=force)
+    _check_unused(found, force=force or uploads.waiting_order(call, found) is not None)
     if _is_registered(found) or (force and found.state == State.DELETE):
         _drop(draft, draft.edit(Image, oid))  # a file that was given as SOURCE is not ours
     elif found.state != State.DELETE:
@@ -82,7 +97,7 @@ def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
         image = draft.edit(Image, oid)
         image.state = State.DELETE
         work = Remove(action="remove", path=image.source)
-        order(draft, image, target, work, _FORCED if force else "")
+        order(draft, image, target, work, _FORCED if force else "", staged=uploads.staged(copying))
 
 
 def _check_unused(image: Image, *, force: bool) -> None:
@@ -106,6 +121,11 @@ def finish(draft: Draft, open_order: OpenOrder, result: Result) -> None:
             _drop(draft, image)
         else:
             image.fail(f"Error removing image from datastore: {reason}", now)
+    elif uploads.is_waiting(open_order):
+        _end_upload(draft, image, open_order, result)
+    elif open_order.purpose == _DISCARDED:
+        if is_done:
+            uploads.resize(draft, image, 0)
     elif is_done:
         usage.refund(draft, image.uid, image.gid, image.usage())
         image.format = image.format or result.get("format", "raw")
@@ -115,6 +135,22 @@ def finish(draft: Draft, open_order: OpenOrder, result: Result) -> None:
     else:
         image.format = ""
         image.fail(f"Error creating image in datastore: {reason}", now)
+
+
+def _end_upload(draft: Draft, image: Image, row: OpenOrder, result: Result) -> None:
+    """Import the uploaded file, or discard it."""
+    staged, reason = uploads.staged(row), result.get("message", "")
+    if result["outcome"] == "done":
+        try:
+            work = uploads.admit(draft, image, row, result["size_mb"])
+        except Failure as failure:
+            reason = f"The disk has {result['size_mb']} MB: {failure.text.split(' : ')[-1]}"
+        else:
+            order(draft, image, row.target, work, staged=staged)
+            return
+    image.fail(f"Error uploading image: {reason}", draft.call.now)
+    discard = EndUpload(action="end-upload", staged=staged, work=None)
+    order(draft, image, row.target, discard, _DISCARDED)
 
 
 def _end_cloning(draft: Draft, image: Image) -> None:

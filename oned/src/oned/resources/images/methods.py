@@ -12,7 +12,7 @@ from oned.model.calls.registry import Registry, boolean, integer, string, templa
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import joins, ownership, verbs
 from oned.resources.datastores import Datastore
-from oned.resources.images import creation, files
+from oned.resources.images import creation, files, progress
 from oned.resources.images.model import RESOURCE, Image, State, Type, parse_type
 
 MIGRATIONS = joins.migration(Image), joins.migration(Datastore)
@@ -40,7 +40,7 @@ def register(registry: Registry) -> None:
         ("delete", _delete, force, "Delete an image and its file; force needs ADMIN"),
         ("enable", _enable, boolean("enable"), "Enable or disable an image for new VMs"),
         ("persistent", _persistent, boolean("persistent"), "Set whether a VM's changes are kept"),
-        ("chtype", _change_type, string("type"), "Set the type: OS, DATABLOCK or CDROM"),
+        ("chtype", _change_type, string("type"), "Change among the disk or file types"),
     ):
         registry.write(
             f"one.image.{verb}",
@@ -49,6 +49,7 @@ def register(registry: Registry) -> None:
             rights=verbs.needed(Right.MANAGE, Image.KIND),
             summary=summary,
         )
+    progress.register(registry)
     verbs.register_info(registry, RESOURCE)
     verbs.register_filtered_pool_info(registry, RESOURCE)
     verbs.register_update(registry, RESOURCE)
@@ -100,8 +101,8 @@ def _persistent(call: Call, oid: int, persistent: bool) -> int:
     refused = f"Could not make image {'persistent' if persistent else 'non-persistent'}"
     if image.vms or image.clones:
         raise internal_error(f"{refused}: Image cannot be in state {image.state_name}.")
-    if persistent and image.type == Type.CDROM:
-        raise internal_error(f"{refused}: a CDROM is read-only.")
+    if persistent and not image.may_persist:
+        raise internal_error(f"{refused}: a {Type(image.type).name} is read-only.")
     image.persistent = persistent
     save(call, image)
     return oid
@@ -109,7 +110,13 @@ def _persistent(call: Call, oid: int, persistent: bool) -> int:
 
 def _change_type(call: Call, oid: int, name: str) -> int:
     image = call.load_authorized(Image, oid, Right.MANAGE)
-    image.type = parse_type(name)
+    was_file, former, image.type = image.is_file, image.type, parse_type(name)
+    if image.is_file != was_file:
+        raise internal_error(
+            "Cannot change image type to an incompatible type for the current datastore."
+        )
+    if was_file and image.vms and image.type != former:
+        raise internal_error(f"Cannot change the type of a file that {len(image.vms)} VMs use.")
     if image.persistent and image.type == Type.CDROM:
         raise internal_error(
             f"A CDROM cannot be persistent. First run: oneimage nonpersistent {oid}"

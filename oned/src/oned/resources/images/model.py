@@ -51,6 +51,9 @@ class Type(IntEnum):
     OS = 0
     CDROM = 1
     DATABLOCK = 2
+    KERNEL = 3
+    RAMDISK = 4
+    CONTEXT = 5
 
 
 class State(IntEnum):
@@ -153,6 +156,15 @@ class Image(PoolObject):
         return self.disk_type == DiskType.RBD
 
     @property
+    def is_file(self) -> bool:
+        """Whether it belongs in a file datastore, and cannot be a disk."""
+        return self.type in (Type.KERNEL, Type.RAMDISK, Type.CONTEXT)
+
+    @property
+    def may_persist(self) -> bool:
+        return self.type in (Type.OS, Type.DATABLOCK)
+
+    @property
     def has_failed(self) -> bool:
         return self.state == State.ERROR
 
@@ -193,7 +205,7 @@ def parse_type(name: str) -> Type:
     name = types.bare(name)
     with suppress(KeyError):
         return Type[name.upper()]
-    if name.upper() in ("KERNEL", "RAMDISK", "CONTEXT", "BACKUP", "FILESYSTEM"):
+    if name.upper() in ("BACKUP", "FILESYSTEM"):
         raise not_supported(f"An image of type {name.upper()}")
     raise internal_error(f"Unknown type {name[:64]}. Use one of {', '.join(Type.__members__)}.")
 
@@ -203,9 +215,10 @@ def check_count(template: Template, stored: int = 0) -> None:
         raise internal_error(f"An image has {ATTRIBUTES_MAX} attributes at most")
 
 
-def _updated(_call: Call, image: Image, former: Template) -> None:
+def _updated(call: Call, image: Image, former: Template) -> None:
     """Refuse values that look like a change of the image, which an update cannot make."""
     check_count(image.template, former.count())
+    attributes.check_level(call, image.template, former)
     if image.type != Type.CDROM:
         attributes.check_read_only([image.template], [former])
 
@@ -213,7 +226,7 @@ def _updated(_call: Call, image: Image, former: Template) -> None:
         text = image.template.get(name)
         return text != former.get(name) and kind.read(text, present) != present
 
-    if image.type != Type.CDROM and differs("PERSISTENT", types.BOOLEAN, image.persistent):
+    if image.may_persist and differs("PERSISTENT", types.BOOLEAN, image.persistent):
         verb = "nonpersistent" if image.persistent else "persistent"
         raise internal_error(
             f"An update cannot change PERSISTENT. Run: oneimage {verb} {image.oid}"

@@ -11,7 +11,7 @@ from oned.model.common.resource import Resource, at_most
 from oned.model.pools import names
 from oned.model.vm_states import State
 from oned.resources.images import Image
-from oned.resources.vms import holdings, spec, transitions
+from oned.resources.vms import file_images, holdings, spec, transitions
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.template import Template
@@ -60,6 +60,7 @@ def submit(draft: Draft, vm: Vm, state: State, *, cause: str) -> None:
 def readiness(call: Call, vm: Vm) -> State:
     """Return the state that a new VM's images allow."""
     ids = {int(disk["IMAGE_ID"]) for disk in vm.spec.vectors("DISK") if "IMAGE_ID" in disk}
+    ids.update(file_images.image_ids(vm))
     images = Image.load_all(call.reader, ids)
     if any(image.has_failed for image in images):
         return State.CLONING_FAILURE

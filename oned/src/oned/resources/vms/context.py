@@ -8,7 +8,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.common import checks
 from oned.resources.networks import Network
-from oned.resources.vms import attributes, hardware
+from oned.resources.vms import attributes, file_images, hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.variables import Variables
@@ -46,6 +46,8 @@ def resolve(
     draft: Draft, vm: Vm, given: dict[str, str], variables: Variables, origin: Origin
 ) -> Vector:
     """The context with variables replaced, and the settings of each NIC if it asks for them."""
+    files = file_images.resolve_context(draft, vm, given.get("FILES_DS", ""))
+    variables.override_context({"FILES_DS": files})
     with checks.within("CONTEXT"):
         switch = {"NETWORK": variables.context_item("NETWORK")}
         try:

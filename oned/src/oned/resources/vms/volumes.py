@@ -14,6 +14,7 @@ from oned.model.common import checks
 from oned.model.tables.orders import DUMMY
 from oned.resources import images
 from oned.resources.datastores import Datastore
+from oned.resources.datastores.attributes import COMPATIBLE, IDS
 from oned.resources.datastores.backends import BY_TM_MAD
 from oned.resources.images import Image
 from oned.resources.vms import rbd
@@ -55,6 +56,8 @@ def bind(draft: Draft, vm: Vm, datastore: Datastore) -> None:
 def bind_disk(draft: Draft, vm: Vm, disk: MutableMapping[str, str], datastore: Datastore) -> None:
     """Record on a new DISK how it is created, so that later settings cannot reinterpret it."""
     call, backend = draft.call, datastore.backend
+    if reason := incompatibility([disk], datastore):
+        raise action_error(reason)
     disk.pop("VOLUME_TYPE", None)
     rbd.bind(disk, vm.oid, datastore)
     if is_pooled(disk):
@@ -106,9 +109,20 @@ def rank(vm: Vm, datastore: Datastore) -> tuple[bool, bool, int]:
     return bool(_wrong_mode(vm, datastore)), not is_native(vm, datastore), datastore.oid
 
 
+def incompatibility(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> str:
+    """Empty unless the datastore of a disk's image excludes this system datastore."""
+    for disk in disks:
+        if COMPATIBLE in disk and datastore.oid not in IDS.read(disk[COMPATIBLE], [datastore.oid]):
+            return (
+                f"System datastore {datastore.oid} is not in {COMPATIBLE} of datastore"
+                f" {disk.get('DATASTORE_ID')}"
+            )
+    return ""
+
+
 def _wrong_mode(vm: Vm, datastore: Datastore) -> str:
     if _suits(mode := vm.spec.get(_MODE), datastore):
-        return ""
+        return incompatibility(vm.spec.vectors("DISK"), datastore)
     return f"{_MODE} is {mode}, but system datastore {datastore.oid} has TM_MAD {datastore.tm_mad}"
 
 

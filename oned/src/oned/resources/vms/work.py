@@ -9,7 +9,7 @@ from oned.agent.protocol import Boot, Bridge, Machine, Nic, Prepare, Save
 from oned.model.calls.call import Call
 from oned.resources import images
 from oned.resources.datastores import Datastore
-from oned.resources.vms import disks, domain, firmware, hardware, volumes
+from oned.resources.vms import disks, domain, file_images, firmware, hardware, volumes
 from oned.resources.vms.device_xml import Drive
 from oned.resources.vms.model import Vm
 
@@ -27,6 +27,8 @@ def machine(call: Call, vm: Vm) -> Machine:
         found["volumes"] = [volumes.reference(call, disk) for disk in pooled]
     if state_files := firmware.state_files(vm):
         found["state_files"] = state_files
+    if files := file_images.for_host(call, vm):
+        found["files"] = files
     return found
 
 

@@ -28,13 +28,13 @@ from oned.cli.declare.program import (
     Program,
     Section,
     amount,
-    create,
 )
 from oned.cli.declare.values import if_set, local_time, numbered, size, text
 
 _STATE = numbered("STATE", "init rdy used disa lock err clon dele used lock lock")
+_TYPES = "OS, CDROM, DATABLOCK; KERNEL, RAMDISK, CONTEXT"
 _PERSISTENT = numbered("PERSISTENT", "No Yes")
-_DATASTORE = Option("-d", "--datastore", "id|name", "Its datastore", of="datastore", default=None)
+DATASTORE = Option("-d", "--datastore", "id|name", "Its datastore", of="datastore", default=None)
 
 
 def _absolute(path: str) -> str:
@@ -44,8 +44,12 @@ def _absolute(path: str) -> str:
 _ATTRIBUTES: dict[str, Option | Flag] = {
     "NAME": NAME,
     "DESCRIPTION": Option("", "--description", "text", "What it is for"),
-    "TYPE": Option("", "--type", "type", "OS, CDROM or DATABLOCK", convert=str.upper),
-    "PATH": Option("", "--path", "path", "URL, or file on the storage host", convert=_absolute),
+    "TYPE": Option("", "--type", "type", _TYPES, convert=str.upper),
+    "PATH": Option(
+        "", "--path", "path", "URL, or file here or on the storage host", convert=_absolute
+    ),
+    "ARCHIVE_MEMBER": Option("", "--member", "name", "The disk to take from an archive"),
+    "SHA256": Option("", "--sha256", "checksum", "Of the file, before it is unpacked"),
     "SOURCE": Option("", "--source", "source", "A file to use in place, without a copy"),
     "SIZE": Option("", "--size", "size", "Of an empty image: 512, 2g", convert=megabytes),
     "FORMAT": Option("", "--format", "format", "raw or qcow2"),
@@ -61,6 +65,8 @@ def _compose(given: Given) -> str:
     options = {attribute: option.name for attribute, option in _ATTRIBUTES.items()}
     return template_text(*attributes(given, **options).items())
 
+
+TEMPLATE = TemplateFile(tuple(_ATTRIBUTES.values()), _compose)
 
 PROGRAM = Program(
     noun="image",
@@ -102,22 +108,30 @@ PROGRAM = Program(
             ),
             15,
         ),
+        Section(
+            "OPEN ORDER",
+            (
+                ("ACTION", text("ACTION")),
+                ("HOST", text("HOST")),
+                ("SINCE", local_time("SINCE")),
+                ("PROGRESS", if_set("OUTPUT")),
+            ),
+            15,
+            method="one.image.orders",
+            when=lambda image: _STATE(image) in ("lock", "dele"),
+            each="ORDER",
+        ),
         ownership.permissions(),
         Section("IMAGE TEMPLATE", template="TEMPLATE"),
         Section("VIRTUAL MACHINES", rows="VMS/ID", lists_vms=True, keeps_header=False),
     ),
     commands=(
-        create(
-            TemplateFile(tuple(_ATTRIBUTES.values()), _compose),
-            _DATASTORE,
-            Flag("", "--no_check_capacity", "Skip the check for free space (administrators)"),
-        ),
         Command(
             "clone",
             "Copy an image.",
             "cloning",
             On.ONE,
-            parameters=(Argument("name"), _DATASTORE._replace(default=-1)),
+            parameters=(Argument("name"), DATASTORE._replace(default=-1)),
             prints="ID",
         ),
         DELETE._replace(parameters=(Flag("", "--force", "Also while it is being copied"),)),
@@ -140,7 +154,7 @@ PROGRAM = Program(
         ),
         Command(
             "chtype",
-            "Change the type of images: OS, CDROM or DATABLOCK.",
+            f"Change the type of images: {_TYPES}.",
             "Type changed",
             parameters=(Argument("type"),),
         ),

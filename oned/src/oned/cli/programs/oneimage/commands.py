@@ -1,6 +1,50 @@
-"""The commands of ``oneimage``."""
+"""``oneimage create``; the rest is declared."""
 
-from oned.cli.programs.oneimage import PROGRAM
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from oned.cli.declare.parameters import Choice, Flag
+from oned.cli.programs.oneimage import DATASTORE, PROGRAM, TEMPLATE
+from oned.cli.terminal import echo
+from oned.cli.toolkit import inputs
 from oned.cli.toolkit.builder import build
+from oned.cli.toolkit.connection import connected
+
+if TYPE_CHECKING:
+    from oned.cli.toolkit.session import Session
+
+_DRY = Flag("", "--dry", "Print the template and change nothing")
+_ALWAYS = Flag("", "--upload", "Fail unless PATH is a file on this machine", "always")
+_NEVER = Flag("", "--no-upload", "PATH is on the storage host, even if it exists here", "never")
+_PARAMETERS = (
+    TEMPLATE,
+    DATASTORE,
+    Flag("", "--no_check_capacity", "Skip the check for free space (administrators)"),
+    Choice((_ALWAYS, _NEVER), default=""),
+)
 
 oneimage = build(PROGRAM)
+
+
+@oneimage.command("create")
+@inputs.takes(*_PARAMETERS, _DRY)
+@connected
+def create(session: Session, typed: inputs.Words) -> None:
+    """Create an image from a file, a pipe or the options.
+
+    If PATH is a file on this machine, it is uploaded, and the command waits until the image is
+    ready. Run the same command again to continue an interrupted upload.
+    """
+    from oned.cli.programs.oneimage import upload  # noqa: PLC0415 (help needs no XML parser)
+
+    if _DRY.name in typed:
+        echo(inputs.template(session, TEMPLATE, typed))
+        return
+    text, datastore, unchecked, mode = inputs.values(session, _PARAMETERS, typed)
+    is_required = mode == _ALWAYS.value
+    if mode != _NEVER.value and (template := upload.choose(session, str(text), is_required)):
+        oid = upload.create(session, template, int(datastore), unchecked=bool(unchecked))
+    else:
+        oid = session.call("one.image.allocate", text, datastore, unchecked)
+    echo(f"ID: {oid}")

@@ -37,6 +37,8 @@ def check_target(call: Call, vm: Vm, host: Host, datastore: Datastore) -> None:
         raise action_error("System datastore migration not supported by driver")
     if datastore.backend != call.load(Datastore, now.ds_id).backend:
         raise action_error("Cannot migrate to a system datastore with a different driver")
+    if reason := volumes.incompatibility(vm.spec.vectors("DISK"), datastore):
+        raise action_error(reason)
     if host.cluster_id not in datastore.clusters:
         raise action_error(
             f"Cannot migrate VM [{vm.oid}] to host [{host.oid}] and system datastore"

@@ -1,0 +1,115 @@
+"""Creates, awaits and deletes the staging file of an upload.
+
+``oned.agent.streams.upload`` fills that file but never creates it, so a late client leaves nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from posixpath import dirname
+from typing import Literal, TypedDict
+
+from oned.agent import actions, images, progress
+from oned.agent.action import Action
+from oned.agent.attempt import POLL_SECONDS, Attempt, clock
+from oned.agent.errors import Failed, Uncertain
+from oned.agent.facets.transfers import TRANSFERS
+from oned.agent.protocol import Reading, Result, Work
+from oned.agent.system import MB
+
+_VERIFY_SECONDS = 3600
+
+
+class AwaitUpload(TypedDict):
+    """Wait until ``staged`` has ``length`` bytes, verify it, and report its size as a disk.
+
+    The order fails if the file does not grow for ``idle_seconds``.
+    """
+
+    action: Literal["await-upload"]
+    staged: str
+    length: int
+    idle_seconds: int
+    reading: Reading
+
+
+class EndUpload(TypedDict):
+    """Carry out ``work``, an import or a deletion if any, and then delete ``staged``."""
+
+    action: Literal["end-upload"]
+    staged: str
+    work: Work | None
+
+
+async def await_upload(attempt: Attempt, work: AwaitUpload) -> Result:
+    system, path = attempt.system, work["staged"]
+    if not await system.exists(path):
+        await attempt.check()
+        await system.make_directory(dirname(path))
+        await system.write(path, b"")
+    await _wait_until_complete(attempt, work)
+    await attempt.say("Verifying the upload")
+    await attempt.interruptible(system.sync(path))
+    await system.sync(dirname(path))
+    reading = work["reading"].copy()
+    reading["progress"] = _progress_file(path)
+    async with progress.from_file(attempt, reading["progress"]):
+        # Far less than the upload may take, since a small file can decompress without end.
+        seconds = _VERIFY_SECONDS + work["length"] // MB
+        examine = system.examine(await system.real_path(path), (), reading)
+        order = attempt.order.copy()
+        order["timeout_seconds"] = seconds
+        info = await replace(attempt, order=order, began=clock()).interruptible(examine)
+    images.check(info)
+    return {"outcome": "done", "size_mb": info.size_mb}
+
+
+async def _wait_until_complete(attempt: Attempt, work: AwaitUpload) -> None:
+    size, last, grown = attempt.system.facet(TRANSFERS).size, -1, clock()
+    while (received := await size(work["staged"])) < work["length"]:
+        if received != last:
+            last, grown = received, clock()
+            await attempt.say(progress.line("Uploading", received, work["length"]))
+        if attempt.is_overdue or clock() - grown >= work["idle_seconds"]:
+            state = "too slow" if attempt.is_overdue else "abandoned"
+            raise Failed(f"The upload was {state}: {received} of {work['length']} bytes arrived")
+        # An idle upload is polled less and less often.
+        await attempt.pause(min(POLL_SECONDS + (clock() - grown) / 10, 2))
+
+
+async def end_upload(attempt: Attempt, work: EndUpload) -> Result:
+    # Noted, because the work cannot be repeated once the staged file is gone.
+    result: Result | None = attempt.noted("upload result")
+    if result is None:
+        result = await _outcome(attempt, work["work"])
+        await attempt.note("upload result", result)
+    system, path = attempt.system, work["staged"]
+    if await system.exists(dirname(path)):
+        await attempt.check()
+        await system.remove(_progress_file(path))
+        await system.remove(path)
+        await system.sync(dirname(path))
+    return result
+
+
+async def _outcome(attempt: Attempt, work: Work | None) -> Result:
+    if work is None:
+        return {"outcome": "done"}
+    try:
+        return await actions.declared()[work["action"]].run(attempt, work)
+    except Failed as error:
+        return {"outcome": "failed", "message": str(error)}
+    except Uncertain as error:
+        return {"outcome": "unknown", "message": str(error)}
+
+
+def _progress_file(staged: str) -> str:
+    return f"{staged}.progress"
+
+
+def _mounts(work: AwaitUpload | EndUpload) -> Iterable[str]:
+    return [dirname(work["staged"])]
+
+
+ACTIONS = {"await-upload": Action(await_upload, _mounts), "end-upload": Action(end_upload, _mounts)}

@@ -1,0 +1,19 @@
+"""Primitives for files that are too large to hold in memory."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Protocol
+
+from oned.agent.system import Facet
+
+
+class Transfers(Protocol):
+    async def size(self, path: str, host: str = "") -> int:
+        """The length of a file in bytes."""
+
+    async def concatenate(self, path: str, parts: Sequence[bytes | str]) -> None:
+        """Write a file from bytes and from the files at the given paths; not atomic."""
+
+
+TRANSFERS: Facet[Transfers] = Facet("transfers")

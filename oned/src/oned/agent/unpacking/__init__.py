@@ -1,0 +1,1 @@
+"""Unpacks and converts users' files. This code blocks, and runs in the process of ``download``."""

@@ -1,0 +1,130 @@
+"""``/upload/<image id>``: streams an image's file to its storage host.
+
+``GET`` returns the offset at which to continue, and ``PUT ?offset=N`` sends data from there. The
+server keeps no state and needs no leader, so a client can continue through any other server.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from aiohttp import web
+
+from oned.agent.streams.upload import FULL, GAP, NOT_OPEN, Part
+from oned.api.freshness import Tables
+from oned.api.http_access import Refusal, authenticate, session_of
+from oned.api.services import Services
+from oned.errors import StorageError
+from oned.model.calls import failures
+from oned.model.calls.failures import Code, Failure
+from oned.model.tables.orders import OpenOrder, Target
+from oned.resources.images import uploads
+from oned.transactions.facts import Current
+from oned.transactions.streams import StreamError
+
+PATH = "/upload"
+STREAMS_MAX = 32
+STREAMS_PER_USER = 4
+STALL_SECONDS = 45.0
+"""How long a client or a storage host may make no progress."""
+
+_STATUS = {NOT_OPEN: 429, FULL: 507, GAP: 416}
+_NUMBER = re.compile("[0-9]{1,18}")
+_USAGE = f"Use GET {PATH}/IMAGE_ID, or PUT {PATH}/IMAGE_ID?offset=BYTES"
+
+
+class Uploads:
+    """Serves the uploads that pass through one server."""
+
+    def __init__(self, services: Services) -> None:
+        self._services = services
+        self._streams: Counter[int] = Counter()
+
+    async def answer(self, request: web.BaseRequest) -> web.StreamResponse:
+        try:
+            return web.json_response(await self._serve(request))
+        except Refusal as refusal:
+            response = refusal.response
+            response.force_close()
+            return response
+
+    async def _serve(self, request: web.BaseRequest) -> dict[str, int]:
+        if request.method not in ("GET", "PUT"):
+            raise Refusal(405, _USAGE, {"Allow": "GET, PUT"})
+        services = self._services
+        tables = await services.freshness.catch_up()
+        caller = authenticate(services, session_of(request), request.remote or "")
+        try:
+            if services.zone_disabled:
+                raise Refusal(503, failures.ZONE_DISABLED)
+            call = services.call(PATH, caller, Current(services))
+            uploads.require_level(call)
+            if (request.method, request.path) == ("GET", PATH):
+                return {"idle_seconds": uploads.IDLE_SECONDS}
+            row = uploads.authorize(call, _number(request.path.removeprefix(f"{PATH}/")))
+        except StorageError:
+            raise Refusal(503, failures.NO_DATABASE) from None
+        except Failure as failure:
+            if failure.code is Code.NO_EXISTS and tables is not Tables.CURRENT:
+                raise Refusal(503, failures.NO_LEADER) from None
+            raise Refusal.of(failure) from None
+        if row is None:
+            raise Refusal(410, "The image does not wait for an upload. See: oneimage show")
+        with self._slot(caller.uid):
+            offset = await self._relay(request, row.target, _part(request, row))
+        return {"offset": offset, "length": row.order["work"]["length"]}
+
+    @contextmanager
+    def _slot(self, uid: int) -> Iterator[None]:
+        if self._streams[uid] >= STREAMS_PER_USER or self._streams.total() >= STREAMS_MAX:
+            raise Refusal(
+                429, f"A server takes {STREAMS_MAX} uploads at once, {STREAMS_PER_USER} per user"
+            )
+        self._streams[uid] += 1
+        try:
+            yield
+        finally:
+            self._streams -= Counter([uid])
+
+    async def _relay(self, request: web.BaseRequest, target: Target, part: Part) -> int:
+        """Pass the body on, one block at a time. Return the length of the staged file."""
+        try:
+            async with (
+                asyncio.timeout(STALL_SECONDS) as stall,
+                self._services.streams.open(target, "upload", part) as stream,
+            ):
+                while part["length"] and (block := await request.content.readany()):
+                    await stream.write(block)
+                    stall.reschedule(asyncio.get_running_loop().time() + STALL_SECONDS)
+                stream.write_eof()
+                return int(await stream.read())
+        except StreamError as error:
+            text = str(error)
+            status = next((it for cause, it in _STATUS.items() if cause in text), 502)
+            raise Refusal(status, text) from None
+        except ValueError:
+            raise Refusal(502, f"{target.host} gave an invalid answer") from None
+        except (OSError, web.RequestPayloadError):
+            raise Refusal(408, "The client or the storage host stopped during the upload") from None
+
+
+def _part(request: web.BaseRequest, row: OpenOrder) -> Part:
+    work = row.order["work"]
+    if request.method == "GET":
+        return Part(staged=work["staged"], offset=0, length=0)
+    offset, length = _number(request.query.get("offset", "0")), request.content_length
+    if length is None:
+        raise Refusal(411, "An upload needs Content-Length")
+    if offset + length > work["length"]:
+        raise Refusal(413, f"The data ends beyond the image's UPLOAD_BYTES of {work['length']}")
+    return Part(staged=work["staged"], offset=offset, length=length)
+
+
+def _number(text: str) -> int:
+    if not _NUMBER.fullmatch(text):
+        raise Refusal(400, _USAGE)
+    return int(text)

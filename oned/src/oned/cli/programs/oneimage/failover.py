@@ -1,0 +1,53 @@
+"""Repeats the requests of an upload on a zone's servers in turn."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
+from typing import TypeVar
+from urllib.parse import urlsplit
+
+from oned.cli.client import ApiError, ClientError
+from oned.cli.toolkit.session import Session
+
+PATIENCE_SECONDS = 300
+_PAUSE_SECONDS = (0.1, 2.0)
+_NO_LEADER = re.compile(r"\[[\w.]+\] (Cannot process request|Outcome unknown)")
+
+T = TypeVar("T")
+
+
+class Servers:
+    """Stays with the user's endpoint, or with whichever server answered last."""
+
+    def __init__(self, session: Session, say: Callable[[str], None]) -> None:
+        self._say = say
+        self._clients = deque([own := session.client])
+        with suppress(ClientError):  # A user need not have the right to see the zone.
+            endpoints = session.document("one.zonepool.info").iterfind("*/SERVER_POOL/*/ENDPOINT")
+            self._clients.extend(
+                own.at(it.text, timeout_seconds=own.timeout_seconds)
+                for it in endpoints
+                if it.text and it.text != own.endpoint
+                if urlsplit(it.text).scheme == urlsplit(own.endpoint).scheme
+            )
+
+    def retry(self, request: Callable[[Session], T]) -> T:
+        """Run an idempotent request until a server answers or refuses it."""
+        pause, longest = _PAUSE_SECONDS
+        deadline = None
+        while True:
+            try:
+                return request(Session(lambda: self._clients[0]))
+            except ClientError as error:
+                deadline = deadline or time.monotonic() + PATIENCE_SECONDS
+                is_final = isinstance(error, ApiError) and not _NO_LEADER.match(error.message)
+                if is_final or time.monotonic() > deadline:
+                    raise
+                self._say(f"Retrying: {error}")
+            self._clients.rotate(-1)
+            time.sleep(pause)
+            pause = min(2 * pause, longest)

@@ -1,0 +1,178 @@
+"""Creates an image from a file on this machine."""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import json
+import os
+import time
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import closing, suppress
+from http import HTTPStatus
+from pathlib import Path
+from typing import Any, BinaryIO
+
+from oned.agent import progress
+from oned.cli.client import ApiError, ClientError, UnreachableError
+from oned.cli.programs.oneimage.failover import Servers
+from oned.cli.programs.oneimage.status_line import StatusLine
+from oned.cli.terminal import echo
+from oned.cli.toolkit.resource import CommandError
+from oned.cli.toolkit.session import Session
+from oned.errors import TemplateError
+from oned.template import Template, types
+
+PART_BYTES = 256 << 20
+_BLOCK = 256 << 10
+_ANSWER_BYTES = 4096
+_POLL_SECONDS = 0.3
+_TEMPORARY = (408, 416, 500, 502, 503, 504)
+_MINE = (-3, -1, -1)
+_LOCKED, _ERROR, _DELETE = ("4", "9", "10"), "5", "7"
+
+
+def choose(session: Session, text: str, is_required: bool) -> Template | None:
+    """Return the parsed template if its PATH is a local file, and the zone takes uploads."""
+    try:
+        template = Template.parse(text)
+    except TemplateError:
+        return None  # The server reports it.
+    path = types.bare(template.get("PATH"))
+    if not (os.access(path, os.R_OK) and Path(path).is_file()):
+        if is_required:
+            raise CommandError("--upload needs a PATH that is a readable file on this machine.")
+        return None
+    try:
+        _request(session, "GET", "/upload")
+    except (ApiError, UnreachableError) as error:
+        if is_required:
+            raise CommandError(f"Cannot upload to {session.client.endpoint}: {error}") from None
+        return None
+    template.set("PATH", str(Path(path).absolute()))
+    return template
+
+
+def create(session: Session, template: Template, datastore: int, *, unchecked: bool) -> int:
+    """Upload the file, and return the image's ID once it is ready. A refused one is deleted."""
+    with closing(StatusLine()) as status, Path(template.get("PATH")).open("rb") as file:
+        upload = _Upload(file, template, status.show)
+        servers = Servers(session, status.show)
+        oid = servers.retry(lambda server: upload.allocate(server, datastore, unchecked))
+        try:
+            while servers.retry(lambda server: upload.send_part(server, oid)):
+                pass
+            while not servers.retry(lambda server: upload.is_ready(server, oid)):
+                time.sleep(_POLL_SECONDS)
+        except (ApiError, CommandError):
+            with suppress(ClientError):
+                servers.retry(lambda server: server.call("one.image.delete", oid, False))
+            raise
+        except (ClientError, KeyboardInterrupt):
+            status.close()
+            echo(f"Run the command again to continue, or: oneimage delete {oid}", err=True)
+            raise
+    return oid
+
+
+class _Upload:
+    """The steps of an upload. Each can be repeated, on any server."""
+
+    def __init__(self, file: BinaryIO, template: Template, say: Callable[[str], None]) -> None:
+        self._file = file
+        self._template = template
+        self._say = say
+        self._length = file.seek(0, os.SEEK_END)
+        self._offset: int | None = None
+        self._has_allocated = False
+        digest = hashlib.sha256()
+        for block in self._read("Computing the checksum", 0, self._length):
+            digest.update(block)
+        given, found = types.bare(template.get("SHA256")).lower(), digest.hexdigest()
+        if given not in ("", found):
+            raise CommandError(f"The file's SHA256 checksum is {found}, not {given}.")
+        template.set("SHA256", found)
+        template.set("UPLOAD_BYTES", str(self._length))
+
+    def allocate(self, server: Session, datastore: int, unchecked: bool) -> int:
+        """Create the image, or find the one from an earlier attempt or command."""
+        is_repeated, self._has_allocated = self._has_allocated, True
+        text = self._template.to_text()
+        try:
+            return int(server.call("one.image.allocate", text, datastore, unchecked))
+        except ApiError:
+            wanted = [self._template.get("NAME"), self._template.get("SHA256"), str(datastore)]
+            for image in server.document("one.imagepool.info", *_MINE):
+                found = [image.findtext(it) for it in ("NAME", "TEMPLATE/SHA256", "DATASTORE_ID")]
+                if found == wanted and (is_repeated or image.findtext("STATE") in _LOCKED):
+                    return int(image.findtext("ID", ""))
+            raise
+
+    def send_part(self, server: Session, oid: int) -> bool:
+        """Send the next part. Return whether the image still waits for data."""
+        path = f"/upload/{oid}"
+        start, self._offset = self._offset, None  # After a failure, only the host knows.
+        try:
+            if start is None:
+                start = int(_request(server, "GET", path)["offset"])
+            if not (length := min(PART_BYTES, self._length - start)):
+                return self._is_verifying(server, oid)
+            body = self._read("Uploading", start, start + length)
+            self._offset = _request(server, "PUT", f"{path}?offset={start}", body, length)["offset"]
+        except ApiError as error:
+            if error.code == HTTPStatus.GONE:
+                return False
+            if error.code != HTTPStatus.TOO_MANY_REQUESTS:
+                raise
+            self._say(f"Waiting: {error}")
+            time.sleep(1)
+        return True
+
+    def _is_verifying(self, server: Session, oid: int) -> bool:
+        time.sleep(_POLL_SECONDS)
+        order = server.document("one.image.orders", oid)
+        self._say(output := order.findtext("ORDER/OUTPUT") or "Verifying")
+        # A host that loses power may lose the last data, and then waits for it again.
+        self._offset = None if output.startswith("Uploading") else self._length
+        return order.findtext("ORDER/ACTION") == "await-upload"
+
+    def is_ready(self, server: Session, oid: int) -> bool:
+        image = server.document("one.image.info", oid)
+        if (state := image.findtext("STATE")) in (_ERROR, _DELETE):
+            raise CommandError(image.findtext("TEMPLATE/ERROR") or f"Image {oid} was deleted.")
+        if state not in _LOCKED:
+            return True
+        output = server.document("one.image.orders", oid).findtext("ORDER/OUTPUT") or "Importing"
+        self._say(output)
+        return False
+
+    def _read(self, verb: str, start: int, end: int) -> Iterator[bytes]:
+        while start < end:
+            try:
+                block = os.pread(self._file.fileno(), min(_BLOCK, end - start), start)
+            except OSError as error:
+                raise CommandError(f"Cannot read {self._file.name}: {error.strerror}") from None
+            if not block:
+                raise CommandError(f"{self._file.name} became shorter while it was read.")
+            yield block
+            start += len(block)
+            self._say(progress.line(verb, start, self._length))
+
+
+def _request(
+    server: Session, method: str, path: str, body: Iterable[bytes] | None = None, length: int = 0
+) -> Any:
+    """Return the JSON answer. A refusal raises ``ApiError`` with the HTTP status as its code."""
+    token = base64.b64encode(server.client.session.encode()).decode()
+    headers = {"Authorization": f"Basic {token}", "Content-Length": str(length)}
+    with server.client.answer(method, path, body, headers) as response:
+        status, text = (
+            response.status,
+            response.read(_ANSWER_BYTES).decode(errors="replace").strip(),
+        )
+    if status in _TEMPORARY:
+        raise ClientError(text)
+    if status == HTTPStatus.OK:
+        with suppress(ValueError):
+            return json.loads(text)
+    raise ApiError(text or f"HTTP status {status}", status)

@@ -1,0 +1,43 @@
+"""Tells the storage host where a new image's file is, and how to read it."""
+
+from __future__ import annotations
+
+from oned.agent.protocol import LOOPBACK, Origin, Reading
+from oned.model.calls.call import Call
+from oned.model.calls.failures import internal_error
+from oned.model.common import checks
+from oned.resources.datastores import Datastore
+from oned.resources.datastores.attributes import ADDRESSES, BANDWIDTH, directories
+from oned.resources.images.attributes import CHECKSUMS, MEMBER
+from oned.resources.images.model import Image
+
+
+def origin(call: Call, datastore: Datastore, image: Image) -> Origin:
+    addresses = ADDRESSES.read(datastore.template.get("SAFE_ADDRESSES"), ())
+    found = Origin(
+        path=image.path,
+        safe_dirs=directories(datastore.template.get("SAFE_DIRS")),
+        restricted_dirs=directories(datastore.template.get("RESTRICTED_DIRS")),
+        safe_addresses=[*addresses, *(LOOPBACK if call.caller.is_admin else ())],
+    )
+    if reading := _reading(datastore, image):
+        found["reading"] = reading
+    return found
+
+
+def _reading(datastore: Datastore, image: Image) -> Reading:
+    reading, template = Reading(), image.template
+    if not image.path:
+        return reading
+    for name, kind in CHECKSUMS.items():
+        if digest := checks.optional(template, name, kind, ""):
+            reading.setdefault("checksums", {})[name.lower()] = digest
+    if member := template.get(MEMBER):
+        if image.is_file:
+            raise internal_error(f"{MEMBER} is for disks. Files are stored without unpacking")
+        reading["member"] = member
+    if image.is_file:
+        reading["verbatim"] = True
+    if rate := BANDWIDTH.read(datastore.template.get("LIMIT_TRANSFER_BW"), 0):
+        reading["bytes_per_second"] = rate
+    return reading

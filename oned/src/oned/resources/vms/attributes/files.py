@@ -1,0 +1,17 @@
+"""Kernels, initrds and context files."""
+
+from oned.resources.vms.attributes.topic import Topic
+from oned.template.types import TEXT, Pattern, is_off
+
+
+class _OptionalPath(Pattern):
+    def is_empty(self, text: str) -> bool:
+        return is_off(text)
+
+
+_PATH = _OptionalPath(r"/[\w./+~-]{1,255}", "an absolute path")
+
+TOPIC = Topic(
+    sections={"OS": {"KERNEL": _PATH, "INITRD": _PATH, "KERNEL_DS": TEXT, "INITRD_DS": TEXT}},
+    devices={"CONTEXT": {"FILES_DS": TEXT}},
+)

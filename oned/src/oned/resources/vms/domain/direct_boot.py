@@ -1,0 +1,41 @@
+"""Boots a kernel without a boot loader."""
+
+from __future__ import annotations
+
+from oned.model.calls.call import Call
+from oned.model.calls.failures import internal_error
+from oned.resources.vms import file_images
+from oned.resources.vms.device_xml import add
+from oned.resources.vms.domain.builder import Domain
+from oned.resources.vms.hardware import section
+from oned.resources.vms.model import Vm
+
+
+def check(_call: Call, vm: Vm) -> None:
+    if _path(vm, "INITRD", "") and not _path(vm, "KERNEL", ""):
+        raise internal_error("OS/INITRD and OS/INITRD_DS need OS/KERNEL or OS/KERNEL_DS")
+
+
+def build(domain: Domain) -> None:
+    vm, directory = domain.vm, domain.machine["directory"]
+    if not (kernel := _path(vm, "KERNEL", directory)):
+        return
+    node, system = domain.node("os"), section(vm, "OS")
+    add(node, "kernel", kernel)
+    if initrd := _path(vm, "INITRD", directory):
+        add(node, "initrd", initrd)
+    if line := f"{_root(system.get('ROOT', ''))} {system.get('KERNEL_CMD', '')}".strip():
+        add(node, "cmdline", line)
+
+
+def _path(vm: Vm, use: str, directory: str) -> str:
+    if file_images.has(vm, use):
+        return f"{directory}/{use.lower()}"
+    path = section(vm, "OS").get(use, "")
+    return path if path.startswith("/") else ""  # Release 0.2 stored values such as NO.
+
+
+def _root(device: str) -> str:
+    """Accepts ``vda1`` as OpenNebula does, and also ``/dev/vda1`` and ``LABEL=root``."""
+    is_complete = device.startswith("/") or "=" in device
+    return device and f"root={device if is_complete else f'/dev/{device}'}"
