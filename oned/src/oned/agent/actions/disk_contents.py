@@ -64,18 +64,25 @@ async def change_disk(attempt: Attempt, work: ChangeDisk) -> Result:
     elif action == "export-disk":
         await content.export(work["image"], work.get("snapshot"))
     else:
-        await content.settle()
-        details = {"snapshots": await content.snapshots()}
-        return {"outcome": "done", "size_mb": await content.size_mb(), "details": details}
+        return await _settle(content)
     return {"outcome": "done"}
 
 
 async def change_image(attempt: Attempt, work: ChangeImage) -> Result:
     content = storage.image_content(attempt, work["image"], work["format"])
     change = content.revert if work["action"] == "revert-image" else content.delete_snapshot
-    for number in work["snapshots"]:
-        await change(number)
+    try:
+        for number in work["snapshots"]:
+            await change(number)
+    except Failed as error:
+        return {**await _settle(content), "outcome": "failed", "message": str(error)}
     return {"outcome": "done"}
+
+
+async def _settle(content: Content) -> Result:
+    await content.settle()
+    details = {"snapshots": await content.snapshots()}
+    return {"outcome": "done", "size_mb": await content.size_mb(), "details": details}
 
 
 async def _open(attempt: Attempt, work: ChangeDisk) -> Content:

@@ -31,6 +31,7 @@ class Element(NamedTuple):
         is_column: it also has a column of its own, which lists are chosen by. A number.
         has_rows: its value is a ``ReferenceSet``.
         plain: lets ``plain_bodies`` read it, with the same result as ``read``.
+        is_immutable: copies of an object may share its value.
     """
 
     name: str
@@ -40,6 +41,7 @@ class Element(NamedTuple):
     is_column: bool = False
     has_rows: bool = False
     plain: Plain | None = None
+    is_immutable: bool = False
 
 
 def number(name: str, tag: str = "", *, column: bool = False) -> Element:

@@ -243,7 +243,11 @@ def _parse_shared(of: ObjectType, text: str) -> tuple[Body, dict[str, Any], tupl
     """Return a parsed body, its immutable values, and the elements that each copy must read."""
     body, named = Body(text), {each.name: each for each in MODELS[of].KIND.elements if each.name}
     values = {name: each.read(body) for name, each in named.items()}
-    fixed = {name: it for name, it in values.items() if isinstance(it, int | str | Permissions)}
+    fixed = {
+        name: it
+        for name, it in values.items()
+        if isinstance(it, int | str | Permissions) or named[name].is_immutable
+    }
     return body, fixed, tuple(each for name, each in named.items() if name not in fixed)
 
 

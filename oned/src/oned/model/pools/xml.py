@@ -118,6 +118,9 @@ class Body:
             for child in children
         )
 
+    def elements(self, name: str) -> Iterable[etree._Element]:
+        return self._children.get(name, ())
+
     def text(self, name: str, default: str = "") -> str:
         found = self._children.get(name)
         return (found[0].text or "") if found else default

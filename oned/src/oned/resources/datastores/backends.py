@@ -26,8 +26,11 @@ class Backend(NamedTuple):
         thin_formats: the formats of the images that it clones without copying them.
         can_migrate: a VM can move to another system datastore of this backend.
         can_migrate_live: it can do so while it runs.
+        can_snapshot: its disks and images can have snapshots.
+        can_resize_live: it can grow the disk of a running guest.
+        system_snapshot_formats: the formats of the disks that can hold system snapshots.
         has_pool: its images and volatile disks are RBD images, which all hosts reach. The
-            other capabilities are about a VM's directory, which has the remaining files.
+            capabilities up to migration are about a VM's directory, with its other files.
     """
 
     name: str
@@ -36,6 +39,9 @@ class Backend(NamedTuple):
     thin_formats: tuple[str, ...]
     can_migrate: bool
     can_migrate_live: bool
+    can_snapshot: bool = True
+    can_resize_live: bool = True
+    system_snapshot_formats: tuple[str, ...] = ("qcow2",)
     has_pool: bool = False
 
     @property
@@ -85,6 +91,7 @@ CEPH = Backend(
     thin_formats=("raw",),
     can_migrate=False,
     can_migrate_live=False,
+    system_snapshot_formats=(),
     has_pool=True,
 )
 
