@@ -19,6 +19,7 @@ PREPARATIONS = {
     "host lab": "-m lab.hostlab prepare",
     "Debian guest": "-m lab.hostlab prepare-debian",
     "Ceph": "-m lab.hostlab prepare-ceph",
+    "UEFI guest": "-m lab.hostlab prepare-uefi",
     "Debian machines": "-m tests.hosts.debian",
     "cluster images": "tools/cluster build",
     "Helm": "-m lab.goprograms helm",
@@ -129,8 +130,8 @@ SLOW = (
     ),
     Part(
         "migration",
-        _files("tests/cloud", "migration migration_orders"),
-        needs=("host lab",),
+        _files("tests/cloud", "migration migration_orders uefi"),
+        needs=("host lab", "UEFI guest"),
         workers_per_cpu=1,
     ),
     Part("ceph", ("tests/cloud/ceph/",), needs=("host lab", "Ceph"), workers_per_cpu=1),

@@ -69,7 +69,7 @@ def main() -> None:
             (cluster := ceph.Ceph(lab)).start()
             print(cluster.attributes)
         case "prepare-uefi":
-            packages.install(*packages.UEFI)
+            packages.install("ovmf", "swtpm", "qemu-system-arm", "qemu-efi-aarch64")
             guests.build(guests.UEFI_SOURCE)
         case "up":
             lab.up(arguments.count)

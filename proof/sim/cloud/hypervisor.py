@@ -75,6 +75,8 @@ class Hypervisor:
         peers: the hosts that it reaches by ssh, by name.
         locks: the processes and programs that hold each lock.
         halted: the states of the domains that are paused, asleep or crashed, by UUID.
+        tpms: the UUIDs for which swtpm runs.
+        blank_tpms: the UUID for each time that swtpm found no state.
         events: libvirt's record of each start, stop, reboot and reset, with the domain's name.
     """
 
@@ -91,6 +93,8 @@ class Hypervisor:
         self.domains: dict[str, Domain] = {}
         self.events: list[tuple[str, str]] = []
         self.halted: dict[str, str] = {}
+        self.tpms: set[str] = set()
+        self.blank_tpms: list[str] = []
         self.halts_and_resumes = 0
         self.boots = 0
         self.files.make_directory(DATASTORES)
@@ -100,6 +104,7 @@ class Hypervisor:
         self.is_up = False
         self.boots += 1
         self.locks.clear()
+        self.tpms.clear()
         self.files.root.lose_power(self.chance)
         for domain in list(self.domains.values()):
             self.stop(domain)
@@ -208,6 +213,8 @@ class Hypervisor:
             raise Failed(f"domain '{domain.name}' already exists")
         if self.health.starts_fail:
             self.fail("cannot set up guest memory: Cannot allocate memory")
+        if domain.devices.find("tpm") is not None and domain.uuid not in self.tpms:
+            raise Failed("Failed to connect to the socket of the TPM")
         if halted:
             self.halted[domain.uuid] = halted
         else:
@@ -252,5 +259,6 @@ class Hypervisor:
         if self.has(domain):
             self.run_guest(domain)
             del self.domains[domain.uuid]
+            self.tpms.discard(domain.uuid)
             self.halted.pop(domain.uuid, None)
             self.events.append(("stop", domain.name))

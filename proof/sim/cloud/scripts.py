@@ -51,6 +51,8 @@ async def _call(trial: CloudTrial, word: str) -> None:
             await users.create(cpu=5)
         case "fill-host":
             await users.create(cpu=3, as_admin=True)
+        case "create-with-tpm":
+            await users.create(extra="TPM = [ MODEL = tpm-crb ]\n")
         case "create-persistent":
             await users.create(images=(PERSISTENT_IMAGE,))
         case "image-import" | "image-create":
