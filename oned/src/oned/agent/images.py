@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Sequence
 from posixpath import dirname
 
-from oned.agent import disks, formats, progress
+from oned.agent import disks, formats, progress, snapshot_files
 from oned.agent.attempt import Attempt
 from oned.agent.errors import AgentError, Failed, Stalled, Uncertain
 from oned.agent.mounts import Mounts
@@ -97,6 +97,7 @@ async def remove(attempt: Attempt, work: Remove) -> Result:
         raise Failed(f"{path} is a directory, not an image")
     if await system.exists(dirname(path)):
         await disks.delete(attempt, path)
+        await snapshot_files.delete_all(attempt, path)
     return {"outcome": "done"}
 
 

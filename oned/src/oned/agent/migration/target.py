@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
+from posixpath import dirname
 
 from oned.agent import directories, disks, machines, network, storage, tpm, vm_files
 from oned.agent.attempt import Attempt
@@ -110,6 +111,7 @@ async def _copy(attempt: Attempt, source: Location, path: str) -> None:
         await attempt.system.copy(source, disks.local(temporary), attempt.lock)
 
     if not await disks.is_published(attempt.system, path):
+        await attempt.system.make_directory(dirname(path))
         await disks.publish(attempt, disks.local(path), write)
 
 

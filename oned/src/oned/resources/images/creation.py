@@ -23,7 +23,15 @@ from oned.resources import datastores
 from oned.resources.datastores import Datastore, ceph
 from oned.resources.images import attributes, files, origins, uploads
 from oned.resources.images.attributes import UPLOAD
-from oned.resources.images.model import RESOURCE, Image, State, Type, check_count, parse_type
+from oned.resources.images.model import (
+    RESOURCE,
+    SAVE_AS,
+    Image,
+    State,
+    Type,
+    check_count,
+    parse_type,
+)
 from oned.template import Template, types
 
 _IN_BODY = ("NAME", "TYPE", "PERSISTENT", "SIZE", "FS", "DRIVER", "PATH", "SOURCE", "FORMAT")
@@ -97,6 +105,8 @@ def clone(
     )
     if original.is_file:
         raise action_error("KERNEL, RAMDISK and CONTEXT images cannot be cloned.")
+    if original.snapshots.ids:
+        raise action_error("Cannot clone images with snapshots")
     if datastore.type != datastores.Type.IMAGE_DS:
         raise action_error("Clone only supported for IMAGE_DS Datastores")
     if (datastore.is_dummy, datastore.disk_type) != (home.is_dummy, home.disk_type):
@@ -114,8 +124,7 @@ def clone(
     _check_quotas(call, datastore, original.size)
     datastores.check_space(call, datastore, original.size)
     if persistent is None:
-        wanted = _default(call, "DEFAULT_IMAGE_PERSISTENT") or call.config.images.persistent_clone
-        persistent = types.BOOLEAN.read(wanted, original.persistent)
+        persistent = _is_copy_persistent(call, original)
     image = Image(
         name=name,
         type=original.type,
@@ -133,6 +142,39 @@ def clone(
     source = Location(host="" if holder == target else holder.host, path=original.source)
     files.order(draft, image, target, _create(image, source))
     return image
+
+
+def reserve_for_disk(draft: Draft, oid: int, name: str, type_name: str, size_mb: int) -> Image:
+    """Create a locked image beside image ``oid``, for a VM to save that image's disk to."""
+    call, original = draft.call, draft.call.load(Image, oid)
+    datastore = draft.edit(Datastore, original.datastore_id)
+    call.authorize(create(Image.KIND), needs(Right.USE, datastore, Datastore.KIND))
+    with verbs.creating(Image.KIND):
+        kind = parse_type(type_name) if type_name else original.type
+        if kind not in (Type.OS, Type.CDROM, Type.DATABLOCK):
+            raise internal_error("A disk can only be saved as OS, CDROM or DATABLOCK.")
+        verbs.check_free_name(call, RESOURCE, name)
+    _check_quotas(call, datastore, size_mb)
+    datastores.check_space(call, datastore, size_mb)
+    image = Image(
+        name=name,
+        type=kind,
+        persistent=_is_copy_persistent(call, original),
+        format=original.format,
+        fs=SAVE_AS,
+        size=size_mb,
+    )
+    image.template.set("SAVED_IMAGE_ID", str(oid))
+    for inherited in ("TARGET", "DEV_PREFIX"):
+        if value := original.template.get(inherited):
+            image.template.set(inherited, value)
+    _insert(draft, image, datastore)
+    return image
+
+
+def _is_copy_persistent(call: Call, original: Image) -> bool:
+    wanted = _default(call, "DEFAULT_IMAGE_PERSISTENT") or call.config.images.persistent_clone
+    return types.BOOLEAN.read(wanted, original.persistent)
 
 
 def _check_quotas(call: Call, datastore: Datastore, size_mb: int) -> None:

@@ -20,7 +20,7 @@ from oned.resources.images import attributes, uploads
 from oned.resources.images.model import Image, State, Type
 from oned.template import types
 
-_FLAGS = ("PERSISTENT", "SHAREABLE", "CLONING")
+_FLAGS = ("PERSISTENT", "SHAREABLE", "CLONING", "ORIGINAL_NEXT_SNAPSHOT")
 """Keys that only some disks get: what a user wrote there must not stay."""
 
 
@@ -84,6 +84,8 @@ def _check_state(image: Image) -> None:
         raise internal_error(
             f"Cannot acquire image {image.oid}, it is persistent and already in use"
         )
+    if image.is_locked and image.target_snapshot >= 0:
+        raise internal_error(f"Cannot acquire image {image.oid}, it is locked")
     if not (image.is_locked or image.state in (State.READY, State.USED)):
         raise internal_error(
             f"Cannot acquire image {image.oid}, it is in state: {image.state_name}"
@@ -107,12 +109,14 @@ def _image_keys(image: Image) -> dict[str, str]:
         "IMAGE_STATE": str(image.state),
         "SOURCE": image.source,
         "ORIGINAL_SIZE": str(image.size),
-        "DISK_SNAPSHOT_TOTAL_SIZE": "0",
+        "DISK_SNAPSHOT_TOTAL_SIZE": str(image.snapshots.total_mb),
         "DRIVER": image.format,
         "FORMAT": image.format,
     }
     if image.is_locked:
         keys["CLONING"] = "YES"
+    if image.persistent and image.snapshots.next_id:
+        keys["ORIGINAL_NEXT_SNAPSHOT"] = str(image.snapshots.next_id)
     kind = DiskType(image.disk_type).name
     if image.type == Type.CDROM:
         kind = "RBD_CDROM" if image.is_pooled else "CDROM"

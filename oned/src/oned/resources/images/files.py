@@ -20,7 +20,7 @@ from oned.resources import datastores
 from oned.resources.datastores import Datastore, ceph
 from oned.resources.images import uploads
 from oned.resources.images.disks import location
-from oned.resources.images.model import RESOURCE, Image, State
+from oned.resources.images.model import RESOURCE, SAVE_AS, Image, State
 
 _FORCED, _DISCARDED = "forced", "discarded"
 _TIMEOUT_SECONDS = 3600
@@ -106,6 +106,11 @@ def _check_unused(image: Image, *, force: bool) -> None:
     if image.clones:
         raise action_error(
             f"Cannot delete image. There are {len(image.clones)} active clone operations."
+        )
+    if image.fs == SAVE_AS:
+        raise action_error(
+            "Cannot delete image. A disk is being saved to it. To cancel that:"
+            f" onevm recover --failure {image.template.get('SAVED_VM_ID')}"
         )
     if image.is_locked and not force:
         raise internal_error("Image locked, use --force flag to remove the image.")

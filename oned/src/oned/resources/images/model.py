@@ -33,6 +33,7 @@ from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables.levels import Level
 from oned.resources.datastores.backends import DiskType
 from oned.resources.images import attributes, urls
+from oned.resources.images.snapshot_tree import EMPTY, NONE, OF_IMAGE, Tree
 from oned.template import Template, types
 
 V = TypeVar("V")
@@ -41,10 +42,9 @@ ATTRIBUTES_MAX = 128
 """Of its template. Creating a VM reads all its images, and nobody else is answered meanwhile."""
 
 _MAY_HAVE_URL = re.compile(r"<PATH><!\[CDATA\[[^/\]]")
-_NO_SNAPSHOTS = (
-    "<ALLOW_ORPHANS>NO</ALLOW_ORPHANS><CURRENT_BASE>-1</CURRENT_BASE>"
-    "<NEXT_SNAPSHOT>0</NEXT_SNAPSHOT>"
-)
+
+SAVE_AS = "save_as"
+"""The FS of an image that an operation of a VM is still writing."""
 
 
 class Type(IntEnum):
@@ -90,6 +90,7 @@ class Image(PoolObject):
         size: in MB, as a guest sees it.
         cloning_id: the image that it is being copied from.
         clones: the images that are being copied from it.
+        target_snapshot: the snapshot that its open order is about.
     """
 
     KIND: ClassVar[Kind] = Kind(
@@ -101,9 +102,9 @@ class Image(PoolObject):
             *(quoted("source"), quoted("path"), quoted("format"), quoted("fs"), number("size")),
             *(number("state"), number("state", "PREV_STATE")),
             *(_RUNNING_VMS, _CLONING_OPS, number("cloning_id")),
-            *(constant("TARGET_SNAPSHOT", "-1"), number("datastore_id"), text("datastore")),
+            *(number("target_snapshot"), number("datastore_id"), text("datastore")),
             *(references("vms"), ids("clones"), constant("APP_CLONES"), TEMPLATE),
-            constant("SNAPSHOTS", _NO_SNAPSHOTS),
+            OF_IMAGE,
             *(constant("BACKUP_INCREMENTS"), constant("BACKUP_DISK_IDS")),
         ),
         is_read_mostly=True,
@@ -128,6 +129,8 @@ class Image(PoolObject):
     datastore: str = ""
     vms: ReferenceSet = field(default_factory=ReferenceSet)
     clones: set[int] = field(default_factory=set)
+    snapshots: Tree = EMPTY
+    target_snapshot: int = NONE
 
     def __post_init__(self) -> None:
         self.clean_template()
@@ -173,8 +176,8 @@ class Image(PoolObject):
         return State(self.state).name
 
     def usage(self) -> Usage:
-        key = str(self.datastore_id)
-        return {("DATASTORE", key, "IMAGES"): 1, ("DATASTORE", key, "SIZE"): self.size}
+        key, size_mb = str(self.datastore_id), self.size + self.snapshots.total_mb
+        return {("DATASTORE", key, "IMAGES"): 1, ("DATASTORE", key, "SIZE"): size_mb}
 
     def update_state(self) -> None:
         """Call this when its VMs or its clones have changed."""
