@@ -397,6 +397,7 @@ class Config:
         "MONITORING_INTERVAL_DATASTORE", types.Integer(1), 300
     )
     shutdown_timeout_seconds: int = _single("SHUTDOWN_TIMEOUT", types.Integer(1), 180)
+    context_allow_eth_updates: bool = _single("CONTEXT_ALLOW_ETH_UPDATES", types.BOOLEAN, False)
     vm_submit_on_hold: bool = _single("VM_SUBMIT_ON_HOLD", types.BOOLEAN, False)
     migration: MigrationSettings = _group(MigrationSettings)
     vm_operations: VmOperationSettings = _group(VmOperationSettings)

@@ -26,14 +26,16 @@ class Reserve(TypedDict):
 
 
 class Transfer(TypedDict):
-    """Copy the VM's files to the directory ``stored``, or from it. Without one, they stay.
+    """Copy the VM's files to the directory ``stored``, or from it.
 
+    There is none if its own directory ``is_shared``, or has nothing that must be kept.
     ``migration`` marks a fetched directory as incomplete, until ``adopt`` or ``discard``.
     """
 
     action: Literal["store", "fetch"]
     machine: Machine
     stored: Location | None
+    is_shared: bool
     migration: str
 
 
@@ -57,6 +59,8 @@ async def store(attempt: Attempt, work: Transfer) -> Result:
 
 async def fetch(attempt: Attempt, work: Transfer) -> Result:
     machine, stored = work["machine"], work["stored"]
+    if not (stored or work["is_shared"]):
+        await storage.of(attempt, machine).claim()
     arrival = Receive(
         action="receive",
         machine=machine,

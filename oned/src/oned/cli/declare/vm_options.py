@@ -41,10 +41,13 @@ def _base64(script: str) -> str:
     return base64.b64encode(script.encode()).decode()
 
 
-OPTIONS = (
+CAPACITY = (
     Option("", "--cpu", "cpu", "Host CPUs to reserve; 0.5 is half of one"),
     Option("", "--vcpu", "vcpu", "CPUs that the guest sees", convert=integer),
     Option("", "--memory", "memory", "In megabytes, or with a unit: 2g", convert=megabytes),
+)
+OPTIONS = (
+    *CAPACITY,
     Option("", "--arch", "arch", "Architecture, such as x86_64"),
     Option("", "--boot", "devices", "Boot order, such as disk0,nic0"),
     Option("", "--disk", "image,...", "Disks: id, name or user[name], then any :key=value"),

@@ -76,6 +76,13 @@ def shown_as_template(found: etree._Element, path: str, hidden: Collection[str] 
     ).to_text()
 
 
+def shown_as_vectors(found: etree._Element, path: str) -> str:
+    """The elements at a path, as attributes that can be edited."""
+    return Template.stored(
+        Attribute(str(each.tag), _value(each)) for each in found.iterfind(path) if len(each)
+    ).to_text()
+
+
 def _value(element: etree._Element) -> Value:
     if len(element):
         return Vector.stored({str(item.tag): item.text or "" for item in element})

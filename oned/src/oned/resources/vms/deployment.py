@@ -7,7 +7,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, not_supported
 from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
-from oned.resources.hosts.model import OFFLINE, Host
+from oned.resources.hosts.model import OFFLINE, Capacity, Host
 from oned.resources.vms import architectures, holdings, lifecycle, storing, volumes
 from oned.resources.vms.model import Vm
 
@@ -25,8 +25,11 @@ def default_datastore(call: Call, vm: Vm, host: Host) -> Datastore:
     )
 
 
-def check_capacity(vm: Vm, host: Host) -> None:
+def check_capacity(vm: Vm, host: Host, booked: Capacity | None = None) -> None:
+    """A VM may keep what it has ``booked`` on the host, even if that is overcommitted."""
     needs, free = holdings.capacity(vm), host.free
+    if booked:
+        free = Capacity(*(own + max(left, 0) for own, left in zip(booked, free, strict=True)))
     for name, needed, left in zip(("CPU", "memory"), needs, free, strict=False):
         if needed > left:
             raise action_error(

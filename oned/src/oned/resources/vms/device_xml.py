@@ -10,7 +10,7 @@ from lxml.etree import _Element as Node
 
 from oned.agent.protocol import Disk, Machine
 from oned.resources.vm_settings import io_limits
-from oned.resources.vms import addresses, disks, hardware, volumes
+from oned.resources.vms import addresses, bandwidth, disks, hardware, volumes
 from oned.resources.vms.addresses import Address, Layout
 from oned.resources.vms.model import Vm
 from oned.template.types import Integer
@@ -101,6 +101,10 @@ def build_nic(vm: Vm, nic: Mapping[str, str], layout: Layout) -> Node:
     add(node, "model", type=model)
     if model == "virtio" and (queues := _nic_queues(vm, nic)):
         add(node, "driver", queues=queues)
+    if limits := bandwidth.limits(nic):
+        parent = add(node, "bandwidth")
+        for direction, rates in limits.items():
+            add(parent, direction, None, **rates)
     if "ORDER" in nic:
         add(node, "boot", order=nic["ORDER"])
     else:

@@ -145,6 +145,11 @@ def bus(vm: Vm, disk: Mapping[str, str]) -> str:
     return "ide" if prefix == "hd" else hardware.effective(vm, "OS").get("SD_DISK_BUS", "scsi")
 
 
+def check_targets(vm: Vm) -> None:
+    """Refuse the targets that the machine's buses lack."""
+    _assign_targets(vm, [dict(disk) for disk in with_context(vm)])
+
+
 def _is_system(draft: Draft, disk: Mapping[str, str]) -> bool:
     return "IMAGE_ID" in disk and draft.edit(Image, int(disk["IMAGE_ID"])).type == images.Type.OS
 

@@ -14,6 +14,12 @@ from oned.resources.hosts.model import Capacity
 from oned.resources.vms import volumes
 from oned.resources.vms.model import Vm
 
+_REFERENCES = (
+    ("DISK", "IMAGE", "RVMS"),
+    ("NIC", "NETWORK", "LEASES"),
+    ("NIC_ALIAS", "NETWORK", "LEASES"),
+)
+
 
 def capacity(vm: Vm) -> Capacity:
     """Return its needs on a host that stores all of its files."""
@@ -40,7 +46,7 @@ def usage(vm: Vm) -> Usage:
     clusters = ("", str(vm.current_history.cid)) if vm.lifecycle_state.is_on_host else ("",)
     references = Counter(
         (section, vector[f"{section}_ID"], metric)
-        for device, section, metric in (("DISK", "IMAGE", "RVMS"), ("NIC", "NETWORK", "LEASES"))
+        for device, section, metric in _REFERENCES
         for vector in vm.spec.vectors(device)
         if f"{section}_ID" in vector
     )

@@ -5,20 +5,56 @@ from __future__ import annotations
 from decimal import Decimal
 from math import ceil
 
-from oned.resources.vms import hardware
+from oned.resources.hosts import Host
+from oned.resources.vms import sizing
 from oned.resources.vms.device_xml import add
 from oned.resources.vms.domain.builder import Domain
 
 _SHARES = {"1": (1024, 262_144), "2": (100, 10_000)}
 """By version of cgroups: the weight of one CPU, and the highest."""
 
+_SLOTS, _SLOTS_MAX = 16, 256
+
 
 def build(domain: Domain) -> None:
-    vm, root = domain.vm, domain.root
-    add(root, "memory", vm.spec.get("MEMORY"), unit="MiB")
-    add(root, "vcpu", str(hardware.vcpus(vm)))
-    # libvirt refuses shares on a host without the CPU controller.
-    if scale := _SHARES.get(domain.host.template.get("CGROUPS_VERSION")):
-        per_cpu, most = scale
-        shares = ceil(Decimal(vm.spec.get("CPU")) * per_cpu)
-        add(domain.node("cputune"), "shares", str(max(2, min(shares, most))))
+    size = sizing.size_of(domain.vm)
+    _add_memory(domain, size.memory_mb)
+    _add_vcpus(domain, size.vcpus)
+    if weight := shares(domain.host, size.cpu):
+        add(domain.node("cputune"), "shares", str(weight))
+
+
+def finish(domain: Domain) -> None:
+    """Memory can only be plugged into a NUMA node."""
+    root = domain.root
+    if root.find("maxMemory") is not None and root.find("cpu/numa") is None:
+        cpus, memory = f"0-{int(root.findtext('vcpu', '')) - 1}", root.findtext("memory")
+        add(domain.node("cpu/numa"), "cell", id=0, cpus=cpus, memory=memory, unit="MiB")
+
+
+def shares(host: Host, cpu: Decimal) -> int:
+    """The weight for CPU; 0 on a host without the CPU controller, where libvirt refuses any."""
+    per_cpu, most = _SHARES.get(host.template.get("CGROUPS_VERSION"), (0, 0))
+    return min(max(2, ceil(cpu * per_cpu)), most)
+
+
+def _add_memory(domain: Domain, memory_mb: int) -> None:
+    vm, root, most = domain.vm, domain.root, sizing.maximum(domain.vm, "MEMORY")
+    memory = add(root, "memory", str(memory_mb), unit="MiB")
+    if most <= memory_mb:
+        return
+    if sizing.plugs_memory(vm):
+        slots = min(int(vm.spec.get("MEMORY_SLOTS") or 0) or _SLOTS, _SLOTS_MAX)
+        add(root, "maxMemory", str(most), slots=slots, unit="MiB")
+    else:
+        memory.text = str(most)
+        add(root, "currentMemory", str(memory_mb), unit="MiB")
+
+
+def _add_vcpus(domain: Domain, count: int) -> None:
+    most = max(count, sizing.maximum(domain.vm, "VCPU"))
+    add(domain.root, "vcpu", str(most), current=count if count < most else None)
+    # By default, the vCPUs that a guest boots with can never be removed.
+    for number in range(most if sizing.maximum(domain.vm, "VCPU") else 0):
+        enabled, removable = ("yes" if it else "no" for it in (number < count, number))
+        add(domain.node("vcpus"), "vcpu", id=number, enabled=enabled, hotpluggable=removable)

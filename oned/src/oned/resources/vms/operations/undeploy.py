@@ -33,7 +33,7 @@ class _Leave(Operation):
         self.has_checkpoint = run.began_in is State.SUSPENDED
         self.is_running = run.began_in.counts_as_running
         if not run.has(Role.TARGET):
-            storage.plan(run)
+            storage.plan(run, keeps_memory=reason == storing.STOP)
         return self.reserve if run.placement(Role.TARGET).directory else self._proceed(run)
 
     def halt(self) -> Next:

@@ -28,6 +28,7 @@ from oned.resources.vms import (
     deployment,
     holdings,
     spec,
+    storing,
     transitions,
     vnc_ports,
     volumes,
@@ -119,7 +120,9 @@ class Batch:
                 it.cluster_ids,
                 self._screening.accepts(DATASTORES, oid),
                 volumes.refusal(vm, it),
-                volumes.is_native(vm, it),
+                oid == vm.current_history.ds_id
+                if storing.is_stored(vm)
+                else volumes.is_native(vm, it),
                 it.has_own_space and not volumes.host_mb(vm.spec.vectors("DISK"), it),
             )
             for oid, it in self._stores.items()
@@ -139,6 +142,7 @@ def build_request(call: Call, vm: Vm, offers: Offers, screening: Screening) -> R
         may_use_datastore=lambda datastore: may(Right.USE, offers.datastores[datastore]),
         has_architecture=lambda host: architectures.runs_on(vm, offers.hosts[host]),
         uncleared_hosts=frozenset(it.host_id for it in placed if it.role == Role.RETIRED),
+        can_resume_on=lambda host: not storing.host_refusal(vm, offers.hosts[host]),
     )
 
 

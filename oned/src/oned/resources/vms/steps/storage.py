@@ -8,7 +8,7 @@ from oned.agent.actions.stored_files import Transfer
 from oned.agent.protocol import Location
 from oned.model.tables.orders import DUMMY
 from oned.resources.datastores import Datastore
-from oned.resources.vms import storing, vnc_ports, work
+from oned.resources.vms import firmware, storing, vnc_ports, volumes, work
 from oned.resources.vms.lifecycle import Placement, Role, Run
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
 
@@ -17,14 +17,17 @@ def is_shared(run: Run) -> bool:
     return run.call.view(Datastore, run.placement(Role.HOME).ds_id).backend.is_shared
 
 
-def plan(run: Run) -> None:
+def plan(run: Run, *, keeps_memory: bool) -> None:
     """Add the stored placement as the VM's target. Refuses if its files have nowhere to go."""
     new = _renewed(run, run.placement(Role.HOME))._replace(hostname="")
-    if new.vm_mad != DUMMY and not is_shared(run):
+    disks = volumes.files(run.vm.spec.vectors("DISK"))
+    has_files = keeps_memory or disks or firmware.state_files(run.vm)
+    if has_files and new.vm_mad != DUMMY and not is_shared(run):
         keeper = storing.keeper(run.call, run.vm)
         # No late order, and no restored zone that repeats epochs, can name this directory.
         directory = f"{keeper.base_path}/stored/{new.vm}-{new.epoch}-{run.call.now}"
-        new = new._replace(hostname=keeper.storage_host, directory=directory)
+        hostname = "" if keeper.backend.is_shared else keeper.bridge.split()[0]
+        new = new._replace(hostname=hostname, directory=directory)
     run.placements = [*run.placements, new]
 
 
@@ -58,6 +61,7 @@ def transfer(run: Run, action: Literal["store", "fetch"], migration: str = "") -
         action=action,
         machine=work.machine(run.call, run.vm),
         stored=Location(host=stored.hostname, path=stored.directory) if stored.directory else None,
+        is_shared=is_shared(run),
         migration=migration,
     )
 

@@ -1,0 +1,101 @@
+"""Actions that resize a running guest or limit its traffic. They do nothing if it is gone."""
+
+from __future__ import annotations
+
+from typing import Literal, TypedDict
+from xml.etree import ElementTree as ET
+
+from oned.agent import machines
+from oned.agent.action import Action
+from oned.agent.attempt import Attempt
+from oned.agent.errors import Failed
+from oned.agent.facets.devices import DEVICES
+from oned.agent.facets.tuning import TUNING, Bandwidth
+from oned.agent.protocol import Machine, Result
+
+_POLL_SECONDS = 1
+_DIMM = "<memory model='dimm'><target><size unit='MiB'>{}</size><node>0</node></target></memory>"
+
+
+class Resize(TypedDict):
+    """Set the guest's capacity. A value of 0 stays as it is."""
+
+    action: Literal["resize"]
+    machine: Machine
+    vcpus: int
+    memory_mb: int
+    shares: int
+
+
+class LimitNic(TypedDict):
+    """Replace the bandwidth limits of one NIC."""
+
+    action: Literal["limit-nic"]
+    machine: Machine
+    mac: str
+    limits: Bandwidth
+
+
+async def resize(attempt: Attempt, work: Resize) -> Result:
+    tuning, uuid = attempt.system.facet(TUNING), work["machine"]["uuid"]
+    if not await machines.is_running(attempt.system, work["machine"]):
+        return {"outcome": "done", "running": False}
+    await attempt.say(f"Resizing {work['machine']['domain']}")
+    domain = await _describe(attempt, uuid)
+    if work["memory_mb"] and domain.find("maxMemory") is not None:
+        await _set_dimms(attempt, uuid, work["memory_mb"])
+    elif work["memory_mb"]:
+        await attempt.check()
+        await tuning.set_balloon(uuid, work["memory_mb"], attempt.lock)
+    (vcpu,) = domain.iterfind("vcpu")
+    if work["vcpus"] not in (0, int(vcpu.get("current") or vcpu.text or 0)):
+        await attempt.check()
+        await tuning.set_vcpus(uuid, work["vcpus"], attempt.lock)
+    if work["shares"]:
+        await attempt.check()
+        await tuning.set_shares(uuid, work["shares"], attempt.lock)
+    return {"outcome": "done"}
+
+
+async def _set_dimms(attempt: Attempt, uuid: str, wanted_mb: int) -> None:
+    """Unplug modules while the guest has too much memory, then plug in what it lacks."""
+    devices = attempt.system.facet(DEVICES)
+    while True:
+        domain = await _describe(attempt, uuid)
+        excess_mb = _megabytes(domain, "memory") - wanted_mb
+        if excess_mb <= 0:
+            break
+        dimms = {it: _megabytes(it, "target/size") for it in domain.iterfind("devices/memory")}
+        if sum(dimms.values()) < excess_mb:
+            raise Failed("Only memory that was added since the boot can be removed while it runs")
+        if attempt.is_overdue:
+            raise Failed("The guest did not release the memory. Power the VM off first")
+        closest = min(reversed(dimms), key=lambda it: abs(dimms[it] - excess_mb))
+        await attempt.check()
+        await devices.detach(uuid, ET.tostring(closest, encoding="unicode"), attempt.lock)
+        await attempt.pause(_POLL_SECONDS)
+    if excess_mb:
+        await attempt.check()
+        await devices.attach(uuid, _DIMM.format(-excess_mb), attempt.lock)
+
+
+async def limit_nic(attempt: Attempt, work: LimitNic) -> Result:
+    if not await machines.is_running(attempt.system, work["machine"]):
+        return {"outcome": "done", "running": False}
+    await attempt.check()
+    tuning, uuid = attempt.system.facet(TUNING), work["machine"]["uuid"]
+    await tuning.set_bandwidth(uuid, work["mac"], work["limits"], attempt.lock)
+    return {"outcome": "done"}
+
+
+async def _describe(attempt: Attempt, uuid: str) -> ET.Element:
+    xml = await attempt.system.facet(DEVICES).domain_xml(uuid)
+    return ET.fromstring(xml)  # noqa: S314 (written by libvirt)
+
+
+def _megabytes(parent: ET.Element, path: str) -> int:
+    (size,) = parent.iterfind(path)
+    return int(size.text or 0) // (1 if size.get("unit") == "MiB" else 1024)
+
+
+ACTIONS = {"resize": Action(resize), "limit-nic": Action(limit_nic)}

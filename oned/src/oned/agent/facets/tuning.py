@@ -1,0 +1,28 @@
+"""Primitives that change the capacity and the limits of a running domain."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Protocol
+
+from oned.agent.system import Facet, Lock
+
+Bandwidth = Mapping[str, Mapping[str, int]]
+"""For ``inbound`` and ``outbound``, if limited: libvirt's ``average``, ``peak`` and ``burst``."""
+
+
+class Tuning(Protocol):
+    """Each sets an absolute value, and is never cancelled: libvirt might still set it later."""
+
+    async def set_vcpus(self, uuid: str, count: int, lock: Lock) -> None:
+        """Fails if the guest does not release a vCPU within a few seconds."""
+
+    async def set_balloon(self, uuid: str, memory_mb: int, lock: Lock) -> None:
+        """Tell the guest how much memory it may use. It follows in its own time."""
+
+    async def set_shares(self, uuid: str, shares: int, lock: Lock) -> None: ...
+
+    async def set_bandwidth(self, uuid: str, mac: str, limits: Bandwidth, lock: Lock) -> None: ...
+
+
+TUNING = Facet[Tuning]("tuning")

@@ -1,0 +1,27 @@
+"""The bandwidth limits of a NIC."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from oned.model.calls.failures import internal_error
+
+_RATES = {"average": "AVG_BW", "peak": "PEAK_BW", "burst": "PEAK_KB"}
+
+
+def limits(nic: Mapping[str, str]) -> dict[str, dict[str, int]]:
+    """Return the limits that are set, by libvirt's names for directions and rates."""
+    found: dict[str, dict[str, int]] = {}
+    for direction in ("inbound", "outbound"):
+        for rate, suffix in _RATES.items():
+            # Release 0.2 stored words for "off" as they were written.
+            if (text := nic.get(f"{direction.upper()}_{suffix}", "")).isdecimal() and int(text):
+                found.setdefault(direction, {})[rate] = int(text)
+    return found
+
+
+def check(nic: Mapping[str, str]) -> None:
+    for direction, rates in limits(nic).items():
+        if "average" not in rates:
+            name = direction.upper()
+            raise internal_error(f"{name}_PEAK_BW and {name}_PEAK_KB need {name}_AVG_BW")

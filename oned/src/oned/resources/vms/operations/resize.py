@@ -1,0 +1,149 @@
+"""``one.vm.resize``."""
+
+from __future__ import annotations
+
+from decimal import Decimal
+
+from oned.agent.actions import tuning
+from oned.agent.protocol import Result, Work
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error
+from oned.model.calls.registry import Parameter, Registry, Type, integer, template
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import checks, verbs
+from oned.model.tables.levels import Level
+from oned.model.vm_states import State
+from oned.resources.hosts import Host
+from oned.resources.vms import attributes, deployment, domain, lifecycle, sizing, storing, work
+from oned.resources.vms.allocation import RESOURCE
+from oned.resources.vms.domain import capacity
+from oned.resources.vms.hotplug.orders import UNPLUG_SECONDS
+from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Role, Run, step
+from oned.resources.vms.model import Vm
+from oned.resources.vms.sizing import Size
+from oned.resources.vms.steps.teardown import UNPLACED
+from oned.template import Template
+from oned.template.schema import Schema
+from oned.template.types import Number
+
+_HISTORY_ACTION = 35
+_SIZE = Schema({name: attributes.SINGLES[name] for name in ("CPU", "VCPU", "MEMORY")}, closed=True)
+
+
+class Resize(Operation):
+    """Change a VM's CPU, VCPU and MEMORY. Unless the guest runs, this takes no step.
+
+    While the guest could have either size, quotas and its host count the larger one.
+    """
+
+    KIND = Kind("resize", begins_in=(*UNPLACED, State.UNDEPLOYED, State.POWEROFF, State.RUNNING))
+
+    old: Size
+    new: Size
+    enforce: bool = True
+
+    def begin(self, run: Run) -> Next:
+        vm, is_live = run.vm, run.began_in is State.RUNNING
+        if storing.has_memory(vm):
+            raise action_error("Cannot resize a VM that is resuming from state STOPPED")
+        if self.new == self.old:
+            return COMMIT
+        if is_live:
+            sizing.check_live(vm, self.new)
+        sizing.apply(vm, self.new, is_live=is_live)
+        domain.check(run.call, vm)
+        if run.began_in.is_on_host:
+            home = run.placement(Role.HOME)
+            if self.enforce:
+                deployment.check_capacity(vm, run.call.load(Host, home.host_id), home.booked)
+            run.split_record(_HISTORY_ACTION)
+        if not is_live:
+            return COMMIT
+        sizing.apply(vm, self.new.at_least(self.old), is_live=True)
+        return self.resize
+
+    @step(State.HOTPLUG_RESIZE, seconds=UNPLUG_SECONDS)
+    def resize(self, run: Run) -> Work:
+        """Give the running guest its new size."""
+        return _work(run, self.old, self.new)
+
+    @resize.result
+    def resized(self, run: Run, result: Result) -> Next:
+        if result["outcome"] != "done":
+            return self.revert
+        _settle(run, self.new)
+        return COMMIT
+
+    @step(State.HOTPLUG_RESIZE, seconds=UNPLUG_SECONDS)
+    def revert(self, run: Run) -> Work:
+        """After an error: restore the old size. If that fails too, the VM keeps the larger one."""
+        return _work(run, self.new, self.old)
+
+    @revert.result
+    def reverted(self, run: Run, result: Result) -> Next:
+        if result["outcome"] == "done" or result.get("running") is False:
+            _settle(run, self.old)
+        return ABORT
+
+    def recover(self, run: Run, *, success: bool) -> Next:
+        return self.retry(run) if success else self.revert
+
+    def abandon(self, run: Run) -> None:
+        sizing.apply(run.vm, self.new, is_live=True)
+
+
+def _settle(run: Run, size: Size) -> None:
+    if sizing.size_of(run.vm) != size:
+        sizing.apply(run.vm, size, is_live=True)
+        run.split_record(_HISTORY_ACTION)
+
+
+def _work(run: Run, old: Size, new: Size) -> tuning.Resize:
+    host = run.call.view(Host, run.vm.current_history.hid)
+    return tuning.Resize(
+        action="resize",
+        machine=work.machine(run.call, run.vm),
+        vcpus=0 if new.vcpus == old.vcpus else new.vcpus,
+        memory_mb=0 if new.memory_mb == old.memory_mb else new.memory_mb,
+        shares=0 if new.cpu == old.cpu else capacity.shares(host, new.cpu),
+    )
+
+
+def register(registry: Registry) -> None:
+    """Declare the method."""
+    with registry.since(Level.OPERATIONS):
+        registry.write(
+            "one.vm.resize",
+            _resize,
+            *(
+                integer("id"),
+                template("template"),
+                Parameter("enforce", Type.BOOLEAN, default=True),
+            ),
+            rights=verbs.needed(Right.MANAGE, Vm.KIND),
+            summary="Change the CPU, VCPU and MEMORY of a virtual machine",
+        )
+
+
+def _resize(call: Call, oid: int, given: TemplateArgument, enforce: bool) -> int:
+    vm, wanted = call.load_authorized(Vm, oid, lifecycle.right(call, "resize")), given.accept()
+    verbs.check_restricted(call, RESOURCE, wanted)
+    old = sizing.size_of(vm)
+    operation = Resize(old, _read(vm, wanted, old), enforce or not call.caller.is_admin)
+    with Draft(call) as draft:
+        if not lifecycle.accepts(draft, vm, operation):
+            raise action_error(f"Cannot resize a VM in state {vm.lifecycle_state.name}")
+        lifecycle.start(draft, draft.update(vm), operation)
+    return oid
+
+
+def _read(vm: Vm, wanted: Template, old: Size) -> Size:
+    """A value of 0 stays as it is. Clients may repeat other attributes that the VM has."""
+    given = Template.stored(
+        it for it in wanted if not isinstance(it.value, str) or Number().read(it.value, Decimal(1))
+    )
+    checks.validate(_SIZE, given, vm.spec, vm.template)
+    cpu, vcpus, memory = (attributes.SINGLES[it].canonical(given.get(it)) for it in _SIZE.fields)
+    return Size(Decimal(cpu or old.cpu), int(vcpus or old.vcpus), int(memory or old.memory_mb))
