@@ -156,3 +156,18 @@ def test_level_3_has_only_copies():
     configure(known, "TM_MAD=shared")
     assert Datastore.load(known, 1).template.get("LN_TARGET") == "SYSTEM"
     known.close()
+
+
+def test_an_image_datastore_limits_the_system_datastores(known):
+    set_up(known, f'TM_MAD=shared COMPATIBLE_SYS_DS="{SHARED}, 101"')
+    oid, extra = create(known), TemplateArgument.parse("")
+    with pytest.raises(Failure, match="0 is not in COMPATIBLE_SYS_DS of datastore 1"):
+        known(ONEADMIN, "one.vm.deploy", oid, 0, False, 0, extra)
+    known(ONEADMIN, "one.vm.deploy", oid, 0, False, -1, extra)
+    assert Vm.load(known, oid).current_history.ds_id == SHARED
+
+
+def test_an_immutable_image_is_neither_written_nor_copied_back(known):
+    ready(prepared(known), "SIZE=10 PERSISTENT=YES PERSISTENT_TYPE=immutable")
+    disk = Vm.load(known, create(known, "DISK=[IMAGE=disk, READONLY=NO]")).spec.vector("DISK")
+    assert (disk["READONLY"], disk["SAVE"], disk["CLONE"]) == ("YES", "NO", "NO")
