@@ -35,7 +35,7 @@ class Part:
     """Tests that run together.
 
     Attributes:
-        tests: prefixes of test IDs.
+        tests: prefixes of test IDs, in which one ``*`` may stand for a test's name.
         command: arguments of Python, for a part that is not run by pytest.
         needs: keys of PREPARATIONS.
         workers_per_cpu: pytest processes; 0 runs one test at a time.
@@ -135,7 +135,15 @@ SLOW = (
         needs=("host lab", "UEFI guest"),
         workers_per_cpu=1,
     ),
-    Part("ceph", ("tests/cloud/ceph/",), needs=("host lab", "Ceph"), workers_per_cpu=1),
+    Part(
+        "ceph",
+        (
+            *_files("tests/cloud", "ceph ceph_fencing"),
+            "tests/cloud/test_storage_contract.py::*[real-ceph",
+        ),
+        needs=("host lab", "Ceph"),
+        workers_per_cpu=1,
+    ),
     Part("bare-metal", ("tests/hosts/",), needs=("network tools", "MariaDB", "Debian machines")),
     Part("apiserver", ("tests/apiserver/",), needs=("Helm", "API server", "cert-manager")),
     _on_kind(
@@ -167,7 +175,7 @@ def part_of(test_id: str, markers: Collection[str]) -> str:
         (len(prefix), part.name)
         for part in PARTS.values()
         for prefix in part.tests
-        if test_id.startswith(prefix)
+        if test_id.startswith(prefix.partition("*")[0]) and prefix.partition("*")[2] in test_id
     ]
     if matches:
         return max(matches)[1]

@@ -10,6 +10,7 @@ from lab.cloudlab import gates, servers
 from lab.cloudlab.cloud import Cloud
 from lab.cloudlab.servers import Servers
 from lab.hostlab import guests, records
+from lab.hostlab.ceph import Ceph
 from lab.hostlab.lab import Lab, temporary
 
 
@@ -19,6 +20,14 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     with temporary(tmp_path_factory.mktemp("lab")) as lab:
         yield lab
         assert not records.overlaps(lab.runs())
+
+
+@pytest.fixture(scope="module")
+def ceph(lab: Lab) -> Ceph:
+    """A real Ceph cluster for the hosts. Its tests belong in the part ``ceph``."""
+    cluster = Ceph(lab)
+    cluster.start()
+    return cluster
 
 
 @pytest.fixture(scope="module")

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import asyncio
+from posixpath import basename
 from typing import Any
 
 from lab.hostlab import guests
+from lab.hostlab.ceph import POOL, USER, Ceph
 from lab.hostlab.lab import Lab
 from oned.agent.agent import Agent
-from oned.agent.protocol import Token
+from oned.agent.protocol import Location, Token
 from oned.controller.drivers.ssh.driver import SshDriver
 from proof.orders import DATASTORES, Subject, Vm
+from proof.sim.cloud import ceph as simulated
 from proof.sim.cloud.files import Directory, DiskImage
 from proof.sim.cloud.hypervisor import Health, Hypervisor
 from proof.sim.cloud.system import SimSystem
@@ -19,6 +22,17 @@ from tests.cloud.contract_hosts import until
 SHARED_ID = 50
 SHARED = f"{DATASTORES}/{SHARED_ID}"
 TOKEN = Token(history="zone", term=1)
+CLUSTER: Any = {
+    **dict.fromkeys(("config", "key_file", "data_pool"), ""),
+    "monitors": [],
+    "user": USER,
+    "secret": "0e0e0e0e-0000-4000-8000-000000000001",
+}
+
+
+def locate(path: str) -> Location:
+    """A file, or an RBD image that is named ``pool/image``."""
+    return Location(host="", path=path) | ({} if path.startswith("/") else {"ceph": CLUSTER})
 
 
 class RealPair:
@@ -60,6 +74,25 @@ class RealPair:
         await until(lambda: self.writes(path) == count)
 
 
+class RealCephPair(RealPair):
+    def __init__(self, lab: Lab, ceph: Ceph) -> None:
+        super().__init__(lab)
+        self._ceph = ceph
+
+    def new_image(self) -> str:
+        self._ceph.run("rbd", "import", guests.tiny(), name := f"{POOL}/{Subject().name}")
+        return name
+
+    def exists(self, path: str) -> bool:
+        return super().exists(path) if path[0] == "/" else basename(path) in self._ceph.images()
+
+    def writes(self, path: str) -> int:
+        return self._ceph.read_byte(path, 512)
+
+    def is_thin(self, path: str) -> bool:
+        return "parent:" in self._ceph.run("rbd", "info", path)
+
+
 class SimulatedPair:
     def __init__(self) -> None:
         loop, mount = asyncio.get_running_loop(), Directory()
@@ -84,10 +117,10 @@ class SimulatedPair:
         return path
 
     def exists(self, path: str) -> bool:
-        return self._files.find(path) is not None
+        return self._files.find(simulated.path_of(path)) is not None
 
     def writes(self, path: str) -> int:
-        return len(self._files.read(path).writes)
+        return len(self._files.read(simulated.path_of(path)).writes)
 
     def is_thin(self, path: str) -> bool:
         return self._files.read(path).external
@@ -95,6 +128,19 @@ class SimulatedPair:
     async def let_guest_write(self, vm: Vm, _path: str, count: int) -> None:
         (domain,) = (it.domains[vm.name] for it in self._nodes.values() if vm.name in it.domains)
         domain.write(count)
+
+
+class SimulatedCephPair(SimulatedPair):
+    def __init__(self) -> None:
+        super().__init__()
+        self._pool = simulated.connect(it.files for it in self._nodes.values()).entries[POOL]
+
+    def new_image(self) -> str:
+        self._pool.change({(name := Subject().name): simulated.RbdImage(DiskImage())})
+        return f"{POOL}/{name}"
+
+    def is_thin(self, path: str) -> bool:
+        return self._pool.entries[basename(path)].parent is not None
 
 
 Pair = RealPair | SimulatedPair

@@ -15,7 +15,15 @@ from oned.resources.datastores.backends import BY_TM_MAD, Backend
 from oned.resources.vms import volumes
 from proof.orders import DATASTORES, Subject, Vm, disk
 from tests.cloud.contract_hosts import do, send
-from tests.cloud.storage_hosts import SHARED, Pair, RealPair, SimulatedPair
+from tests.cloud.storage_hosts import (
+    SHARED,
+    Pair,
+    RealCephPair,
+    RealPair,
+    SimulatedCephPair,
+    SimulatedPair,
+    locate,
+)
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
 
@@ -23,11 +31,14 @@ BACKENDS = {it.name: it for it in BY_TM_MAD.values()}
 KINDS = [
     pytest.param(it, kind, id=f"{it.name}-{kind}")
     for it in BACKENDS.values()
-    for kind, has in (("copy", True), ("thin", it.thin_formats), ("link", it.is_shared))
+    for kind, has in (("copy", True), ("thin", it.thin_formats), ("link", it.is_central))
     if has
 ]
-shared = pytest.mark.parametrize(
-    "backend", [it for it in BACKENDS.values() if it.is_shared], ids=lambda it: it.name
+shared, central, pooled = (
+    pytest.mark.parametrize(
+        "backend", [it for it in BACKENDS.values() if getattr(it, has)], ids=lambda it: it.name
+    )
+    for has in ("is_shared", "is_central", "has_pool")
 )
 
 
@@ -41,11 +52,20 @@ class Guest(Vm):
             self.directory = f"{SHARED}/{self.oid}"
         self.disk = image if kind == "link" else f"{self.directory}/disk.0"
         self.volume = disk(image, disk_format="qcow2") | {"kind": kind}
+        if backend.has_pool:
+            self.disk = image if kind == "link" else f"{image}-{self.oid}-0"
+            self.volume |= {"format": "raw", "source": locate(image), "volume": locate(self.disk)}
 
     def order(self, action: str, seconds: int = 600, **arguments: Any) -> Order:
         order = super().order(action, seconds, **arguments)
         order["work"]["machine"].update(storage=self.backend.name, epoch=self.epoch)
+        if self.backend.has_pool:
+            order["work"]["machine"]["volumes"] = [self.volume]
+            order["work"].setdefault("with_volumes", True)
         return order
+
+    def take_over(self) -> Order:
+        return self.order("take-over", disks=None if self.backend.is_shared else [], port=0)
 
     def create(self) -> Order:
         return self.order("prepare", disks=[self.volume])
@@ -54,15 +74,20 @@ class Guest(Vm):
         work = self.boot()["work"]
         domain = etree.fromstring(work["xml"])
         node = domain.find("devices/disk")
-        driver = etree.Element("driver", type="qcow2", cache="writethrough")
+        driver = etree.Element("driver", type=self.volume["format"], cache="writethrough")
         node.replace(node.find("source"), driver)
         volumes.add_source(node, work["machine"], self.volume)
         return self.boot(xml=etree.tostring(domain, encoding="unicode"))
 
 
 @pytest.fixture(params=["simulated", "real"])
-async def pair(request: pytest.FixtureRequest) -> AsyncIterator[Pair]:
-    made = RealPair(request.getfixturevalue("lab")) if request.param == "real" else SimulatedPair()
+async def pair(request: pytest.FixtureRequest, backend: Backend) -> AsyncIterator[Pair]:
+    if request.param == "simulated":
+        made = SimulatedCephPair() if backend.has_pool else SimulatedPair()
+    elif backend.has_pool:
+        made = RealCephPair(*map(request.getfixturevalue, ("lab", "ceph")))
+    else:
+        made = RealPair(request.getfixturevalue("lab"))
     with closing(made):
         await made.connect()
         yield made
@@ -89,17 +114,20 @@ async def test_a_volume_lasts_until_it_is_deleted(pair: Pair, backend: Backend, 
     assert (pair.writes(vm.disk), pair.is_thin(vm.disk)) == (1, kind == "thin")
     await do(host, vm.order("delete"), vm.order("delete"))
     assert not pair.exists(vm.directory)
+    assert pair.exists(vm.disk) == (kind == "link")
     assert pair.writes(image) == (kind == "link")
 
 
-@shared
+@central
 async def test_a_former_host_can_change_nothing(pair: Pair, backend: Backend) -> None:
     (old, new), vm = pair.hosts, Guest(backend, pair.new_image(), "thin")
     await do(old, vm.create())
-    late = [vm.start(), vm.create(), *map(vm.order, ("activate", "delete", "cleanup"))]
+    late = [vm.start(), vm.create(), *map(vm.order, ("activate", "delete"))]
+    late += [vm.order("delete-disk", disk=vm.volume), vm.take_over()]
+    late += [vm.order("cleanup")] if backend.is_shared else []
     release = vm.order("release")
     vm.epoch = 2
-    await do(new, vm.order("activate"))
+    await do(new, vm.take_over())
     for order in late:
         await refused(old, order, "epoch 2")
     await do(new, vm.start())
@@ -126,6 +154,48 @@ async def test_a_running_guest_locks_its_files(pair: Pair, backend: Backend) -> 
     await refused(new, twin.start(), "lock")
     await refused(new, Subject().order("remove", path=image), "in use by a guest")
     await pair.let_guest_write(vm, vm.disk, 1)
+
+
+@pooled
+async def test_an_open_volume_gets_no_second_writer(pair: Pair, backend: Backend) -> None:
+    (old, new), vm = pair.hosts, Guest(backend, pair.new_image(), "thin")
+    await do(old, vm.create(), vm.start())
+    await pair.let_guest_write(vm, vm.disk, 1)
+    vm.epoch = 2
+    await do(new, vm.order("prepare", disks=[]))
+    for order in (vm.start(), vm.order("delete"), Guest(backend, vm.disk, "link").create()):
+        await refused(new, order | {"timeout_seconds": 0}, "in use by a guest")
+    await do(new, vm.order("delete", with_volumes=False))
+    assert pair.writes(vm.disk) == 1
+    await do(new, vm.take_over() | {"timeout_seconds": 20})
+
+
+@pooled
+async def test_the_volume_of_another_vm_stays(pair: Pair, backend: Backend) -> None:
+    host, image = pair.hosts[0], pair.new_image()
+    former, vm, third = (Guest(backend, image, "thin") for _ in range(3))
+    await do(host, former.create(), former.start())
+    await pair.let_guest_write(former, former.disk, 1)
+    vm.volume = former.volume  # A restored zone has given out the ID again.
+    await do(host, former.order("release"), vm.order("delete"))
+    assert pair.writes(former.disk) == 1
+    await do(host, vm.create())
+    await refused(host, former.start(), "belongs to another VM")
+    pool = {"directory": "one", "ceph": locate(image)["ceph"], "vms": []}
+    (aside,) = (await host.ask({"query": "measure", **pool}))["orphans"]
+    assert (pair.writes(former.disk), pair.writes(f"one/{aside}")) == (0, 1)
+    third.volume["volume"] = locate(pair.new_image())
+    await refused(host, third.create(), "this zone did not create it")
+
+
+@pooled
+async def test_a_clone_has_the_changes_of_a_persistent_use(pair: Pair, backend: Backend) -> None:
+    host, image = pair.hosts[0], pair.new_image()
+    before, user, after = (Guest(backend, image, kind) for kind in ("thin", "link", "thin"))
+    await do(host, before.create(), user.create(), user.start())
+    await pair.let_guest_write(user, image, 1)
+    await do(host, user.order("release"), after.create())
+    assert (pair.writes(before.disk), pair.writes(after.disk)) == (0, 1)
 
 
 @shared

@@ -1,4 +1,4 @@
-"""A simulated Ceph cluster. Hosts have it as a directory, so that guests open its images like files."""
+"""A simulated Ceph cluster. Hosts mount it, so that guests open its images like files."""
 
 from __future__ import annotations
 

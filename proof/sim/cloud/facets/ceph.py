@@ -70,6 +70,10 @@ class _Cluster:
 
     async def rename(self, image: str, target: str) -> None:
         await self._system.step(f"rename to {target}")
+        if snapshot := image.partition("@")[2]:
+            snapshots = self._open(image).snapshots
+            snapshots[target.partition("@")[2]] = snapshots.pop(snapshot)
+            return
         self._require_free(target)
         self._host.observer.acts(self._host, "replace", path_of(target))
         self._change({image: None, target: self._open(image)})

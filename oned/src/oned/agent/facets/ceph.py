@@ -39,7 +39,7 @@ class Cluster(Protocol):
         """Grow an image if it is smaller."""
 
     async def rename(self, image: str, target: str) -> None:
-        """Fails if the target exists."""
+        """Rename an image or a snapshot. Fails if the target exists."""
 
     async def snapshots(self, image: str) -> list[str]: ...
 

@@ -84,7 +84,8 @@ class _Cluster:
 
     async def rename(self, image: str, target: str) -> None:
         # It takes several writes, so it is never killed.
-        await self._rbd("rename", image, target, seconds=None, outlives_agent=True)
+        command = ("snap", "rename") if "@" in image else ("rename",)
+        await self._rbd(*command, image, target, seconds=None, outlives_agent=True)
 
     async def snapshots(self, image: str) -> list[str]:
         return [it["name"] for it in await self._query("rbd", "snap", "ls", image)]

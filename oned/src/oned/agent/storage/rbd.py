@@ -20,6 +20,7 @@ OWNER = "onezone.owner"
 BASE = "snap"
 """The snapshot of an image from which the disks of VMs are cloned, as in OpenNebula."""
 
+_REVERTING = "onezone.reverting."
 _WATCH_SECONDS = 40
 """Ceph forgets a client 30 seconds after it has died."""
 _POLL_SECONDS = 2
@@ -34,6 +35,7 @@ class RbdImage:
         self._zone = attempt.fence.token["history"].partition(".")[0]
         self._owner = f"{self._zone} {subject}"
         self._partial = f"{self.name}.part-{subject}"
+        self._reverting = f"{_REVERTING}{self.name}"  # with the name, since copies inherit keys
 
     async def metadata(self) -> dict[str, str] | None:
         return await self.cluster.metadata(self.name)
@@ -108,6 +110,21 @@ class RbdImage:
         for name in (self._partial,) if is_foreign else (self.name, self._partial):
             await attempt.check()
             await attempt.interruptible(cluster.remove(name))
+
+    async def revert(self, snapshot: str) -> None:
+        """A rollback is not atomic. So it is recorded first, and finished before any other use."""
+        await self.require_unused()
+        await self.remove_snapshots(BASE)
+        await self._attempt.check()
+        await self.cluster.set_metadata(self.name, self._reverting, snapshot)
+        await self.finish_revert({self._reverting: snapshot})
+
+    async def finish_revert(self, metadata: Mapping[str, str] | None) -> None:
+        if metadata and (snapshot := metadata.get(self._reverting)):
+            await self._attempt.say(f"Reverting {self.name} to snapshot {snapshot}")
+            await self._attempt.check()
+            await self.cluster.roll_back(f"{self.name}@{snapshot}")
+            await self.cluster.remove_metadata(self.name, self._reverting)
 
     async def remove_snapshots(self, only: str = "") -> None:
         for name in await self.cluster.snapshots(self.name):

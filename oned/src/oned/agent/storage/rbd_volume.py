@@ -13,20 +13,19 @@ from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
 from oned.agent.protocol import Disk, Machine
 from oned.agent.storage.guest import Guest
-from oned.agent.storage.rbd import BASE
-from oned.agent.storage.rbd_snapshots import RbdDisk
+from oned.agent.storage.rbd import BASE, RbdImage
+from oned.agent.storage.rbd_content import RbdContent
 
 _EPOCH = "onezone.epoch."
 _EVICTION_SECONDS = 30 * 24 * 3600
 """For one client of a fenced host. Nobody removes these entries, so they must expire."""
 
 
-class RbdVolume(RbdDisk):
-    def __init__(
-        self, attempt: Attempt, machine: Machine, disk: Disk, guest: Guest | None = None
-    ) -> None:
-        super().__init__(attempt, disk["volume"], guest)
-        self._machine, self._disk = machine, disk
+class RbdVolume:
+    def __init__(self, attempt: Attempt, machine: Machine, disk: Disk) -> None:
+        self._attempt, self._machine, self._disk = attempt, machine, disk
+        self._image = RbdImage(attempt, disk["volume"])
+        self._name, self._cluster = self._image.name, self._image.cluster
         self._is_link = disk.get("kind") == "link"
         # A restored zone repeats epochs, and a persistent image passes from VM to VM.
         history = sha256(attempt.fence.token["history"].encode()).hexdigest()[:12]
@@ -40,6 +39,10 @@ class RbdVolume(RbdDisk):
         if self._is_link and not self._disk.get("is_cdrom"):
             await self._image.remove_snapshots(BASE)  # The guest's writes would outdate it.
         await self._cluster.provide_secret()
+
+    async def open(self, guest: Guest | None) -> RbdContent:
+        await self.require()
+        return RbdContent(self._attempt, self._disk["volume"], guest)
 
     async def set_aside(self) -> None:
         if not self._is_link and (found := await self._inspect()) is not None:
@@ -64,7 +67,7 @@ class RbdVolume(RbdDisk):
             return
         if not is_open:
             await self._image.require_unused()
-            await self._finish_revert(found)
+            await self._image.finish_revert(found)
         if key not in found:
             await self._attempt.check()
             await self._cluster.set_metadata(self._name, key, "taken")

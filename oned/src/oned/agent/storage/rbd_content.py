@@ -1,0 +1,82 @@
+"""Resizes, snapshots and exports an RBD image. Snapshots are named by number, as in OpenNebula."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from oned.agent.attempt import Attempt
+from oned.agent.errors import Failed
+from oned.agent.protocol import Location
+from oned.agent.storage.guest import Guest
+from oned.agent.storage.rbd import RbdImage
+
+_EXPORT = "export"
+"""The temporary snapshot from which the present content is copied."""
+
+
+class RbdContent:
+    def __init__(self, attempt: Attempt, location: Location, guest: Guest | None) -> None:
+        self._attempt, self._guest = attempt, guest
+        self._image = RbdImage(attempt, location)
+        self._name, self._cluster = self._image.name, self._image.cluster
+
+    async def size_mb(self) -> int:
+        return await self._cluster.size_mb(self._name)
+
+    async def grow(self, size_mb: int) -> None:
+        await self._finish_revert()
+        if self._guest is None:
+            await self._attempt.check()
+            await self._cluster.grow(self._name, size_mb)
+        elif await self.size_mb() < size_mb:
+            await self._guest.resize(size_mb)
+
+    async def snapshots(self) -> list[int]:
+        return sorted(map(int, filter(str.isdecimal, await self._cluster.snapshots(self._name))))
+
+    async def create_snapshot(self, number: int) -> None:
+        attempt, name = self._attempt, f"{self._name}@{number}"
+        await self._finish_revert()
+        # A restored zone gives out IDs again.
+        if not attempt.noted("vacated"):
+            if number in await self.snapshots():
+                await attempt.check()
+                await self._cluster.rename(name, f"{name}.stale-{attempt.unique_name()}")
+            await attempt.note("vacated", True)
+        await self._capture(name)
+
+    async def revert(self, number: int) -> None:
+        if number not in await self.snapshots():
+            raise Failed(f"{self._name} has no snapshot {number}")
+        await self._image.revert(str(number))
+
+    async def delete_snapshot(self, number: int) -> None:
+        await self._finish_revert()
+        await self._image.remove_snapshots(str(number))
+
+    async def export(self, image: Location, snapshot: int | None) -> None:
+        await self.settle()
+        await RbdImage(self._attempt, image).publish(partial(self._copy, snapshot))
+        await self._image.remove_snapshots(_EXPORT)
+
+    async def settle(self) -> None:
+        await self._finish_revert()
+        await self._image.remove_snapshots(_EXPORT)
+
+    async def _copy(self, snapshot: int | None, target: str) -> None:
+        source = f"{self._name}@{_EXPORT if snapshot is None else snapshot}"
+        if snapshot is None:
+            await self._capture(source)
+        await self._attempt.say(f"Copying {source}")
+        await self._cluster.copy(source, target)
+
+    async def _capture(self, snapshot: str) -> None:
+        await self._attempt.check()
+        if self._guest:
+            async with self._guest.quiesced():
+                await self._cluster.create_snapshot(snapshot)
+        else:
+            await self._cluster.create_snapshot(snapshot)
+
+    async def _finish_revert(self) -> None:
+        await self._image.finish_revert(await self._image.metadata())

@@ -1,0 +1,83 @@
+"""A real guest on a real Ceph cluster with cephx, while leaders are killed."""
+
+from __future__ import annotations
+
+import pytest
+
+from lab.cloudlab.cloud import MIGRATABLE, Cloud, settle, vm_template
+from lab.cloudlab.gates import Moment
+from lab.cloudlab.guest import Guest
+from lab.cloudlab.servers import Servers
+from lab.hostlab import guests
+from lab.hostlab.ceph import Ceph
+from oned.model.vm_states import State
+from tests.cloud.ceph_cloud import Pool
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
+
+
+def test_a_guest_with_ceph_and_file_disks(
+    cloud: Cloud, zone: Servers, ceph: Ceph, linux_image: str
+) -> None:
+    pool = Pool(cloud, ceph)
+    base = pool.image("os", f"PATH={linux_image}")
+    data = pool.image("data", "TYPE=DATABLOCK SIZE=8 FS=ext4 PERSISTENT=YES")
+    assert ceph.read_byte(f"one/one-{data}", 1080) == 0x53, "the magic number of ext4"
+    file = cloud.import_image("file", guests.tiny(), "TYPE=DATABLOCK")
+    more = f"DISK=[IMAGE_ID={file}] DISK=[TYPE=swap, SIZE=4, DEV_PREFIX=vd] {MIGRATABLE}"
+    guest = Guest.boot(cloud, zone, vm_template(base, guests.LINUX_MEMORY_MB) + more, pool.system)
+    clone, first = f"one-{base}-{guest.vm}-0", guest.page()
+    assert ceph.images() == [f"one-{base}", clone, f"one-{data}", f"one-sys-{guest.vm}-2"]
+    assert f"parent: one/one-{base}@snap" in ceph.run("rbd", "info", f"one/{clone}")
+
+    guest.change("attach", f"DISK=[IMAGE_ID={data}]")
+    guest.change("diskresize", 0, "300")
+    guest.shows(lambda it: (len(it["disks"]), it["disks"]["vda"]["size_mb"]) == (4, 300))
+    with guest.leader_killed("send", Moment.AFTER):
+        guest.call("migrate", cloud.host_id(cloud.lab.hosts[0]), True, False, -1, 0)
+    guest.change("detach", 4)
+    snapshot, later = guest.change("disksnapshotcreate", 0, "before"), guest.page()
+    assert (later["booted"], len(later["disks"])) == (first["booted"], 3)
+
+    guest.act("poweroff-hard", State.POWEROFF)
+    guest.change("disksnapshotrevert", 0, snapshot)
+    guest.act("resume", State.RUNNING)
+    assert guest.page()["counter"] == later["counter"]
+    assert "ORPHANS" not in cloud.call("datastorepool.info")
+    guest.act("terminate-hard", State.DONE)
+    assert ceph.images() == [f"one-{base}", f"one-{data}"]
+    pool.delete(base, data)
+
+
+def test_a_disk_outlasts_its_placements(
+    cloud: Cloud, zone: Servers, ceph: Ceph, tiny_image: str
+) -> None:
+    pool = Pool(cloud, ceph)
+    base = pool.image("tiny", f"PATH={tiny_image}")
+    cdrom = pool.image("cd", f"PATH={tiny_image} TYPE=CDROM DEV_PREFIX=hd")
+    template = f"{vm_template(base)} DISK=[IMAGE_ID={cdrom}]"
+    guest = Guest(cloud, zone, cloud.call("vm.allocate", template, True))
+    with guest.leader_killed("prepare", Moment.AFTER):
+        guest.begin("release", State.RUNNING)
+    assert cloud.info("vm", guest.vm).findtext(".//HISTORY/DS_ID") == str(pool.system)
+    pool.wait_for_boots(guest.vm, 1)
+    other = next(it for it in cloud.lab.hosts if not it.domains())
+    guest.change("migrate", cloud.host_id(other), False, False, -1, 0)
+    assert other.domains() == [f"one-{guest.vm}"]
+    guest.act("undeploy", State.UNDEPLOYED)
+    guest.act("resume", State.RUNNING)
+    pool.wait_for_boots(guest.vm, 2)
+
+    saved = pool.wait_until_ready(guest.change("disksaveas", 0, "saved", "", -1))
+    copy = pool.wait_until_ready(cloud.call("image.clone", saved, "copy", -1))
+    guest.act("undeploy-hard", State.UNDEPLOYED)
+    guest.act("terminate", State.DONE)
+    assert ceph.read_byte(f"one/one-{copy}", 512) == 2
+    pool.delete(base, cdrom, saved, copy)
+
+
+def test_a_wrong_setting_is_named(cloud: Cloud, ceph: Ceph) -> None:
+    oid = cloud.ensure("datastore", "wrong", f"DS_MAD=ceph {ceph.attributes}", -1)
+    for setting, error in (("POOL_NAME=two", "has no pool two"), ("CEPH_USER=nobody", "keyring")):
+        cloud.call("datastore.update", oid, setting, 1)
+        settle(lambda error=error: error not in (it := cloud.call("datastore.info", oid)) and it)
