@@ -8,12 +8,24 @@ cover the way there.
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Awaitable, Callable
 
 from proof.sim.cloud import faults
 from proof.sim.cloud.declarations import OS_IMAGE, PERSISTENT_IMAGE
 from proof.sim.cloud.system import STEP_SECONDS
 from proof.sim.cloud.trial import CloudTrial
 from proof.sim.cloud.users import until
+
+_IMAGE_CALLS: dict[str, Callable[[CloudTrial], Awaitable[None]]] = {
+    "image-import": lambda it: it.users.create_image(empty=False),
+    "image-create": lambda it: it.users.create_image(empty=True),
+    "image-upload": lambda it: it.users.upload_image(),
+    "image-clone": lambda it: it.users.clone_image(OS_IMAGE),
+    "image-delete": lambda it: it.users.delete_image(OS_IMAGE),
+    "image-delete-newest": lambda it: it.users.delete_image(max(it.world.judge.tables.images)),
+    "add-files": lambda it: it.users.add_files(),
+}
+_FILES = 'OS = [KERNEL_DS = "$FILE[IMAGE=KERNEL]"] CONTEXT = [FILES_DS = "$FILE[IMAGE=CONTEXT]"]'
 
 MOMENT_SECONDS = 0.14
 """Long enough for a host to begin a copy, a start or a shutdown, and too short to finish it."""
@@ -55,12 +67,10 @@ async def _call(trial: CloudTrial, word: str) -> None:
             await users.create(extra="TPM = [ MODEL = tpm-crb ]\n")
         case "create-persistent":
             await users.create(images=(PERSISTENT_IMAGE,))
-        case "image-import" | "image-create":
-            await users.create_image(empty=word == "image-create")
-        case "image-clone":
-            await users.clone_image(OS_IMAGE)
-        case "image-delete":
-            await users.delete_image(OS_IMAGE)
+        case "create-with-files":
+            await users.create(extra=_FILES)
+        case _ if word in _IMAGE_CALLS:
+            await _IMAGE_CALLS[word](trial)
         case _:
             if vm := trial.world.judge.tables.vms.get(0):  # a fault may have prevented it
                 await users.act(vm, word)

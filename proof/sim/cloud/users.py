@@ -10,6 +10,7 @@ from itertools import count
 from proof.chaos.clients import Answer
 from proof.linearizability import Outcome
 from proof.sim.clients import SimCaller
+from proof.sim.cloud import uploads
 from proof.sim.cloud.catalogue import VERBS
 from proof.sim.cloud.declarations import CEPH, LOCAL, OS_IMAGE
 from proof.sim.cloud.storage import STORAGE_HOST
@@ -124,6 +125,19 @@ class Users:
         text = f'NAME = "image{next(self._numbers)}"\n{kind}'
         operation = "image-create" if empty else "image-import"
         await self._call(operation, self._alice, "one.image.allocate", text, IMAGE_DATASTORE)
+
+    async def upload_image(self) -> None:
+        uploads.keep_sending(self._world)
+        text = f'NAME = "image{next(self._numbers)}"\n{uploads.TEMPLATE}'
+        await self._call("image-upload", self._alice, "one.image.allocate", text, IMAGE_DATASTORE)
+
+    async def add_files(self) -> None:
+        """Import a kernel and a context file, each named after its type."""
+        files = 2
+        await self._must("one.datastore.update", files, f"BRIDGE_LIST = {STORAGE_HOST}", 1)
+        for kind in ("KERNEL", "CONTEXT"):
+            text = f"NAME = {kind}\nTYPE = {kind}\nPATH = {UPLOAD}"
+            await self._call("image-import", self._alice, "one.image.allocate", text, files)
 
     async def clone_image(self, oid: int) -> None:
         name = f"image{next(self._numbers)}"

@@ -8,6 +8,7 @@ from functools import partial
 from typing import ClassVar
 
 from oned.model.access.acl import ObjectType
+from oned.model.access.callers import ONEADMIN
 from oned.model.access.permissions import Right
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
@@ -22,7 +23,7 @@ from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.model.tables.levels import Level
 from oned.resources import images
 from oned.resources.images import Image
-from oned.resources.vms import allocation, attributes, disks, leniency, spec
+from oned.resources.vms import allocation, attributes, disks, file_images, leniency, spec
 from oned.resources.vms.origin import Origin
 from oned.template import Template, Vector
 
@@ -79,6 +80,8 @@ def _updated(call: Call, found: VmTemplate, old: Template) -> None:
     _check_limits(found.template)
     _check_user_inputs(call, found.template, old)
     leniency.check_template(found.template, old)
+    if found.uid == ONEADMIN:  # Others may have the right to change it.
+        file_images.check_host_paths(call, found.template, old)
     sealing.check_own(call, KIND, found.template, old=old)
 
 
@@ -203,7 +206,7 @@ def _instantiate(  # noqa: PLR0917  # the parameters of the API
 ) -> int:
     source = call.load_authorized(VmTemplate, oid, Right.USE)
     new, extra = source.template, given.accept()
-    origin = Origin(Template.stored(new))
+    origin = Origin(Template.stored(new), is_trusted=source.uid == ONEADMIN)
     if new.get("VROUTER").upper() == "YES":
         raise action_error("Virtual router templates cannot be instantiated")
     if checks.is_yes(new, "VROUTER"):

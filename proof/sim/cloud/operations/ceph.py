@@ -3,7 +3,7 @@
 ON_CEPH = (
     *("create", "resume", "terminate-hard", "terminate-persistent"),
     *("recover-delete", "recover-recreate"),
-    *("image-import", "image-create", "image-clone", "image-delete"),
+    *("image-import", "image-create", "image-clone", "image-delete", "image-upload"),
     *("disk-attach", "disk-attach-off", "disk-attach-fails", "disk-detach"),
     *("live-migrate", "live-migrate-recalled", "live-migrate-deleted", "migrate"),
 )

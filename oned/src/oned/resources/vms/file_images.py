@@ -22,8 +22,9 @@ from oned.resources.datastores import Datastore
 from oned.resources.images import Image, Type
 from oned.resources.vms.hardware import section
 from oned.resources.vms.model import Vm
-from oned.template import Vector
-from oned.template.types import is_off
+from oned.resources.vms.origin import Origin
+from oned.template import Template, Vector
+from oned.template.types import bare, is_off
 
 VECTOR = "FILE_IMAGE"
 FILES_MAX = 32
@@ -43,7 +44,7 @@ _KEYS = frozenset({"IMAGE", "IMAGE_ID", "IMAGE_UID", "IMAGE_UNAME"})
 _SYNTAX = 'Write $FILE[IMAGE_ID=7] or $FILE[IMAGE="name", IMAGE_UNAME="owner"] for each file'
 
 
-def resolve_boot(draft: Draft, vm: Vm) -> None:
+def resolve_boot(draft: Draft, vm: Vm, origin: Origin) -> None:
     """Take the images that a new VM's KERNEL_DS and INITRD_DS name."""
     system = dict(section(vm, "OS"))
     for use, kind in _BOOT_TYPES.items():
@@ -66,16 +67,24 @@ def resolve_boot(draft: Draft, vm: Vm) -> None:
         }
         vm.spec.set("OS", Vector(system))
         _check_size(vm)
-    check_host_paths(draft.call, system, {})
+    check_host_paths(draft.call, vm.spec, origin.template)
+    if not origin.is_trusted:
+        for use, _ in sorted(_host_paths(vm.spec) & _host_paths(origin.template)):
+            raise internal_error(f"OS/{use} needs a template that oneadmin owns. Use {use}_DS")
 
 
-def check_host_paths(call: Call, new: Mapping[str, str], old: Mapping[str, str]) -> None:
+def check_host_paths(call: Call, new: Template, old: Template) -> None:
     """Restrict OS/KERNEL and OS/INITRD whatever oned.conf says: they show a guest any file."""
-    for use in _BOOT_TYPES:
-        if not is_off(new.get(use, "")) and new[use] != old.get(use) and not call.caller.is_admin:
+    if not call.caller.is_admin:
+        for use, _ in sorted(_host_paths(new) - _host_paths(old)):
             raise unauthorized(
                 call.caller.uid, f"Template includes a restricted attribute OS/{use}. Use {use}_DS"
             )
+
+
+def _host_paths(template: Template) -> set[tuple[str, str]]:
+    found = ((use, it.get(use, "")) for it in template.vectors("OS") for use in _BOOT_TYPES)
+    return {(use, bare(path)) for use, path in found if not is_off(path)}
 
 
 def resolve_context(draft: Draft, vm: Vm, text: str) -> str:

@@ -16,10 +16,12 @@ class Origin:
     Attributes:
         template: the VM template, without extra attributes. Empty for ``vm.allocate``.
         warnings: about values that are accepted but do not apply as written.
+        is_trusted: oneadmin owns the VM template.
     """
 
     template: Template = field(default_factory=Template)
     warnings: list[str] = field(default_factory=list)
+    is_trusted: bool = False
 
     def log_lines(self) -> list[str]:
         """The warnings for the VM's log, each once and limited in number."""
