@@ -189,6 +189,7 @@ OPERATIONS: tuple[Operation, ...] = (
 )
 
 OWN_TESTS = {
+    **dict.fromkeys(("exec", "exec-cancel"), "tests/cloud/test_guest_access.py"),
     **dict.fromkeys(
         ("stop", "undeploy", "deploy-stopped", "deploy-undeployed"), "tests/cloud/test_undeploy.py"
     ),

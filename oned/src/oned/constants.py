@@ -12,6 +12,9 @@ ADMIN_PORT = 2636
 CA_PORT = 2637
 """The zone's CA, on the one server that has its key: machines join and renew certificates there."""
 
+TUNNEL_ERROR_HEADER = "X-One-Error"
+"""Why a tunnel is refused, percent-encoded: WebSocket libraries do not show a response's body."""
+
 LEVEL = "ONED_LEVEL"
 """The row of ``system_attributes`` with the zone's level: see ``oned.model.tables.levels``."""
 

@@ -78,7 +78,7 @@ def test_path_of_an_image_is_absolute_unless_it_is_a_url(typed, tmp_path):
         ("onevm recover 0", "Give one of --failure, --success"),
         ("onevm lock 0 --use --admin", "Give one of --use, --manage"),
         ("onevm backup 0 --reset", "onevm backup is not supported yet."),
-        ("onevm terminate 0 --schedule +60", "onevm terminate --schedule is not supported yet."),
+        ("onevm recover 0 --interactive", "onevm recover --interactive is not supported yet."),
         ("oneimage create file", "The option --datastore is required."),
         ("onevnet addar 0 -i 10.0.0.1", "An address range needs a --size."),
         ("onetemplate instantiate 0 -m 2 --persistent", "Several persistent VMs need a --name"),

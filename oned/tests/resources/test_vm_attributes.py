@@ -16,7 +16,7 @@ from oned.template import Template, Vector
 
 REFUSED = {
     "SCHED_RANK=FREE_CPU": "SCHED_RANK is not supported yet",
-    "SCHED_ACTION=[ACTION=terminate]": "SCHED_ACTION is not supported yet",
+    "SCHED_ACTION=[ACTION=backup]": "is not supported yet",
     "VMGROUP=[VMGROUP_ID=0, ROLE=db]": "VMGROUP is not supported yet",
     "BACKUP_CONFIG=[KEEP_LAST=3]": "BACKUP_CONFIG: KEEP_LAST is not supported yet",
     "DISK=[IMAGE_ID=0, TM_MAD_SYSTEM=lvm]": "DISK 0: TM_MAD_SYSTEM other than",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
+from typing import Any
 from xml.etree import ElementTree as ET
 
 from oned.agent.errors import Failed
@@ -38,6 +39,7 @@ class Domain:
     Attributes:
         counter: the guest's last write, as its memory has it; None after a boot.
         disks: the writable files, by target device.
+        commands: the status of each one that its guest agent has started.
         has_locks: whether it holds QEMU's image locks, which a migration passes on.
         migration: the outgoing one that is in progress.
     """
@@ -50,6 +52,7 @@ class Domain:
         self.counter = counter
         self.disks: dict[str, File] = {}
         self.mirrors: dict[str, Mirror] = {}
+        self.commands: list[dict[str, Any]] = []
         self.has_locks = False
         self.migration: Migration | None = None
         for device in self.devices:

@@ -17,7 +17,7 @@ HostFault = Callable[[CloudWorld, Hypervisor], Stop | None]
 RESET_SECONDS = 0.3
 """After a power failure, until servers notice that their connections are gone."""
 
-_AT_MOST_ONCE = ("boot", "reboot", "reset")
+_AT_MOST_ONCE = ("boot", "exec", "reboot", "reset")
 """These may leave no trace, so one that is interrupted on its host is not repeated."""
 
 

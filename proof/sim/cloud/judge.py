@@ -234,6 +234,7 @@ class Judge(Observer):
 
     def unfinished(self) -> Findings:
         """What is still to happen."""
+        yield from self._check("unfinished")
         tables = self.tables
         for name, (host, order) in tables.orders.items():
             yield "every order finishes", f"{order['work']['action']} of {name} on {host}"

@@ -14,7 +14,7 @@ _GOALS = {"create": "RUNNING", "create-on-hold": "HOLD"} | {
 }
 _ANY_END = {state for states in FAILURE_STATES.values() for state in states}
 STARTS = ("create", "create-on-hold", *(name for name, verb in VERBS.items() if verb.boots))
-REBOOTS = ("reboot", "reboot-hard")
+REBOOTS = ("reboot", "reboot-hard", "schedule-reboot")
 
 
 @dataclass(slots=True)

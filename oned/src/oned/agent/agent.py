@@ -7,7 +7,7 @@ from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import TypeVar, cast
 
 from oned.agent import images, journal, machines
-from oned.agent.actions import declared
+from oned.agent.actions import declared, guest_commands
 from oned.agent.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.errors import AgentError, Failed, Superseded, Unavailable, Uncertain
 from oned.agent.fence import Fence
@@ -90,6 +90,8 @@ class Agent:
     async def ask(self, query: Query) -> Result:
         await self._fence.check()
         try:
+            if query["query"] == "command":
+                return await guest_commands.status(self._mounts, query)
             if query["query"] == "stat":
                 return await images.stat(self._mounts, query["origin"])
             return await measure(self._mounts, query)

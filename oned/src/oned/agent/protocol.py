@@ -310,7 +310,16 @@ class Measure(_MeasureOptions):
     directory: str
 
 
-Query = Union[Stat, Measure]
+class CommandStatus(TypedDict):
+    """Ask for the result of a command in a guest: see ``oned.agent.actions.guest_commands``."""
+
+    query: Literal["command"]
+    machine: Machine
+    token: str
+    pid: int
+
+
+Query = Union[Stat, Measure, CommandStatus]
 """Changes nothing, and is in no journal."""
 
 

@@ -12,7 +12,7 @@ from typing import Any
 import structlog
 from aiohttp import HttpVersion11, web
 
-from oned.api import backups, uploads
+from oned.api import backups, tunnels, uploads
 from oned.api.answers import LongAnswer
 from oned.api.bodies import SMALL, Bodies, Refused
 from oned.api.dispatcher import Dispatcher, Envelope
@@ -115,9 +115,11 @@ class ApiServer:
         self._turns = services.turns
         self._dispatcher = Dispatcher(services, registry or all_methods(), self._forwarder)
         self.changes = self._dispatcher.changes
+        self._tunnels = tunnels.Tunnels(services)
         self._routes: dict[str, _Route] = {
             uploads.PATH: uploads.Uploads(services).answer,
             backups.PATH: backups.Backups(services).answer,
+            tunnels.PATH: self._tunnels.answer,
         }
         self._rejected = services.metrics.reject
         self._bodies = Bodies(
@@ -188,6 +190,7 @@ class ApiServer:
             if self._listener is not None:
                 async with self._sharing:
                     self._listener.stop()
+            self._tunnels.stop()
             await self._settle_calls()
             await self._runner.cleanup()
             self._runner = None

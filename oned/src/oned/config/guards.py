@@ -27,9 +27,9 @@ OPERATIONS = (
     *("exec", "hold", "migrate", "nic-attach", "pci-attach", "poweroff", "reboot", "recover"),
     *("release", "rename", "resched", "resize", "restore", "resume", "retry", "sched-action"),
     *("sg-attach", "snapshot", "stop", "suspend", "terminate", "undeploy", "update", "updateconf"),
-    "vmgroup",
+    *("vmgroup", "console"),
 )
-"""The words of VM_*_OPERATIONS in OpenNebula."""
+"""The words of VM_*_OPERATIONS. All but ``console`` are OpenNebula's."""
 
 _WORD = re.compile(r"""[^\s,;|"'`\u00ab\u00bb\u2018-\u201f\u200b\ufeff]+""")
 _PATHS = {

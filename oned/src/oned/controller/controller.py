@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 
 from oned.agent.protocol import Query, Result, Token
 from oned.controller.drivers.interface import Driver
+from oned.controller.guest_commands import GuestCommands
 from oned.controller.links import Links
 from oned.controller.migrator import Migrator
 from oned.controller.monitor import Monitor
@@ -14,6 +15,7 @@ from oned.controller.rescheduler import Rescheduler
 from oned.controller.scheduler import Scheduler
 from oned.controller.sender import Sender
 from oned.controller.tasks import Tasks
+from oned.controller.timetable import Timetable
 from oned.errors import NotLeader
 from oned.model.calls.migrations import PROGRESS
 from oned.model.tables import levels, orders, rows, zone_history
@@ -25,16 +27,30 @@ from oned.raft.types import Term
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
 from oned.resources.images import Image
+from oned.resources.vms.guest_commands import RUNNING
 from oned.resources.vms.migration.tables import MARKS
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import scheduling
 from oned.resources.vms.scheduler.offers import Offers
+from oned.resources.vms.schedules.model import SCHEDULES
 from oned.transactions.changes import Changes
 
 _HOSTS, _DATASTORES, _VMS = Host.KIND.table, Datastore.KIND.table, Vm.KIND.table
 _IMAGES = Image.KIND.table
 
-FOLLOWED = frozenset({orders.TABLE, _HOSTS, _DATASTORES, _IMAGES, _VMS, PROGRESS.name, MARKS.name})
+FOLLOWED = frozenset(
+    {
+        orders.TABLE,
+        _HOSTS,
+        _DATASTORES,
+        _IMAGES,
+        _VMS,
+        PROGRESS.name,
+        MARKS.name,
+        RUNNING.name,
+        SCHEDULES.name,
+    }
+)
 """The tables whose changes ``Controller.changed`` must get."""
 
 
@@ -49,6 +65,8 @@ class _Leadership:
         self._rescheduler = Rescheduler(changes, self._offers)
         self._monitor = Monitor(changes, links, tasks)
         self._migrator = Migrator(changes, tasks)
+        self._timetable = Timetable(changes)
+        self._commands = GuestCommands(changes, links, tasks)
         self.links = links
         self.sender = Sender(changes, links, tasks, self._monitor.order_closed)
 
@@ -65,14 +83,21 @@ class _Leadership:
         self._tasks.start("new VMs", self._scheduler.place_new)
         self._tasks.start("waiting VMs", self._scheduler.retry_waiting)
         self._tasks.start("marked VMs", self._rescheduler.run)
+        self._tasks.start("scheduled actions", self._timetable.run)
+        self._commands.load()
         self._migrator.resume()
 
     def changed(self, change: RowChange) -> None:
         after = change.after or {}
         if change.table == _VMS:
+            self._timetable.vm_changed(int(change.key or 0))
             self._scheduler.follow(
                 int(change.key or 0), after.get("state"), int(after.get("uid") or 0)
             )
+        elif change.table == SCHEDULES.name:
+            self._timetable.actions_changed(int((change.before or after).get("vm") or 0))
+        elif change.table == RUNNING.name:
+            self._commands.follow(int(change.key or 0))
         elif change.table == MARKS.name:
             self._rescheduler.marks_changed()
         elif change.table == PROGRESS.name:

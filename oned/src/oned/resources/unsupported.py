@@ -19,9 +19,9 @@ METHODS = {
     "image": "restore snapshotdelete snapshotflatten snapshotrevert",
     "system": "sql sqlquery",
     "vm": """
-        attachpci attachsg backup backupcancel cancelexec detachpci detachsg diskresize disksaveas
-        disksnapshotcreate disksnapshotdelete disksnapshotrename disksnapshotrevert exec monitoring
-        resize restore retryexec schedadd scheddelete schedupdate snapshotcreate snapshotdelete
+        attachpci attachsg backup backupcancel detachpci detachsg diskresize disksaveas
+        disksnapshotcreate disksnapshotdelete disksnapshotrename disksnapshotrevert monitoring
+        resize restore snapshotcreate snapshotdelete
         snapshotrevert updateconf updatenic vmgroupadd vmgroupdel""",
     "vmpool": "accounting calculateshowback monitoring showback",
     "vn": "reserve",

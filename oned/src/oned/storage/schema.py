@@ -23,7 +23,7 @@ from sqlalchemy import (
 
 from oned.model.pools.objects import Kind
 from oned.model.tables import attributes
-from oned.model.tables.levels import FIRST
+from oned.model.tables.levels import FIRST, Level
 from oned.model.tables.table import Table as Declaration
 from oned.resources.catalogue import MODELS, TABLES
 
@@ -67,10 +67,13 @@ def _pool(kind: Kind) -> Table:
 def _declared(table: Declaration[Any]) -> Table:
     indexed = set(table.key).union(*table.indexes)
     types = get_type_hints(table.row)
+    # MySQL's INTEGER holds no time after 2038. Tables of earlier levels already exist with it.
+    is_wide = table.level >= Level.OPERATIONS
+    number = BigInteger().with_variant(Integer, "sqlite") if is_wide else Integer()
     columns: list[Column[Any]] = [
         Column(
             name,
-            Integer if issubclass(types[name], int) else String(128) if name in indexed else Text,
+            number if issubclass(types[name], int) else String(128) if name in indexed else Text,
             primary_key=name in table.key,
             autoincrement=False,
             nullable=False,

@@ -35,6 +35,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "vm_history": ("oid", "body"),
     "vm_log": ("oid", "body"),
     "data_migrations": ("name", "last_key", "done", "total"),
+    "guest_commands": ("vm", "token", "pid"),
     "lease_cursors": ("network_id", "range_id", "next_index"),
     "lease_gaps": ("network_id", "range_id", "address_index"),
     "leases": ("network_id", "range_id", "address_index", "vm_id"),
@@ -73,6 +74,22 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     ),
     "quota_usage": ("holder", "owner_id", "item", "item_id", "amount"),
     "resched_marks": ("vm", "host_id"),
+    "scheduled_actions": (
+        "vm",
+        "id",
+        "action",
+        "args",
+        "time",
+        "period",
+        "days",
+        "end_type",
+        "end_value",
+        "done",
+        "message",
+        "warning",
+        "uid",
+        "egid",
+    ),
     "vm_short_forms": ("oid", "body"),
     "vm_spellings": ("oid", "stored_xml", "shown_xml"),
     "pool_control": ("tablename", "last_oid"),
@@ -94,6 +111,7 @@ LEVELS: dict[str, int] = {
     "vm_history": 3,
     "vm_log": 3,
     "data_migrations": 4,
+    "guest_commands": 4,
     "lease_cursors": 4,
     "lease_gaps": 4,
     "leases": 4,
@@ -103,6 +121,7 @@ LEVELS: dict[str, int] = {
     "placements": 4,
     "quota_usage": 4,
     "resched_marks": 4,
+    "scheduled_actions": 4,
     "vm_short_forms": 4,
     "vm_spellings": 4,
 }
@@ -115,6 +134,7 @@ KEY_WIDTHS: dict[str, int] = {
     "object_references": 3,
     "placements": 2,
     "quota_usage": 4,
+    "scheduled_actions": 2,
 }
 """The number of leading columns in each primary key that has more than one."""
 
@@ -209,6 +229,12 @@ CREATE: tuple[str, ...] = (
     group_oid INTEGER NOT NULL,
     body TEXT NOT NULL,
     PRIMARY KEY (group_oid)
+)""",
+    """CREATE TABLE IF NOT EXISTS guest_commands (
+    vm INTEGER NOT NULL,
+    token TEXT NOT NULL,
+    pid INTEGER NOT NULL,
+    PRIMARY KEY (vm)
 )""",
     """CREATE TABLE IF NOT EXISTS host_pool (
     oid INTEGER NOT NULL,
@@ -364,6 +390,24 @@ CREATE: tuple[str, ...] = (
     host_id INTEGER NOT NULL,
     PRIMARY KEY (vm)
 )""",
+    """CREATE TABLE IF NOT EXISTS scheduled_actions (
+    vm INTEGER NOT NULL,
+    id INTEGER NOT NULL,
+    action TEXT NOT NULL,
+    args TEXT NOT NULL,
+    time INTEGER NOT NULL,
+    period INTEGER NOT NULL,
+    days TEXT NOT NULL,
+    end_type INTEGER NOT NULL,
+    end_value INTEGER NOT NULL,
+    done INTEGER NOT NULL,
+    message TEXT NOT NULL,
+    warning INTEGER NOT NULL,
+    uid INTEGER NOT NULL,
+    egid INTEGER NOT NULL,
+    PRIMARY KEY (vm, id)
+)
+ WITHOUT ROWID""",
     """CREATE TABLE IF NOT EXISTS system_attributes (
     name VARCHAR(128) NOT NULL,
     body TEXT NOT NULL,
@@ -637,6 +681,12 @@ MYSQL: tuple[str, ...] = (
     total BIGINT NOT NULL,
     PRIMARY KEY (name)
 )""",
+    """CREATE TABLE IF NOT EXISTS guest_commands (
+    vm BIGINT NOT NULL,
+    token LONGTEXT NOT NULL,
+    pid BIGINT NOT NULL,
+    PRIMARY KEY (vm)
+)""",
     """CREATE TABLE IF NOT EXISTS lease_cursors (
     network_id BIGINT NOT NULL,
     range_id BIGINT NOT NULL,
@@ -714,6 +764,23 @@ MYSQL: tuple[str, ...] = (
     vm BIGINT NOT NULL,
     host_id BIGINT NOT NULL,
     PRIMARY KEY (vm)
+)""",
+    """CREATE TABLE IF NOT EXISTS scheduled_actions (
+    vm BIGINT NOT NULL,
+    id BIGINT NOT NULL,
+    action LONGTEXT NOT NULL,
+    args LONGTEXT NOT NULL,
+    time BIGINT NOT NULL,
+    period BIGINT NOT NULL,
+    days LONGTEXT NOT NULL,
+    end_type BIGINT NOT NULL,
+    end_value BIGINT NOT NULL,
+    done BIGINT NOT NULL,
+    message LONGTEXT NOT NULL,
+    warning BIGINT NOT NULL,
+    uid BIGINT NOT NULL,
+    egid BIGINT NOT NULL,
+    PRIMARY KEY (vm, id)
 )""",
     """CREATE TABLE IF NOT EXISTS vm_short_forms (
     oid BIGINT NOT NULL,

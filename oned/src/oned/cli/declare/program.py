@@ -133,6 +133,7 @@ class Command(NamedTuple):
         parameters: of the method after the id: typed ones, and constants.
         prints: the label of the id that the method answers, if it is printed.
         repeats: it has ``--multiple``.
+        schedules: it has ``--schedule``. Its name, or the parameter of ``action``, is the ACTION.
         later: options that OpenNebula has here, and this release does not.
     """
 
@@ -145,6 +146,7 @@ class Command(NamedTuple):
     prints: str = ""
     repeats: bool = False
     later: tuple[str, ...] = ()
+    schedules: bool = False
 
 
 class Edit(NamedTuple):

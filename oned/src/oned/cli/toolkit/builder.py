@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 import click
 
 from oned.cli.command import ResourceCommand, ResourceGroup, argument
-from oned.cli.declare.parameters import Flag, Placeholder, TemplateFile
+from oned.cli.declare import scheduling
+from oned.cli.declare.parameters import Flag, Placeholder, Scalar, TemplateFile
 from oned.cli.declare.program import Command, Edit, On, Program
 from oned.cli.terminal import echo
 from oned.cli.toolkit import inputs, layouts
@@ -171,6 +172,7 @@ def _add_command(group: click.Group, program: Program, declared: Command) -> Non
     method = f"{resource.prefix}.{declared.method or declared.name}"
     parameters = declared.parameters
     id_at = parameters.index(Placeholder.ID) if Placeholder.ID in parameters else 0
+    timing = scheduling.OPTIONS if declared.schedules else ()
     templates = [each for each in parameters if isinstance(each, TemplateFile) and each.parts]
 
     def command(
@@ -191,14 +193,33 @@ def _add_command(group: click.Group, program: Program, declared: Command) -> Non
                 echo(f"{declared.prints}: {answer}")
 
         ids = session.identify_all(resource, identity, many=declared.on is On.EACH)
-        session.act(resource, ids, declared.done, call)
+        if any(each.name in typed for each in timing):
+            words = values if declared.method == "action" else [declared.name, *values]
+            schedule(session, resource, ids, words, typed)
+        else:
+            session.act(resource, ids, declared.done, call)
 
-    function = inputs.takes(*parameters, *[_DRY] * len(templates))(command)
+    function = inputs.takes(*parameters, *timing, *[_DRY] * len(templates))(command)
     if declared.repeats:
         function = inputs.multiple(function)
     function = _takes(declared.on, program)(function)
     about = program.describe(declared.description)
     _register(group, declared.name, about, function).later = declared.later
+
+
+def schedule(
+    session: Session, resource: Resource, ids: list[int], words: list[Scalar], typed: inputs.Words
+) -> None:
+    """Schedule an action for each object. ``words`` are its name and its arguments."""
+    action, *arguments = words
+    (text,) = inputs.values(session, [scheduling.template(str(action), arguments)], typed)
+    session.verbose = True
+    session.act(
+        resource,
+        ids,
+        f"{action} scheduled",
+        lambda each: session.call(f"{resource.prefix}.schedadd", each, text),
+    )
 
 
 def _add_edit(group: click.Group, program: Program, declared: Edit) -> None:

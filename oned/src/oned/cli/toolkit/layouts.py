@@ -7,15 +7,17 @@ are shown. Names are Ruby's symbols: ``:NAME:``. The first colon and the case do
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from oned import textfiles
 from oned.cli.declare.program import Column
 from oned.cli.terminal import echo
 from oned.cli.toolkit.resource import CommandError
 from oned.cli.toolkit.tables import Table
+
+T = TypeVar("T")
 
 SYSTEM_DIRECTORY = Path("/etc/one/cli")
 
@@ -33,9 +35,7 @@ def read(program: str, name: str | None, columns: Iterable[Column]) -> Table:
     Raises:
         CommandError: the file is malformed, or has no such list.
     """
-    # Unlike pathlib, os.path tolerates a home directory that is unknown or cannot be entered.
-    places = (Path(os.path.expanduser("~/.one/cli")), SYSTEM_DIRECTORY)  # noqa: PTH111
-    paths = [place / f"{program}.yaml" for place in places]
+    paths = _paths(program)
     path = next(filter(os.path.isfile, paths), None)
     if path is None:
         if name:
@@ -51,11 +51,27 @@ def read(program: str, name: str | None, columns: Iterable[Column]) -> Table:
     return table
 
 
+def setting(program: str, key: str, parse: Callable[[dict[str, object]], T]) -> T:
+    """Parse a mapping in a program's file; an empty one if absent. Raises ``CommandError``."""
+    path = next(filter(os.path.isfile, _paths(program)), None)
+    try:
+        content = _load(textfiles.read_text(path, _FILE_BYTES)) if path else {}
+        return parse(mapping(content.get(key), f":{key}"))
+    except (OSError, ValueError) as error:
+        raise CommandError(f"{path}: {error}") from None
+
+
+def _paths(program: str) -> list[Path]:
+    # Unlike pathlib, os.path tolerates a home directory that is unknown or cannot be entered.
+    places = (Path(os.path.expanduser("~/.one/cli")), SYSTEM_DIRECTORY)  # noqa: PTH111
+    return [place / f"{program}.yaml" for place in places]
+
+
 def _load(text: str) -> dict[str, object]:
     import yaml  # noqa: PLC0415 (few have such a file)
 
     try:
-        return _mapping(yaml.safe_load(text.replace("\u00a0", " ").expandtabs()), "the file")
+        return mapping(yaml.safe_load(text.replace("\u00a0", " ").expandtabs()), "the file")
     except (yaml.YAMLError, RecursionError) as error:
         raise ValueError(f"not valid YAML: {error}") from None
 
@@ -72,14 +88,14 @@ def _table(
         # OpenNebula's own files describe columns that this release lacks.
         is_stock = isinstance(settings, dict) and ":desc" in settings
         if key in known:
-            known[key] = _changed(known[key], _mapping(settings, key.upper()), ignored)
+            known[key] = _changed(known[key], mapping(settings, key.upper()), ignored)
         elif key not in {"default", "default_conf", *_NOT_ABOUT_TABLES} and not is_stock:
             ignored.append(key.upper())
     return Table(known.values(), [known[key].name for key in shown if key in known])
 
 
 def _shown(content: dict[str, object], name: str | None) -> list[str]:
-    lists = _mapping(content.get("default_conf"), ":default_conf")
+    lists = mapping(content.get("default_conf"), ":default_conf")
     if name and _word(name) not in lists:
         raise ValueError(f"there is no list {name} in :default_conf")
     # A shell's usual list: not every program needs to have it.
@@ -107,7 +123,7 @@ def _changed(column: Column, settings: dict[str, object], ignored: list[str]) ->
     return column._replace(**changes)
 
 
-def _mapping(value: object, what: str) -> dict[str, object]:
+def mapping(value: object, what: str) -> dict[str, object]:
     if not isinstance(value, dict | None):
         raise ValueError(f'{what} must hold lines such as ":key: value"')  # noqa: TRY004
     return {_word(key): each for key, each in (value or {}).items()}

@@ -9,6 +9,7 @@ hotplug      shared by attach and detach; ``addresses`` and ``device_xml`` serve
 holdings     quota usage; ``transitions`` writes history and log
 work         what orders tell hosts; ``domain`` is the XML for libvirt
 scheduler    where a pending VM goes; ``deployment`` puts it there
+schedules    scheduled actions; ``guest_commands`` follows ``exec``; ``tunnels`` admits consoles
 monitoring   what the reports of hosts lead to
 actions      the methods that change a VM; ``views`` and ``progress`` are those that read
 """
@@ -17,7 +18,14 @@ from importlib import import_module
 from pkgutil import iter_modules
 
 from oned.model.calls.registry import Registry
-from oned.resources.vms import actions, migration_methods, operations, progress, views
+from oned.resources.vms import (
+    actions,
+    migration_methods,
+    operations,
+    progress,
+    schedule_methods,
+    views,
+)
 
 _OPERATIONS = [
     import_module(each.name)
@@ -27,6 +35,6 @@ _OPERATIONS = [
 
 def register(registry: Registry) -> None:
     """Declare the methods of VMs."""
-    for module in (actions, views, progress, migration_methods, *_OPERATIONS):
+    for module in (actions, views, progress, migration_methods, schedule_methods, *_OPERATIONS):
         if hasattr(module, "register"):
             module.register(registry)

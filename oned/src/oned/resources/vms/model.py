@@ -15,6 +15,7 @@ from oned.model.pools.elements import (
     PERMISSIONS,
     Element,
     constant,
+    ids,
     number,
     text,
 )
@@ -102,7 +103,7 @@ class Vm(PoolObject):
             *(number("state", column=True), number("lcm_state", column=True)),
             *(number("state", "PREV_STATE"), number("lcm_state", "PREV_LCM_STATE")),
             *(number("resched"), number("stime"), number("etime"), text("deploy_id"), LOCK),
-            *(constant("MONITORING"), constant("SCHED_ACTIONS")),
+            *(constant("MONITORING"), ids("sched_actions")),
             *(_template("spec", "TEMPLATE"), _template("template", "USER_TEMPLATE")),
             Element("record", "HISTORY_RECORDS", _write_record, _read_record),
             constant("BACKUPS", "<BACKUP_CONFIG/><BACKUP_IDS/>"),
@@ -117,6 +118,7 @@ class Vm(PoolObject):
     stime: int
     etime: int = 0
     deploy_id: str = ""
+    sched_actions: set[int] = field(default_factory=set)
     spec: Template = field(default_factory=Template)
     record: HistoryRecord | None = None
 

@@ -26,6 +26,7 @@ from oned.resources.vms import (
 )
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
+from oned.resources.vms.schedules import editing as schedules
 from oned.resources.vms.variables import Variables
 from oned.template import Template, Vector
 from oned.template.types import bare
@@ -68,6 +69,7 @@ def updated(_call: Call, vm: Vm, old: Template) -> None:
         if isinstance(each.value, Vector) or each.name not in attributes.VECTORS
     )
     attributes.validate(replace(vm, template=checked), old)
+    schedules.check_update(vm, old)
     requirements.resolve(vm.template, old)
 
 
@@ -87,6 +89,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
     hardware.resolve(vm, draft.call.fresh)
     volumes.check_mode(draft.call, vm)
 
+    schedules.take(draft, vm)
     wanted_context = context.take(vm)
     devices = {
         "NIC": nics.resolve(draft, vm),
@@ -113,6 +116,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
 
 def release(draft: Draft, vm: Vm, *, damaged: bool) -> None:
     """Give images and leases back; ``damaged`` when persistent disks were not saved."""
+    schedules.delete(draft, vm, *vm.sched_actions)
     nics.release(draft, vm)
     for oid in _ids(vm, "IMAGE_ID"):
         images.release(draft, oid, vm.oid, damaged=damaged)

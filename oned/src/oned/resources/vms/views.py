@@ -18,6 +18,7 @@ from oned.model.vm_states import State
 from oned.resources.vms import display
 from oned.resources.vms.allocation import RESOURCE
 from oned.resources.vms.model import Vm
+from oned.resources.vms.schedules import model as schedules
 
 _ANY, _NOT_DONE, _LAST_STATE = -2, -1, 11
 _RECORDS = "<HISTORY_RECORDS>"
@@ -51,6 +52,7 @@ def register(registry: Registry) -> None:
 
 def _with_history(call: Call, oid: int, body: str) -> str:
     body = display.full(call, oid, body)
+    body = schedules.join(call.reader, oid, body)
     return (_RECORDS + series.HISTORY.read(call.reader, oid)).join(body.rsplit(_RECORDS, 1))
 
 

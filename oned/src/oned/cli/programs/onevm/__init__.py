@@ -6,7 +6,7 @@ from oned.cli.declare import ownership, vm_values
 from oned.cli.declare.parameters import Option
 from oned.cli.declare.program import RENAME, UPDATE, Column, Program, amount
 from oned.cli.declare.values import duration, joined, text
-from oned.cli.programs.onevm import devices, lifecycle, migration, sections
+from oned.cli.programs.onevm import devices, lifecycle, migration, schedules, sections
 
 PROGRAM = Program(
     noun="vm",
@@ -45,6 +45,7 @@ PROGRAM = Program(
         *lifecycle.COMMANDS,
         *migration.COMMANDS,
         *devices.COMMANDS,
+        *schedules.COMMANDS,
         UPDATE._replace(shown=("USER_TEMPLATE",)),
         RENAME,
         *ownership.COMMANDS,
@@ -60,8 +61,7 @@ PROGRAM = Program(
             for verb in ("create", "revert", "delete", "list")
         ),
         *("disk-snapshot-rename", "disk-resize", "disk-saveas", "nic-update", "save"),
-        *("backup", "backup-cancel", "backupmode", "restore", "exec", "exec-retry", "exec-cancel"),
-        *("sched-update", "sched-delete", "create-chart", "update-chart", "delete-chart"),
-        *("vmgroup-add", "vmgroup-del", "ssh", "port-forward", "vnc"),
+        *("backup", "backup-cancel", "backupmode", "restore"),
+        *("vmgroup-add", "vmgroup-del"),
     ),
 )

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from oned.cli.command import argument
 from oned.cli.declare.values import number
-from oned.cli.programs.onevm import PROGRAM
+from oned.cli.programs.onevm import PROGRAM, access, guest_exec, schedule_commands
 from oned.cli.terminal import echo
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
@@ -17,6 +17,12 @@ if TYPE_CHECKING:
     from oned.cli.toolkit.session import Session
 
 onevm = build(PROGRAM)
+for _each in (
+    *access.CLICK_COMMANDS,
+    *guest_exec.CLICK_COMMANDS,
+    *schedule_commands.CLICK_COMMANDS,
+):
+    onevm.add_command(_each)
 
 
 @onevm.command("log")

@@ -29,7 +29,7 @@ def action(verb: str, description: str, done: str, hard: str = "") -> Command:
         done,
         method="action",
         parameters=(name, Placeholder.ID),
-        later=SCHEDULE,
+        schedules=not verb.endswith("resched"),
     )
 
 

@@ -10,6 +10,7 @@ from oned.cli.declare.program import (
     Section,
 )
 from oned.cli.declare.values import duration, if_set, local_time, numbered, text
+from oned.cli.programs.onevm import schedules
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
@@ -129,6 +130,9 @@ SECTIONS = (
         ),
         optional=True,
     ),
+    schedules.SECTION,
     Section("USER TEMPLATE", rows="USER_TEMPLATE/*", template="USER_TEMPLATE", optional=True),
-    Section("VIRTUAL MACHINE TEMPLATE", template="TEMPLATE", hidden=("DISK", "NIC")),
+    Section(
+        "VIRTUAL MACHINE TEMPLATE", template="TEMPLATE", hidden=("DISK", "NIC", "SCHED_ACTION")
+    ),
 )

@@ -1,0 +1,188 @@
+"""Starts, polls and kills a command in a guest. Nothing in a guest's reply is trusted."""
+
+from __future__ import annotations
+
+import json
+from base64 import b64decode, b64encode
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any, Literal, TypedDict
+
+from oned.agent import journal, machines
+from oned.agent.action import Action
+from oned.agent.attempt import Attempt
+from oned.agent.errors import Failed, Unavailable, Uncertain
+from oned.agent.facets.guest_agent import GUEST_AGENT, REFUSED
+from oned.agent.mounts import Mounts
+from oned.agent.protocol import CommandStatus, Machine, Result
+from oned.agent.wire import TEXT_MAX
+
+OUTPUT_BYTES = 32 * 1024
+"""Of standard output, and of standard error: both are stored in the VM."""
+
+_RESULT_FILE = ".exec-"
+_NUMBER_MAX = 2**32
+_SIGNALLED = 128
+_KILL = (
+    'end() { kill -STOP "$1"; for pid in $(cat /proc/"$1"/task/*/children); do end "$pid"; done;'
+    ' kill -KILL "$1"; }; end "$1"'
+)
+"""Kills the descendants too. They are in the guest agent's process group, which must survive."""
+_INVALID = "The guest agent's reply is invalid"
+_LOST = (
+    "The guest agent no longer knows the command. It or the guest has restarted, or the output was"
+    " too large for libvirt"
+)
+
+
+class StartCommand(TypedDict):
+    """Start a program with ``stdin`` in base64. The result's details have its ``pid``."""
+
+    action: Literal["exec"]
+    machine: Machine
+    arguments: list[str]
+    stdin: str
+
+
+class KillCommand(TypedDict):
+    """Kill a command unless it has ended. The result's details say whether it was ``killed``."""
+
+    action: Literal["exec-cancel"]
+    machine: Machine
+    command: CommandStatus
+
+
+class Ending(TypedDict):
+    """A command's result. Output is in base64, cut into pieces that fit into a reply."""
+
+    code: str
+    stdout: list[str]
+    stderr: list[str]
+    is_truncated: bool
+
+
+async def start(attempt: Attempt, work: StartCommand) -> Result:
+    system, machine = attempt.system, work["machine"]
+    if attempt.noted("pid") is None:
+        machines.require_not_issued(attempt)
+        await _require_guest_agent(attempt)
+        for name in await system.names(machine["directory"]):
+            if name.startswith(_RESULT_FILE):
+                await system.remove(f"{machine['directory']}/{name}")
+        program, *arguments = work["arguments"]
+        request = {"path": program, "arg": arguments, "capture-output": True}
+        if work["stdin"]:
+            request["input-data"] = work["stdin"]
+        await machines.note_issued(attempt)
+        await attempt.note("pid", _number((await _ask(attempt, "guest-exec", request)).get("pid")))
+    return {"outcome": "done", "details": {"pid": attempt.noted("pid")}}
+
+
+async def kill(attempt: Attempt, work: KillCommand) -> Result:
+    pid = work["command"]["pid"]
+    await _require_guest_agent(attempt)
+    # After the command's end, another process may have its PID.
+    if await status(attempt.mounts, work["command"]) == {"outcome": "done"}:
+        await attempt.note("killed", True)
+        await attempt.check()
+        try:
+            await _ask(
+                attempt, "guest-exec", {"path": "/bin/sh", "arg": ["-c", _KILL, "sh", str(pid)]}
+            )
+        except Failed:
+            await _ask(
+                attempt, "guest-exec", {"path": "taskkill", "arg": ["/F", "/T", "/PID", str(pid)]}
+            )
+    return {"outcome": "done", "details": {"killed": bool(attempt.noted("killed"))}}
+
+
+async def status(mounts: Mounts, query: CommandStatus) -> Result:
+    """Answer with an ``Ending`` as details once there is one, or ``unknown`` if it is lost.
+
+    The guest agent gives a result only once, so its reply goes into a file for the next leader.
+    """
+    system, machine = mounts.system, query["machine"]
+    path = f"{machine['directory']}/{_RESULT_FILE}{query['token']}"
+    await mounts.space(machine["directory"])
+    lock = await system.try_lock(f"{journal.directory(system)}/locks/{machine['domain']}.exec")
+    if lock is None:
+        raise Unavailable("An earlier query of the guest agent has not ended")
+    try:
+        with suppress(Unavailable):
+            if "details" in (kept := _result(await system.read(path))):
+                return kept
+        request = _request("guest-exec-status", {"pid": query["pid"]})
+        await system.facet(GUEST_AGENT).ask_into(machine["uuid"], request, path, lock)
+        return _result(await system.read(path))
+    finally:
+        lock.release()
+
+
+def _result(reply: bytes | None) -> Result:
+    try:
+        found = _parse(reply or b"")
+    except Failed:
+        return {"outcome": "unknown", "message": _LOST}
+    if not found.get("exited"):
+        return {"outcome": "done"}
+    try:
+        stdout, stderr = (b64decode(found.get(key, "")) for key in ("out-data", "err-data"))
+        code = (
+            _SIGNALLED + _number(found["signal"])
+            if "signal" in found
+            else _number(found.get("exitcode"))
+        )
+    except (TypeError, ValueError, Uncertain):
+        return {"outcome": "unknown", "message": _INVALID}
+    is_truncated = max(len(stdout), len(stderr)) > OUTPUT_BYTES
+    ending = Ending(
+        code=str(code), stdout=_pieces(stdout), stderr=_pieces(stderr), is_truncated=is_truncated
+    )
+    return {"outcome": "done", "details": dict(ending)}
+
+
+def _pieces(output: bytes) -> list[str]:
+    text = b64encode(output[:OUTPUT_BYTES]).decode()
+    return [text[at : at + TEXT_MAX] for at in range(0, len(text), TEXT_MAX)]
+
+
+def _number(value: object) -> int:
+    """Windows has signed exit codes, which are read as unsigned."""
+    if not isinstance(value, int):
+        raise Uncertain(_INVALID)
+    return value % _NUMBER_MAX
+
+
+async def _require_guest_agent(attempt: Attempt) -> None:
+    try:
+        await _ask(attempt, "guest-ping", {})
+    except Unavailable as error:
+        raise Failed(f"{error}. Check that qemu-guest-agent runs in the guest") from None
+
+
+async def _ask(attempt: Attempt, command: str, arguments: Mapping[str, object]) -> dict[str, Any]:
+    agent, uuid = attempt.system.facet(GUEST_AGENT), attempt.order["work"]["machine"]["uuid"]
+    return _parse(await agent.ask(uuid, _request(command, arguments), attempt.lock))
+
+
+def _request(command: str, arguments: Mapping[str, object]) -> str:
+    return json.dumps({"execute": command, "arguments": arguments})
+
+
+def _parse(reply: str | bytes) -> dict[str, Any]:
+    """Raise ``Failed`` for the guest agent's refusal, and ``Unavailable`` for any other error."""
+    try:
+        found = json.loads(reply)
+        if "return" in found:
+            return dict(found["return"])
+        error = str(found["error"])[:TEXT_MAX]
+    except (KeyError, TypeError, ValueError, RecursionError):
+        error = _INVALID
+    raise Failed(error) if REFUSED in error else Unavailable(error)
+
+
+def _directory(work: StartCommand | KillCommand) -> list[str]:
+    return [work["machine"]["directory"]]
+
+
+ACTIONS = {"exec": Action(start, _directory), "exec-cancel": Action(kill, _directory)}

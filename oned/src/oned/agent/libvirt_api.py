@@ -1,0 +1,86 @@
+"""The calls of libvirt's C library that virsh lacks, or only takes as public arguments.
+
+They block, so they run in processes of their own. As a script, this file passes its input to the
+guest agent of the domain whose UUID is its argument, and prints the reply or ``{"error": text}``.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import json
+import signal
+import socket
+import sys
+from ctypes import c_char_p, c_int, c_size_t, c_void_p
+from typing import Any
+
+AGENT_SECONDS = 10
+_PROCESS_SECONDS = 45
+"""The script holds a lock, so it must end even if libvirt hangs."""
+_CONSOLE_FORCE = 1
+_IGNORE_ERROR = ctypes.CFUNCTYPE(None, c_void_p, c_void_p)(lambda *_: None)
+
+
+class Domain:
+    """A running domain. Methods raise ``OSError``; all is freed when the process ends."""
+
+    def __init__(self, uuid: str) -> None:
+        self._library = ctypes.CDLL("libvirt-qemu.so.0")  # also resolves libvirt.so.0's symbols
+        self._library.virSetErrorFunc(None, _IGNORE_ERROR)  # by default they are also printed
+        self._library.virGetLastErrorMessage.restype = c_char_p
+        self._connection = self._pointer("virConnectOpen", b"qemu:///system")
+        self._domain = self._pointer("virDomainLookupByUUIDString", self._connection, uuid.encode())
+
+    def open_graphics(self) -> socket.socket:
+        """Connect to its VNC server, whichever address that listens on."""
+        connection = socket.socket(
+            fileno=self._call("virDomainOpenGraphicsFD", c_int, self._domain, 0, 0)
+        )
+        connection.setblocking(True)
+        return connection
+
+    def open_console(self) -> c_void_p:
+        """Return a stream for its serial port. An earlier client is disconnected."""
+        stream = self._pointer("virStreamNew", self._connection, 0)
+        self._call("virDomainOpenConsole", c_int, self._domain, None, stream, _CONSOLE_FORCE)
+        return stream
+
+    def receive(self, stream: c_void_p, most: int) -> bytes:
+        buffer = ctypes.create_string_buffer(most)
+        count = self._call("virStreamRecv", c_int, stream, buffer, c_size_t(most))
+        return buffer.raw[:count]
+
+    def send(self, stream: c_void_p, data: bytes) -> None:
+        while data:
+            data = data[self._call("virStreamSend", c_int, stream, data, c_size_t(len(data))) :]
+
+    def ask_guest_agent(self, command: bytes) -> bytes:
+        return bytes(
+            self._call(
+                "virDomainQemuAgentCommand", c_char_p, self._domain, command, AGENT_SECONDS, 0
+            )
+        )
+
+    def _pointer(self, name: str, *arguments: object) -> c_void_p:
+        return c_void_p(self._call(name, c_void_p, *arguments))
+
+    def _call(self, name: str, returns: Any, *arguments: object) -> Any:
+        function = getattr(self._library, name)
+        function.restype = returns
+        result = function(*arguments)
+        if result is None or (returns is c_int and result < 0):
+            raise OSError(self._library.virGetLastErrorMessage().decode(errors="replace"))
+        return result
+
+
+def main() -> None:
+    signal.alarm(_PROCESS_SECONDS)
+    try:
+        reply = Domain(sys.argv[1]).ask_guest_agent(sys.stdin.buffer.read())
+    except OSError as error:
+        reply = json.dumps({"error": str(error)}).encode()
+    sys.stdout.buffer.write(reply)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,39 @@
+"""The QEMU guest agent. virsh would show a user's command and input in the host's process list."""
+
+from __future__ import annotations
+
+import os
+import sys
+from typing import Any
+
+from oned.agent import libvirt_api
+from oned.agent.errors import Unavailable
+from oned.agent.facets.guest_agent import GuestAgent
+from oned.agent.linux import files, programs
+from oned.agent.system import Lock
+
+
+class _GuestAgent:
+    async def ask(self, uuid: str, request: str, lock: Lock) -> str:
+        return await _run(uuid, text=request, lock=lock)
+
+    async def ask_into(self, uuid: str, request: str, path: str, lock: Lock) -> None:
+        flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_NOFOLLOW
+        descriptor = await files.in_thread(os.open, path, flags, 0o600)
+        try:
+            await _run(uuid, text=request, lock=lock, stdout=descriptor)
+        finally:
+            os.close(descriptor)
+
+
+def facet() -> GuestAgent:
+    return _GuestAgent()
+
+
+async def _run(uuid: str, **options: Any) -> str:
+    try:
+        return await programs.run(
+            sys.executable, "-IS", libvirt_api.__file__, uuid, outlives_agent=True, **options
+        )
+    except programs.ProgramFailed as error:
+        raise Unavailable(f"libvirt does not answer: {error}") from error

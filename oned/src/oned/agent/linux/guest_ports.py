@@ -1,0 +1,75 @@
+"""Connects to a TCP port of a guest, and never to another machine with that address.
+
+A lease proves little: its network may overlap with the host's own. So the kernel's tables must show
+that packets for the address leave through the guest's tap device.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import socket
+from contextlib import ExitStack
+from typing import Any
+
+from oned.agent.errors import Failed
+from oned.agent.linux import programs
+from oned.agent.protocol import Nic
+
+CONNECT_SECONDS = 10
+_PROBES, _PROBE_SECONDS = 20, 0.5
+"""Long enough for the kernel to replace an outdated ARP entry."""
+_DISCARD_PORT = 9
+
+
+async def connect(nic: Nic, ip: str, port: int) -> socket.socket:
+    """Return a blocking socket, or raise ``Failed``."""
+    await _require_direct_route(nic, ip)
+    await _await_guest(nic, ip)
+    with ExitStack() as stack:
+        try:
+            peer = stack.enter_context(socket.create_connection((ip, port), CONNECT_SECONDS))
+        except OSError as error:
+            raise Failed(f"Cannot connect to {ip}:{port}: {error.strerror or error}") from None
+        if not await _leads_to_guest(nic, ip):
+            raise Failed(f"Another machine has taken the address {ip}")
+        stack.pop_all()
+    peer.settimeout(None)
+    peer.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    return peer
+
+
+async def _require_direct_route(nic: Nic, ip: str) -> None:
+    try:
+        (route,) = await _table("ip", "route", "get", ip)
+    except programs.ProgramFailed:
+        route = {}
+    # Only local, broadcast and multicast routes have a type.
+    if route.get("dev") != nic["bridge"] or route.keys() & {"gateway", "via", "type"}:
+        raise Failed(
+            f"The host has no direct route to a guest at {ip}. It needs another address of that"
+            f" subnet on the bridge {nic['bridge']}"
+        )
+
+
+async def _await_guest(nic: Nic, ip: str) -> None:
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+        for _ in range(_PROBES):
+            probe.sendto(b"", (ip, _DISCARD_PORT))  # makes the kernel send an ARP request
+            if await _leads_to_guest(nic, ip):
+                return
+            await asyncio.sleep(_PROBE_SECONDS)
+    raise Failed(f"The guest does not answer at {ip} with its MAC address {nic['mac']}")
+
+
+async def _leads_to_guest(nic: Nic, ip: str) -> bool:
+    neighbours = await _table("ip", "neighbour", "show", "to", ip, "dev", nic["bridge"])
+    if [each.get("lladdr") for each in neighbours] != [nic["mac"]]:
+        return False
+    learned = await _table("bridge", "fdb", "show", "br", nic["bridge"])
+    return {each["ifname"] for each in learned if each["mac"] == nic["mac"]} == {nic["tap"]}
+
+
+async def _table(program: str, *arguments: str) -> list[dict[str, Any]]:
+    output = await programs.run(program, "-json", *arguments, seconds=CONNECT_SECONDS)
+    return list(json.loads(output or "[]"))

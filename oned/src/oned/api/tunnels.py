@@ -1,0 +1,242 @@
+"""``GET /tunnel/vm/ID/...``: a WebSocket to a VM's console, or to a TCP port of its guest.
+
+Each server connects to the host itself, so a change of leader does not affect a tunnel. A block is
+read only after the previous one was passed on, so a slow end slows the other one down.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections import Counter
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
+from contextlib import contextmanager, suppress
+from functools import partial
+from typing import Any, NamedTuple
+from urllib.parse import quote
+
+import structlog
+from aiohttp import WSCloseCode, WSMsgType, web
+
+from oned.api.freshness import Tables
+from oned.api.http_access import Refusal, authenticate, session_of
+from oned.api.services import Services
+from oned.constants import TUNNEL_ERROR_HEADER
+from oned.errors import StorageError
+from oned.model.access.callers import Caller
+from oned.model.calls import failures
+from oned.resources.vms.tunnels import Destination, Wanted, resolve
+from oned.transactions.facts import Current
+from oned.transactions.streams import Stream, StreamError
+from oned.transactions.turns import Work
+
+PATH = "/tunnel"
+
+PER_USER = 32
+CONNECTIONS_PER_TUNNEL = 4
+"""Tunnels get at most a quarter of MAX_CONN, so that calls always get through."""
+MESSAGE_BYTES = 2**20
+PING_SECONDS = 10.0
+"""Keeps proxies from closing an idle tunnel."""
+SILENCE_SECONDS = 60.0
+"""A silent client is pinged once more after this, and dropped after half as long again."""
+RECHECK_SECONDS = 5.0
+UNCONFIRMED_SECONDS = 60.0
+"""A server without a leader cannot know of revoked rights, and closes its tunnels after this."""
+
+_REASON_BYTES = 123
+_PORT_MAX = 65535
+_URL = re.compile(
+    rf"{PATH}/vm/(\d{{1,9}})/(?:(vnc|serial)|tcp/([1-9]\d{{0,4}})(?:\?nic=(\d{{1,9}}))?)", re.ASCII
+)
+_Charged = Callable[[Coroutine[Any, Any, None]], Awaitable[None]]
+_log = structlog.get_logger()
+
+
+class _End(NamedTuple):
+    code: WSCloseCode = WSCloseCode.OK
+    reason: str = ""
+
+
+class Tunnels:
+    """The tunnels of one server."""
+
+    def __init__(self, services: Services) -> None:
+        self._services = services
+        self._most = max(services.config.xmlrpc.max_conn // CONNECTIONS_PER_TUNNEL, 1)
+        self._open: Counter[int] = Counter()
+        self._stopping = asyncio.Event()
+
+    def stop(self) -> None:
+        """Tell all clients that this server stops."""
+        self._stopping.set()
+
+    async def answer(self, request: web.BaseRequest) -> web.StreamResponse:
+        """Serve a tunnel to its end, or return an HTTP error."""
+        try:
+            return await self._serve(request)
+        except StreamError as error:
+            refusal = Refusal(502, str(error))
+        except Refusal as error:
+            refusal = error
+        response = refusal.response
+        response.headers[TUNNEL_ERROR_HEADER] = quote(str(refusal))
+        response.force_close()
+        return response
+
+    async def _serve(self, request: web.BaseRequest) -> web.StreamResponse:
+        socket = web.WebSocketResponse(
+            protocols=("binary",),
+            compress=False,
+            max_msg_size=MESSAGE_BYTES + 1,
+            heartbeat=SILENCE_SECONDS,
+            timeout=SILENCE_SECONDS,
+        )
+        wanted = _parse(request)
+        if request.method != "GET" or not socket.can_prepare(request):
+            raise Refusal(400, "A tunnel is opened with a WebSocket handshake")
+        _check_origin(request)
+        if await self._services.freshness.catch_up() is not Tables.CURRENT:
+            raise Refusal(503, failures.NO_LEADER)
+        caller, destination = self._authorize(request, wanted)
+        log = _log.bind(uid=caller.uid, address=request.remote, **wanted._asdict())
+        with self._slot(caller):
+            async with self._services.streams.open(
+                destination.target, "tunnel", destination.request
+            ) as stream:
+                try:
+                    await socket.prepare(request)
+                except ConnectionError:
+                    raise Refusal(400, "The client has disconnected") from None
+                log.info("tunnel opened")
+                charged = partial(self._charged, caller)
+                end = await self._first_end(
+                    _to_guest(socket, stream, charged),
+                    _to_client(stream, socket, charged),
+                    _ping(socket),
+                    self._recheck(request, wanted, destination),
+                )
+            log.info("tunnel closed", reason=end.reason)
+            await _close(request, socket, end)
+        return socket
+
+    def _authorize(self, request: web.BaseRequest, wanted: Wanted) -> tuple[Caller, Destination]:
+        services = self._services
+        caller = authenticate(services, session_of(request), request.remote or "")
+        try:
+            return caller, resolve(services.call("tunnel", caller, Current(services)), wanted)
+        except failures.Failure as failure:
+            raise Refusal.of(failure) from None
+        except StorageError:
+            raise Refusal(503, failures.NO_DATABASE) from None
+
+    @contextmanager
+    def _slot(self, caller: Caller) -> Iterator[None]:
+        if self._open[caller.uid] >= PER_USER or self._open.total() >= self._most:
+            self._services.metrics.reject("tunnels")
+            raise Refusal(
+                429,
+                f"Too many tunnels: this server allows {self._most}, and {PER_USER} for each user",
+            )
+        self._open[caller.uid] += 1
+        try:
+            yield
+        finally:
+            self._open -= Counter([caller.uid])
+
+    async def _charged(self, caller: Caller, sending: Coroutine[Any, Any, None]) -> None:
+        """Pass a block on within the caller's share of the CPU."""
+        turns = self._services.turns
+        await turns.run(Work(turns.account(caller.uid), is_authenticated=True), sending)
+
+    async def _first_end(self, *parts: Coroutine[Any, Any, _End]) -> _End:
+        """Run the parts of a tunnel until one of them ends."""
+        tasks = [asyncio.create_task(part) for part in parts]
+        try:
+            done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+            return done.pop().result()
+        except StreamError as error:
+            return _End(WSCloseCode.INTERNAL_ERROR, str(error))
+        except Refusal as refusal:
+            return _End(WSCloseCode.POLICY_VIOLATION, str(refusal))
+        except ConnectionError:
+            return _End(WSCloseCode.GOING_AWAY, "The client has disconnected")
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+
+    async def _recheck(self, request: web.BaseRequest, wanted: Wanted, opened: Destination) -> _End:
+        now = self._services.sources.now
+        confirmed = now()
+        while request.transport is not None and not request.transport.is_closing():
+            with suppress(TimeoutError):
+                async with asyncio.timeout(RECHECK_SECONDS):
+                    await self._stopping.wait()
+                return _End(WSCloseCode.GOING_AWAY, "The server stops")
+            if await self._services.freshness.confirm() is Tables.CURRENT:
+                confirmed = now()
+            elif now() - confirmed > UNCONFIRMED_SECONDS:
+                return _End(WSCloseCode.GOING_AWAY, "The server has no leader")
+            if self._authorize(request, wanted)[1] != opened:
+                return _End(WSCloseCode.GOING_AWAY, "The VM's host or address has changed")
+        raise ConnectionResetError
+
+
+def _parse(request: web.BaseRequest) -> Wanted:
+    found = _URL.fullmatch(request.path_qs)
+    if found is None or int(found[3] or 0) > _PORT_MAX:
+        raise Refusal(
+            404, f"A tunnel is at {PATH}/vm/ID/ followed by vnc, serial or tcp/PORT[?nic=ID]"
+        )
+    vm, console, port, nic = found.groups()
+    return Wanted(int(vm), console or "tcp", int(port or 0), int(nic) if nic else None)
+
+
+def _check_origin(request: web.BaseRequest) -> None:
+    """Browsers send their stored credentials with a WebSocket that any site opens."""
+    origin = request.headers.get("Origin")
+    if (
+        origin is not None
+        and origin.partition("://")[2].lower() != request.headers.get("Host", "").lower()
+    ):
+        raise Refusal(403, "A page of another site may not open a tunnel")
+
+
+async def _to_guest(socket: web.WebSocketResponse, stream: Stream, charged: _Charged) -> _End:
+    has_ended = False
+    async for message in socket:
+        if message.type is WSMsgType.ERROR:
+            return _End(WSCloseCode.PROTOCOL_ERROR, str(message.data))
+        if message.type is not WSMsgType.BINARY or has_ended:
+            return _End(
+                WSCloseCode.UNSUPPORTED_DATA, "Send binary messages, and none after an empty one"
+            )
+        if has_ended := not message.data:
+            stream.write_eof()
+        else:
+            with suppress(StreamError):  # the reader reports it, after the guest's last output
+                await charged(stream.write(message.data))
+    return _End()
+
+
+async def _to_client(stream: Stream, socket: web.WebSocketResponse, charged: _Charged) -> _End:
+    while block := await stream.read():
+        await charged(socket.send_bytes(block))
+    return _End()
+
+
+async def _ping(socket: web.WebSocketResponse) -> _End:
+    while True:
+        await asyncio.sleep(PING_SECONDS)
+        await socket.ping()
+
+
+async def _close(request: web.BaseRequest, socket: web.WebSocketResponse, end: _End) -> None:
+    reason = end.reason.encode()[:_REASON_BYTES].decode(errors="ignore").encode()
+    with suppress(TimeoutError):
+        async with asyncio.timeout(SILENCE_SECONDS):
+            await socket.close(code=end.code, message=reason)
+    # A client that does not read would otherwise keep its connection for ever.
+    if request.transport is not None and request.transport.get_write_buffer_size():
+        request.transport.abort()

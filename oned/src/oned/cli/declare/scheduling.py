@@ -1,0 +1,79 @@
+"""The options that schedule a command instead of running it now."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from datetime import datetime
+from functools import partial
+
+from oned.cli.declare.parameters import Composed, Given, Option, Scalar, template_text
+
+REPEATS = (
+    Option("", "--weekly", "days", "Repeat on these days in UTC, such as 1,5; 0 is Sunday"),
+    Option("", "--monthly", "days", "Repeat on these days of the month, 1 to 31"),
+    Option("", "--yearly", "days", "Repeat on these days of the year, 0 to 365"),
+    Option("", "--hourly", "hours", "Repeat at this interval, 1 to 168"),
+)
+"""In the order of their values of REPEAT."""
+END_AFTER_COUNT, END_AT_DATE = "1", "2"
+
+_COUNT = re.compile("[0-9]{1,7}")
+
+
+def _date(word: str) -> str:
+    """Convert a date or a time of today to seconds since 1970. It is local unless it has a zone."""
+    text, today = word.strip().replace("/", "-"), time.strftime("%Y-%m-%d")
+    if re.fullmatch("[0-9]{9,10}", text):
+        return text
+    text = re.sub(r"(^| )(?=[0-9]:)", r"\g<1>0", text)
+    if re.match("[0-9]{2}:", text):
+        text = f"{today} {text}"
+    elif re.match("[0-9]{2}-[0-9]{2}( |$)", text):
+        text = today[:5] + text
+    with suppress(ValueError, OverflowError):
+        return str(int(datetime.fromisoformat(text).timestamp()))
+    raise ValueError('expected a time such as "2030-09-23 14:15", "09/23 14:15" or 14:15')
+
+
+def _start(word: str) -> str:
+    if word.lower() == "now":
+        return str(int(time.time()))
+    return word if re.fullmatch(r"\+[0-9]{1,10}", word) else _date(word)
+
+
+def _end(word: str) -> tuple[str, str]:
+    return (END_AFTER_COUNT, word) if _COUNT.fullmatch(word) else (END_AT_DATE, _date(word))
+
+
+OPTIONS = (
+    Option(
+        "",
+        "--schedule",
+        "time",
+        "Do it later: at a date and time, +seconds after the VM's creation, or now",
+        convert=_start,
+    ),
+    *REPEATS,
+    Option("", "--end", "number|time", "Stop repeating after so many runs, or then", convert=_end),
+)
+
+
+def template(action: str, arguments: Sequence[Scalar]) -> Composed:
+    """Declare the parameter of ``schedadd`` for an action."""
+    return Composed(OPTIONS, partial(_compose, action, ",".join(map(str, arguments))))
+
+
+def _compose(action: str, arguments: str, given: Given) -> str:
+    if "--schedule" not in given:
+        raise ValueError(f"{next(iter(given))} needs --schedule, the time of the first run.")
+    items = {"ACTION": action, "ARGS": arguments, "TIME": given["--schedule"]}
+    repeats = [(str(at), given[it.name]) for at, it in enumerate(REPEATS) if it.name in given]
+    if len(repeats) > 1 or ("--end" in given and not repeats):
+        raise ValueError(f"Give one of {', '.join(each.name for each in REPEATS)}.")
+    if repeats:
+        items["REPEAT"], items["DAYS"] = repeats[0]
+        items["END_TYPE"], items["END_VALUE"] = given.get("--end", ("0", "-1"))
+    return template_text(("SCHED_ACTION", items))

@@ -1,0 +1,84 @@
+"""Runs the commands of ``access``. It is imported late, since it loads an HTTP library."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+import termios
+import tty
+from collections.abc import Callable, Coroutine
+from contextlib import ExitStack
+from typing import Any, ParamSpec, TypeVar
+
+from oned.cli import tunnel
+from oned.cli.client import Client
+from oned.cli.terminal import echo
+from oned.cli.toolkit.resource import CommandError
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+_ESCAPE = b"\x1d"
+
+
+def _blocking(function: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, T]:
+    return lambda *args, **kwargs: asyncio.run(function(*args, **kwargs))
+
+
+@_blocking
+async def check(client: Client, path: str) -> None:
+    """Raise the server's refusal, which a viewer would only show as a lost connection."""
+    async with tunnel.connect(client, path):
+        pass
+
+
+@_blocking
+async def console(client: Client, vm: int) -> None:
+    """Attach the terminal to a VM's serial port."""
+    async with tunnel.connect(client, f"{vm}/serial") as socket:
+        echo(f"Connected to VM {vm}. Press Enter for a prompt, and Ctrl+] to leave.", err=True)
+        with ExitStack() as stack:
+            if sys.stdin.isatty():
+                stack.callback(echo, err=True)
+                stack.callback(
+                    termios.tcsetattr, sys.stdin, termios.TCSADRAIN, termios.tcgetattr(sys.stdin)
+                )
+                tty.setraw(sys.stdin, termios.TCSADRAIN)
+            await tunnel.relay_stdio(socket, _ESCAPE)
+
+
+@_blocking
+async def pipe(client: Client, path: str) -> None:
+    async with tunnel.connect(client, path) as socket:
+        await tunnel.relay_stdio(socket)
+
+
+@_blocking
+async def forward(client: Client, path: str, local_port: int, viewer: list[str]) -> int:
+    """Listen until the viewer ends, and return its status. Without one, until an interrupt."""
+    async with tunnel.listen(client, path, local_port) as port:
+        if not viewer:
+            echo(f"Listening on {tunnel.LOOPBACK}:{port}. Press Ctrl+C to stop.")
+            await asyncio.Event().wait()
+        return await _run(*viewer, f"{tunnel.LOOPBACK}::{port}")
+
+
+@_blocking
+async def ssh(client: Client, path: str, arguments: list[str]) -> int:
+    """Run ssh through a tunnel, and return its status."""
+    async with tunnel.listen(client, path, 0) as port:
+        route = (
+            f"HostName={tunnel.LOOPBACK}",
+            f"Port={port}",
+            "ProxyCommand=none",
+            "CheckHostIP=no",
+        )
+        return await _run("ssh", *[f"-o{each}" for each in route], *arguments)
+
+
+async def _run(*command: str) -> int:
+    try:
+        process = await asyncio.create_subprocess_exec(*command)
+    except OSError as error:
+        raise CommandError(f"Cannot start {command[0]}: {error.strerror}.") from None
+    return await process.wait()

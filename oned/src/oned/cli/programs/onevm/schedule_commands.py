@@ -1,0 +1,105 @@
+"""``onevm sched-update``, and charters: series of scheduled actions that limit a VM's life."""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING
+
+import click
+
+from oned.cli.command import ResourceCommand, argument
+from oned.cli.declare.parameters import integer, template_text
+from oned.cli.programs.onevm.schedules import PATH, SCHED_ID
+from oned.cli.terminal import echo
+from oned.cli.toolkit import inputs, layouts
+from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.resource import CommandError, Resource, edited
+
+if TYPE_CHECKING:
+    from oned.cli.toolkit.session import Session
+
+_VM = Resource("vm")
+_NAME = "SCHED_ACTION"
+_DAY = 86400
+_DEFAULT_CHARTER = [("suspend", 14 * _DAY, _DAY), ("terminate", 14 * _DAY, _DAY)]
+_READ_ONLY = ("ID", "PARENT_ID", "TYPE", "DONE", "MESSAGE")
+
+
+def _update_command(name: str) -> click.Command:
+    @click.command(name, ResourceCommand)
+    @argument("vmid")
+    @inputs.takes(SCHED_ID)
+    @argument("file", required=False)
+    @connected
+    def update(session: Session, vmid: str, file: str | None, typed: inputs.Words) -> None:
+        """Change a scheduled action, with lines such as TIME = 1900000000.
+
+        Without a file they are read from a pipe, or $EDITOR is opened.
+        """
+        from oned.template import Template  # noqa: PLC0415 (--help needs no XML parser)
+
+        (sched_id,) = inputs.values(session, [SCHED_ID], typed)
+        vm = session.identify(_VM, vmid)
+        found = session.document("one.vm.info", vm).find(f"{PATH}[ID='{sched_id}']")
+        if found is None:
+            raise CommandError(f"VM {vm} has no scheduled action {sched_id}.")
+        items = [(str(it.tag), it.text or "") for it in found if it.tag not in _READ_ONLY]
+        text = edited(file, lambda: template_text(*items))
+        if _NAME not in (given := Template.parse(text)):
+            text = template_text((_NAME, {key: given.get(key) for key in given.names()}))
+        session.act(
+            _VM,
+            vm,
+            "scheduled action updated",
+            lambda _: session.call("one.vm.schedupdate", vm, sched_id, text),
+        )
+
+    return update
+
+
+@click.command("create-chart", ResourceCommand)
+@argument("vmid")
+@connected
+def create_chart(session: Session, vmid: str) -> None:
+    """Schedule the actions under :charters: in onevm.yaml.
+
+    By default the VM is suspended in 14 days, and terminated 14 days after that.
+    """
+    from oned.cli.client import ApiError  # noqa: PLC0415 (as above)
+
+    charter = layouts.setting("onevm", "charters", _read_charter) or _DEFAULT_CHARTER
+    vm, due, added = session.identify(_VM, vmid), int(time.time()), []
+    try:
+        for action, seconds, notice in charter:
+            due += seconds
+            items = {"ACTION": action, "TIME": str(due), "WARNING": str(due - notice)}
+            added.append(session.call("one.vm.schedadd", vm, template_text((_NAME, items))))
+    except ApiError:
+        for sched_id in added:
+            session.call("one.vm.scheddelete", vm, sched_id)
+        raise
+    echo(f"VM {vm}: {', '.join(action for action, _, _ in charter)} scheduled")
+
+
+def _read_charter(content: dict[str, object]) -> list[tuple[str, int, int]]:
+    """Return each action, its seconds after the previous one, and its seconds of notice."""
+    charter = []
+    for action, value in content.items():
+        entry = layouts.mapping(value, action)
+        notice = layouts.mapping(entry.get("warning"), ":warning").get("time", 0)
+        try:
+            charter.append(
+                (
+                    action,
+                    integer(str(entry.get("time")).lstrip("+")),
+                    integer(str(notice).lstrip("+-")),
+                )
+            )
+        except ValueError:
+            raise ValueError(
+                f"each :time of the charter {action} must be a number of seconds"
+            ) from None
+    return charter
+
+
+CLICK_COMMANDS = (_update_command("sched-update"), _update_command("update-chart"), create_chart)

@@ -1,0 +1,77 @@
+"""Shows and deletes scheduled actions. ``schedule_commands`` has the commands with more steps."""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING
+
+from oned.cli.declare import scheduling
+from oned.cli.declare.parameters import Argument, integer
+from oned.cli.declare.program import Column, Command, On, Section
+from oned.cli.declare.values import Value, number, text
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+PATH = "TEMPLATE/SCHED_ACTION"
+SCHED_ID = Argument("sched_id", convert=integer)
+
+
+def _date(action: _Element, tag: str = "TIME") -> str:
+    return time.strftime("%Y-%m-%d %H:%M", time.localtime(number(action, tag)))
+
+
+def _id(action: _Element) -> str:
+    is_imminent = number(action, "DONE") <= 0 < number(action, "WARNING") < time.time()
+    return "*" * is_imminent + text("ID")(action)
+
+
+def _repeat(action: _Element) -> str:
+    if not (days := action.findtext("DAYS")):
+        return "-"
+    return f"{scheduling.REPEATS[number(action, 'REPEAT')].name.strip('-').title()} {days}"
+
+
+def _end(action: _Element) -> str:
+    if action.findtext("END_TYPE") == scheduling.END_AT_DATE:
+        return f"On {_date(action, 'END_VALUE')}"
+    if action.findtext("END_TYPE") == scheduling.END_AFTER_COUNT:
+        return f"After {number(action, 'END_VALUE')} times"
+    return "-"
+
+
+def _status(action: _Element) -> str:
+    if message := action.findtext("MESSAGE"):
+        return f"Error! {message}"
+    return f"Done on {_date(action, 'DONE')}" if number(action, "DONE") > 0 else "Waiting"
+
+
+_CELLS: dict[str, Value] = {
+    "ID": _id,
+    "ACTION": text("ACTION"),
+    "ARGS": lambda action: action.findtext("ARGS") or "-",
+    "SCHEDULED": _date,
+    "REPEAT": _repeat,
+    "END": _end,
+    "STATUS": _status,
+}
+SECTION = Section(
+    "SCHEDULED ACTIONS",
+    rows=PATH,
+    columns=tuple(
+        Column(name, "", len(name), cell, left=True, adjusts=True) for name, cell in _CELLS.items()
+    ),
+    optional=True,
+)
+
+COMMANDS = tuple(
+    Command(
+        name,
+        "Delete a scheduled action.",
+        "scheduled action deleted",
+        On.ONE,
+        "scheddelete",
+        (SCHED_ID,),
+    )
+    for name in ("sched-delete", "delete-chart")
+)

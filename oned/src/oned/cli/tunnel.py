@@ -1,0 +1,142 @@
+"""The client's end of the API's WebSocket tunnel."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import os
+import sys
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager, closing, suppress
+from functools import partial
+from typing import TypeAlias
+from urllib.parse import unquote, urljoin
+
+import aiohttp
+
+from oned.cli.client import Client, ClientError
+from oned.cli.terminal import echo
+from oned.constants import TUNNEL_ERROR_HEADER
+
+LOOPBACK = "127.0.0.1"
+_BLOCK_BYTES = 64 * 1024
+_SILENCE_SECONDS = 60.0
+
+Socket: TypeAlias = aiohttp.ClientWebSocketResponse
+
+
+@asynccontextmanager
+async def connect(client: Client, path: str) -> AsyncIterator[Socket]:
+    """Open the tunnel at ``/tunnel/vm/<path>``, or raise ``ClientError``."""
+    token = base64.b64encode(client.session.encode()).decode()
+    async with aiohttp.ClientSession() as http:
+        try:
+            async with asyncio.timeout(client.timeout_seconds):
+                socket = await http.ws_connect(
+                    urljoin(client.endpoint.strip(), f"/tunnel/vm/{path}"),
+                    headers={"Authorization": f"Basic {token}"},
+                    ssl=client.context or True,
+                    heartbeat=_SILENCE_SECONDS,
+                )
+        except aiohttp.WSServerHandshakeError as error:
+            reason = unquote(error.headers.get(TUNNEL_ERROR_HEADER, "")) if error.headers else ""
+            raise ClientError(
+                reason
+                or f"{client.endpoint} answered {error.status}: it runs a release without tunnels,"
+                " or a proxy does not pass WebSockets on"
+            ) from None
+        except (aiohttp.ClientError, OSError, ValueError) as error:
+            raise ClientError(
+                f"Cannot reach {client.endpoint}: {str(error) or 'no answer'}"
+            ) from None
+        async with socket:
+            yield socket
+
+
+async def _relay(
+    socket: Socket,
+    read: Callable[[], Awaitable[bytes | None]],
+    write: Callable[[bytes], Awaitable[None]],
+) -> None:
+    """Copy until the guest's output ends. ``read`` returns b"" at its end, or None to hang up."""
+
+    async def send() -> None:
+        while (block := await read()) is not None:
+            with suppress(ConnectionError):  # the receiver reports the cause
+                await socket.send_bytes(block)
+            if not block:
+                await asyncio.Event().wait()
+
+    async def receive() -> None:
+        while (message := await socket.receive()).type is aiohttp.WSMsgType.BINARY:
+            await write(message.data)
+        if message.data != aiohttp.WSCloseCode.OK:
+            raise ClientError(f"The tunnel was closed: {message.extra or 'the server is gone'}")
+
+    tasks = [asyncio.create_task(send()), asyncio.create_task(receive())]
+    try:
+        done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        with suppress(ConnectionError):  # the local program has ended
+            done.pop().result()
+    finally:
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+
+
+async def relay_stdio(socket: Socket, escape: bytes = b"") -> None:
+    """Connect standard input and output to a tunnel, until it closes or ``escape`` is read."""
+    has_escaped = False
+
+    async def read() -> bytes | None:
+        nonlocal has_escaped
+        if has_escaped:
+            return None
+        block = await _read_stdin()
+        has_escaped = bool(escape) and escape in block
+        return block.partition(escape)[0] if has_escaped else block
+
+    await _relay(socket, read, partial(asyncio.to_thread, _write_stdout))
+
+
+async def _read_stdin() -> bytes:
+    loop, descriptor, readable = asyncio.get_running_loop(), sys.stdin.fileno(), asyncio.Event()
+    with suppress(PermissionError):  # a regular file cannot be polled, and never blocks
+        loop.add_reader(descriptor, readable.set)
+        try:
+            await readable.wait()
+        finally:
+            loop.remove_reader(descriptor)
+    return os.read(descriptor, _BLOCK_BYTES)
+
+
+def _write_stdout(block: bytes) -> None:
+    sys.stdout.buffer.write(block)
+    sys.stdout.buffer.flush()
+
+
+@asynccontextmanager
+async def listen(client: Client, path: str, port: int) -> AsyncIterator[int]:
+    """Open a tunnel for each connection to a loopback port. Yield that port; 0 picks a free one."""
+
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        async def write(block: bytes) -> None:
+            writer.write(block)
+            await writer.drain()
+
+        # asyncio logs a handler that is cancelled at exit as an error.
+        with closing(writer), suppress(asyncio.CancelledError):
+            try:
+                async with connect(client, path) as socket:
+                    await _relay(socket, partial(reader.read, _BLOCK_BYTES), write)
+            except ClientError as error:
+                echo(str(error), err=True)
+
+    try:
+        server = await asyncio.start_server(serve, LOOPBACK, port)
+    except OSError as error:
+        raise ClientError(
+            f"Cannot listen on port {port}: {os.strerror(error.errno or 0)}"
+        ) from None
+    with closing(server):
+        yield server.sockets[0].getsockname()[1]

@@ -1,0 +1,77 @@
+"""Wakes up when scheduled actions are due. Only the tables say whether one has run."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from functools import cache
+
+import structlog
+
+from oned.errors import NotLeader
+from oned.resources.catalogue import all_methods
+from oned.resources.vms.schedules import running
+from oned.resources.vms.schedules.model import SCHEDULES
+from oned.transactions.changes import Changes
+
+TICK_SECONDS = 0.5
+"""The wall clock may jump, so it is polled while any action is pending."""
+RETRY_SECONDS = (2, 300)
+"""The first and the longest pause after a refusal. Any change of the VM ends the pause."""
+
+_FIRST_TIMES = f"SELECT vm, MIN(time) FROM {SCHEDULES.name} WHERE time > done GROUP BY vm"  # noqa: S608
+_methods = cache(all_methods)
+_log = structlog.get_logger()
+
+
+class Timetable:
+    """The next time to visit each VM that has pending actions."""
+
+    def __init__(self, changes: Changes) -> None:
+        self._changes, self._services = changes, changes.services
+        self._visits: dict[int, int] = {}
+        self._earliest = math.inf
+        self._pauses: dict[int, int] = {}
+        self._has_visits = asyncio.Event()
+
+    def actions_changed(self, oid: int) -> None:
+        self._plan(oid, 0)
+
+    def vm_changed(self, oid: int) -> None:
+        if oid in self._pauses:
+            self._plan(oid, 0)
+
+    async def run(self) -> None:
+        for oid, time in self._services.database.reader.rows(_FIRST_TIMES):
+            self._plan(int(oid or 0), int(time or 0))
+        while True:
+            await self._has_visits.wait()
+            now = self._services.now()
+            if self._earliest <= now and not self._services.zone_disabled:
+                for due in [oid for oid, time in self._visits.items() if time <= now]:
+                    await self._visit(due)
+                    await asyncio.sleep(0)
+                self._earliest = min(self._visits.values(), default=math.inf)
+            if not self._visits:
+                self._has_visits.clear()
+            await asyncio.sleep(TICK_SECONDS)
+
+    def _plan(self, oid: int, time: int) -> None:
+        self._visits[oid] = min(time, self._visits.get(oid, time))
+        self._earliest = min(time, self._earliest)
+        self._has_visits.set()
+
+    async def _visit(self, oid: int) -> None:
+        del self._visits[oid]
+        now, (first, longest) = self._services.now(), RETRY_SECONDS
+        try:
+            await self._changes.decide(running.run_due, _methods(), oid)
+        except NotLeader:
+            raise
+        except Exception as error:  # noqa: BLE001 (one VM must not stop the others)
+            _log.warning("a scheduled action is retried", vm=oid, error=repr(error))
+        pause = min(2 * self._pauses.pop(oid, 0) or first, longest)
+        for action in self._changes.read(running.pending, oid):
+            if action.time <= now:
+                self._pauses[oid] = pause
+            self._plan(oid, action.time if action.time > now else now + pause)

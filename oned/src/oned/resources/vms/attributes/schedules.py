@@ -1,0 +1,46 @@
+"""SCHED_ACTION. A new VM's vectors become rows of ``oned.resources.vms.schedules``."""
+
+from __future__ import annotations
+
+from oned.resources.vms.attributes.topic import Topic
+from oned.template.schema import Repeated, Schema
+from oned.template.types import Choice, Integer, Pattern, Text
+
+NAME = "SCHED_ACTION"
+ACTIONS_MAX = 32
+
+_STATE_ACTIONS = (
+    *("hold", "release", "stop", "suspend", "resume"),
+    *(
+        f"{verb}{how}"
+        for verb in ("terminate", "undeploy", "reboot", "poweroff")
+        for how in ("", "-hard")
+    ),
+)
+SNAPSHOT_ACTIONS = {
+    "snapshot-create": ("name",),
+    "snapshot-revert": ("snapshot_id",),
+    "snapshot-delete": ("snapshot_id",),
+    "disk-snapshot-create": ("disk_id", "name"),
+    "disk-snapshot-revert": ("disk_id", "snapshot_id"),
+    "disk-snapshot-delete": ("disk_id", "snapshot_id"),
+}
+"""With their ARGS."""
+
+_TIME = Pattern(r"\+?[0-9]{1,10}", "seconds since 1970, or +seconds after the VM's creation")
+
+SCHEMA = Schema(
+    {
+        "ACTION": Choice(*_STATE_ACTIONS, *SNAPSHOT_ACTIONS, later=("backup",)),
+        "ARGS": Text(256),
+        "TIME": _TIME,
+        "WARNING": _TIME,
+        "REPEAT": Integer(-1, 3),
+        "DAYS": Pattern(r"[0-9]{1,3}( ?, ?[0-9]{1,3}){0,365}", "numbers separated by commas"),
+        "END_TYPE": Integer(-1, 2),
+        "END_VALUE": Integer(-1, 10**10),
+    },
+    guarded=("ARGS", "REPEAT", "DAYS", "END_TYPE", "END_VALUE"),
+)
+
+TOPIC = Topic(others={NAME: Repeated(SCHEMA, ACTIONS_MAX)})

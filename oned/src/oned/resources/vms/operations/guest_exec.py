@@ -1,0 +1,187 @@
+"""``one.vm.exec``, ``retryexec`` and ``cancelexec``."""
+
+from __future__ import annotations
+
+import shlex
+from base64 import b64decode
+
+from oned.agent.actions.guest_commands import KillCommand, StartCommand
+from oned.agent.protocol import Result, Work
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error
+from oned.model.calls.registry import Parameter, Registry, Type, integer, string
+from oned.model.common import verbs
+from oned.model.tables.levels import Level
+from oned.model.vm_states import State
+from oned.resources.vms import guest_commands, hardware, lifecycle, spec, work
+from oned.resources.vms.guest_commands import NAME, RUNNING, RunningCommand
+from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step
+from oned.resources.vms.model import Vm
+from oned.template import Vector
+
+COMMAND_BYTES = 16 * 1024
+STDIN_BYTES = 48 * 1024
+
+_EXEC, _RETRY, _CANCEL = 61, 62, 63
+"""ACTION in history records."""
+_SECONDS = 60
+_REFUSAL = "Could not execute command"
+_INTERRUPTED = "The start was interrupted, so the command may or may not have run"
+
+
+class Exec(Operation):
+    """Start a command in the guest, at most once. Its result is collected afterwards."""
+
+    KIND = Kind("exec", begins_in=(State.RUNNING,), checks_quota=False)
+
+    is_retry: bool = False
+
+    def begin(self, run: Run) -> Next:
+        if run.draft.get(RUNNING, run.vm.oid):
+            raise action_error(f"{_REFUSAL}, a command is already being executed")
+        if not hardware.has_guest_agent(run.vm):
+            raise action_error(f"{_REFUSAL}, the VM has FEATURES/GUEST_AGENT = NO")
+        run.split_record(_RETRY if self.is_retry else _EXEC)
+        return self.start
+
+    @step(State.HOTPLUG, seconds=_SECONDS)
+    def start(self, run: Run) -> Work:
+        """Give the command to the guest agent."""
+        wanted = hardware.section(run.vm, NAME)
+        return StartCommand(
+            action="exec",
+            machine=work.machine(run.call, run.vm),
+            arguments=shlex.split(wanted["COMMAND"]),
+            stdin=wanted["STDIN"],
+        )
+
+    @start.result
+    def started(self, run: Run, result: Result) -> Next:
+        draft, vm = run.draft, run.vm
+        if run.verdict is not None or result["outcome"] != "done":
+            guest_commands.fail(
+                draft, vm, result["message"] if run.verdict is None else _INTERRUPTED
+            )
+            run.problem = ""
+            return ABORT
+        if isinstance(pid := result.get("details", {}).get("pid"), int):
+            guest_commands.show(vm, PID=str(pid))
+            draft.put(RUNNING, RunningCommand(vm.oid, run.call.fresh[-12:], pid))
+        else:  # a dummy host
+            guest_commands.end(draft, vm, "DONE", RETURN_CODE="0", STDOUT="", STDERR="")
+        return COMMIT
+
+    def retry(self, _run: Run) -> Next:
+        raise action_error("The command may have started. Use recover --failure, then exec-retry")
+
+    def abandon(self, run: Run) -> None:
+        guest_commands.fail(run.draft, run.vm, _INTERRUPTED)
+
+
+class CancelExec(Operation):
+    """Kill the command that runs in the guest. One that has already ended keeps its result."""
+
+    KIND = Kind("exec-cancel", begins_in=(State.RUNNING,), checks_quota=False)
+
+    command: RunningCommand | None = None
+
+    def begin(self, run: Run) -> Next:
+        self.command = run.draft.get(RUNNING, run.vm.oid)
+        if self.command is None:
+            raise action_error("Could not cancel command, there is no command being executed")
+        run.draft.delete(RUNNING, run.vm.oid)  # a poll would report the kill as a normal end
+        run.split_record(_CANCEL)
+        return self.kill
+
+    @step(State.HOTPLUG, seconds=_SECONDS)
+    def kill(self, run: Run) -> Work:
+        """Kill the process, if the guest agent still knows it."""
+        assert self.command is not None
+        query = guest_commands.status_query(run.call, run.vm, self.command)
+        return KillCommand(action="exec-cancel", machine=query["machine"], command=query)
+
+    @kill.result
+    def killed(self, run: Run, result: Result) -> Next:
+        if not result.get("details", {}).get("killed"):
+            return ABORT
+        guest_commands.end(run.draft, run.vm, "CANCELLED")
+        return COMMIT
+
+    def abort(self, run: Run) -> State:
+        self.abandon(run)
+        return run.began_in
+
+    def abandon(self, run: Run) -> None:
+        assert self.command is not None
+        run.draft.put(RUNNING, self.command)
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods."""
+    rights, vm = verbs.needed(Right.MANAGE, Vm.KIND), integer("id")
+    with registry.since(Level.OPERATIONS):
+        registry.write(
+            "one.vm.exec",
+            _exec,
+            *(vm, string("command", secret=True), Parameter("stdin", Type.STRING, "", secret=True)),
+            rights=rights,
+            summary="Run a command through the guest agent; stdin is in base64",
+        )
+        registry.write(
+            "one.vm.retryexec", _retry, vm, rights=rights, summary="Run the last command again"
+        )
+        registry.write(
+            "one.vm.cancelexec", _cancel, vm, rights=rights, summary="Kill the running command"
+        )
+
+
+def _exec(call: Call, oid: int, command: str, stdin: str) -> int:
+    return _start(call, _load(call, oid, _REFUSAL), Exec(), command, "".join(stdin.split()))
+
+
+def _retry(call: Call, oid: int) -> int:
+    vm = _load(call, oid, _REFUSAL)
+    if not (last := hardware.section(vm, NAME)):
+        raise action_error(f"{_REFUSAL}, there is no earlier command to retry")
+    return _start(call, vm, Exec(is_retry=True), last["COMMAND"], last["STDIN"])
+
+
+def _cancel(call: Call, oid: int) -> int:
+    with Draft(call) as draft:
+        lifecycle.start(
+            draft, draft.update(_load(call, oid, "Could not cancel command")), CancelExec()
+        )
+    return oid
+
+
+def _load(call: Call, oid: int, refusal: str) -> Vm:
+    vm = call.load_authorized(Vm, oid, lifecycle.right(call, "exec"))
+    if vm.lifecycle_state is not State.RUNNING:
+        raise action_error(f"{refusal}, VM must be in running, but is {vm.lifecycle_state.name}")
+    return vm
+
+
+def _start(call: Call, vm: Vm, operation: Exec, command: str, stdin: str) -> int:
+    if fault := _fault(command, stdin):
+        raise action_error(f"{_REFUSAL}, {fault}")
+    vm.spec.set(NAME, Vector({"COMMAND": command, "STDIN": stdin, "STATUS": "EXECUTING"}))
+    spec.check_size(vm)
+    with Draft(call) as draft:
+        lifecycle.start(draft, draft.update(vm), operation)
+    return vm.oid
+
+
+def _fault(command: str, stdin: str) -> str:
+    if len(command.encode()) > COMMAND_BYTES:
+        return f"it is longer than {COMMAND_BYTES >> 10} KiB"
+    try:
+        if len(b64decode(stdin, validate=True)) > STDIN_BYTES:
+            return f"stdin is longer than {STDIN_BYTES >> 10} KiB"
+    except ValueError:
+        return "stdin must be encoded in base64"
+    try:
+        return "" if any(shlex.split(command)[:1]) else "it is empty"
+    except ValueError as error:
+        return f"it has {str(error).lower()}"

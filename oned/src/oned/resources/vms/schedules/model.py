@@ -1,0 +1,99 @@
+"""The rows of scheduled actions. A VM's body has only their ids."""
+
+from __future__ import annotations
+
+import re
+from enum import IntEnum
+from typing import NamedTuple
+
+from oned.model.pools import xml
+from oned.model.tables.entry import Reader
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+
+OWNER = -1
+"""As ``uid``: whoever owns the VM when the action is due."""
+
+
+class Repeat(IntEnum):
+    NONE = -1
+    WEEKLY = 0
+    MONTHLY = 1
+    YEARLY = 2
+    HOURLY = 3
+
+
+class End(IntEnum):
+    NONE = -1
+    NEVER = 0
+    COUNT = 1
+    DATE = 2
+
+
+class ScheduledAction(NamedTuple):
+    """The fields of OpenNebula's SCHED_ACTION, and the user who runs it.
+
+    Attributes:
+        time: of the next run.
+        period: a ``Repeat``.
+        end_value: the runs that are left, or the latest time of a run.
+        done: the time of the last run.
+        message: why it was last refused.
+        egid: the group to which the user's session was limited, or -1.
+    """
+
+    vm: int
+    id: int
+    action: str = ""
+    args: str = ""
+    time: int = -1
+    period: int = -1
+    days: str = ""
+    end_type: int = -1
+    end_value: int = -1
+    done: int = -1
+    message: str = ""
+    warning: int = 0
+    uid: int = OWNER
+    egid: int = -1
+
+    @property
+    def is_pending(self) -> bool:
+        """Whether it has yet to run at ``time``."""
+        has_ended = (self.end_type == End.COUNT and self.end_value <= 0) or (
+            self.end_type == End.DATE and self.end_value < self.time
+        )
+        return self.time > self.done and (self.period == Repeat.NONE or not has_ended)
+
+    def to_xml(self) -> str:
+        fields = {
+            "ID": self.id,
+            "PARENT_ID": self.vm,
+            "TYPE": "VM",
+            "ACTION": self.action,
+            "ARGS": self.args,
+            "TIME": self.time,
+            "REPEAT": self.period,
+            "DAYS": self.days,
+            "END_TYPE": self.end_type,
+            "END_VALUE": self.end_value,
+            "DONE": self.done,
+            "MESSAGE": self.message,
+            "WARNING": self.warning,
+        }
+        return xml.record("SCHED_ACTION", fields)
+
+
+SCHEDULES = Table(
+    "scheduled_actions", ScheduledAction, key=2, level=Level.OPERATIONS, has_counter=True
+)
+
+_END_OF_TEMPLATE = re.compile(r"<!\[CDATA\[.*?\]\]>|(</TEMPLATE><USER_TEMPLATE>)", re.DOTALL)
+
+
+def join(reader: Reader, oid: int, body: str) -> str:
+    """Add a VM's scheduled actions to the TEMPLATE in its body."""
+    if "<SCHED_ACTIONS><ID>" not in body:
+        return body
+    at = next(found.start() for found in _END_OF_TEMPLATE.finditer(body) if found[1])
+    return body[:at] + "".join(row.to_xml() for row in SCHEDULES.find(reader, vm=oid)) + body[at:]

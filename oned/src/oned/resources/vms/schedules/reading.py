@@ -1,0 +1,95 @@
+"""Validates a SCHED_ACTION vector, and translates it into an API call."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+
+from oned.model.calls.failures import internal_error
+from oned.model.common import checks
+from oned.resources.vms.attributes.schedules import SCHEMA, SNAPSHOT_ACTIONS
+from oned.resources.vms.schedules import recurrence
+from oned.resources.vms.schedules.model import End, Repeat, ScheduledAction
+
+_DAYS: dict[int, tuple[str, int, int]] = {
+    Repeat.WEEKLY: ("Days in a week", 0, 6),
+    Repeat.MONTHLY: ("Days in a month", 1, 31),
+    Repeat.YEARLY: ("Days in a year", 0, 365),
+    Repeat.HOURLY: ("Hours", 1, 168),
+}
+
+
+def read(old: ScheduledAction, vector: Mapping[str, str], created: int) -> ScheduledAction:
+    """Apply a vector's items to an action, or raise ``Failure``. ``created`` is the VM's STIME."""
+    checks.validate(SCHEMA, vector)
+    given = checks.given(SCHEMA.canonical(vector))
+
+    def time(name: str, default: int) -> int:
+        return int(given.get(name, default)) + created * given.get(name, "").startswith("+")
+
+    action, period = given.get("ACTION", old.action), int(given.get("REPEAT", old.period))
+    end_type = int(given.get("END_TYPE", old.end_type))
+    new = old._replace(
+        action=action,
+        args=vector.get("ARGS", old.args if action == old.action else ""),
+        time=time("TIME", old.time),
+        warning=time("WARNING", old.warning),
+        period=period,
+        days="" if period == Repeat.NONE else given.get("DAYS", old.days),
+        end_type=end_type,
+        end_value=int(given.get("END_VALUE", old.end_value if end_type == old.end_type else -1)),
+        message="",
+    )
+    if not new.action:
+        raise internal_error("No ACTION in template for Scheduled Action.")
+    if new.time < 0:
+        raise internal_error("No TIME in template for Scheduled Action.")
+    api_call(new)
+    if period != Repeat.NONE:
+        return _repeated(new)
+    if "DAYS" in given and "REPEAT" not in given:
+        raise internal_error("DAYS set, but REPEAT is empty")
+    if new.time != old.time and not new.is_pending:
+        raise internal_error(f"TIME must be after the action's last run, at {old.done}")
+    return new
+
+
+def _repeated(action: ScheduledAction) -> ScheduledAction:
+    if not action.days:
+        raise internal_error("Repeat set, but DAYS are empty")
+    unit, least, most = _DAYS[action.period]
+    if not all(least <= int(day) <= most for day in action.days.split(",")):
+        raise internal_error(f"{unit} have to be in [{least},{most}] range")
+    if action.period == Repeat.HOURLY and "," in action.days:
+        raise internal_error("DAYS of an hourly action must be one number of hours")
+    if action.end_type > End.NEVER and action.end_value < 0:
+        raise internal_error("END_TYPE set, but END_VALUE is empty")
+    if action.end_type == End.NONE and action.end_value > 0:
+        raise internal_error("END_VALUE set, but END_TYPE is empty")
+    if action.done < 0 and not action.is_pending:
+        raise internal_error("END_VALUE ends the action before its first run")
+    if action.time <= action.done:  # a client sends back the TIME of a run that is over
+        return action._replace(time=recurrence.following(action, action.done))
+    return action
+
+
+def operation(action: ScheduledAction) -> str:
+    """Return its name in VM_*_OPERATIONS."""
+    name = action.action
+    return name.rpartition("-")[0] if name in SNAPSHOT_ACTIONS else name.removesuffix("-hard")
+
+
+def api_call(action: ScheduledAction) -> tuple[str, list[int | str]]:
+    """Return its method and arguments, or raise ``Failure`` if ARGS do not fit."""
+    names = SNAPSHOT_ACTIONS.get(action.action)
+    if names is None:
+        if action.args.strip():
+            raise internal_error(f"The action {action.action} takes no ARGS")
+        return "one.vm.action", [action.action, action.vm]
+    arguments: list[int | str] = [action.vm]
+    words = [word.strip() for word in action.args.split(",", len(names) - 1)]
+    for name, word in zip(names, [*words, ""], strict=False):
+        if name != "name" and not re.fullmatch("[0-9]{1,9}", word):
+            raise internal_error(f"ARGS of {action.action} must be {','.join(names)}")
+        arguments.append(word if name == "name" else int(word))
+    return f"one.vm.{action.action.replace('-', '')}", arguments

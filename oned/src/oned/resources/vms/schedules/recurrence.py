@@ -1,0 +1,51 @@
+"""The times of a repeated action. Days are those of UTC, so that all servers agree."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from datetime import UTC, datetime
+from itertools import count
+
+from oned.resources.vms.schedules.model import Repeat, ScheduledAction
+
+_HOUR, _DAY = 3600, 86400
+
+
+def following(action: ScheduledAction, now: int) -> int:
+    """Return the first time after ``now`` of a repeated action that is due."""
+    last, step = _grid(action, now)
+    return next(_matching(action, count(last + step, step)))
+
+
+def latest(action: ScheduledAction, now: int) -> int:
+    """Return the last time at which a due action should have run."""
+    if action.period == Repeat.NONE:
+        return action.time
+    last, step = _grid(action, now)
+    return next(_matching(action, range(last, action.time, -step)), action.time)
+
+
+def _grid(action: ScheduledAction, now: int) -> tuple[int, int]:
+    """Return the last candidate up to ``now``, and the seconds between candidates."""
+    step = int(action.days) * _HOUR if action.period == Repeat.HOURLY else _DAY
+    return now - (now - action.time) % step, step
+
+
+def _matching(action: ScheduledAction, times: Iterable[int]) -> Iterator[int]:
+    """A day that a month or year lacks stands for its last day."""
+    if action.period == Repeat.HOURLY:
+        yield from times
+        return
+    days = {int(day) for day in action.days.split(",")}
+    highest = max(days)
+    for time in times:
+        today, tomorrow = _day(action, time), _day(action, time + _DAY)
+        if today in days or tomorrow < today < highest:
+            yield time
+
+
+def _day(action: ScheduledAction, time: int) -> int:
+    date = datetime.fromtimestamp(time, UTC)
+    if action.period == Repeat.WEEKLY:
+        return date.isoweekday() % 7
+    return date.day if action.period == Repeat.MONTHLY else date.timetuple().tm_yday - 1
