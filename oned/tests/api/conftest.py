@@ -15,6 +15,8 @@ import pytest
 
 from oned.api.metrics import Metrics
 from oned.api.server import ApiServer
+from oned.cli import programs
+from oned.cli.command import exit_code
 from oned.config import Config
 from oned.errors import NotLeader, Rejected
 from oned.model.tables.entry import Change, decode, encode
@@ -242,6 +244,24 @@ class Client:
 def one(server):
     """The client of oneadmin."""
     return Client(server.port, ONEADMIN)
+
+
+@pytest.fixture
+def typed(server, capsys, monkeypatch, tmp_path):
+    """Type a command as oneadmin: exit code, output and errors."""
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("ONE_XMLRPC", f"http://127.0.0.1:{server.port}/RPC2")
+    monkeypatch.delenv("ONE_AUTH", raising=False)
+    (tmp_path / ".one").mkdir()
+    (tmp_path / ".one/one_auth").write_text("oneadmin:opennebula\n")
+
+    async def run(program, *arguments):
+        words = [str(each) for each in arguments]
+        code = await asyncio.to_thread(exit_code, programs.load(program), program, words)
+        captured = capsys.readouterr()
+        return code, captured.out, captured.err
+
+    return run
 
 
 @pytest.fixture

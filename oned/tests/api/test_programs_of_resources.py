@@ -1,33 +1,9 @@
 """``onehost``, ``onecluster`` and the others as they are typed, against the API and a database."""
 
-import asyncio
 import json
 import re
 
-import pytest
-
-from oned.cli import programs
-from oned.cli.command import exit_code
-
 KVM = ("-i", "kvm", "-v", "kvm", "--no-wait")
-
-
-@pytest.fixture
-def typed(server, capsys, monkeypatch, tmp_path):
-    """Type a command as oneadmin: exit code, output and errors."""
-    monkeypatch.setenv("HOME", str(tmp_path))
-    monkeypatch.setenv("ONE_XMLRPC", f"http://127.0.0.1:{server.port}/RPC2")
-    monkeypatch.delenv("ONE_AUTH", raising=False)
-    (tmp_path / ".one").mkdir()
-    (tmp_path / ".one/one_auth").write_text("oneadmin:opennebula\n")
-
-    async def run(program, *arguments):
-        words = [str(each) for each in arguments]
-        code = await asyncio.to_thread(exit_code, programs.load(program), program, words)
-        captured = capsys.readouterr()
-        return code, captured.out, captured.err
-
-    return run
 
 
 async def rows(typed, program, columns):
