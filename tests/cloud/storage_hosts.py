@@ -133,7 +133,8 @@ class SimulatedPair:
 class SimulatedCephPair(SimulatedPair):
     def __init__(self) -> None:
         super().__init__()
-        self._pool = simulated.connect(it.files for it in self._nodes.values()).entries[POOL]
+        self.cluster = simulated.connect(it.files for it in self._nodes.values())
+        self.first, self._pool = self._nodes["a"], self.cluster.entries[POOL]
 
     def new_image(self) -> str:
         self._pool.change({(name := Subject().name): simulated.RbdImage(DiskImage())})
