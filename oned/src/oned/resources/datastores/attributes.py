@@ -181,7 +181,7 @@ def _apply_backend(datastore: Datastore) -> None:
             checks.warn(
                 template, f"STAGING_DIR has no effect: imports are staged in {datastore.base_path}."
             )
-    elif len(datastore.bridge.split()) > 1:
+    elif len(datastore.bridges) > 1:
         raise not_supported("Without Ceph, a BRIDGE_LIST other than one host")
     elif (
         datastore.disk_type == disk_type and types.bare(template.get("DISK_TYPE")).upper() == "RBD"

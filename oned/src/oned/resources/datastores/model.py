@@ -101,8 +101,13 @@ class Datastore(Member):
 
     @property
     def bridge(self) -> str:
-        """The host that creates and deletes its images, if it names one. Ceph may have several."""
-        return self.template.get("BRIDGE_LIST").strip()
+        """The host that creates and deletes its images, if it names one."""
+        return next(iter(self.bridges), "")
+
+    @property
+    def bridges(self) -> list[str]:
+        """All such hosts. Only Ceph can have several."""
+        return self.template.get("BRIDGE_LIST").split()
 
     @property
     def storage_host(self) -> str:

@@ -30,7 +30,7 @@ def target(call: Call, datastore: Datastore, turn: int = 0) -> Target | None:
     if datastore.is_dummy:
         return _DUMMY
     if datastore.bridge:
-        return Target(SSH, _choose_bridge(call, datastore.bridge.split(), turn))
+        return Target(SSH, _choose_bridge(call, datastore.bridges, turn))
     if not datastore.backend.is_central:
         return None
     working: list[Target] = []

@@ -34,6 +34,7 @@ def keeper(call: Call, vm: Vm) -> Datastore:
     if (system := call.view(Datastore, at.ds_id)).bridge:
         return system
     own = [int(disk["DATASTORE_ID"]) for disk in vm.spec.vectors("DISK") if "IMAGE_ID" in disk]
+    own.sort(key=lambda oid: not call.view(Datastore, oid).backend.has_pool)  # it must reach Ceph
     for oid in (*own, *sorted(call.view(Cluster, at.cid).datastores)):
         found = call.view(Datastore, oid)
         if not (found.is_system or found.is_dummy) and (found.bridge or found.backend.is_shared):
