@@ -84,6 +84,8 @@ def _rule(name: str, kind: kinds.Kind) -> Rule:
     match kind:
         case types.Integer(least, most):
             return Rule(expected=f"an integer from {least} to {most}", bounds=(least, most))
+        case types.Number(0, 1):
+            return Rule(expected="a number from 0 to 1", pattern=r"0?\.[0-9]+|0|1(\.0+)?")
         case types.Size(least, most, unit):
             expected = f"a size from {least} to {most} {unit}, as an integer or like 2M"
             return Rule(expected=expected, bounds=(least, most), unit=unit[0])

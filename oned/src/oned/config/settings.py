@@ -8,6 +8,7 @@ adding a field here and a paragraph in the oned.conf beside this module.
 from __future__ import annotations
 
 from dataclasses import dataclass, field, fields
+from decimal import Decimal
 from pathlib import Path
 from typing import Any, Literal
 
@@ -388,6 +389,7 @@ class Config:
         "DEFAULT_DEVICE_PREFIX", types.Choice("sd", "vd", "hd"), "sd"
     )
     default_cpu_model: str = _lenient("DEFAULT_CPU_MODEL", kinds.CPU_MODEL, "Nehalem")
+    vm_snapshot_factor: Decimal = _lenient("VM_SNAPSHOT_FACTOR", types.Number(0, 1), Decimal(0))
     images: ImageSettings = _group(ImageSettings)
     group_rights: GroupRightsSettings = _group(GroupRightsSettings)
     monitoring_interval_host_seconds: int = _single(

@@ -16,13 +16,13 @@ METHODS = {
     "cluster": "optimize plandelete planexecute",
     "host": "monitoring",
     "hostpool": "monitoring",
-    "image": "restore snapshotdelete snapshotflatten snapshotrevert",
+    "image": "restore",
     "system": "sql sqlquery",
     "vm": """
-        attachpci attachsg backup backupcancel detachpci detachsg diskresize disksaveas
-        disksnapshotcreate disksnapshotdelete disksnapshotrename disksnapshotrevert monitoring
-        resize restore snapshotcreate snapshotdelete
-        snapshotrevert updateconf updatenic vmgroupadd vmgroupdel""",
+        attachpci attachsg backup backupcancel detachpci detachsg
+        monitoring
+        resize restore
+        updateconf updatenic vmgroupadd vmgroupdel""",
     "vmpool": "accounting calculateshowback monitoring showback",
     "vn": "reserve",
 }

@@ -12,7 +12,7 @@ from oned.model.calls.registry import Registry, boolean, integer, string, templa
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import joins, ownership, verbs
 from oned.resources.datastores import Datastore
-from oned.resources.images import creation, files, progress
+from oned.resources.images import creation, files, progress, snapshots
 from oned.resources.images.model import RESOURCE, Image, State, Type, parse_type
 
 MIGRATIONS = joins.migration(Image), joins.migration(Datastore)
@@ -50,6 +50,7 @@ def register(registry: Registry) -> None:
             summary=summary,
         )
     progress.register(registry)
+    snapshots.register(registry)
     verbs.register_info(registry, RESOURCE)
     verbs.register_filtered_pool_info(registry, RESOURCE)
     verbs.register_update(registry, RESOURCE)
@@ -103,6 +104,8 @@ def _persistent(call: Call, oid: int, persistent: bool) -> int:
         raise internal_error(f"{refused}: Image cannot be in state {image.state_name}.")
     if persistent and not image.may_persist:
         raise internal_error(f"{refused}: a {Type(image.type).name} is read-only.")
+    if image.snapshots.ids and not persistent:
+        raise internal_error(f"{refused}: Image has snapshots.")
     image.persistent = persistent
     save(call, image)
     return oid

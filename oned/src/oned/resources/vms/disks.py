@@ -129,6 +129,11 @@ def is_read_only(disk: Mapping[str, str]) -> bool:
     return disk.get("READONLY", "").upper() == "YES"
 
 
+def total_mb(disk: Mapping[str, str]) -> int:
+    """The size of a disk with its snapshots, each at its full size."""
+    return int(disk["SIZE"]) + int(disk.get("DISK_SNAPSHOT_TOTAL_SIZE", 0))
+
+
 def file_name(disk: Mapping[str, str]) -> str:
     """Of a disk or the context, in the VM's directory."""
     return f"disk.{disk['DISK_ID']}"
@@ -158,6 +163,8 @@ def _disk(draft: Draft, vm: Vm, number: int, disk: dict[str, str]) -> dict[str, 
     disk["DISK_ID"] = str(number)
     if has_image(disk):
         disk = images.acquire(draft, vm, disk)
+        if "ORIGINAL_NEXT_SNAPSHOT" in disk:
+            vm.snapshots[number] = draft.edit(Image, int(disk["IMAGE_ID"])).snapshots
         # The disk inherits from the image's template, which release 0.2 did not check.
         disk["READONLY"] = BOOLEAN.format(checks.is_yes(disk, "READONLY"))
         checks.validate(attributes.DISK, checks.given(disk, without=("SIZE",)))

@@ -12,6 +12,7 @@ from oned.model.calls.draft import Draft
 from oned.model.common.usage import Usage, charge, refund
 from oned.resources.hosts.model import Capacity
 from oned.resources.vms import volumes
+from oned.resources.vms.disks import total_mb
 from oned.resources.vms.model import Vm
 
 _REFERENCES = (
@@ -26,7 +27,7 @@ def capacity(vm: Vm) -> Capacity:
     return Capacity(
         cpu=ceil(Decimal(vm.spec.get("CPU")) * 100),
         memory_kb=int(vm.spec.get("MEMORY")) * 1024,
-        disk_mb=sum(int(disk["SIZE"]) for disk in volumes.files(vm.spec.vectors("DISK"))),
+        disk_mb=sum(total_mb(disk) for disk in volumes.files(vm.spec.vectors("DISK"))),
     )
 
 
@@ -42,7 +43,9 @@ def usage(vm: Vm) -> Usage:
     }
     if vm.lifecycle_state.counts_as_running:
         amounts |= {f"RUNNING_{name}": amount for name, amount in amounts.items()}
-    amounts["SYSTEM_DISK_SIZE"] = volumes.system_mb(vm.spec.vectors("DISK"))
+    amounts["SYSTEM_DISK_SIZE"] = volumes.system_mb(vm.spec.vectors("DISK")) + sum(
+        int(snapshot["SYSTEM_DISK_SIZE"]) for snapshot in vm.spec.vectors("SNAPSHOT")
+    )
     clusters = ("", str(vm.current_history.cid)) if vm.lifecycle_state.is_on_host else ("",)
     references = Counter(
         (section, vector[f"{section}_ID"], metric)
@@ -51,7 +54,7 @@ def usage(vm: Vm) -> Usage:
         if f"{section}_ID" in vector
     )
     for disk in filter(volumes.is_cloned_in_pool, vm.spec.vectors("DISK")):
-        references["DATASTORE", disk["DATASTORE_ID"], "SIZE"] += int(disk["SIZE"])
+        references["DATASTORE", disk["DATASTORE_ID"], "SIZE"] += total_mb(disk)
     own = {("VM", key, name): amount for key in clusters for name, amount in amounts.items()}
     return {**own, **references}
 

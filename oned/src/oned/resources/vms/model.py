@@ -23,6 +23,7 @@ from oned.model.pools.objects import Kind, PoolObject
 from oned.model.pools.xml import Body
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
+from oned.resources.images import snapshot_tree
 from oned.template import Template
 
 
@@ -93,6 +94,7 @@ class Vm(PoolObject):
         spec: its TEMPLATE: capacity and devices, as the server resolved them.
         template: its USER_TEMPLATE, which ``update`` changes.
         record: its last history record; None until it is deployed.
+        snapshots: those of its disks, by DISK_ID. System snapshots are in ``spec``.
     """
 
     KIND: ClassVar[Kind] = Kind(
@@ -106,6 +108,7 @@ class Vm(PoolObject):
             *(constant("MONITORING"), ids("sched_actions")),
             *(_template("spec", "TEMPLATE"), _template("template", "USER_TEMPLATE")),
             Element("record", "HISTORY_RECORDS", _write_record, _read_record),
+            snapshot_tree.OF_DISKS,
             constant("BACKUPS", "<BACKUP_CONFIG/><BACKUP_IDS/>"),
         ),
         called="virtual machine",
@@ -121,6 +124,7 @@ class Vm(PoolObject):
     sched_actions: set[int] = field(default_factory=set)
     spec: Template = field(default_factory=Template)
     record: HistoryRecord | None = None
+    snapshots: dict[int, snapshot_tree.Tree] = field(default_factory=dict)
 
     @property
     def lifecycle_state(self) -> State:

@@ -18,7 +18,7 @@ from oned.resources.datastores.attributes import COMPATIBLE, IDS
 from oned.resources.datastores.backends import BY_TM_MAD
 from oned.resources.images import Image
 from oned.resources.vms import rbd
-from oned.resources.vms.disks import file_name, is_cdrom
+from oned.resources.vms.disks import file_name, is_cdrom, total_mb
 from oned.resources.vms.model import Vm
 from oned.resources.vms.rbd import is_pooled as is_pooled  # noqa: PLC0414
 from oned.template import Vector
@@ -156,13 +156,13 @@ def is_on_shared_storage(call: Call, vm: Vm) -> bool:
 def system_mb(disks: Iterable[Mapping[str, str]]) -> int:
     """The size to which these disks can grow in a system datastore."""
     return sum(
-        int(disk["SIZE"]) for disk in disks if not (is_in_place(disk) or is_cloned_in_pool(disk))
+        total_mb(disk) for disk in disks if not (is_in_place(disk) or is_cloned_in_pool(disk))
     )
 
 
 def host_mb(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> int:
     """The space that they need on a host's own disk."""
-    return sum(int(disk["SIZE"]) for disk in disks if _is_on_host(disk, datastore))
+    return sum(total_mb(disk) for disk in disks if _is_on_host(disk, datastore))
 
 
 def _is_on_host(disk: Mapping[str, str], datastore: Datastore) -> bool:
@@ -196,6 +196,8 @@ def reference(call: Call, disk: Mapping[str, str]) -> Disk:
     # Release 0.2 stored any VOLUME_TYPE that a user wrote, but never this LN_TARGET.
     elif disk.get("LN_TARGET") == "NONE" and disk.get("VOLUME_TYPE") == "THIN":
         volume["kind"] = "thin"
+    elif image and image.snapshots.ids:
+        volume["snapshots"] = image.snapshots.ids
     return volume
 
 

@@ -7,6 +7,7 @@ from oned.agent.protocol import CHECKPOINT, Disk, Location, Machine
 from oned.resources.datastores import Datastore
 from oned.resources.vms import disks, hardware, volumes, work
 from oned.resources.vms.lifecycle import Role, Run
+from oned.resources.vms.snapshots import records
 
 
 def machine(run: Run, role: Role) -> Machine:
@@ -48,6 +49,7 @@ def copy(run: Run, migration: str, *, has_checkpoint: bool) -> Receive:
     _add_files(order, _volumes(run, with_context=has_checkpoint), mirrors={})
     if has_checkpoint:
         order["copies"].append(CHECKPOINT)
+    order["copies"] += records.files(run.vm)
     order["is_patient"] = True
     return order
 
@@ -56,6 +58,7 @@ def receive(run: Run, migration: str) -> Receive:
     """Prepare the files that a running guest needs on its target."""
     order = prepare(run, migration)
     _add_files(order, _volumes(run), _mirrors(run))
+    order["copies"] += records.files(run.vm)
     order["is_live"] = True
     return order
 

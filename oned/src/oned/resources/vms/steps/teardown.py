@@ -18,6 +18,7 @@ from oned.resources.vms.lifecycle import (
     step,
 )
 from oned.resources.vms.model import Vm
+from oned.resources.vms.snapshots import records
 from oned.template import Vector
 
 PLACED = tuple(state for state in State if state.is_on_host)
@@ -90,6 +91,7 @@ def leave_hosts(run: Run) -> None:
 def end_vm(run: Run, *, damaged: bool = False) -> State:
     """Give back all that a VM holds. ``damaged`` marks its persistent images as failed."""
     leave_hosts(run)
+    records.discard_unsaved(run.draft, run.vm)
     run.vm.etime = run.call.now
     spec.release(run.draft, run.vm, damaged=damaged)
     return State.DONE

@@ -1,0 +1,103 @@
+"""``one.image.snapshotdelete``, ``-revert`` and ``-flatten``, for an image that no VM uses."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import partial
+
+from oned.agent.actions.disk_contents import ChangeImage
+from oned.agent.protocol import Result
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error, dated
+from oned.model.calls.registry import Registry, integer
+from oned.model.common import usage, verbs
+from oned.model.tables.levels import Level
+from oned.model.tables.orders import OpenOrder, Target
+from oned.resources import datastores
+from oned.resources.datastores import Datastore
+from oned.resources.images import disks, files
+from oned.resources.images.model import Image, State
+from oned.resources.images.snapshot_tree import NONE
+
+_DELETE, _REVERT, _FLATTEN, _PURGE = PURPOSES = ("delete", "revert", "flatten", "purge")
+"""Of their orders. To flatten is to revert, and then to purge all snapshots."""
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods."""
+    for purpose, summary in (
+        (_DELETE, "Delete a snapshot of an image"),
+        (_REVERT, "Give an image the content of one of its snapshots"),
+        (_FLATTEN, "Revert an image to a snapshot, and delete all its snapshots"),
+    ):
+        with registry.since(Level.OPERATIONS):
+            registry.write(
+                f"one.image.snapshot{purpose}",
+                partial(_begin, purpose),
+                *(integer("id"), integer("snapshot_id")),
+                rights=verbs.needed(Right.MANAGE, Image.KIND),
+                summary=summary,
+            )
+
+
+@contextmanager
+def recounted(draft: Draft, oid: int, *, check: bool = False) -> Iterator[Image]:
+    """Edit an image, and charge or refund its owner for the difference in size."""
+    image = draft.edit(Image, oid)
+    before = image.usage()
+    yield image
+    difference = {key: it - before[key] for key, it in image.usage().items() if it != before[key]}
+    usage.charge(draft, image.uid, image.gid, difference, check=check)
+
+
+def _begin(purpose: str, call: Call, oid: int, snapshot_id: int) -> int:
+    image = call.load_authorized(Image, oid, Right.MANAGE)
+    if image.state != State.READY:
+        verb = "revert to" if purpose == _REVERT else purpose
+        raise action_error(f"Cannot {verb} snapshot in state {image.state_name}")
+    if snapshot_id not in image.snapshots.ids:
+        raise action_error("Snapshot does not exist")
+    target = datastores.required_target(call, call.load(Datastore, image.datastore_id))
+    with Draft(call) as draft, recounted(draft, oid, check=purpose == _REVERT) as image:
+        image.state, image.target_snapshot = State.LOCKED, snapshot_id
+        if purpose != _DELETE:  # reserved until the host has reported the size
+            image.size = max(image.size, image.snapshots.get(snapshot_id).size)
+        _order(draft, image, target, purpose, [snapshot_id])
+    return oid
+
+
+def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
+    """Apply the result of an order with one of the ``PURPOSES``."""
+    is_done = result["outcome"] == "done"
+    with recounted(draft, sent.oid) as image:
+        tree, number = image.snapshots, image.target_snapshot
+        image.size = result.get("size_mb", image.size)
+        if sent.purpose in (_DELETE, _PURGE):
+            left = [] if is_done else result.get("details", {}).get("snapshots", tree.ids)
+            for each in sent.order["work"]["snapshots"]:
+                if each not in left:
+                    image.snapshots = image.snapshots.remove(each)
+        elif is_done:
+            image.snapshots, image.size = tree.activate(number), tree.get(number).size
+            image.modtime = draft.call.now
+    if is_done and sent.purpose == _FLATTEN:
+        _order(draft, image, sent.target, _PURGE, tree.ids)
+        return
+    image.target_snapshot = NONE
+    image.make_ready()
+    if not is_done:
+        problem = f"Error in the {sent.purpose} of snapshot {number}: {result['message']}"
+        image.template.set("ERROR", dated(problem, draft.call.now))
+
+
+def _order(draft: Draft, image: Image, target: Target, purpose: str, numbers: list[int]) -> None:
+    work = ChangeImage(
+        action="delete-image-snapshots" if purpose in (_DELETE, _PURGE) else "revert-image",
+        image=disks.location(draft.call, image),
+        format=image.format,
+        snapshots=numbers,
+    )
+    files.order(draft, image, target, work, purpose)

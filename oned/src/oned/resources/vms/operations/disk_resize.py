@@ -1,0 +1,75 @@
+"""``one.vm.diskresize``."""
+
+from __future__ import annotations
+
+from oned.agent.protocol import Result, Work
+from oned.model.calls.call import Call
+from oned.model.calls.failures import action_error
+from oned.model.calls.registry import Registry, integer, string
+from oned.model.vm_states import State
+from oned.resources.images.attributes import SIZE
+from oned.resources.vms import disks
+from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Run, step
+from oned.resources.vms.snapshots import checks, methods, records
+from oned.resources.vms.snapshots.change import DiskChange
+
+_STATE = {
+    State.RUNNING: State.DISK_RESIZE,
+    State.POWEROFF: State.DISK_RESIZE_POWEROFF,
+    State.UNDEPLOYED: State.DISK_RESIZE_UNDEPLOYED,
+}
+_HISTORY_ACTION = 29
+
+
+class ResizeDisk(DiskChange):
+    """Grow a disk, and its image if that is persistent."""
+
+    KIND = Kind("disk-resize", begins_in=tuple(_STATE))
+
+    size_mb: int
+    former_mb: int = 0
+
+    def begin(self, run: Run) -> Next:
+        disk = self.disk(run)
+        self.former_mb = int(disk["SIZE"])
+        if self.size_mb <= self.former_mb:
+            raise action_error("New disk size has to be greater than current one")
+        if disks.is_read_only(disk):
+            raise action_error("A CD-ROM or read-only disk cannot be resized")
+        if run.began_in is State.RUNNING and not checks.backend(run, disk).can_resize_live:
+            raise action_error("The disk's datastore cannot resize it while the VM runs")
+        checks.no_system_snapshots(run.vm, "resize a disk")
+        checks.image_rights(run, disk)
+        checks.reserve_space(run, disk, self.size_mb - self.former_mb)
+        run.split_record(_HISTORY_ACTION)
+        records.set_size(run.draft, run.vm, self.disk_id, self.size_mb, check=True)
+        return self.grow
+
+    @step(_STATE)
+    def grow(self, run: Run) -> Work:
+        """Grow the volume. A running guest is notified."""
+        return self.order(run, "resize-disk")
+
+    @grow.result
+    def grown(self, _run: Run, result: Result) -> Next:
+        return self.after(result)
+
+    def conclude(self, _run: Run, found: Result) -> Next:
+        return COMMIT if found["size_mb"] >= self.size_mb else ABORT
+
+    def abort(self, run: Run) -> State:
+        records.set_size(run.draft, run.vm, self.disk_id, self.former_mb)
+        return run.began_in
+
+
+def register(registry: Registry) -> None:
+    """Declare the method."""
+    summary = "Grow a disk to a size in MB"
+    methods.declare(registry, "diskresize", _resize, summary, integer("disk_id"), string("size"))
+
+
+def _resize(call: Call, oid: int, disk_id: int, size: str) -> int:
+    if (size_mb := SIZE.read(size, None)) is None:
+        raise action_error(f"Disk SIZE is not a valid integer. Give 1 to {SIZE.most} MB")
+    operation = ResizeDisk(disk_id=disk_id, size_mb=size_mb)
+    return methods.start(call, oid, "disk-resize", operation, "Could not resize disk for")

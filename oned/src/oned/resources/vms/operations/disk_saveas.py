@@ -1,0 +1,105 @@
+"""``one.vm.disksaveas``."""
+
+from __future__ import annotations
+
+from oned.agent.protocol import Result, Work
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import internal_error
+from oned.model.calls.registry import Registry, integer, string
+from oned.model.tables.levels import Level
+from oned.model.vm_states import State
+from oned.resources import images
+from oned.resources.images import Image, creation
+from oned.resources.vms import lifecycle
+from oned.resources.vms.hotplug import devices
+from oned.resources.vms.lifecycle import COPY_SECONDS, Kind, Next, Run, step
+from oned.resources.vms.model import Vm
+from oned.resources.vms.snapshots.change import DiskChange
+
+_STATE = {
+    State.RUNNING: State.HOTPLUG_SAVEAS,
+    State.POWEROFF: State.HOTPLUG_SAVEAS_POWEROFF,
+    State.SUSPENDED: State.HOTPLUG_SAVEAS_SUSPENDED,
+    State.UNDEPLOYED: State.HOTPLUG_SAVEAS_UNDEPLOYED,
+    State.STOPPED: State.HOTPLUG_SAVEAS_STOPPED,
+}
+
+
+class SaveDiskAs(DiskChange):
+    """Copy a disk or one of its snapshots to a new image, which is LOCKED meanwhile."""
+
+    KIND = Kind("disk-saveas", begins_in=tuple(_STATE))
+
+    name: str
+    image_type: str
+    snapshot_id: int
+    image_id: int = -1
+    error: str = "The operation was interrupted"
+
+    def begin(self, run: Run) -> Next:
+        disk, tree = devices.find(run.vm, "DISK", self.disk_id), self.tree(run)
+        if disk is None:
+            raise internal_error("Cannot use DISK. DISK does not exist.")
+        if "IMAGE_ID" not in disk:
+            raise internal_error("Cannot use DISK. DISK does not have a valid IMAGE_ID.")
+        if self.snapshot_id not in (-1, *tree.ids):
+            raise internal_error("Cannot use DISK. Snapshot does not exist.")
+        size_mb = int(disk["SIZE"]) if self.snapshot_id < 0 else tree.get(self.snapshot_id).size
+        image = creation.reserve_for_disk(
+            run.draft, int(disk["IMAGE_ID"]), self.name, self.image_type, size_mb
+        )
+        image.template.set("SAVED_VM_ID", str(run.vm.oid))
+        image.template.set("SAVED_DISK_ID", str(self.disk_id))
+        self.image_id = image.oid
+        return self.export
+
+    @step(_STATE, seconds=COPY_SECONDS)
+    def export(self, run: Run) -> Work:
+        """Copy the data to the image's datastore. A running guest keeps running."""
+        image = images.location(run.call, run.draft.edit(Image, self.image_id))
+        return {**self.order(run, "export-disk", self.snapshot_id), "image": image}
+
+    @export.result
+    def exported(self, _run: Run, result: Result) -> Next:
+        self.error = result["message"]
+        return self.after(result)
+
+    def commit(self, run: Run) -> State:
+        image = run.draft.edit(Image, self.image_id)
+        image.fs, image.modtime = "", run.call.now
+        image.make_ready()
+        return run.began_in
+
+    def abort(self, run: Run) -> State:
+        image = run.draft.edit(Image, self.image_id)
+        image.fs = image.format = ""
+        problem = f"Error saving disk {self.disk_id} of VM {run.vm.oid}: {self.error}"
+        image.fail(problem, run.call.now)
+        return run.began_in
+
+
+def register(registry: Registry) -> None:
+    """Declare the method."""
+    with registry.since(Level.OPERATIONS):
+        registry.write(
+            "one.vm.disksaveas",
+            _save,
+            *(integer("id"), integer("disk_id"), string("name"), string("type")),
+            integer("snapshot_id"),
+            rights=("MANAGE VM", "CREATE IMAGE", "USE DATASTORE"),
+            summary="Copy a disk, or its snapshot unless that is -1, to a new image",
+        )
+
+
+def _save(  # noqa: PLR0917
+    call: Call, oid: int, disk_id: int, name: str, image_type: str, snapshot_id: int
+) -> int:
+    call.load_authorized(Vm, oid, lifecycle.right(call, "disk-saveas"))
+    operation = SaveDiskAs(disk_id, name, image_type, snapshot_id)
+    with Draft(call) as draft:
+        vm = draft.edit(Vm, oid)
+        if not lifecycle.accepts(draft, vm, operation):
+            raise internal_error("VM has to be RUNNING, POWEROFF or SUSPENDED to save disks.")
+        lifecycle.start(draft, vm, operation)
+    return operation.image_id

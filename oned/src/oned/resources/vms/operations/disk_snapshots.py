@@ -1,0 +1,214 @@
+"""``one.vm.disksnapshotcreate``, ``-revert``, ``-delete`` and ``-rename``."""
+
+from __future__ import annotations
+
+from oned.agent.protocol import Result, Work
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error
+from oned.model.calls.registry import Registry, integer, string
+from oned.model.vm_states import State
+from oned.resources.vms import disks, lifecycle
+from oned.resources.vms.hotplug import devices
+from oned.resources.vms.lifecycle import ABORT, COMMIT, COPY_SECONDS, Kind, Next, Run, step
+from oned.resources.vms.model import Vm
+from oned.resources.vms.snapshots import checks, methods, records
+from oned.resources.vms.snapshots.change import DiskChange
+
+_RIGHT = "disk-snapshot"
+_CREATING = {
+    State.RUNNING: State.DISK_SNAPSHOT,
+    State.POWEROFF: State.DISK_SNAPSHOT_POWEROFF,
+    State.SUSPENDED: State.DISK_SNAPSHOT_SUSPENDED,
+}
+_DELETING = {
+    State.RUNNING: State.DISK_SNAPSHOT_DELETE,
+    State.POWEROFF: State.DISK_SNAPSHOT_DELETE_POWEROFF,
+    State.SUSPENDED: State.DISK_SNAPSHOT_DELETE_SUSPENDED,
+}
+_HISTORY_CREATE, _HISTORY_DELETE, _HISTORY_REVERT = 25, 26, 41
+
+
+class CreateDiskSnapshot(DiskChange):
+    """Record a disk's content, as a child of its active snapshot."""
+
+    KIND = Kind("disk-snapshot-create", begins_in=tuple(_CREATING))
+
+    name: str
+    snapshot_id: int = -1
+
+    def begin(self, run: Run) -> Next:
+        disk, tree = self.disk(run), self.tree(run)
+        if "IMAGE_ID" not in disk:
+            raise action_error("Cannot make snapshots on volatile disks")
+        if disks.is_read_only(disk):
+            raise action_error("Cannot make snapshots on readonly disks")
+        if not checks.backend(run, disk).can_snapshot:
+            raise action_error("The disk's datastore does not support snapshots")
+        checks.name(self.name)
+        checks.count(run.vm)
+        checks.image_rights(run, disk)
+        checks.reserve_space(run, disk, int(disk["SIZE"]))
+        run.split_record(_HISTORY_CREATE)
+        self.snapshot_id = tree.next_id
+        tree = tree.add(self.name, int(disk["SIZE"]), run.call.now)
+        records.set_tree(run.draft, run.vm, self.disk_id, tree, check=True)
+        return self.create
+
+    @step(_CREATING, seconds=COPY_SECONDS)
+    def create(self, run: Run) -> Work:
+        """Create the snapshot. A running guest keeps running."""
+        return self.order(run, "create-disk-snapshot", self.snapshot_id)
+
+    @create.result
+    def created(self, _run: Run, result: Result) -> Next:
+        return self.after(result)
+
+    def conclude(self, _run: Run, _found: Result) -> Next:
+        return self.discard
+
+    @step(None, seconds=COPY_SECONDS)
+    def discard(self, run: Run) -> Work:
+        """Delete a snapshot that was not confirmed, whether or not it is complete."""
+        return self.order(run, "delete-disk-snapshot", self.snapshot_id)
+
+    @discard.result
+    def discarded(self, _run: Run, _result: Result) -> Next:
+        return ABORT
+
+    def commit(self, run: Run) -> State:
+        records.set_tree(run.draft, run.vm, self.disk_id, self.tree(run).activate(self.snapshot_id))
+        return run.began_in
+
+    def abort(self, run: Run) -> State:
+        records.set_tree(run.draft, run.vm, self.disk_id, self.tree(run).remove(self.snapshot_id))
+        return run.began_in
+
+
+class RevertDiskSnapshot(DiskChange):
+    """Give a disk the content and size of a snapshot. All snapshots stay."""
+
+    KIND = Kind("disk-snapshot-revert", begins_in=(State.POWEROFF,))
+
+    snapshot_id: int
+    size_mb: int = 0
+    """The disk's size as last known. The larger of this and the snapshot's is reserved."""
+
+    def begin(self, run: Run) -> Next:
+        disk = self.disk(run)
+        _require_snapshot(run.vm, self.disk_id, self.snapshot_id)
+        if disks.is_read_only(disk):
+            raise action_error("A read-only disk cannot be reverted")
+        checks.no_system_snapshots(run.vm, "revert a disk")
+        run.split_record(_HISTORY_REVERT)
+        self.size_mb, wanted_mb = int(disk["SIZE"]), self.tree(run).get(self.snapshot_id).size
+        if wanted_mb > self.size_mb:
+            checks.reserve_space(run, disk, wanted_mb - self.size_mb)
+            records.set_size(run.draft, run.vm, self.disk_id, wanted_mb, check=True)
+        return self.revert
+
+    @step(State.DISK_SNAPSHOT_REVERT_POWEROFF, seconds=COPY_SECONDS)
+    def revert(self, run: Run) -> Work:
+        """Replace the disk's content."""
+        return self.order(run, "revert-disk-snapshot", self.snapshot_id)
+
+    @revert.result
+    def reverted(self, _run: Run, result: Result) -> Next:
+        return self.after(result)
+
+    def conclude(self, _run: Run, found: Result) -> Next:
+        self.size_mb = found["size_mb"]
+        return ABORT
+
+    def commit(self, run: Run) -> State:
+        tree = self.tree(run).activate(self.snapshot_id)
+        records.set_tree(run.draft, run.vm, self.disk_id, tree)
+        records.set_size(run.draft, run.vm, self.disk_id, tree.get(self.snapshot_id).size)
+        return run.began_in
+
+    def abort(self, run: Run) -> State:
+        records.set_size(run.draft, run.vm, self.disk_id, self.size_mb)
+        return run.began_in
+
+
+class DeleteDiskSnapshot(DiskChange):
+    """Delete any snapshot of a disk. Its parent takes over its children."""
+
+    KIND = Kind("disk-snapshot-delete", begins_in=tuple(_DELETING))
+
+    snapshot_id: int
+
+    def begin(self, run: Run) -> Next:
+        _require_snapshot(run.vm, self.disk_id, self.snapshot_id)
+        checks.image_rights(run, self.disk(run))
+        return self.delete
+
+    @step(_DELETING, seconds=COPY_SECONDS)
+    def delete(self, run: Run) -> Work:
+        """Delete the snapshot's data."""
+        return self.order(run, "delete-disk-snapshot", self.snapshot_id)
+
+    @delete.result
+    def deleted(self, _run: Run, result: Result) -> Next:
+        return self.after(result)
+
+    def conclude(self, _run: Run, found: Result) -> Next:
+        return ABORT if self.snapshot_id in found["details"]["snapshots"] else COMMIT
+
+    def commit(self, run: Run) -> State:
+        run.split_record(_HISTORY_DELETE)
+        self.abandon(run)
+        return run.began_in
+
+    def abandon(self, run: Run) -> None:
+        """The data may be gone, so a persistent image must not keep listing the snapshot."""
+        records.set_tree(run.draft, run.vm, self.disk_id, self.tree(run).remove(self.snapshot_id))
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods."""
+    name, snapshot = string("name"), integer("snapshot_id")
+    for verb, handler, summary, parameters in (
+        ("create", _create, "Take a snapshot of a disk, and return its ID", (name,)),
+        ("revert", _revert, "Revert a disk of a VM that is powered off", (snapshot,)),
+        ("delete", _delete, "Delete a disk snapshot", (snapshot,)),
+        ("rename", _rename, "Rename a disk snapshot", (snapshot, name)),
+    ):
+        methods.declare(
+            registry, f"disksnapshot{verb}", handler, summary, integer("disk_id"), *parameters
+        )
+
+
+def _create(call: Call, oid: int, disk_id: int, name: str) -> int:
+    operation = CreateDiskSnapshot(disk_id=disk_id, name=name)
+    methods.start(call, oid, _RIGHT, operation, "Could not create a new snapshot for")
+    return operation.snapshot_id
+
+
+def _revert(call: Call, oid: int, disk_id: int, snapshot_id: int) -> int:
+    operation = RevertDiskSnapshot(disk_id=disk_id, snapshot_id=snapshot_id)
+    return methods.start(call, oid, _RIGHT, operation, "Could not revert to disk snapshot for")
+
+
+def _delete(call: Call, oid: int, disk_id: int, snapshot_id: int) -> int:
+    operation = DeleteDiskSnapshot(disk_id=disk_id, snapshot_id=snapshot_id)
+    return methods.start(call, oid, _RIGHT, operation, "Could not delete disk snapshot from")
+
+
+def _rename(call: Call, oid: int, disk_id: int, snapshot_id: int, name: str) -> int:
+    vm = call.load_authorized(Vm, oid, lifecycle.right(call, _RIGHT))
+    if not vm.lifecycle_state.exists:  # Its persistent image may belong to another VM by now.
+        raise action_error(f"Could not rename disk snapshot of VM {oid}, wrong state DONE.")
+    _require_snapshot(vm, disk_id, snapshot_id)
+    checks.name(name)
+    with Draft(call) as draft:
+        renamed = records.tree(vm, disk_id).rename(snapshot_id, name)
+        records.set_tree(draft, draft.edit(Vm, oid), disk_id, renamed)
+    return oid
+
+
+def _require_snapshot(vm: Vm, disk_id: int, snapshot_id: int) -> None:
+    if devices.find(vm, "DISK", disk_id) is None:
+        raise action_error("VM disk does not exist")
+    if snapshot_id not in records.tree(vm, disk_id).ids:
+        raise action_error("Snapshot does not exist")

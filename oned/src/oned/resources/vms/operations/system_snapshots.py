@@ -1,0 +1,246 @@
+"""``one.vm.snapshotcreate``, ``-revert`` and ``-delete``."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from oned.agent.actions.system_snapshots import SystemSnapshot, Verb
+from oned.agent.protocol import Result, Work
+from oned.model.calls.call import Call
+from oned.model.calls.failures import action_error
+from oned.model.calls.registry import Registry, integer, string
+from oned.model.tables.orders import DUMMY
+from oned.model.vm_states import State
+from oned.resources.vms import disks, firmware, volumes, work
+from oned.resources.vms.lifecycle import (
+    ABORT,
+    COMMIT,
+    COPY_SECONDS,
+    Kind,
+    Next,
+    Operation,
+    Run,
+    step,
+)
+from oned.resources.vms.model import Vm
+from oned.resources.vms.snapshots import checks, methods, records
+from oned.template import Vector
+
+_RIGHT = "snapshot"
+_DELETING = {
+    State.RUNNING: State.HOTPLUG_SNAPSHOT,
+    # HOTPLUG_SNAPSHOT would count against the RUNNING_* quotas.
+    State.POWEROFF: State.DISK_SNAPSHOT_DELETE_POWEROFF,
+}
+
+
+class _SnapshotChange(Operation):
+    snapshot_id: int = -1
+
+    def order(self, run: Run, action: Verb) -> Work:
+        return SystemSnapshot(
+            action=action,
+            machine=work.machine(run.call, run.vm),
+            name=_snapshots(run.vm)[self.snapshot_id]["HYPERVISOR_ID"],
+            disks=[volumes.reference(run.call, it) for it in volumes.files(_writable(run.vm))],
+        )
+
+    def mark(self, run: Run, action: str) -> None:
+        """Show clients what is being done with the snapshot, if anything."""
+        if self.snapshot_id not in _snapshots(run.vm):
+            raise action_error(f"Snapshot {self.snapshot_id} of VM {run.vm.oid} does not exist.")
+        records.edit(run.vm, "SNAPSHOT", self.snapshot_id, ACTION=action, ACTIVE=action and "YES")
+
+    def remove(self, run: Run) -> State:
+        snapshots = _snapshots(run.vm)
+        del snapshots[self.snapshot_id]
+        run.vm.spec.remove("SNAPSHOT")
+        for snapshot in snapshots.values():
+            run.vm.spec.add("SNAPSHOT", snapshot)
+        return run.began_in
+
+    def commit(self, run: Run) -> State:
+        self.mark(run, "")
+        return run.began_in
+
+    def abort(self, run: Run) -> State:
+        self.mark(run, "")
+        return run.began_in
+
+    def abandon(self, run: Run) -> None:
+        self.abort(run)
+
+
+class CreateSnapshot(_SnapshotChange):
+    """Record a guest's memory and all its writable disks."""
+
+    KIND = Kind("snapshot-create", begins_in=(State.RUNNING,))
+
+    name: str = ""
+
+    def begin(self, run: Run) -> Next:
+        vm = run.vm
+        checks.name(self.name)
+        checks.count(vm)
+        disk_mb = sum(int(it["SIZE"]) for it in _writable(vm) if not volumes.is_in_place(it))
+        size_mb = int(vm.spec.get("MEMORY")) + int(run.call.config.vm_snapshot_factor * disk_mb)
+        if vm.current_history.vm_mad != DUMMY:
+            _check_supported(run)
+            checks.reserve_space(run, _writable(vm)[0], size_mb)
+        self.snapshot_id = max(_snapshots(vm), default=-1) + 1
+        snapshot = {
+            "SNAPSHOT_ID": str(self.snapshot_id),
+            "NAME": self.name or f"snapshot-{self.snapshot_id}",
+            "HYPERVISOR_ID": f"snap-{self.snapshot_id}",
+            "TIME": str(run.call.now),
+            "SYSTEM_DISK_SIZE": str(size_mb),
+        }
+        vm.spec.add("SNAPSHOT", Vector(snapshot))
+        self.mark(run, "CREATE")
+        return self.create
+
+    @step(State.HOTPLUG_SNAPSHOT, seconds=COPY_SECONDS)
+    def create(self, run: Run) -> Work:
+        """Write the snapshot into the disks. The guest is paused meanwhile."""
+        return self.order(run, "create-snapshot")
+
+    @create.result
+    def created(self, _run: Run, result: Result) -> Next:
+        return COMMIT if result["outcome"] == "done" else self.discard
+
+    @step(None, seconds=COPY_SECONDS)
+    def discard(self, run: Run) -> Work:
+        """After an error or `recover --failure`: delete it from the disks that have it."""
+        return self.order(run, "delete-snapshot")
+
+    @discard.result
+    def discarded(self, _run: Run, _result: Result) -> Next:
+        return ABORT
+
+    def abort(self, run: Run) -> State:
+        return self.remove(run)
+
+    def recover(self, run: Run, *, success: bool) -> Next:
+        return self.retry(run) if success else self.discard
+
+
+class RevertSnapshot(_SnapshotChange):
+    """Continue a guest from a system snapshot."""
+
+    KIND = Kind("snapshot-revert", begins_in=(State.RUNNING,))
+
+    def begin(self, run: Run) -> Next:
+        self.mark(run, "REVERT")
+        return self.revert
+
+    @step(State.HOTPLUG_SNAPSHOT, seconds=COPY_SECONDS)
+    def revert(self, run: Run) -> Work:
+        """Check that the VM has the same devices, and restart its domain from the snapshot."""
+        return self.order(run, "revert-snapshot")
+
+    @revert.result
+    def reverted(self, _run: Run, result: Result) -> Next:
+        return COMMIT if result["outcome"] == "done" else self.settle
+
+    @step(None)
+    def settle(self, run: Run) -> Work:
+        """After an error or `recover`: clean up. The revert is never repeated."""
+        return self.order(run, "settle-snapshot")
+
+    @settle.result
+    def settled(self, _run: Run, result: Result) -> Next:
+        return ABORT if result["outcome"] in ("done", "failed") else self.settle
+
+    def recover(self, _run: Run, *, success: bool) -> Next:
+        del success
+        return self.settle
+
+    def retry(self, _run: Run) -> Next:
+        return self.settle
+
+
+class DeleteSnapshot(_SnapshotChange):
+    """Delete a system snapshot."""
+
+    KIND = Kind("snapshot-delete", begins_in=tuple(_DELETING))
+
+    def begin(self, run: Run) -> Next:
+        self.mark(run, "DELETE")
+        return self.delete
+
+    @step(_DELETING, seconds=COPY_SECONDS)
+    def delete(self, run: Run) -> Work:
+        """Delete it from the disks."""
+        return self.order(run, "delete-snapshot")
+
+    @delete.result
+    def deleted(self, _run: Run, result: Result) -> Next:
+        return COMMIT if result["outcome"] == "done" else self.settle
+
+    @step(None)
+    def settle(self, run: Run) -> Work:
+        """After an error or `recover --failure`: keep the snapshot if a disk still has it."""
+        return self.order(run, "settle-snapshot")
+
+    @settle.result
+    def settled(self, _run: Run, result: Result) -> Next:
+        if result["outcome"] not in ("done", "failed"):
+            return self.settle
+        return ABORT if result.get("details", {}).get("exists", True) else COMMIT
+
+    def commit(self, run: Run) -> State:
+        return self.remove(run)
+
+    def recover(self, run: Run, *, success: bool) -> Next:
+        return self.retry(run) if success else self.settle
+
+
+def _snapshots(vm: Vm) -> dict[int, Vector]:
+    return {int(each["SNAPSHOT_ID"]): each for each in vm.spec.vectors("SNAPSHOT")}
+
+
+def _writable(vm: Vm) -> list[Mapping[str, str]]:
+    return [disk for disk in vm.spec.vectors("DISK") if not disks.is_read_only(disk)]
+
+
+def _check_supported(run: Run) -> None:
+    advice = "Use onevm disk-snapshot-create instead"
+    if firmware.state_files(run.vm) or "PCI" in run.vm.spec:
+        raise action_error(
+            f"A VM with UEFI, a TPM or PCI devices has no system snapshots. {advice}"
+        )
+    if not _writable(run.vm):
+        raise action_error("A system snapshot needs a writable qcow2 disk for the guest's memory")
+    for disk in _writable(run.vm):
+        disk_format = volumes.reference(run.call, disk)["format"]
+        if disk_format not in checks.backend(run, disk).system_snapshot_formats:
+            raise action_error(
+                "A system snapshot needs all writable disks to be qcow2 files, but disk"
+                f" {disk['DISK_ID']} is {disk_format}. {advice}"
+            )
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods."""
+    snapshot = integer("snapshot_id")
+    for verb, handler, summary, parameter in (
+        ("create", _create, "Take a snapshot of memory and disks; returns its ID", string("name")),
+        ("revert", _revert, "Continue a running VM from a system snapshot", snapshot),
+        ("delete", _delete, "Delete a system snapshot", snapshot),
+    ):
+        methods.declare(registry, f"snapshot{verb}", handler, summary, parameter)
+
+
+def _create(call: Call, oid: int, name: str) -> int:
+    operation = CreateSnapshot(name=name)
+    methods.start(call, oid, _RIGHT, operation, "Could not create a new snapshot for")
+    return operation.snapshot_id
+
+
+def _revert(call: Call, oid: int, snapshot_id: int) -> int:
+    return methods.start(call, oid, _RIGHT, RevertSnapshot(snapshot_id), "Could not revert")
+
+
+def _delete(call: Call, oid: int, snapshot_id: int) -> int:
+    refusal = f"Could not delete snapshot {snapshot_id} for"
+    return methods.start(call, oid, _RIGHT, DeleteSnapshot(snapshot_id), refusal)

@@ -1,0 +1,81 @@
+"""Keeps the sizes and snapshots of a VM's disks, and its system snapshots.
+
+A persistent image gets each change of its disk at once, so that its owner's quota is enforced.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from oned.agent import snapshot_files
+from oned.agent.actions.system_snapshots import description_file
+from oned.model.calls.draft import Draft
+from oned.model.common import checks
+from oned.resources.images import snapshots
+from oned.resources.images.snapshot_tree import EMPTY, Tree
+from oned.resources.vms import disks, volumes
+from oned.resources.vms.model import Vm
+from oned.template import Vector, types
+
+
+def tree(vm: Vm, disk_id: int) -> Tree:
+    return vm.snapshots.get(disk_id, EMPTY)
+
+
+def edit(vm: Vm, name: str, number: int, **items: str) -> Vector:
+    """Change the DISK or SNAPSHOT with this ID, and return it. An empty value removes its item."""
+    vectors = {int(it[f"{name}_ID"]): it for it in vm.spec.vectors(name)}
+    kept = {key: it for key, it in vectors[number].items() if key not in items}
+    vectors[number] = Vector(kept | checks.given(items))
+    vm.spec.remove(name)
+    for vector in vectors.values():
+        vm.spec.add(name, vector)
+    return vectors[number]
+
+
+def set_size(draft: Draft, vm: Vm, disk_id: int, size_mb: int, *, check: bool = False) -> None:
+    disk = edit(vm, "DISK", disk_id, SIZE=str(size_mb))
+    if "PERSISTENT" in disk:
+        with snapshots.recounted(draft, int(disk["IMAGE_ID"]), check=check) as image:
+            image.size = size_mb
+
+
+def set_tree(draft: Draft, vm: Vm, disk_id: int, new: Tree, *, check: bool = False) -> None:
+    vm.snapshots[disk_id] = new
+    disk = edit(vm, "DISK", disk_id, DISK_SNAPSHOT_TOTAL_SIZE=str(new.total_mb))
+    if "PERSISTENT" in disk:
+        with snapshots.recounted(draft, int(disk["IMAGE_ID"]), check=check) as image:
+            image.snapshots = new
+
+
+def discard_unsaved(draft: Draft, vm: Vm) -> None:
+    """Forget the changes that were deleted with the VM's volumes."""
+    vm.spec.remove("SNAPSHOT")
+    for disk in vm.spec.vectors("DISK"):
+        disk_id = int(disk["DISK_ID"])
+        if "PERSISTENT" not in disk:
+            if vm.snapshots.pop(disk_id, None):
+                edit(vm, "DISK", disk_id, DISK_SNAPSHOT_TOTAL_SIZE="0")
+        elif volumes.save_target(draft.call, disk):
+            _restore_image(draft, vm, disk_id, disk)
+
+
+def _restore_image(draft: Draft, vm: Vm, disk_id: int, disk: Mapping[str, str]) -> None:
+    if disk["SIZE"] != disk["ORIGINAL_SIZE"]:
+        set_size(draft, vm, disk_id, int(disk["ORIGINAL_SIZE"]))
+    if saved := vm.snapshots.get(disk_id):
+        first_new = types.Integer().read(disk.get("ORIGINAL_NEXT_SNAPSHOT", ""), 0)
+        for number in saved.ids:
+            if number >= first_new:
+                saved = saved.remove(number)
+        set_tree(draft, vm, disk_id, saved)
+
+
+def files(vm: Vm) -> list[str]:
+    """List the snapshots' files in the VM's directory, which must move with it."""
+    return [
+        snapshot_files.path_of(disks.file_name(disk), number)
+        for disk in volumes.files(vm.spec.vectors("DISK"))
+        if not volumes.is_in_place(disk)
+        for number in tree(vm, int(disk["DISK_ID"])).ids
+    ] + [description_file(each["HYPERVISOR_ID"]) for each in vm.spec.vectors("SNAPSHOT")]
