@@ -107,6 +107,7 @@ class PortRanges:
 YES_NO_OR_EMPTY = YesNoOrEmpty()
 RIGHTS = Rights()
 MAC_PREFIX = Pattern("(?i)[0-9a-f][02468ace]:[0-9a-f]{2}", "two bytes, the first even: 02:00")
+HA_POLICY = Choice("NONE", "RESTART", "RECREATE")
 CPU_MODEL = Pattern(r"\w[\w.-]{0,63}", "a CPU model of libvirt, host-model or host-passthrough")
 
 

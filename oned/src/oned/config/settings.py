@@ -325,6 +325,15 @@ class MigrationSettings:
 
 
 @dataclass(frozen=True, slots=True)
+class HaSettings:
+    """The zone's policy for the VMs of a failed host, and the wait before it is fenced."""
+
+    policy: str = _lenient("HA_POLICY", kinds.HA_POLICY, "NONE")
+    blocklist: bool = _lenient("HA_BLOCKLIST", types.BOOLEAN, False)
+    fence_delay_seconds: int = _lenient("HA_FENCE_DELAY", types.Integer(5, 3600), 6)
+
+
+@dataclass(frozen=True, slots=True)
 class VmOperationSettings:
     """Which right each operation on a VM needs; MANAGE where none is named."""
 
@@ -348,6 +357,7 @@ DEFAULT_RESTRICTED = {
 DEFAULT_ENCRYPTED = {
     "USER": ("SSH_PRIVATE_KEY", "SSH_PASSPHRASE"),
     "VM": ("CONTEXT/PASSWORD", "ONEAPP_ONEKS_CLUSTER_SPEC"),
+    "HOST": ("FENCE_IP", "FENCE_PASSWORD"),
     "DOCUMENT": ("PROVISION_BODY",),
     "DATASTORE": ("RESTIC_PASSWORD", "NETAPP_PASS", "PUREFA_API_TOKEN"),
 }
@@ -402,6 +412,7 @@ class Config:
     context_allow_eth_updates: bool = _single("CONTEXT_ALLOW_ETH_UPDATES", types.BOOLEAN, False)
     vm_submit_on_hold: bool = _single("VM_SUBMIT_ON_HOLD", types.BOOLEAN, False)
     migration: MigrationSettings = _group(MigrationSettings)
+    ha: HaSettings = _group(HaSettings)
     vm_operations: VmOperationSettings = _group(VmOperationSettings)
     vnc_ports: VncPortSettings = _section("VNC_PORTS", VncPortSettings)
     log: LogSettings = _section("LOG", LogSettings)

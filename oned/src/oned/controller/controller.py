@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 
 from oned.agent.protocol import Query, Result, Token
 from oned.controller.drivers.interface import Driver
+from oned.controller.fencer import Fencer, Summary
 from oned.controller.guest_commands import GuestCommands
 from oned.controller.links import Links
 from oned.controller.migrator import Migrator
@@ -25,6 +26,8 @@ from oned.model.tables.orders import OpenOrder, Target
 from oned.model.tables.row_changes import RowChange
 from oned.raft.types import Term
 from oned.resources.datastores import Datastore
+from oned.resources.hosts import fences
+from oned.resources.hosts.fences import FENCES
 from oned.resources.hosts.model import Host
 from oned.resources.images import Image
 from oned.resources.vms.guest_commands import RUNNING
@@ -47,6 +50,7 @@ FOLLOWED = frozenset(
         _VMS,
         PROGRESS.name,
         MARKS.name,
+        FENCES.name,
         RUNNING.name,
         SCHEDULES.name,
     }
@@ -63,12 +67,15 @@ class _Leadership:
         self._offers = Offers()
         self._scheduler = Scheduler(changes, self._offers)
         self._rescheduler = Rescheduler(changes, self._offers)
-        self._monitor = Monitor(changes, links, tasks)
+        self.fencer = Fencer(changes, self._offers, tasks)
+        self._monitor = Monitor(changes, links, tasks, self.fencer)
         self._migrator = Migrator(changes, tasks)
         self._timetable = Timetable(changes)
         self._commands = GuestCommands(changes, links, tasks)
         self.links = links
         self.sender = Sender(changes, links, tasks, self._monitor.order_closed)
+        for fence in FENCES.find(self._database.reader):  # before any order is sent
+            self._follow_fence(fence.body, exists=True)
 
     async def load(self) -> None:
         """Take up what is in the tables, orders first, a row at a time so that Raft goes on."""
@@ -80,6 +87,7 @@ class _Leadership:
                 await asyncio.sleep(0)
         for row in scheduling.waiting(self._database.reader):
             self._scheduler.follow(*row)
+        self.fencer.is_loaded = True
         self._tasks.start("new VMs", self._scheduler.place_new)
         self._tasks.start("waiting VMs", self._scheduler.retry_waiting)
         self._tasks.start("marked VMs", self._rescheduler.run)
@@ -98,6 +106,9 @@ class _Leadership:
             self._timetable.actions_changed(int((change.before or after).get("vm") or 0))
         elif change.table == RUNNING.name:
             self._commands.follow(int(change.key or 0))
+        elif change.table == FENCES.name:
+            if fence := after or change.before:
+                self._follow_fence(str(fence["body"]), exists=bool(after))
         elif change.table == MARKS.name:
             self._rescheduler.marks_changed()
         elif change.table == PROGRESS.name:
@@ -109,12 +120,18 @@ class _Leadership:
         else:
             self._follow(change.table, change.key, str(after.get("body", "")))
 
+    def _follow_fence(self, body: str, *, exists: bool) -> None:
+        fence = fences.parse(body)
+        self.sender.follow_fence(fence.hostname, fence.phase if exists else None)
+        self.fencer.follow_fence(fence.host_id, fence if exists else None)
+
     def _follow(self, table: str, key: Value, body: str) -> None:
         if table == orders.TABLE:
             self.sender.follow(str(key), OpenOrder.parse(body) if body else None)
         elif table == _HOSTS:
             oid, host = int(key or 0), Host.parse(body) if body else None
             self._monitor.follow_host(oid, host)
+            self.fencer.follow_host(oid, host)
             self._offers.put_host(oid, host)
         else:
             oid, datastore = int(key or 0), Datastore.parse(body) if body else None
@@ -165,6 +182,9 @@ class Controller:
         """For how many seconds each order has been open."""
         found = self._leadership.sender.open.values() if self._leadership else ()
         return [max(self._services.now() - row.since, 0) for row in found]
+
+    def fencing(self) -> Summary:
+        return self._leadership.fencer.summary() if self._leadership else Summary()
 
     async def close(self) -> None:
         """Stop; hosts go on with what they have."""

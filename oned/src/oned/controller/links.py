@@ -14,6 +14,7 @@ from oned.controller.drivers.interface import (
     Driver,
     LoginRefused,
     NoAnswer,
+    Silent,
     Unreachable,
 )
 from oned.controller.slots import Slots
@@ -64,6 +65,7 @@ class Links:
         self._tasks = tasks
         self._links: dict[Target, _Link] = {}
         self._pauses: dict[Target, float] = {}
+        self._refusing: set[Target] = set()
         self._queries = Slots(per_user=QUERIES_PER_USER)
 
     @asynccontextmanager
@@ -114,6 +116,10 @@ class Links:
         except (Unreachable, TimeoutError) as error:
             return Result(outcome="failed", message=str(error) or f"no answer from {target.host}")
 
+    def is_refusing(self, target: Target) -> bool:
+        """Whether the last attempt to connect failed for another cause than silence."""
+        return target in self._refusing
+
     def close(self) -> None:
         for target, link in list(self._links.items()):
             self._drop(target, link)
@@ -128,9 +134,11 @@ class Links:
             link.connection = await self._drivers[target.driver].connect(target.host, self._token)
         except Unreachable as error:
             link.error = str(error)
+            (self._refusing.discard if isinstance(error, Silent) else self._refusing.add)(target)
             if isinstance(error, LoginRefused):
                 self._pauses[target] = REFUSED_SECONDS
         else:
+            self._refusing.discard(target)
             link.tried.set()
             await asyncio.sleep(longest)
             del self._pauses[target]  # not before: a host may accept connections and drop them

@@ -1,17 +1,24 @@
-"""What is measured of orders. The names are an interface: see ``docs/reference/metrics.md``."""
+"""Metrics of orders and fencing. The names are an interface: see ``docs/reference/metrics.md``."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 
 from prometheus_client import CollectorRegistry, Gauge
+
+from oned.controller.fencer import Summary
+from oned.resources.hosts.fences import Phase
 
 
 class Metrics:
     """The open orders of a leader; ``ages`` says for how many seconds each has been open."""
 
     def __init__(
-        self, registry: CollectorRegistry, ages: Callable[[], Sequence[int]] = tuple
+        self,
+        registry: CollectorRegistry,
+        ages: Callable[[], Sequence[int]] = tuple,
+        fencing: Callable[[], Summary] = Summary,
     ) -> None:
         Gauge(
             "oned_orders_open",
@@ -23,3 +30,30 @@ class Metrics:
             "Age of the oldest open order; 0 without one, and on a follower.",
             registry=registry,
         ).set_function(lambda: max(ages(), default=0))
+        Gauge(
+            "oned_hosts_silent",
+            "Hosts that do not answer and are not being fenced; 0 on a follower.",
+            registry=registry,
+        ).set_function(lambda: fencing().silent_hosts)
+        Gauge(
+            "oned_fencing_suspended_clusters",
+            "Clusters in which most hosts fell silent together, so that none is fenced.",
+            registry=registry,
+        ).set_function(lambda: fencing().suspended_clusters)
+        Gauge(
+            "oned_vms_stranded",
+            "VMs of fenced hosts that their policy should restart, but that cannot move.",
+            registry=registry,
+        ).set_function(lambda: fencing().stranded_vms)
+        fenced = Gauge(
+            "oned_hosts_fenced",
+            "Hosts by FENCE_STATE: fencing, blocklisted, fenced or returning; 0 on a follower.",
+            ["state"],
+            registry=registry,
+        )
+
+        def count(phase: Phase) -> int:
+            return fencing().phases.count(phase)
+
+        for phase in Phase:
+            fenced.labels(phase.lower()).set_function(partial(count, phase))

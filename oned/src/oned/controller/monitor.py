@@ -7,17 +7,19 @@ from collections import Counter
 from functools import partial
 
 from oned.agent.protocol import Report
-from oned.controller.drivers.interface import Unreachable
+from oned.controller.drivers.interface import NoAnswer, Unreachable
+from oned.controller.fencer import Fencer
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
 from oned.model.access.callers import SERVER
-from oned.model.calls.failures import not_supported
+from oned.model.calls.failures import Failure, not_supported
 from oned.model.tables.orders import Target
 from oned.resources import datastores
 from oned.resources.datastores import Datastore, measurements
-from oned.resources.hosts import reports
+from oned.resources.hosts import records, reports
 from oned.resources.hosts.model import INIT, OFFLINE, Host
 from oned.resources.vms import halts, monitoring
+from oned.resources.vms.failover import autostart
 from oned.transactions.changes import Changes
 
 LATE_SECONDS = 10.0
@@ -39,7 +41,8 @@ SYSTEM_SECONDS = 30.0
 class Monitor:
     """The hosts and datastores of one term."""
 
-    def __init__(self, changes: Changes, links: Links, tasks: Tasks) -> None:
+    def __init__(self, changes: Changes, links: Links, tasks: Tasks, fencer: Fencer) -> None:
+        self._fencer = fencer
         self._changes = changes
         self._links = links
         self._tasks = tasks
@@ -100,6 +103,8 @@ class Monitor:
             try:
                 await self._listen(host, target)
             except Unreachable as error:
+                is_alive = isinstance(error, NoAnswer) or self._links.is_refusing(target)
+                self._fencer.note_contact(oid, is_alive)
                 wait = SECOND_CHANCE_SECONDS if self._reports.pop(oid, None) else 0
                 if ("lost", oid) not in self._tasks:
                     self._tasks.start(("lost", oid), partial(self._lose, oid, str(error), wait))
@@ -116,9 +121,25 @@ class Monitor:
                 async with asyncio.timeout(interval + LATE_SECONDS):
                     report = await anext(stream)
                 self._tasks.cancel(("lost", host.oid))
+                self._fencer.note_contact(host.oid, is_alive=True)
+                await self._notice_reboot(host.oid, report)
                 self._reports[host.oid] = self._changes.services.now(), report
                 await self._changes.decide(reports.record, host.oid, report)
+                if addresses := report.get("addresses"):
+                    await self._changes.decide(records.record_addresses, host.oid, addresses)
                 await self._compare(host.oid, 0)
+
+    async def _notice_reboot(self, oid: int, report: Report) -> None:
+        """Start the guests of a host that has rebooted, before they are found powered off."""
+        if "boot_id" not in report or report["domains"] is None:
+            return
+        if (vms := self._changes.read(autostart.candidates, oid, report["boot_id"])) is not None:
+            for vm_id in vms:
+                try:
+                    await self._changes.decide(autostart.start, vm_id, oid)
+                except Failure as failure:
+                    await self._changes.decide(autostart.explain, vm_id, failure.text)
+            await self._changes.decide(autostart.record, oid, report["boot_id"])
 
     async def _lose(self, oid: int, reason: str, after_seconds: float) -> None:
         await asyncio.sleep(after_seconds)

@@ -17,6 +17,8 @@ from oned.model.calls.failures import Failure
 from oned.model.observed import Progress
 from oned.model.tables.orders import OpenOrder, Target
 from oned.resources import results
+from oned.resources.fencing.phases import may_send
+from oned.resources.hosts.fences import Phase
 from oned.transactions.changes import Changes
 
 GRACE_SECONDS = 30
@@ -41,6 +43,7 @@ class Sender:
         self._links = links
         self._tasks = tasks
         self._closed = closed
+        self._fenced: dict[str, Phase] = {}
         self._recorder = Recorder(changes, tasks)
         self._copies = Slots(per_user=COPIES_PER_USER)
         self._progress = changes.services.observed.orders
@@ -55,8 +58,25 @@ class Sender:
             self._closed(former.target)
         if row is not None:
             self.open[name] = row
-            progress = self._progress[row.order["id"]] = Progress()
+            self._dispatch(name, row)
+
+    def follow_fence(self, hostname: str, phase: Phase | None) -> None:
+        """Hold back the orders of a host that is fenced, or send them once it is not."""
+        former = self._fenced.pop(hostname, None)
+        if phase:
+            self._fenced[hostname] = phase
+        for name, row in self.open.items() if phase is not former else ():
+            if row.target.host == hostname and may_send(row, phase) != may_send(row, former):
+                self._dispatch(name, row)
+
+    def _dispatch(self, name: str, row: OpenOrder) -> None:
+        progress = self._progress[row.order["id"]] = Progress()
+        if may_send(row, self._fenced.get(row.target.host)):
             self._tasks.start(("order", name), partial(self._complete, row, progress))
+        else:
+            self._tasks.cancel(("order", name))
+            progress.output = f"Held back until {row.target.host} is no longer fenced"
+            progress.is_unreachable = True
 
     async def _complete(self, row: OpenOrder, progress: Progress) -> None:
         try:

@@ -18,7 +18,7 @@ from oned.model.pools.elements import ID, NAME, TEMPLATE, references
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables.levels import Level
-from oned.resources import host_settings
+from oned.resources import ha_settings, host_settings
 from oned.resources.vm_settings import defaults
 from oned.template import Template
 
@@ -91,6 +91,7 @@ RESOURCE: Resource[Cluster] = Resource(
     noun="cluster",
     model=Cluster,
     schema=host_settings.CLUSTER,
+    before_update=lambda call, cluster, new: ha_settings.check_level(call, new, cluster.template),
     after_update=defaults.check_delegated,
     delete_right=Right.ADMIN,
     delete_blocker=_delete_blocker,

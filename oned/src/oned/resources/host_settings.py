@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import NamedTuple
 
+from oned.resources import ha_settings
 from oned.template import types
 from oned.template.schema import Schema
 
@@ -53,8 +54,9 @@ RESERVED = {
 CLUSTER = Schema(
     {
         **RESERVED,
+        **ha_settings.POLICY,
         "PIN_POLICY": types.Unsupported("NONE"),
     },
-    guarded=tuple(RESERVED),
+    guarded=(*RESERVED, *ha_settings.POLICY),
     ignored={"ONE_DRS": types.UNSUPPORTED},
 )

@@ -12,9 +12,14 @@ from oned.model.pools import xml
 from oned.model.tables import orders
 from oned.model.tables.orders import OpenOrder
 from oned.resources import images
+from oned.resources.fencing import jobs
+from oned.resources.hosts.fences import POWER_OFF
+from oned.resources.hosts.model import Host
 from oned.resources.vms.lifecycle import engine
 from oned.resources.vms.model import Vm
 from oned.template import Attribute, Template, Vector
+
+_FINISHERS = {Vm.KIND.root: engine.finish, Host.KIND.root: jobs.finish}
 
 
 def finish(call: Call, sent: OpenOrder, result: Result) -> None:
@@ -27,7 +32,7 @@ def finish_all(call: Call, answered: Sequence[tuple[OpenOrder, Result]]) -> None
     with Draft(call) as draft:
         for sent, result in answered:
             message = xml.printable(result.get("message", result["outcome"]))
-            close = engine.finish if sent.kind == Vm.KIND.root else _finish_image
+            close = _FINISHERS.get(sent.kind, _finish_image)
             close(draft, sent, {**result, "message": message})
 
 
@@ -51,6 +56,8 @@ def decrypted(call: Call, order: Order) -> Order:
         Failure: it has some, and this server does not have the zone's key.
     """
     work = order["work"]
+    if work["action"] == POWER_OFF:
+        return {**order, "work": jobs.with_device(call, work)}
     if "context" not in work:
         return order
     template = Template.stored([Attribute("CONTEXT", Vector(work["context"]))])

@@ -371,7 +371,7 @@ def _build(config: Config, environment: Environment, store: Store) -> _Parts:
     )
     api.changes.services.streams = SshDriver(environment.ssh_directory)
     cloud = Controller(api.changes, drivers(environment.ssh_directory, own_files))
-    controller.Metrics(metrics.registry, cloud.ages)
+    controller.Metrics(metrics.registry, cloud.ages, cloud.fencing)
     observers.changed = cloud.changed
     return _Parts(store, node, peers, api, admin, hooks, cloud)
 

@@ -36,6 +36,10 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "vm_log": ("oid", "body"),
     "data_migrations": ("name", "last_key", "done", "total"),
     "guest_commands": ("vm", "token", "pid"),
+    "host_addresses": ("host_id", "body"),
+    "host_boots": ("host_id", "boot_id"),
+    "host_fences": ("host_id", "body"),
+    "host_leftovers": ("host_id", "vm", "body"),
     "lease_cursors": ("network_id", "range_id", "next_index"),
     "lease_gaps": ("network_id", "range_id", "address_index"),
     "leases": ("network_id", "range_id", "address_index", "vm_id"),
@@ -54,6 +58,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
         "uname",
         "verdict",
         "interrupted",
+        "restarts_guest",
     ),
     "placements": (
         "vm",
@@ -112,6 +117,10 @@ LEVELS: dict[str, int] = {
     "vm_log": 3,
     "data_migrations": 4,
     "guest_commands": 4,
+    "host_addresses": 4,
+    "host_boots": 4,
+    "host_fences": 4,
+    "host_leftovers": 4,
     "lease_cursors": 4,
     "lease_gaps": 4,
     "leases": 4,
@@ -128,6 +137,7 @@ LEVELS: dict[str, int] = {
 """From which level on a zone has a table, if that is not the first one."""
 
 KEY_WIDTHS: dict[str, int] = {
+    "host_leftovers": 2,
     "lease_cursors": 2,
     "lease_gaps": 3,
     "leases": 3,
@@ -236,6 +246,28 @@ CREATE: tuple[str, ...] = (
     pid INTEGER NOT NULL,
     PRIMARY KEY (vm)
 )""",
+    """CREATE TABLE IF NOT EXISTS host_addresses (
+    host_id INTEGER NOT NULL,
+    body TEXT NOT NULL,
+    PRIMARY KEY (host_id)
+)""",
+    """CREATE TABLE IF NOT EXISTS host_boots (
+    host_id INTEGER NOT NULL,
+    boot_id TEXT NOT NULL,
+    PRIMARY KEY (host_id)
+)""",
+    """CREATE TABLE IF NOT EXISTS host_fences (
+    host_id INTEGER NOT NULL,
+    body TEXT NOT NULL,
+    PRIMARY KEY (host_id)
+)""",
+    """CREATE TABLE IF NOT EXISTS host_leftovers (
+    host_id INTEGER NOT NULL,
+    vm INTEGER NOT NULL,
+    body TEXT NOT NULL,
+    PRIMARY KEY (host_id, vm)
+)
+ WITHOUT ROWID""",
     """CREATE TABLE IF NOT EXISTS host_pool (
     oid INTEGER NOT NULL,
     name VARCHAR(128) NOT NULL,
@@ -345,6 +377,7 @@ CREATE: tuple[str, ...] = (
     uname TEXT NOT NULL,
     verdict INTEGER NOT NULL,
     interrupted TEXT NOT NULL,
+    restarts_guest INTEGER NOT NULL,
     PRIMARY KEY (vm)
 )""",
     """CREATE TABLE IF NOT EXISTS placements (
@@ -687,6 +720,27 @@ MYSQL: tuple[str, ...] = (
     pid BIGINT NOT NULL,
     PRIMARY KEY (vm)
 )""",
+    """CREATE TABLE IF NOT EXISTS host_addresses (
+    host_id BIGINT NOT NULL,
+    body LONGTEXT NOT NULL,
+    PRIMARY KEY (host_id)
+)""",
+    """CREATE TABLE IF NOT EXISTS host_boots (
+    host_id BIGINT NOT NULL,
+    boot_id LONGTEXT NOT NULL,
+    PRIMARY KEY (host_id)
+)""",
+    """CREATE TABLE IF NOT EXISTS host_fences (
+    host_id BIGINT NOT NULL,
+    body LONGTEXT NOT NULL,
+    PRIMARY KEY (host_id)
+)""",
+    """CREATE TABLE IF NOT EXISTS host_leftovers (
+    host_id BIGINT NOT NULL,
+    vm BIGINT NOT NULL,
+    body LONGTEXT NOT NULL,
+    PRIMARY KEY (host_id, vm)
+)""",
     """CREATE TABLE IF NOT EXISTS lease_cursors (
     network_id BIGINT NOT NULL,
     range_id BIGINT NOT NULL,
@@ -732,6 +786,7 @@ MYSQL: tuple[str, ...] = (
     uname LONGTEXT NOT NULL,
     verdict BIGINT NOT NULL,
     interrupted LONGTEXT NOT NULL,
+    restarts_guest BIGINT NOT NULL,
     PRIMARY KEY (vm)
 )""",
     """CREATE TABLE IF NOT EXISTS placements (

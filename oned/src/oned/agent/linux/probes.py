@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 from contextlib import suppress
 from glob import glob
@@ -52,6 +53,7 @@ class Probes:
             report["problems"].append(str(error))
         _check_programs(report)
         await self._check_bridges(report)
+        await _identify(report)
         return report
 
     def _busy_fraction(self) -> float:
@@ -136,3 +138,12 @@ def _fields(path: str) -> dict[str, str]:
     with open(path) as file:
         pairs = (line.partition(":") for line in file)
         return {name.strip(): value.strip() for name, _, value in pairs}
+
+
+async def _identify(report: Report) -> None:
+    with suppress(OSError), open("/proc/sys/kernel/random/boot_id") as file:  # noqa: ASYNC230
+        report["boot_id"] = file.read().strip()
+    with suppress(Failed, Unavailable, ValueError):
+        links = json.loads(await programs.run("ip", "-json", "address", seconds=5))
+        found = (each for link in links for each in link.get("addr_info", ()))
+        report["addresses"] = [each["local"] for each in found if each.get("scope") == "global"]

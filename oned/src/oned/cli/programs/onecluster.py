@@ -50,6 +50,16 @@ def _sum(show: Callable[[int, int], int], kind: str, unit: int) -> Callable[[_El
     return value
 
 
+def _without_room(summary: _Element) -> str | None:
+    counts = ((it.findtext("NAME"), number(it, "WITHOUT_ROOM")) for it in summary.itersiblings())
+    return ", ".join(f"{vms} of {host}" for host, vms in counts if vms) or None
+
+
+def _without_agent(summary: _Element) -> str | None:
+    hosts = (it for it in summary.itersiblings() if not it.findtext("FENCE_AGENT"))
+    return ", ".join(it.findtext("NAME", "") for it in hosts) or None
+
+
 def _membership(verb: str, noun: str, description: str) -> Command:
     member = Argument(f"{noun}id", of=noun)
     return Command(f"{verb}{noun}", description, "updated", On.ONE, parameters=(member,))
@@ -80,6 +90,19 @@ PROGRAM = Program(
         ),
         Section("CLUSTER TEMPLATE", template="TEMPLATE"),
         *(id_list(tag, f"{tag}/ID") for tag, _ in _MEMBERS),
+        Section(
+            "HIGH AVAILABILITY",
+            (
+                ("HA_POLICY", text("POLICY")),
+                ("HA_BLOCKLIST", text("BLOCKLIST")),
+                ("CAN LOSE ANY HOST", text("CAN_LOSE_A_HOST")),
+                ("VMS WITHOUT ROOM", _without_room),
+                ("NO FENCE AGENT", _without_agent),
+            ),
+            18,
+            method="one.cluster.ha",
+            each="SUMMARY",
+        ),
     ),
     commands=(
         CREATE,

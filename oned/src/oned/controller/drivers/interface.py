@@ -13,6 +13,10 @@ class Unreachable(OnedError):
     """The host does not answer: what it did is unknown. The text says what to check."""
 
 
+class Silent(Unreachable):
+    """Nothing accepts a connection. Unlike a wrong key or name, this is a reason for fencing."""
+
+
 class Fenced(Unreachable):
     """The host obeys a later leader, or another zone."""
 

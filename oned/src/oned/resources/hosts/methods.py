@@ -13,9 +13,9 @@ from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, integer, string
 from oned.model.common import verbs
 from oned.model.common.resource import Resource
-from oned.resources import clusters, host_settings
+from oned.resources import clusters, ha_settings, host_settings
 from oned.resources.clusters import DEFAULT, Cluster
-from oned.resources.hosts import reports
+from oned.resources.hosts import fences, records, reports
 from oned.resources.hosts.model import DISABLED, INIT, MONITORED, OFFLINE, Host
 from oned.resources.vm_settings import defaults
 from oned.template import Template, types
@@ -25,8 +25,10 @@ _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,61}[A-Za-z0-9]")
 _DRIVER = types.Pattern(r"[\w.-]{1,128}", "the name of a driver, such as kvm")
 _SCHEMA = replace(
     host_settings.CLUSTER,
+    guarded=(*host_settings.CLUSTER.guarded, "FENCE_AGENT", "FENCE_PASSWORD"),
     fields={
         **host_settings.CLUSTER.fields,
+        **ha_settings.DEVICE,
         "IM_MAD": _DRIVER,
         "VM_MAD": _DRIVER,
     },
@@ -42,16 +44,24 @@ def _name_fault(name: str) -> str | None:
     )
 
 
-def _delete_blocker(_call: Call, host: Host) -> str | None:
+def _delete_blocker(call: Call, host: Host) -> str | None:
+    if fence := fences.load(call.reader, host.oid):
+        if any(job.has_orders for job in fence.jobs):
+            return f"Can not remove a host while it is being fenced: see 'onehost show {host.oid}'"
     return "Can not remove a host with running VMs" if host.share["RUNNING_VMS"] else None
 
 
 def _cascade(draft: Draft, host: Host) -> None:
     draft.edit(Cluster, host.cluster_id).hosts.discard(host.oid)
+    if draft.call.has(fences.FENCES.level):
+        for table in (fences.FENCES, records.LEFTOVERS, records.BOOTS, records.ADDRESSES):
+            draft.clear(table, host.oid)
 
 
 def _updated(call: Call, host: Host, old: Template) -> None:
     defaults.check(call, host, old)
+    ha_settings.check_host(call, host.template, old)
+    fences.show(host, fences.load(call.reader, host.oid))
     host.follow(call.load(Cluster, host.cluster_id))
 
 
@@ -109,7 +119,7 @@ def _allocate(call: Call, name: str, im_mad: str, vm_mad: str, cluster_id: int) 
         vm_mad=vm_mad,
         cluster_id=cluster.oid,
         cluster=cluster.name,
-        template=clusters.nothing_reserved(),
+        template=clusters.nothing_updatedd(),
     )
     host.normalize_template()
     with Draft(call) as draft:
@@ -133,5 +143,6 @@ def _status(call: Call, oid: int, status: int) -> int:
     host.state = _STATUS.get(status, MONITORED if was_measured else INIT)
     if host.state == OFFLINE:
         host.share.update(dict.fromkeys(("TOTAL_MEM", "TOTAL_CPU", "MAX_MEM", "MAX_CPU"), 0))
+    fences.show(host, fences.load(call.reader, oid))
     save(call, host)
     return oid

@@ -9,13 +9,14 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import save
 from oned.model.pools import xml
 from oned.resources.clusters import Cluster
+from oned.resources.hosts import fences
 from oned.resources.hosts.model import DISABLED, ERROR, MONITORED, OFFLINE, Host
 
 DISK_CHANGE = 0.05
 """Free space is written to the log when it has changed by this part."""
 
 ATTRIBUTES_MAX = 64
-_ATTRIBUTE = re.compile(r"(?!IM_MAD|VM_MAD|RESERVED_)[A-Z][A-Z0-9_]{0,63}")
+_ATTRIBUTE = re.compile(r"(?!IM_MAD|VM_MAD|FENCE_|RESERVED_)[A-Z][A-Z0-9_]{0,63}")
 """What a host may say of itself."""
 
 
@@ -78,6 +79,7 @@ def _write(call: Call, host: Host, before: str, error: str) -> None:
     _put(host, "ERROR", error)
     if host.state != DISABLED:
         host.state = ERROR if error else MONITORED
+    fences.show(host, fences.load(call.reader, host.oid))
     if host.body() != before:
         save(call, host)
 

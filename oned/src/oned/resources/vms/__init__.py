@@ -5,6 +5,7 @@ allocation   a new VM; ``spec`` resolves its template into disks, NICs and conte
 attributes   the type of each attribute; ``written`` shows values as the client spelt them
 operations   one module for each kind; ``steps`` has shared parts, and ``lifecycle`` runs them
 migration    what live and cold migrations share; ``migration_methods`` starts them
+failover     restarts VMs after their host was fenced or has rebooted
 hotplug      shared by attach and detach; ``addresses`` and ``device_xml`` serve boot too
 holdings     quota usage; ``transitions`` writes history and log
 work         what orders tell hosts; ``domain`` is the XML for libvirt

@@ -13,6 +13,7 @@ from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
 from oned.resources.vms import lifecycle
+from oned.resources.vms.failover import evacuation
 from oned.resources.vms.migration.move import Move
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations.live_migrate import LiveMigrate
@@ -44,6 +45,12 @@ def _migrate(  # noqa: PLR0917
         call.load_authorized(Datastore, datastore_id, Right.USE)
     if mode not in MODES:
         raise action_error(f"The type is {mode}, but must be 0 (save), 1 (poff) or 2 (poff-hard)")
+    if evacuation.has_fenced_home(call, vm):
+        if datastore_id not in (-1, vm.current_history.ds_id):
+            raise action_error("A VM cannot change its datastore while its host is fenced")
+        with Draft(call) as draft:
+            evacuation.move(draft, draft.update(vm), host, enforce=enforce, by=call.caller.uname)
+        return oid
     move = choose(vm, live=live, mode=mode)
     move.host_id, move.datastore_id, move.enforce = host_id, datastore_id, enforce
     with Draft(call) as draft:
@@ -55,6 +62,9 @@ def choose(vm: Vm, *, live: bool, mode: int) -> Move:
     """The operation that migrates a VM in its present state, still without a target."""
     state = vm.lifecycle_state
     if state not in Migrate.KIND.begins_in:
-        why = ": the VM may still run on its host" if state is State.UNKNOWN else ""
+        why = ""
+        if state is State.UNKNOWN:
+            command = f"onehost fenced {vm.current_history.hid}"
+            why = f": the VM may still run on its host. If that is powered off, run '{command}'"
         raise action_error(f"Migrate action is not available for state {state.name}{why}")
     return LiveMigrate() if live and state is State.RUNNING else Migrate(mode=mode)

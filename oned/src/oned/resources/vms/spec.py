@@ -10,7 +10,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
 from oned.model.common import sealing
-from oned.resources import images
+from oned.resources import ha_settings, images
 from oned.resources.datastores import Datastore
 from oned.resources.vms import (
     attributes,
@@ -60,7 +60,7 @@ def validate(call: Call, vm: Vm, origin: Origin) -> None:
     origin.warnings.extend(fault.warning for fault in review.faults)
 
 
-def updated(_call: Call, vm: Vm, old: Template) -> None:
+def updated(call: Call, vm: Vm, old: Template) -> None:
     """Check what ``update`` adds or changes. Clients may repeat the VM's TEMPLATE, too."""
     # An update changes no hardware, so a plain value such as OS = linux is a label.
     checked = Template.stored(
@@ -70,6 +70,7 @@ def updated(_call: Call, vm: Vm, old: Template) -> None:
     )
     attributes.validate(replace(vm, template=checked), old)
     schedules.check_update(vm, old)
+    ha_settings.check_level(call, vm.template, old)
     requirements.resolve(vm.template, old)
 
 
@@ -81,6 +82,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
     Raises:
         Failure: the template is wrong, or the caller may not use what it names.
     """
+    ha_settings.check_level(draft.call, vm.template, Template())
     given, original = vm.template, Template.stored(vm.template)
     vm.spec.set("VMID", str(vm.oid))
     for name in _DROPPED:

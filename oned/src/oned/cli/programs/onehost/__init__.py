@@ -126,6 +126,12 @@ PROGRAM = Program(
         _set_status("enable", 0, "Let hosts run virtual machines.", "enabled"),
         _set_status("disable", 1, "Keep the scheduler from using hosts.", "disabled"),
         _set_status("offline", 2, "Take hosts out of service.", "offline"),
+        Command(
+            "fenced",
+            "Confirm that hosts are powered off, so that their virtual machines may start"
+            " elsewhere. If one still runs, they may run twice and corrupt their disks.",
+            "fenced",
+        ),
     ),
     later=("monitoring",),
 )

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 import asyncssh
 
 from oned import textfiles
-from oned.controller.drivers.interface import LoginRefused, Unreachable
+from oned.controller.drivers.interface import LoginRefused, Silent, Unreachable
 from oned.controller.drivers.ssh.advice import DEFAULT_PORT, DEFAULT_USER, Advice
 from oned.controller.drivers.ssh.replies import one_line
 from oned.net.pki.ssh import CONFIG, KEY, KNOWN_HOSTS
@@ -90,6 +90,9 @@ class Login:
             raise LoginRefused(advice.login_refused()) from None
         except OSError as error:
             problem = advice.no_answer(os.strerror(error.errno) if error.errno else "no answer")
+            raise Silent(problem) from None
+        except asyncssh.ChannelOpenError as error:  # reported by a jump host
+            raise Silent(advice.no_answer(one_line(str(error)))) from None
         except (asyncssh.Error, ValueError) as error:
             problem = advice.no_answer(one_line(str(error)))
         raise Unreachable(problem)

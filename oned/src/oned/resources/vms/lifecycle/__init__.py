@@ -7,6 +7,7 @@ quotas and log always change in one entry.
 declaration  ``Operation``, its ``Kind`` and its steps
 run          the VM as an operation sees it; ``placements`` books hosts
 engine       starts, continues and recovers operations
+takeover     moves them off a fenced host
 store        their rows; ``level3`` is the format of release 0.2
 """
 

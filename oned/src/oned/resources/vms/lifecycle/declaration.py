@@ -162,6 +162,21 @@ class Operation(Struct):
     def abandon(self, run: Run, /) -> None:
         """Undo the reservations after another operation has taken the VM off its hosts."""
 
+    def wants_guest(self, run: Run, /) -> bool:
+        """Whether a guest that is lost with its host should boot again after this operation."""
+        return run.began_in in (State.RUNNING, State.UNKNOWN)
+
+    def may_change_host(self, _run: Run, /) -> bool:
+        """Whether another host can repeat the current step from the shared storage alone."""
+        return True
+
+    def redirect(self, _run: Run, _fenced: set[Role], _is_portable: bool, /) -> Next | None:
+        """Continue without the fenced ones of several hosts; None to wait for them.
+
+        A VM is portable if another host can take over its files.
+        """
+        return None
+
 
 def is_idle(run: Run) -> bool:
     """Whether the VM has no open operation that keeps others from beginning."""

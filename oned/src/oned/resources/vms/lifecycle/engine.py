@@ -23,10 +23,11 @@ from oned.resources.vms.lifecycle.declaration import (
     Outcome,
     Shown,
     Step,
+    create,
     is_idle,
 )
 from oned.resources.vms.lifecycle.placements import Role
-from oned.resources.vms.lifecycle.run import COMMAND_SECONDS, RETIRE, OpenOperation, Run
+from oned.resources.vms.lifecycle.run import COMMAND_SECONDS, INTERPOSED, RETIRE, OpenOperation, Run
 from oned.resources.vms.model import Vm
 
 
@@ -57,9 +58,7 @@ def start(draft: Draft, vm: Vm, operation: Operation, *, cause: str = "") -> Non
             raise wrong_state(kind.name, vm)
         former = run.open
         must_wait = former is not None and is_idle(run) and former.kind not in kind.replaces
-        run.open = OpenOperation(
-            *(vm.oid, 0, kind.name, "", run.state.name, "", call.now),
-            *(caller.uid, caller.gid, caller.uname),
+        run.open = _new_row(run, operation)._replace(
             interrupted="" if is_idle(run) else run.current.interrupted or json.dumps(former),
         )
         following = operation.begin(run)
@@ -71,6 +70,29 @@ def start(draft: Draft, vm: Vm, operation: Operation, *, cause: str = "") -> Non
         _continue(run, operation, following, must_wait=must_wait)
         if run.open is None and run.awaited:
             run.open = former
+
+
+def impose(run: Run, operation: Operation) -> None:
+    """Begin one of the zone's own operations on an idle VM, in place of a hidden one."""
+    run.open = _new_row(run, operation)._replace(id=run.draft.new_id(store.OPERATIONS.name))
+    run.vm.resched = 0
+    _continue(run, operation, operation.begin(run))
+
+
+def restart_afterwards(run: Run) -> None:
+    """Have the guest booted when the open operation ends, unless that is meant to stop it."""
+    if operation_of(run).wants_guest(run):
+        run.open = run.current._replace(restarts_guest=1)
+
+
+def redirect(run: Run, fenced: set[Role], *, is_portable: bool, restarts: bool) -> bool:
+    """Let an operation on several hosts continue without the fenced ones, if it can."""
+    if restarts and Role.HOME in fenced:
+        restart_afterwards(run)
+    operation = operation_of(run)
+    if following := operation.redirect(run, fenced, is_portable):
+        _continue(run, operation, following)
+    return following is not None
 
 
 def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
@@ -88,6 +110,8 @@ def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
                 run.log("W", xml.printable(f"{action.upper()}: {warning}"))
             if row.purpose == RETIRE:
                 _continue_retirement(run, row.host_id)
+            elif row.purpose == INTERPOSED:
+                _repeat_step(run)
             else:
                 _handle(run, row, result)
             if run.problem:
@@ -96,7 +120,7 @@ def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
 
 def recover(run: Run, *, success: bool) -> None:
     """Give the open operation an administrator's verdict."""
-    operation = _decode(run.current)
+    operation = operation_of(run)
     _continue(run, operation, operation.recover(run, success=success))
 
 
@@ -107,7 +131,7 @@ def retry(run: Run) -> bool:
         run.continue_retirement(placement, json.loads(placement.remaining))
     if is_idle(run):
         return bool(failed)
-    operation = _decode(run.current)
+    operation = operation_of(run)
     _continue(run, operation, operation.retry(run))
     return True
 
@@ -117,7 +141,7 @@ def abandon_interrupted(run: Run) -> None:
     current = run.current
     if current.interrupted:
         run.open = OpenOperation(*json.loads(current.interrupted))
-        _decode(run.open).abandon(run)
+        operation_of(run).abandon(run)
         run.open = current._replace(interrupted="")
 
 
@@ -137,12 +161,33 @@ def transition(run: Run, cause: str, *, check: bool = False) -> Iterator[None]:
     run.log("I", cause)
 
 
-def _decode(row: OpenOperation) -> Operation:
-    return msgspec.json.decode(row.arguments, type=KINDS[row.kind])
+def operation_of(run: Run) -> Operation:
+    """Decode the open operation."""
+    return msgspec.json.decode(run.current.arguments, type=KINDS[run.current.kind])
+
+
+def _new_row(run: Run, operation: Operation) -> OpenOperation:
+    caller = run.call.caller
+    return OpenOperation(
+        *(run.vm.oid, 0, operation.KIND.name, "", run.state.name, "", run.call.now),
+        *(caller.uid, caller.gid, caller.uname),
+    )
+
+
+def _repeat_step(run: Run) -> None:
+    # A takeover fails if the step has yet to create the volumes, or has deleted them. The step
+    # itself reports any other cause.
+    if run.problem:
+        run.log("W", run.problem)
+        run.problem = ""
+    operation = operation_of(run)
+    if run.current.verdict >= 0:
+        run.verdict = bool(run.current.verdict)
+    _continue(run, operation, operation.STEPS[run.step] if run.verdict is None else Outcome.INSPECT)
 
 
 def _handle(run: Run, row: OpenOrder, result: Result) -> None:
-    operation = _decode(run.current)
+    operation = operation_of(run)
     step = operation.STEPS[run.step]
     if row.operation != run.current.id:  # its first step waited for this order
         if result.get("running") and run.began_in in (State.POWEROFF, State.SUSPENDED):
@@ -176,10 +221,15 @@ def _continue_retirement(run: Run, host_id: int) -> None:
 
 
 def _continue(run: Run, operation: Operation, following: Next, *, must_wait: bool = False) -> None:
+    if isinstance(following, Step) or following is Outcome.INSPECT:
+        must_wait |= run.awaited is not None and run.awaited.purpose == INTERPOSED
     if not must_wait and (replaced := run.awaited):
         del run.orders[replaced.host_id]
     if following in (Outcome.COMMIT, Outcome.ABORT):
+        restarts = run.current.restarts_guest
         _end(run, operation.commit(run) if following is Outcome.COMMIT else operation.abort(run))
+        if restarts and (restart := create("restart")).may_begin(run):
+            impose(run, restart)
         return
     step = following if isinstance(following, Step) else operation.STEPS[run.step]
     verdict = int(bool(run.verdict)) if following is Outcome.INSPECT else -1
@@ -189,7 +239,8 @@ def _continue(run: Run, operation: Operation, following: Next, *, must_wait: boo
     if following is Outcome.FAIL:
         _show(run, step.fails_to)
     elif following is Outcome.INSPECT:
-        run.order(run.placement(role), run.control("inspect", role), COMMAND_SECONDS, kind)
+        if not must_wait:
+            run.order(run.placement(role), run.control("inspect", role), COMMAND_SECONDS, kind)
     else:
         _show(run, step.state)
         if not must_wait:

@@ -13,7 +13,8 @@ from oned.model.calls.failures import action_error
 from oned.model.tables.orders import OpenOrder
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
-from oned.resources.hosts.model import Capacity, Host
+from oned.resources.hosts import fences
+from oned.resources.hosts.model import MONITORED, Capacity, Host
 from oned.resources.vms import holdings, storing, transitions, vnc_ports, volumes, work
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement, Role, rebook
 from oned.resources.vms.model import Vm
@@ -22,6 +23,9 @@ COMMAND_SECONDS = 300
 
 RETIRE = "retire"
 """The purpose of the orders of a retired placement, which belong to no operation."""
+
+INTERPOSED = "interposed"
+"""The purpose of an order that must finish before the operation's step is ordered again."""
 
 
 class OpenOperation(NamedTuple):
@@ -33,6 +37,7 @@ class OpenOperation(NamedTuple):
         uid: the caller who began it, with ``gid`` and ``uname``.
         verdict: 1 or 0 while its host is inspected for ``recover --success`` or ``--failure``.
         interrupted: the row of an operation that has yet to be abandoned, as JSON.
+        restarts_guest: 1 if the guest was lost with its host, and boots when the operation ends.
     """
 
     vm: int
@@ -47,6 +52,7 @@ class OpenOperation(NamedTuple):
     uname: str
     verdict: int = -1
     interrupted: str = ""
+    restarts_guest: int = 0
 
 
 class Run:
@@ -94,6 +100,15 @@ class Run:
     def is_stored(self) -> bool:
         """Whether the VM's home is a stored placement."""
         return self.has(Role.HOME) and self.placement(Role.HOME).is_stored
+
+    @property
+    def active(self) -> list[Placement]:
+        """The placements on hosts that are not retired."""
+        return [it for it in self.placements if it.role != Role.RETIRED and not it.is_stored]
+
+    @property
+    def spans_hosts(self) -> bool:
+        return len({each.host_id for each in self.active}) > 1
 
     def control(self, action: str, role: Role = Role.HOME) -> Work:
         """Build the work of an action that needs only the machine."""
@@ -153,9 +168,11 @@ class Run:
         """Add a placement with a new epoch, and book its capacity and port.
 
         Raises:
-            Failure: the host still has a retired placement, or lacks a port or cluster quota.
+            Failure: the host is fenced, has a retired placement, or lacks a port or cluster quota.
         """
         draft, vm = self.draft, self.vm
+        if host.state != MONITORED and fences.load(self.call.reader, host.oid):
+            raise action_error(f"Host [{host.oid}] is fenced: see 'onehost show {host.oid}'")
         there = next((each for each in self.placements if each.host_id == host.oid), None)
         if there and there.role == Role.RETIRED:
             raise action_error(
@@ -172,15 +189,15 @@ class Run:
             *(vm.oid, epoch, role.value, host.oid, host.name, host.cluster_id, host.vm_mad),
             *(datastore.oid, datastore.tm_mad, *self._needs(datastore), port),
         )
-        self._book([*self.placements, new])
+        self.book([*self.placements, new])
         if role is Role.HOME:
-            self._move_in()
+            self.move_in()
 
     def switch(self) -> None:
         """Hand over: the target becomes the home, and the home the source."""
         for old, new in ((Role.HOME, Role.SOURCE), (Role.TARGET, Role.HOME)):
             self.revise(self.placement(old)._replace(role=new.value))
-        self._move_in()
+        self.move_in()
 
     def unplace(self, role: Role) -> None:
         """End a placement whose host has confirmed that nothing of it runs or will run."""
@@ -188,7 +205,7 @@ class Run:
 
     def end(self, placement: Placement) -> None:
         """Delete a placement, and its host's order unless another placement is there."""
-        self._book([each for each in self.placements if each.epoch != placement.epoch])
+        self.book([each for each in self.placements if each.epoch != placement.epoch])
         if all(each.host_id != placement.host_id for each in self.placements):
             self.orders.pop(placement.host_id, None)
         if placement.role == Role.HOME:
@@ -247,16 +264,18 @@ class Run:
 
     def revise(self, placement: Placement) -> None:
         """Replace the placement that has the same epoch."""
-        self._book([placement if it.epoch == placement.epoch else it for it in self.placements])
+        self.book([placement if it.epoch == placement.epoch else it for it in self.placements])
 
     def _needs(self, datastore: Datastore) -> Capacity:
         disk_mb = volumes.host_mb(self.vm.spec.vectors("DISK"), datastore)
         return holdings.capacity(self.vm)._replace(disk_mb=disk_mb)
 
-    def _book(self, placements: list[Placement]) -> None:
+    def book(self, placements: list[Placement]) -> None:
+        """Replace all placements, and book the difference on their hosts."""
         rebook(self.draft, self.vm.oid, self.placements, placements)
         self.placements = placements
 
-    def _move_in(self) -> None:
+    def move_in(self) -> None:
+        """Show a new home in the VM's history and GRAPHICS."""
         self.new_record()
         vnc_ports.show(self.vm, self.placement(Role.HOME).port)

@@ -81,11 +81,21 @@ class Move(Operation):
         run.draft.delete(ROUTES, run.vm.oid)
         if orders.is_same_host(run, self._spare):
             return self.clean_up
+        self._retire_spare(run)
+        return self.finish(run)
+
+    def give_up_guest(self, run: Run) -> Next:
+        """End at a fenced home, without the guest's memory. The VM's policy applies from there."""
+        self.is_running = self.has_checkpoint = False
+        self.abandon(run)
+        self._retire_spare(run)
+        return self.ending
+
+    def _retire_spare(self, run: Run) -> None:
         works = [run.control("release", self._spare)]
         if not orders.is_same_directory(run, self._spare):
             works.append(self._deletion(run))
         run.retire(self._spare, *works)
-        return self.finish(run)
 
     @step(None, on=lambda self: self._spare)
     def clean_up(self, run: Run) -> Work:

@@ -17,9 +17,17 @@ _REASON = 2
 
 
 class LiveMigrate(Move):
-    """Moves a running guest to another host, or its disks to another datastore."""
+    """Moves a running guest to another host, or its disks to another datastore.
+
+    Attributes:
+        has_probed: the target has said whether the guest runs there.
+        is_evicted: the target has confirmed that it has no domain.
+    """
 
     KIND = Kind("live-migrate", begins_in=(State.RUNNING,), ends_in=(State.POWEROFF,))
+
+    has_probed: bool = False
+    is_evicted: bool = False
 
     def begin(self, run: Run) -> Next:
         self.reserve(run, keeps_memory=True)
@@ -72,13 +80,26 @@ class LiveMigrate(Move):
 
     @step(State.MIGRATE, on=Role.TARGET)
     def probe(self, run: Run) -> Work:
-        """For recover --success: a guest that runs on the target proves the handover."""
+        """For recover --success, or a fenced source: a guest on the target proves the handover."""
         machine = orders.machine(run, Role.TARGET)
         return Arrival(action="probe", machine=machine, migration=self.migration)
 
     @probe.result
     def probed(self, run: Run, result: Result) -> Next:
+        self.has_probed = result["outcome"] == "done"
         return self._conclude(run, result, has_moved=True) if _has_moved(result) else self.recall
+
+    @step(State.MIGRATE, on=Role.TARGET)
+    def evict(self, run: Run) -> Work:
+        """If the source is fenced, the target destroys its paused copy, which may be outdated."""
+        return run.control("release", Role.TARGET)
+
+    @evict.result
+    def evicted(self, _run: Run, result: Result) -> Next:
+        if result["outcome"] != "done":
+            return FAIL
+        self.is_evicted = True
+        return self.recall
 
     def _conclude(self, run: Run, result: Result, *, has_moved: bool) -> Next:
         if has_moved:
@@ -88,6 +109,21 @@ class LiveMigrate(Move):
             return self.adopt
         self.is_running = result.get("running", True)
         return self.leave(run)
+
+    def redirect(self, run: Run, fenced: set[Role], is_portable: bool) -> Next | None:
+        if Role.HOME not in fenced:
+            if Role.TARGET not in fenced or run.step == "recall":
+                return None
+            run.error("MIGRATE: The target host was fenced")
+            return self.leave(run) if run.step == "receive" else self.recall
+        if self.has_moved or self.is_evicted or run.step == "receive" or Role.TARGET in fenced:
+            return self.give_up_guest(run) if is_portable else None
+        if run.step in ("probe", "evict"):
+            return None
+        if not self.has_probed:
+            return self.probe
+        # With local disks, only the source knows which copy is the latest.
+        return self.evict if is_portable else None
 
     def recover(self, run: Run, *, success: bool) -> Next:
         if run.step == "receive":

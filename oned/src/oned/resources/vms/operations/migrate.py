@@ -119,7 +119,7 @@ class Migrate(Move):
         if not (
             power.has_booted(run, result) if self.mode != SAVE else result["outcome"] == "done"
         ):
-            return FAIL
+            return self.inspect if run.current.restarts_guest else FAIL
         self.is_running, self.has_checkpoint = result.get("running", True), False
         return self.ending
 
@@ -146,3 +146,14 @@ class Migrate(Move):
         if not success and run.step in ("prepare", "copy"):
             return self.leave(run)
         return self.retry(run)
+
+    def redirect(self, run: Run, fenced: set[Role], is_portable: bool) -> Next | None:
+        if Role.TARGET in fenced and run.step in ("prepare", "copy"):
+            run.error("MIGRATE: The target host was fenced")
+            return self.leave(run)
+        if Role.HOME not in fenced or not is_portable:
+            return None
+        is_saved = not self.is_running and orders.is_same_directory(run, self._spare)
+        if is_saved and run.step in ("prepare", "copy", "adopt"):
+            return self.leave(run) if self.has_moved else None  # the target needs no source
+        return None if run.began_in is State.SUSPENDED else self.give_up_guest(run)

@@ -61,3 +61,6 @@ class PowerOff(Operation):
 
     def abort(self, _run: Run) -> State:
         return State.RUNNING
+
+    def wants_guest(self, _run: Run) -> bool:
+        return False

@@ -56,6 +56,9 @@ class Resume(Operation):
             run.stamp("retime")
         return run.began_in
 
+    def wants_guest(self, _run: Run) -> bool:
+        return True
+
 
 class Wake(Operation):
     """Continue a guest that is paused or asleep."""

@@ -40,6 +40,9 @@ class _Checkpointing(Operation):
         self.is_running = success == (run.began_in is State.SUSPENDED)
         return self.inspect
 
+    def wants_guest(self, run: Run) -> bool:
+        return run.began_in is State.SUSPENDED
+
     def commit(self, run: Run) -> State:
         if self.is_running:
             return State.RUNNING

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Collection
 
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -11,6 +12,7 @@ from oned.model.pools import xml
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import MONITORED, Host
 from oned.resources.vms import lifecycle, migration_methods, transitions
+from oned.resources.vms.failover import evacuation
 from oned.resources.vms.migration.tables import MARKS, ROUTES
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import scheduling
@@ -27,7 +29,7 @@ def busy_hosts(call: Call) -> set[int]:
 
 def screen(call: Call, oid: int, offers: Offers) -> Screening:
     vm = call.load(Vm, oid)
-    return Screening(call, requirements(vm) if vm.resched else {}, offers)
+    return Screening(call, requirements(vm), offers)
 
 
 def plan(call: Call, oid: int, offers: Offers, screening: Screening) -> int | None:
@@ -41,7 +43,17 @@ def plan(call: Call, oid: int, offers: Offers, screening: Screening) -> int | No
         return None
     if vm.lock:
         raise action_error("It is locked")
-    home, busy = vm.current_history, busy_hosts(call)
+    busy = busy_hosts(call)
+    chosen = choose_host(call, oid, offers, screening, busy)
+    return None if chosen in busy else chosen
+
+
+def choose_host(
+    call: Call, oid: int, offers: Offers, screening: Screening, busy: Collection[int] = ()
+) -> int:
+    """Choose another host for a VM, a busy one only if no other fits; or raise ``Failure``."""
+    vm = call.load(Vm, oid)
+    home = vm.current_history
     store = call.load(Datastore, home.ds_id)
     stores = [DatastoreOffer(store.oid, store.cluster_ids, True, is_shared=store.backend.is_shared)]
     # The VM keeps its datastore, and gets another port if its own is taken.
@@ -56,10 +68,9 @@ def plan(call: Call, oid: int, offers: Offers, screening: Screening) -> int | No
     if not others:
         raise action_error(f"No other host with VM_MAD {home.vm_mad} is enabled")
     try:
-        chosen = choose(request, sorted(others, key=lambda it: it.oid in busy), stores).host
+        return choose(request, sorted(others, key=lambda it: it.oid in busy), stores).host
     except NoPlacement as reason:
         raise action_error(str(reason)) from None
-    return None if chosen in busy else chosen
 
 
 def carry_out(call: Call, oid: int, host_id: int | None) -> None:
@@ -69,6 +80,10 @@ def carry_out(call: Call, oid: int, host_id: int | None) -> None:
         if not vm.resched:
             draft.delete(MARKS, oid)
         elif host_id is not None and not vm.lock and call.load(Host, host_id).state == MONITORED:
+            if evacuation.has_fenced_home(call, vm):
+                host = call.load(Host, host_id)
+                evacuation.move(draft, draft.update(vm), host, enforce=True, by="the scheduler")
+                return
             move = migration_methods.choose(
                 vm, live=bool(settings.live_rescheds), mode=settings.cold_mode
             )

@@ -1,0 +1,51 @@
+"""Finds new hosts for the VMs of a fenced host."""
+
+from __future__ import annotations
+
+import asyncio
+
+import structlog
+
+from oned.errors import NotLeader
+from oned.model.calls.failures import Failure
+from oned.resources.vms import monitoring
+from oned.resources.vms.failover import evacuation
+from oned.resources.vms.scheduler import rescheduling
+from oned.resources.vms.scheduler.offers import Offers
+from oned.transactions.changes import Changes
+
+_log = structlog.get_logger()
+
+
+class Evacuator:
+    def __init__(self, changes: Changes, offers: Offers) -> None:
+        self._changes, self._offers = changes, offers
+
+    async def run(self, host_id: int) -> int:
+        """Make one pass over a host's VMs. Return how many should restart elsewhere but cannot."""
+        stranded = 0
+        for oid in self._changes.read(evacuation.largest_first, host_id):
+            try:
+                await self._move(oid)
+            except Failure as failure:
+                stranded += 1
+                await self._changes.decide(evacuation.explain, oid, failure.text)
+            except NotLeader:
+                raise
+            except Exception:  # noqa: BLE001  # one VM must not stop the others
+                stranded += 1
+                _log.exception("a VM is not restarted, and is tried again", vm=oid)
+            await asyncio.sleep(0)
+        # An offline host has no monitor that would mark the rest as unknown.
+        for oid in self._changes.read(monitoring.suspects, host_id, None):
+            await self._changes.decide(monitoring.compare, oid, host_id, None)
+        return stranded
+
+    async def _move(self, oid: int) -> None:
+        await self._changes.decide(evacuation.settle, oid)
+        if self._changes.read(evacuation.is_due, oid):
+            screening = self._changes.read(rescheduling.screen, oid, self._offers)
+            for _ in screening.slices:
+                await asyncio.sleep(0)
+            host = self._changes.read(rescheduling.choose_host, oid, self._offers, screening)
+            await self._changes.decide(evacuation.carry_out, oid, host)

@@ -1,0 +1,62 @@
+"""Computes whether the other hosts of a cluster could take the VMs of any one host."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
+
+from oned.model.calls.call import Call
+from oned.resources.hosts.model import MONITORED, Host
+
+_BOOKED = (
+    "SELECT host_id, memory_kb, cpu, COUNT(*) FROM placements"
+    " WHERE cluster_id = ? AND role = 'home' GROUP BY 1, 2, 3"
+)
+
+
+class Size(NamedTuple):
+    memory_kb: int
+    cpu: int
+
+
+def without_room(call: Call, cluster_id: int, hosts: Sequence[Host]) -> dict[int, int]:
+    """Count for each host the VMs that would find no CPU or memory if it failed."""
+    booked: defaultdict[int, dict[Size, int]] = defaultdict(dict)
+    for row in call.reader.rows(_BOOKED, (cluster_id,)):
+        host_id, memory_kb, cpu, count = (int(value or 0) for value in row)
+        booked[host_id][Size(memory_kb, cpu)] = count
+    offers = sorted(
+        (
+            (Size(it.free.memory_kb, it.free.cpu), it.oid, it.vm_mad)
+            for it in hosts
+            if it.state == MONITORED
+        ),
+        reverse=True,
+    )
+    return {
+        host.oid: pack(
+            booked[host.oid],
+            (free for free, oid, vm_mad in offers if oid != host.oid and vm_mad == host.vm_mad),
+        )
+        for host in hosts
+    }
+
+
+def pack(counts: Mapping[Size, int], free: Iterable[Size]) -> int:
+    """Place VMs first-fit, the largest first. Return how many are left."""
+    left = dict(sorted(counts.items(), reverse=True))
+    least = Size(*map(min, zip(*left, strict=True))) if left else Size(0, 0)
+    for room in free:
+        if not left:
+            break
+        memory_kb, cpu = room
+        for size in list(left):
+            if memory_kb < least.memory_kb or cpu < least.cpu:
+                break
+            fitting = min(left[size], memory_kb // size.memory_kb, cpu // max(size.cpu, 1))
+            memory_kb, cpu = memory_kb - fitting * size.memory_kb, cpu - fitting * size.cpu
+            left[size] -= fitting
+            if not left[size]:
+                del left[size]
+    return sum(left.values())

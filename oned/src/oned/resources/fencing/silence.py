@@ -1,0 +1,35 @@
+"""Decides from one leader's connections whether a silent host may be fenced."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+WINDOW_SECONDS = 60.0
+"""Hosts that fall silent within this time are taken to have a common cause."""
+
+CALM_SECONDS = 30.0
+"""After such an outage hosts reconnect one by one, and the last must not be fenced."""
+
+
+class Silence:
+    """``since`` has the monotonic time at which each silent host stopped answering."""
+
+    def __init__(self, delay_seconds: float) -> None:
+        self.since: dict[int, float] = {}
+        self._delay_seconds = delay_seconds
+        self._suspended_until: dict[int, float] = {}
+
+    def review(self, cluster: int, members: Collection[int], now: float) -> None:
+        """Suspend fencing if at least two, and most, of these hosts fell silent together."""
+        times = sorted(self.since[oid] for oid in members if oid in self.since)
+        needed = max(2, len(members) // 2 + 1)
+        spans = zip(times, times[needed - 1 :], strict=False)
+        if any(last - first <= WINDOW_SECONDS for first, last in spans):
+            self._suspended_until[cluster] = now + CALM_SECONDS
+
+    def is_suspended(self, cluster: int, now: float) -> bool:
+        return now < self._suspended_until.get(cluster, now)
+
+    def may_fence(self, oid: int, cluster: int, now: float) -> bool:
+        is_overdue = oid in self.since and now >= self.since[oid] + self._delay_seconds
+        return is_overdue and not self.is_suspended(cluster, now)

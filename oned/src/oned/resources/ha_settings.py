@@ -1,0 +1,75 @@
+"""The attributes that configure fencing and the restart of VMs."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+
+from oned.config.kinds import HA_POLICY
+from oned.model.calls.call import Call
+from oned.model.calls.failures import internal_error
+from oned.model.tables.levels import Level
+from oned.template import Template, types
+from oned.template.schema import Fields, Schema
+
+OPTIONS = {"FENCE_IP": "ip", "FENCE_USERNAME": "username", "FENCE_PASSWORD": "password"}
+"""The fence agent's options that have host attributes of their own."""
+
+_OPTIONS_MAX = 32
+_REFUSED_OPTION = re.compile(
+    r"ACTION|OPTION|OPERATION|METHOD|HELP|VERSION|DEBUG|MISSING_AS_OFF|PASSW(OR)?D|SSH_OPTIONS"
+    r"|.*_(SCRIPT|PATH)|DEBUG_FILE"
+)
+"""These report success without a power-off, name programs and files, or would expose a secret."""
+
+
+@dataclass(frozen=True)
+class _Line(types.Text):
+    def parse(self, text: str) -> str:
+        if not text.isprintable():
+            raise types.BadValue("one line of text")
+        return super().parse(text)
+
+
+_LINE = _Line(1024)
+
+POLICY: Fields = {"HA_POLICY": HA_POLICY, "HA_BLOCKLIST": types.BOOLEAN}
+"""For VMs and clusters."""
+
+DEVICE: Fields = {
+    "FENCE_AGENT": types.Pattern(r"fence_\w{1,64}", "the name of an agent, such as fence_ipmilan"),
+    **dict.fromkeys(OPTIONS, _LINE),
+    "FENCE_OPTIONS": Schema({}),
+}
+"""For hosts."""
+
+
+def check_level(call: Call, new: Template, old: Template) -> None:
+    """Refuse settings that a leader of the previous release would ignore."""
+    for name in (*POLICY, "FENCE_AGENT"):
+        if new.get(name) not in ("", old.get(name)):
+            call.require(Level.OPERATIONS, name)
+
+
+def check_host(call: Call, new: Template, old: Template) -> None:
+    """Apply the rules for a host's template that its schema cannot express."""
+    check_level(call, new, old)
+    for name in POLICY:
+        if new.get(name) not in ("", old.get(name)):
+            raise internal_error(f"{name} belongs to a VM, a cluster or oned.conf, not to a host")
+    if not new.get("FENCE_AGENT"):
+        return
+    encrypted = call.config.encrypted_attributes.get("HOST", ())
+    if new.get("FENCE_PASSWORD") and "FENCE_PASSWORD" not in encrypted:
+        raise internal_error(
+            "FENCE_PASSWORD would be stored in clear text. Add it to HOST_ENCRYPTED_ATTR in"
+            " oned.conf"
+        )
+    options = dict(new.vector("FENCE_OPTIONS") or {})
+    if len(options) > _OPTIONS_MAX:
+        raise internal_error(f"FENCE_OPTIONS has more than {_OPTIONS_MAX} items")
+    for name, value in options.items():
+        if _REFUSED_OPTION.fullmatch(name.replace("-", "_")):
+            raise internal_error(f"FENCE_OPTIONS must not have {name}")
+        if value and _LINE.read(value, None) is None:
+            raise internal_error(f"FENCE_OPTIONS/{name} must be one line of at most 1024 bytes")

@@ -1,0 +1,22 @@
+"""The attributes that restart a VM after its host has failed or rebooted."""
+
+from __future__ import annotations
+
+from oned.resources import ha_settings
+from oned.resources.vms.attributes.topic import Topic
+from oned.template import types
+
+
+class _Autostart(types.Type[str]):
+    def parse(self, text: str) -> str:
+        if types.bare(text).upper() == "ALWAYS":
+            return "ALWAYS"
+        try:
+            return types.BOOLEAN.format(types.BOOLEAN.parse(text))
+        except types.BadValue:
+            raise types.BadValue("YES, NO or ALWAYS") from None
+
+
+AUTOSTART = _Autostart()
+
+TOPIC = Topic(others={**ha_settings.POLICY, "AUTOSTART": AUTOSTART})

@@ -1,0 +1,72 @@
+"""Ends the placements on a fenced host, and lets an operation continue on another one.
+
+To the operation this looks like a host that has lost power and its journal: its current step is
+ordered again, and finds the volumes as the fenced host left them.
+"""
+
+from __future__ import annotations
+
+import json
+
+from oned.agent.protocol import Work
+from oned.resources.datastores import Datastore
+from oned.resources.hosts.model import Host
+from oned.resources.hosts.records import LEFTOVERS, Leftover
+from oned.resources.vms import work
+from oned.resources.vms.lifecycle.declaration import COPY_SECONDS
+from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement, Role
+from oned.resources.vms.lifecycle.run import INTERPOSED, Run
+
+_MIGRATE = 1
+"""The ACTION of the history record."""
+
+
+def move(run: Run, host: Host) -> None:
+    """Replace the placements on the VM's fenced home. It must have an open operation."""
+    former, home, record = run.active, run.placement(Role.HOME), run.vm.current_history
+    was_running = record.rstime and not record.retime
+    works = [run.control("release")]
+    if not run.call.view(Datastore, home.ds_id).backend.is_shared:
+        works.append(run.control("delete"))  # the host's own directory, which has no disks
+    for each in former:
+        run.place(Role.TARGET, host, run.call.view(Datastore, each.ds_id))
+    for old, new in zip(former, run.placements[-len(former) :], strict=True):
+        run.end(old)
+        run.revise(new._replace(role=old.role))
+    if run.has(Role.TARGET) and (stored := run.placement(Role.TARGET)).is_stored:
+        # It will own the volumes next, so its epoch must stay the highest.
+        renewed = stored._replace(epoch=run.draft.new_id(PLACEMENTS.name))
+        run.book([*(each for each in run.placements if each != stored), renewed])
+    remember(run, home, works)
+    reason, record.action = (record.action, record.uid, record.gid), _MIGRATE
+    run.move_in()
+    record, port = run.vm.current_history, run.placement(Role.HOME).port
+    record.action, record.uid, record.gid = reason
+    if was_running:
+        run.stamp("rstime")
+    interpose(run, work.take_over(run.call, run.vm, 0 if port == home.port else port))
+
+
+def interpose(run: Run, wanted: Work) -> None:
+    """Replace the order at the VM's home. The operation's step is ordered again afterwards."""
+    run.order(run.placement(Role.HOME), wanted, COPY_SECONDS, INTERPOSED)
+
+
+def write_off(run: Run, retired: Placement) -> None:
+    """End a retired placement without waiting for its host."""
+    remember(run, retired, json.loads(retired.remaining))
+    run.end(retired)
+
+
+def remember(run: Run, placement: Placement, works: list[Work]) -> None:
+    """Keep the work that the host of a placement has to do if it returns."""
+    kept = placement._replace(role=Role.RETIRED.value, port=0, remaining=json.dumps(works))
+    run.draft.put(LEFTOVERS, Leftover(placement.host_id, placement.vm, json.dumps(kept)))
+
+
+def revive(run: Run, leftover: Leftover) -> None:
+    """Turn a leftover into a retired placement, and order its work."""
+    placement = Placement(*json.loads(leftover.body))
+    run.draft.delete(LEFTOVERS, leftover.host_id, leftover.vm)
+    run.book(sorted([*run.placements, placement]))
+    run.continue_retirement(placement, json.loads(placement.remaining))
