@@ -124,6 +124,7 @@ SLOW = (
             *_files("tests/cloud", "debian_guest first_vm host_trouble hostlab"),
             *_files("tests/cloud", "hotplug shared_storage"),
             "tests/cloud/test_uploads.py",
+            *_files("tests/cloud", "reconfiguration undeploy"),
             "oned/tests/processes/test_upgrade_with_guests.py",
         ),
         needs=("host lab", "Debian guest"),

@@ -17,12 +17,13 @@ from oned.model.vm_states import State
 
 @dataclass
 class Guest:
-    """A VM that is expected in ``state``, without an ERROR, after each call."""
+    """A VM that is expected in ``state`` after each call, with no ERROR other than ``error``."""
 
     cloud: Cloud
     zone: Servers
     vm: int
     state: State = State.RUNNING
+    error: str = ""
 
     @classmethod
     def boot(cls, cloud: Cloud, zone: Servers, template: str, datastore: int = 0) -> Self:
@@ -62,8 +63,8 @@ class Guest:
 
     def wait(self) -> None:
         self.cloud.wait_for_vm(self.vm, self.state)
-        error = self.cloud.info("vm", self.vm).findtext(".//ERROR")
-        assert error is None, error
+        error = self.cloud.info("vm", self.vm).findtext(".//ERROR", "")
+        assert self.error in error if self.error else not error, error
 
     def page(self) -> dict[str, Any]:
         """Wait for the Linux guest's main page."""

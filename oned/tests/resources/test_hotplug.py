@@ -207,7 +207,7 @@ def test_terminate_saves_after_a_change_while_powered_off(zone):
         ("attachnic", NIC, Code.AUTHORIZATION, "LEASES"),
         ("attachnic", "NIC=[NETWORK_ID=0, BRIDGE=br1]", Code.AUTHORIZATION, "NIC includes"),
         ("attachnic", "NIC=[NETWORK_ID=0, IP=10.0.0.10]", Code.ACTION, "Cannot get IP/MAC"),
-        ("attachnic", "NIC_ALIAS=[NETWORK_ID=0]", Code.ACTION, "not supported yet"),
+        ("attachnic", "NIC_ALIAS=[NETWORK_ID=0]", Code.ACTION, "Set PARENT"),
         ("detach", 1, Code.ACTION, "disk does not exist"),
         ("detachnic", -1, Code.ACTION, "NIC_ID -1, it does not exist"),
     ],

@@ -26,9 +26,13 @@ CALLS = {
     "migrate": ("vm.migrate", 0, 1, False, False, -1, 0),
     "migrate --poff": ("vm.migrate", 0, 1, False, False, -1, 1),
     "migrate --live": ("vm.migrate", 0, 1, True, False, -1, 0),
+    "resize": ("vm.resize", 0, "VCPU=2", True),
+    "updatenic": ("vm.updatenic", 0, 0, "NIC=[INBOUND_AVG_BW=1]", 1),
+    "deploy": ("vm.deploy", 0, 1, False, -1, ""),
+    **{name: ("vm.action", name, 0) for name in ("stop", "undeploy")},
     **{name: ("vm.action", name, 0) for name in ("poweroff", "suspend", "resume", "reboot")},
 }
-WHILE_OFF = ("attach", "detach", "migrate")
+WHILE_OFF = ("attach", "detach", "migrate", "undeploy")
 RESULTS = (
     {"outcome": "done"},
     {"outcome": "failed", "running": True},
@@ -45,6 +49,7 @@ def cloud(known):
     cloud.finish_image()
     cloud.start(
         f"{SMALL}DISK=[IMAGE_ID=0,DEV_PREFIX=vd]\nNIC=[NETWORK_ID=0]\nCONTEXT=[NETWORK=YES]"
+        " VCPU_MAX=2"
     )
     return cloud
 
@@ -84,7 +89,7 @@ def assert_at_rest(cloud):
     assert cloud.used("RUNNING_VMS") == (state in (State.RUNNING, State.PENDING))
     assert int(cloud.xml("vn.info", 0, False).findtext("USED_LEASES")) == len(nics)
     assert len(Image.load(cloud.known, 0).vms) == sum("IMAGE_ID" in disk for disk in disks)
-    if not state.is_on_host:
+    if not state.is_on_host and state not in (State.STOPPED, State.UNDEPLOYED):
         assert_nothing_is_booked(cloud)
     for host in (cloud.host(0), cloud.host(1)):
         is_home = state.is_on_host and host.oid == vm.current_history.hid
@@ -97,9 +102,14 @@ def assert_at_rest(cloud):
 @pytest.mark.parametrize(
     ("before", "name"),
     [
-        *[("reboot", name) for name in CALLS if name not in ("poweroff", "resume", "reboot")],
+        *[
+            ("reboot", name)
+            for name in CALLS
+            if name not in ("deploy", "poweroff", "resume", "reboot")
+        ],
         *[("poweroff", name) for name in WHILE_OFF],
-        *[("suspend", name) for name in ("resume", "migrate")],
+        *[("suspend", name) for name in ("resume", "migrate", "stop")],
+        *[(before, "deploy") for before in ("stop", "undeploy")],
     ],
 )
 def test_recover_ends_an_operation_in_any_step_and_leaks_nothing(cloud, before, name):
@@ -124,7 +134,7 @@ def test_an_operation_for_a_stopped_guest_is_aborted_if_an_inspection_finds_it_r
     cloud.known.decide(monitoring.compare, 0, 0, report)
     begin(cloud, name)
     cloud.answer("inspect", running=True)
-    assert drain(cloud) == []
+    assert drain(cloud) == (["delete store"] if name == "undeploy" else [])
     assert cloud.vm().lifecycle_state is State.RUNNING
     assert "found running" in cloud.vm().template.get("ERROR")
     assert cloud.vm().spec.vectors("DISK") == disks

@@ -96,6 +96,7 @@ class _MachineOptions(TypedDict, total=False):
     files: list[VmFile]
     storage: str
     epoch: int
+    is_stored: bool
     nics: list[Nic]
     state_files: list[str]
     volumes: list[Disk]
@@ -108,6 +109,7 @@ class Machine(_MachineOptions):
         storage: a key of ``oned.agent.storage.BACKENDS``; ``local`` by default.
         state_files: UEFI variables and TPM state in the directory, from the first boot on.
         epoch: grows with each placement of the VM. Shared storage requires it.
+        is_stored: it is stopped or undeployed. Only its files are here, and libvirt may not be.
         volumes: its disks that are RBD images.
     """
 

@@ -161,6 +161,8 @@ class Edit(NamedTuple):
         info: method that has the elements; ``info`` of the resource unless given.
         method: full name of the method; the command's name behind ``one.<noun>.`` unless given.
         appends: it has ``--append``, and passes it to the method.
+        shows_vectors: ``shown`` names vectors, not the templates that hold them.
+        part: a number that follows the id, also for the method. It fills ``{}`` in ``shown``.
     """
 
     name: str
@@ -171,6 +173,8 @@ class Edit(NamedTuple):
     info: str = ""
     method: str = ""
     appends: bool = False
+    shows_vectors: bool = False
+    part: str = ""
 
 
 CREATE = Command(

@@ -228,21 +228,30 @@ def _add_edit(group: click.Group, program: Program, declared: Edit) -> None:
     method = method or f"{resource.prefix}.{declared.method or declared.name}"
 
     def command(
-        session: Session, file: str | None, identity: str | None = None, *, append: bool = False
+        session: Session,
+        file: str | None,
+        identity: str | None = None,
+        *,
+        append: bool = False,
+        **part: int,
     ) -> None:
         ids = []
         if identity is not None:
             ids = session.identify_all(resource, identity, many=declared.on is On.EACH)
 
         def current() -> str:
-            from oned.cli.toolkit.documents import shown_as_template  # noqa: PLC0415 (as above)
+            from oned.cli.toolkit import documents  # noqa: PLC0415 (as above)
 
             if append or not declared.shown:
                 return ""
             found = session.document(declared.info or f"{resource.prefix}.info", *ids)
-            return "\n".join(
-                filter(None, (shown_as_template(found, path) for path in declared.shown))
+            show = (
+                documents.shown_as_vectors
+                if declared.shows_vectors
+                else documents.shown_as_template
             )
+            paths = (path.format(*part.values()) for path in declared.shown)
+            return "\n".join(filter(None, (show(found, path) for path in paths)))
 
         text = edited(file, current, comment=declared.help)
         flags = (int(append),) if declared.appends else ()
@@ -250,10 +259,15 @@ def _add_edit(group: click.Group, program: Program, declared: Edit) -> None:
             session.call(method, text)
             return
         session.act(
-            resource, ids, "modified", lambda each: session.call(method, each, text, *flags)
+            resource,
+            ids,
+            "modified",
+            lambda each: session.call(method, each, *part.values(), text, *flags),
         )
 
     function: Callable[..., Any] = argument("file", required=False)(command)
+    if declared.part:
+        function = argument(declared.part, type=click.IntRange(0, 2**31 - 1))(function)
     if declared.appends:
         function = click.option(
             "-a", "--append", is_flag=True, help="Add to what is there instead of replacing it"

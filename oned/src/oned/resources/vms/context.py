@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
+from dataclasses import replace
 
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import Failure
-from oned.model.common import checks
+from oned.model.calls.failures import Failure, internal_error
+from oned.model.common import checks, sealing
 from oned.resources.networks import Network
 from oned.resources.vms import attributes, file_images, hardware
 from oned.resources.vms.model import Vm
@@ -28,6 +30,8 @@ _OF_NETWORK = {
     **{key: key for key in ("VLAN_ID", "IP6_METRIC", "IP6_METHOD")},
 }
 """What follows ``ETHn_``, and the attribute of NIC, address range or network that it comes from."""
+
+_OF_INTERFACE = re.compile(r"ETH[0-9]+_\w+")
 
 
 def take(vm: Vm) -> dict[str, str] | None:
@@ -61,6 +65,33 @@ def resolve(
         return Vector({key: variables.context_item(key) for key in given | network})
 
 
+def update(draft: Draft, vm: Vm, wanted: Mapping[str, str]) -> None:
+    """Replace the context of an existing VM. Only new and changed items are expanded."""
+    old, given = hardware.section(vm, "CONTEXT"), attributes.VECTORS["CONTEXT"].canonical(wanted)
+    if not old:
+        if any(given.values()):
+            raise internal_error("Virtual machine does not have context, cannot add a new one.")
+        return
+    given |= {key: old[key] for key in ("TARGET", "DISK_ID")}
+    kept = {key: value for key, value in given.items() if old.get(key) == value}
+    clear = replace(vm, template=vm.template.copy())
+    sealing.unseal(draft.call, Vm.KIND, clear.template)
+    variables = Variables(draft, clear, given)
+    variables.override_context(kept)
+    origin = Origin(template=vm.spec)
+    resolved = resolve(draft, vm, given, variables, origin)
+    overrides = {
+        key: it for key, it in given.items() if _OF_INTERFACE.fullmatch(key) and key not in kept
+    }
+    if not checks.is_yes(resolved, "NETWORK"):
+        overrides = {}
+    elif overrides and not draft.call.config.context_allow_eth_updates:
+        key = min(overrides)
+        verb = "update" if key in old else "add"
+        raise internal_error(f"Unable to {verb} {key}, update NIC to update network context")
+    vm.spec.set("CONTEXT", Vector({**resolved, **kept, **overrides}))
+
+
 def describes_nics(vm: Vm) -> bool:
     return checks.is_yes(hardware.section(vm, "CONTEXT"), "NETWORK")
 
@@ -68,15 +99,14 @@ def describes_nics(vm: Vm) -> bool:
 def add_nic(draft: Draft, vm: Vm, nic: Mapping[str, str]) -> None:
     """Add the settings of a NIC that was added to the VM. The other NICs keep theirs."""
     if describes_nics(vm):
-        settings = checks.given(_settings(draft, nic))
-        items = {f"ETH{nic['NIC_ID']}_{key}": value for key, value in settings.items()}
+        items = _items(draft, nic) if "ALIAS_ID" in nic else checks.given(_items(draft, nic))
         _replace(vm, {**hardware.section(vm, "CONTEXT"), **items})
 
 
 def remove_nic(vm: Vm, nic: Mapping[str, str]) -> None:
     """Remove the settings of a NIC that was removed from the VM."""
     if describes_nics(vm):
-        prefix, items = f"ETH{nic['NIC_ID']}_", hardware.section(vm, "CONTEXT").items()
+        prefix, items = _prefix(nic), hardware.section(vm, "CONTEXT").items()
         _replace(vm, {key: value for key, value in items if not key.startswith(prefix)})
 
 
@@ -93,7 +123,20 @@ def _replace(vm: Vm, items: dict[str, str]) -> None:
 
 
 def _network_items(draft: Draft, vm: Vm) -> dict[str, str]:
-    return _as_items({nic["NIC_ID"]: _settings(draft, nic) for nic in vm.spec.vectors("NIC")})
+    items = _as_items({nic["NIC_ID"]: _settings(draft, nic) for nic in vm.spec.vectors("NIC")})
+    for alias in vm.spec.vectors("NIC_ALIAS"):
+        items |= _items(draft, alias)
+    return items
+
+
+def _prefix(nic: Mapping[str, str]) -> str:
+    if "PARENT_ID" in nic and "ALIAS_ID" in nic:
+        return f"ETH{nic['PARENT_ID']}_ALIAS{nic['ALIAS_ID']}_"
+    return f"ETH{nic['NIC_ID']}_"
+
+
+def _items(draft: Draft, nic: Mapping[str, str]) -> dict[str, str]:
+    return {_prefix(nic) + key: value for key, value in _settings(draft, nic).items()}
 
 
 def _as_items(nics: dict[str, dict[str, str]]) -> dict[str, str]:

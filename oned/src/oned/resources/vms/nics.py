@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from typing import TypeAlias
 
 from oned.model.access.permissions import Right
 from oned.model.calls.access import needs
@@ -13,36 +14,78 @@ from oned.model.calls.failures import internal_error, not_supported
 from oned.model.common import checks, references
 from oned.resources.networks import leases
 from oned.resources.networks.model import Network
-from oned.resources.vms import attributes, hardware
+from oned.resources.vms import attributes, bandwidth, hardware
 from oned.resources.vms.attributes import OF_HOST
 from oned.resources.vms.model import Vm
 from oned.template import Vector
 
 _NAMING = ("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME")
-_DERIVED = (*OF_HOST, "ORDER", "PARENT_NETWORK_ID", "ATTACH")
+_DERIVED = (*OF_HOST, "ORDER", "PARENT_NETWORK_ID", "ATTACH", "ALIAS_IDS", "ALIAS_ID", "PARENT_ID")
 _INHERITED = ("MTU", "METRIC", "METHOD", "GATEWAY", "DNS")
 
+_Nics: TypeAlias = Sequence[Mapping[str, str]]
 
-def resolve(draft: Draft, vm: Vm) -> list[dict[str, str]]:
-    """Take the leases of a new VM and return its NICs."""
+
+def resolve(draft: Draft, vm: Vm) -> dict[str, list[dict[str, str]]]:
+    """Take the leases of a new VM and return its NIC and NIC_ALIAS attributes."""
     defaults = next(iter(attributes.take(vm, "NIC_DEFAULT")), {})
     for key in _NAMING:
         if key in defaults:
             raise internal_error(f"Attribute {key} is not allowed inside NIC_DEFAULT.")
     if defaults:
         vm.spec.set("NIC_DEFAULT", Vector(defaults))
-    return [_nic(draft, vm, number, nic) for number, nic in enumerate(attributes.take(vm, "NIC"))]
+    found = [_nic(draft, vm, number, nic) for number, nic in enumerate(attributes.take(vm, "NIC"))]
+    aliases: list[dict[str, str]] = []
+    for given in attributes.take(vm, "NIC_ALIAS"):
+        aliases.append(_alias(draft, vm, given, found, aliases))
+    for nic in found:
+        nic.update(checks.given(alias_ids(nic["NIC_ID"], aliases)))
+    return {"NIC": found, "NIC_ALIAS": aliases}
 
 
-def resolve_another(draft: Draft, vm: Vm, written: Mapping[str, str]) -> dict[str, str]:
-    """Resolve a validated NIC for an existing VM, and take its lease."""
-    number = max((int(nic["NIC_ID"]) for nic in vm.spec.vectors("NIC")), default=-1) + 1
-    return _nic(draft, vm, number, attributes.items("NIC", written))
+def resolve_another(draft: Draft, vm: Vm, name: str, written: Mapping[str, str]) -> dict[str, str]:
+    """Resolve a validated NIC or NIC_ALIAS for an existing VM, and take its lease."""
+    given = attributes.items(name, written)
+    if name == "NIC":
+        return _nic(draft, vm, _next_id(with_aliases(vm), "NIC_ID"), given)
+    return _alias(draft, vm, given, vm.spec.vectors("NIC"), vm.spec.vectors("NIC_ALIAS"))
+
+
+def with_aliases(vm: Vm) -> list[Vector]:
+    """All that have a lease."""
+    return vm.spec.vectors("NIC") + vm.spec.vectors("NIC_ALIAS")
+
+
+def alias_ids(nic_id: str, aliases: _Nics) -> dict[str, str]:
+    """The item in which a NIC lists its aliases."""
+    return {"ALIAS_IDS": ",".join(it["NIC_ID"] for it in aliases if it["PARENT_ID"] == nic_id)}
+
+
+def _next_id(devices: _Nics, key: str) -> int:
+    return max((int(device[key]) for device in devices), default=-1) + 1
+
+
+def _alias(
+    draft: Draft, vm: Vm, given: dict[str, str], nics: _Nics, aliases: _Nics
+) -> dict[str, str]:
+    parent = next((nic["NIC_ID"] for nic in nics if nic["NAME"] == given.get("PARENT")), None)
+    if parent is None:
+        raise internal_error(
+            f"NIC named {given.get('PARENT', '')} not found for alias. Set PARENT to the NAME of a"
+            " NIC, such as NIC0"
+        )
+    number, name = _next_id([*nics, *aliases], "NIC_ID"), given.get("NAME", "")
+    siblings = [alias for alias in aliases if alias["PARENT_ID"] == parent]
+    if re.fullmatch(r"NIC[0-9]+_ALIAS[0-9]+", name):
+        name = f"_{name}"
+    alias = _nic(draft, vm, number, given | {"NAME": name or f"NIC{parent}_ALIAS{number}"})
+    return alias | {"PARENT_ID": parent, "ALIAS_ID": str(_next_id(siblings, "ALIAS_ID"))}
 
 
 def _nic(draft: Draft, vm: Vm, number: int, given: dict[str, str]) -> dict[str, str]:
     nic = checks.given({**hardware.section(vm, "NIC_DEFAULT"), **given}, without=_DERIVED)
     with checks.within(f"NIC {number}"):
+        bandwidth.check(nic)
         network = _network(draft, vm, nic)
     name = nic.get("NAME", "")
     nic["NAME"] = f"_{name}" if re.fullmatch(r"NIC[0-9]+", name) else name or f"NIC{number}"
@@ -52,13 +95,13 @@ def _nic(draft: Draft, vm: Vm, number: int, given: dict[str, str]) -> dict[str, 
 
 def release(draft: Draft, vm: Vm) -> None:
     """Free the leases."""
-    for nic in vm.spec.vectors("NIC"):
+    for nic in with_aliases(vm):
         leases.release(draft, vm.oid, nic)
 
 
 def networks(call: Call, vm: Vm) -> list[Network]:
     """Those of a VM, without any that was deleted after its range was removed by force."""
-    oids = sorted({int(nic["NETWORK_ID"]) for nic in vm.spec.vectors("NIC")})
+    oids = sorted({int(nic["NETWORK_ID"]) for nic in with_aliases(vm)})
     return [found for oid in oids if (found := Network.load(call.reader, oid))]
 
 

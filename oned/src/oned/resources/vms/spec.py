@@ -94,7 +94,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
     schedules.take(draft, vm)
     wanted_context = context.take(vm)
     devices = {
-        "NIC": nics.resolve(draft, vm),
+        **nics.resolve(draft, vm),
         "DISK": disks.resolve(draft, vm, wanted_context, origin),
     }
     _set_boot_order(vm, devices)
@@ -141,6 +141,19 @@ def check_size(vm: Vm) -> None:
         raise internal_error(f"The template of a VM has {SIZE_MAX >> 10} KiB at most")
 
 
+def reset_boot_order(vm: Vm) -> None:
+    """Apply a changed OS/BOOT to the devices of an existing VM."""
+    devices = {
+        name: [{key: it[key] for key in it if key != "ORDER"} for it in vm.spec.vectors(name)]
+        for name in ("DISK", "NIC")
+    }
+    _set_boot_order(vm, devices)
+    for name, found in devices.items():
+        vm.spec.remove(name)
+        for device in found:
+            vm.spec.add(name, Vector(device))
+
+
 def _set_boot_order(vm: Vm, devices: dict[str, list[dict[str, str]]]) -> None:
     names = bare(hardware.section(vm, "OS").get("BOOT", "")).replace(",", " ").upper().split()
     for order, name in enumerate(dict.fromkeys(names), 1):
@@ -148,15 +161,16 @@ def _set_boot_order(vm: Vm, devices: dict[str, list[dict[str, str]]]) -> None:
         if not found:
             raise internal_error("Wrong OS/BOOT value. It must be a list such as disk0,nic0")
         kind, number = found[1], int(found[2])
-        if number >= len(devices[kind]):
+        device = next((it for it in devices[kind] if it[f"{kind}_ID"] == str(number)), None)
+        if device is None:
             raise internal_error(f"Wrong OS/BOOT value. Device with {kind}_ID {number} not found")
-        devices[kind][number]["ORDER"] = str(order)
+        device["ORDER"] = str(order)
 
 
 def _common_clusters(vm: Vm) -> list[int]:
     """Those of a new VM; none when any will do."""
     common: set[int] = set()
-    for name, holder in (("DISK", "Datastore"), ("NIC", "Network")):
+    for name, holder in (("DISK", "Datastore"), ("NIC", "Network"), ("NIC_ALIAS", "Network")):
         for number, device in enumerate(vm.spec.vectors(name)):
             if name == "DISK" and "IMAGE_ID" not in device:
                 continue

@@ -17,7 +17,7 @@ from oned.resources.datastores import Datastore
 from oned.resources.datastores.attributes import COMPATIBLE, IDS
 from oned.resources.datastores.backends import BY_TM_MAD
 from oned.resources.images import Image
-from oned.resources.vms import rbd
+from oned.resources.vms import rbd, storing
 from oned.resources.vms.disks import file_name, is_cdrom, total_mb
 from oned.resources.vms.model import Vm
 from oned.resources.vms.rbd import is_pooled as is_pooled  # noqa: PLC0414
@@ -79,6 +79,8 @@ def bind_disk(draft: Draft, vm: Vm, disk: MutableMapping[str, str], datastore: D
 
 def refusal(vm: Vm, datastore: Datastore) -> str:
     """Why a system datastore cannot take a VM now; empty if it can."""
+    if storing.is_stored(vm):
+        return storing.datastore_refusal(vm, datastore)
     disks = vm.spec.vectors("DISK")
     return _wrong_mode(vm, datastore) or lack_of_space(disks, datastore)
 

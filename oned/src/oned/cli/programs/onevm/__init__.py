@@ -6,7 +6,14 @@ from oned.cli.declare import ownership, vm_values
 from oned.cli.declare.parameters import Option
 from oned.cli.declare.program import RENAME, UPDATE, Column, Program, amount
 from oned.cli.declare.values import duration, joined, text
-from oned.cli.programs.onevm import devices, lifecycle, migration, schedules, sections
+from oned.cli.programs.onevm import (
+    configuration,
+    devices,
+    lifecycle,
+    migration,
+    schedules,
+    sections,
+)
 
 PROGRAM = Program(
     noun="vm",
@@ -45,22 +52,22 @@ PROGRAM = Program(
         *lifecycle.COMMANDS,
         *migration.COMMANDS,
         *devices.COMMANDS,
+        *configuration.COMMANDS,
         *schedules.COMMANDS,
         UPDATE._replace(shown=("USER_TEMPLATE",)),
         RENAME,
         *ownership.COMMANDS,
         *ownership.locks("VM"),
     ),
-    lists=("TEMPLATE/DISK", "TEMPLATE/NIC", "HISTORY_RECORDS/HISTORY"),
+    lists=("TEMPLATE/DISK", "TEMPLATE/NIC", "TEMPLATE/NIC_ALIAS", "HISTORY_RECORDS/HISTORY"),
     later=(
-        *("resize", "updateconf"),
         *("pci-attach", "pci-detach", "sg-attach", "sg-detach"),
         *(
             f"{kind}-{verb}"
             for kind in ("snapshot", "disk-snapshot")
             for verb in ("create", "revert", "delete", "list")
         ),
-        *("disk-snapshot-rename", "disk-resize", "disk-saveas", "nic-update", "save"),
+        *("disk-snapshot-rename", "disk-resize", "disk-saveas", "save"),
         *("backup", "backup-cancel", "backupmode", "restore"),
         *("vmgroup-add", "vmgroup-del"),
     ),

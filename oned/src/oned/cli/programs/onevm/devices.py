@@ -27,6 +27,7 @@ _NIC_OPTIONS = (
     Option("-n", "--network", "id|name", "The virtual network", of="vnet"),
     Option("-i", "--ip", "ip", "Its address (default: the next free one)"),
     Option("", "--nic_name", "name", "Its name"),
+    Option("-a", "--alias", "name", "Add only an address to this interface, such as NIC0"),
 )
 
 
@@ -40,8 +41,8 @@ def _disk(given: Given) -> str:
 def _nic(given: Given) -> str:
     if "--network" not in given:
         raise ValueError("Provide a network or a template: --network or --file.")
-    nic = attributes(given, NETWORK_ID="--network", IP="--ip", NAME="--nic_name")
-    return template_text(("NIC", nic))
+    nic = attributes(given, NETWORK_ID="--network", IP="--ip", NAME="--nic_name", PARENT="--alias")
+    return template_text(("NIC_ALIAS" if "PARENT" in nic else "NIC", nic))
 
 
 COMMANDS = (
@@ -66,16 +67,16 @@ COMMANDS = (
     Command(
         "nic-attach",
         "Add a network interface to a VM that is running or powered off.\n\n"
-        "Give --network, or one NIC in a file or a pipe.",
+        "Give --network, or one NIC or NIC_ALIAS in a file or a pipe.",
         "Attaching NIC",
         On.ONE,
         method="attachnic",
         parameters=(TemplateFile(_NIC_OPTIONS, _nic),),
-        later=("-a", "--alias", "--pci", "--pci_class", "--pci_vendor", "--pci_device"),
+        later=("--pci", "--pci_class", "--pci_vendor", "--pci_device"),
     ),
     Command(
         "nic-detach",
-        "Remove a network interface from a VM, and free its address.",
+        "Remove a network interface or an alias from a VM, and free its addresses.",
         "Detaching NIC",
         On.ONE,
         method="detachnic",

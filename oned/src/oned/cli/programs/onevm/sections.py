@@ -115,6 +115,15 @@ SECTIONS = (
         optional=True,
     ),
     Section(
+        "VM ALIAS",
+        rows="TEMPLATE/NIC_ALIAS",
+        columns=(
+            Column("ID", "", 3, text("NIC_ID")),
+            *(_cell("PARENT", 12), _cell("NETWORK", 20), _cell("IP", 15), _cell("MAC", 17)),
+        ),
+        optional=True,
+    ),
+    Section(
         "VIRTUAL MACHINE HISTORY",
         rows="HISTORY_RECORDS/HISTORY",
         columns=(
@@ -133,6 +142,8 @@ SECTIONS = (
     schedules.SECTION,
     Section("USER TEMPLATE", rows="USER_TEMPLATE/*", template="USER_TEMPLATE", optional=True),
     Section(
-        "VIRTUAL MACHINE TEMPLATE", template="TEMPLATE", hidden=("DISK", "NIC", "SCHED_ACTION")
+        "VIRTUAL MACHINE TEMPLATE",
+        template="TEMPLATE",
+        hidden=("DISK", "NIC", "NIC_ALIAS", "SCHED_ACTION"),
     ),
 )

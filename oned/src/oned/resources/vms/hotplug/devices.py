@@ -8,7 +8,7 @@ from typing import Literal, TypeAlias
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
-from oned.model.common import sealing
+from oned.model.common import checks, sealing
 from oned.model.tables.orders import DUMMY
 from oned.resources import images
 from oned.resources.datastores import Datastore
@@ -27,15 +27,16 @@ from oned.resources.vms import (
     work,
     written,
 )
+from oned.resources.vms.attributes.interfaces import ALIASES_MAX
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.template import Template, Vector
 
-Name: TypeAlias = Literal["DISK", "NIC"]
+Name: TypeAlias = Literal["DISK", "NIC", "NIC_ALIAS"]
 
 
 def find(vm: Vm, name: Name, number: int) -> Vector | None:
-    return next((it for it in vm.spec.vectors(name) if it[f"{name}_ID"] == str(number)), None)
+    return next((it for it in vm.spec.vectors(name) if it[_id_key(name)] == str(number)), None)
 
 
 def get(vm: Vm, name: Name, number: int) -> Vector:
@@ -61,13 +62,23 @@ def add_disk(draft: Draft, vm: Vm, given: Vector, origin: Origin) -> int:
     return int(disk["DISK_ID"])
 
 
-def add_nic(draft: Draft, vm: Vm, given: Vector) -> int:
-    """Add a validated NIC and its context, take its lease, and return its ID."""
-    _check_count(vm, "NIC", attributes.NICS_MAX)
-    nic = nics.resolve_another(draft, vm, given)
+def add_nic(draft: Draft, vm: Vm, name: Name, given: Vector) -> int:
+    """Add a validated NIC or NIC_ALIAS and its context, take its lease, and return its ID."""
+    _check_count(vm, name, attributes.NICS_MAX if name == "NIC" else ALIASES_MAX)
+    nic = nics.resolve_another(draft, vm, name, given)
     _check_cluster(vm, nic, "Virtual network")
-    _add(draft, vm, "NIC", nic, given)
+    _add(draft, vm, name, nic, given)
+    if name == "NIC_ALIAS":
+        _list_aliases(vm, nic["PARENT_ID"])
     return int(nic["NIC_ID"])
+
+
+def update_nic(vm: Vm, number: int, items: Mapping[str, str]) -> None:
+    """Set items of a NIC. Empty ones are removed."""
+    found, device = vm.spec.vectors("NIC"), get(vm, "NIC", number)
+    vm.spec.remove("NIC")
+    for nic in found:
+        vm.spec.add("NIC", Vector(checks.given({**nic, **items})) if nic == device else nic)
 
 
 def remove_disk(draft: Draft, vm: Vm, number: int) -> None:
@@ -78,8 +89,15 @@ def remove_disk(draft: Draft, vm: Vm, number: int) -> None:
 
 
 def remove_nic(draft: Draft, vm: Vm, number: int) -> None:
-    """Remove a NIC and its context, and free its lease."""
-    nic = _remove(draft.call, vm, "NIC", number)
+    """Remove an alias, or a NIC with its aliases. Their context and leases go with them."""
+    if find(vm, "NIC_ALIAS", number):
+        nic = _remove(draft.call, vm, "NIC_ALIAS", number)
+        _list_aliases(vm, nic["PARENT_ID"])
+    else:
+        for alias in vm.spec.vectors("NIC_ALIAS"):
+            if alias["PARENT_ID"] == str(number):
+                remove_nic(draft, vm, int(alias["NIC_ID"]))
+        nic = _remove(draft.call, vm, "NIC", number)
     context.remove_nic(vm, nic)
     leases.release(draft, vm.oid, nic)
 
@@ -90,7 +108,7 @@ def mark(vm: Vm, name: Name, number: int | None) -> None:
     vm.spec.remove(name)
     for device in found:
         items = {key: value for key, value in device.items() if key != "ATTACH"}
-        is_marked = device[f"{name}_ID"] == str(number)
+        is_marked = device[_id_key(name)] == str(number)
         vm.spec.add(name, Vector(items | {"ATTACH": "YES"} if is_marked else items))
 
 
@@ -104,10 +122,18 @@ def check_hotpluggable(vm: Vm, disk: Mapping[str, str]) -> None:
         )
 
 
+def _id_key(name: Name) -> str:
+    return "DISK_ID" if name == "DISK" else "NIC_ID"
+
+
+def _list_aliases(vm: Vm, parent_id: str) -> None:
+    update_nic(vm, int(parent_id), nics.alias_ids(parent_id, vm.spec.vectors("NIC_ALIAS")))
+
+
 def _add(draft: Draft, vm: Vm, name: Name, device: dict[str, str], given: Vector) -> None:
     call, layout, old = draft.call, addresses.current(vm), Template.stored(vm.spec)
     vm.spec.add(name, Vector(device))
-    if name == "NIC":
+    if name != "DISK":
         context.add_nic(draft, vm, device)
     addresses.store(vm, layout)
     written.record_last(vm, name, given, sealing.encrypted_paths(call, Vm.KIND))
@@ -123,7 +149,7 @@ def _remove(call: Call, vm: Vm, name: Name, number: int) -> Vector:
     for other in found:
         if other != device:
             vm.spec.add(name, other)
-    layout.pop(addresses.name(name, device), None)
+    layout.pop(addresses.name(name.removesuffix("_ALIAS"), device), None)
     addresses.store(vm, layout)
     written.forget(vm, name, found.index(device))
     _update_requirements(call, vm)

@@ -21,23 +21,26 @@ from oned.resources.vms.lifecycle import (
 )
 from oned.template import Vector
 
-_HISTORY_ACTION = 23
+_HISTORY_ACTIONS = {"NIC": 23, "NIC_ALIAS": 46}
 
 
 class AttachNic(Operation):
-    """Add a NIC to a VM. If the VM is powered off, this takes no step."""
+    """Add a NIC, or an alias that only changes the context. A VM that is off needs no step."""
 
     KIND = Kind("nic-attach", begins_in=(State.RUNNING, State.POWEROFF))
 
     given: dict[str, str]
+    name: devices.Name = "NIC"
     nic_id: int = -1
 
     def begin(self, run: Run) -> Next:
-        self.nic_id = devices.add_nic(run.draft, run.vm, Vector(self.given))
+        self.nic_id = devices.add_nic(run.draft, run.vm, self.name, Vector(self.given))
         self.given = {}  # It may have secrets, and the operation is stored.
-        devices.mark(run.vm, "NIC", self.nic_id)
-        run.split_record(_HISTORY_ACTION)
-        return self.plug if run.began_in is State.RUNNING else COMMIT
+        devices.mark(run.vm, self.name, self.nic_id)
+        run.split_record(_HISTORY_ACTIONS[self.name])
+        if run.began_in is not State.RUNNING:
+            return COMMIT
+        return self.plug if self.name == "NIC" else self._announce(run)
 
     @step(State.HOTPLUG_NIC)
     def plug(self, run: Run) -> Work:
@@ -72,7 +75,7 @@ class AttachNic(Operation):
         return COMMIT  # The guest gets the new CD with its next boot at the latest.
 
     def commit(self, run: Run) -> State:
-        devices.mark(run.vm, "NIC", None)
+        devices.mark(run.vm, self.name, None)
         return run.began_in
 
     def abort(self, run: Run) -> State:
@@ -93,5 +96,7 @@ def register(registry: Registry) -> None:
 
 
 def _attach(call: Call, oid: int, given: TemplateArgument) -> int:
-    nic = methods.read_device(call, methods.load(call, oid, "NIC"), "NIC", given)
-    return methods.start(call, oid, AttachNic(given=nic), "Could not add a new NIC to")
+    vm = methods.load(call, oid, "NIC")
+    name: devices.Name = "NIC_ALIAS" if "NIC_ALIAS" in given.accept() else "NIC"
+    nic = methods.read_device(call, vm, name, given)
+    return methods.start(call, oid, AttachNic(nic, name), "Could not add a new NIC to")

@@ -19,17 +19,21 @@ from oned.resources.vms.lifecycle import (
     step,
 )
 
-_HISTORY_ACTION = 24
+_HISTORY_ACTION, _ALIAS_HISTORY_ACTION = 24, 47
 
 
 class DetachNic(Operation):
-    """Remove a NIC from a VM. If the VM is powered off, this takes no step."""
+    """Remove a NIC, or an alias that only changes the context. A VM that is off needs no step."""
 
     KIND = Kind("nic-detach", begins_in=(State.RUNNING, State.POWEROFF))
 
     nic_id: int
 
     def begin(self, run: Run) -> Next:
+        if alias := devices.find(run.vm, "NIC_ALIAS", self.nic_id):
+            run.split_record(_ALIAS_HISTORY_ACTION)
+            context.remove_nic(run.vm, alias)  # its lease is freed once the guest has been told
+            return self._announce(run)
         if devices.find(run.vm, "NIC", self.nic_id) is None:
             raise action_error(
                 f"Could not detach NIC with NIC_ID {self.nic_id}, it does not exist."
@@ -60,6 +64,9 @@ class DetachNic(Operation):
 
     def _remove(self, run: Run) -> Next:
         devices.remove_nic(run.draft, run.vm, self.nic_id)
+        return self._announce(run)
+
+    def _announce(self, run: Run) -> Next:
         is_outdated = run.began_in is State.RUNNING and context.describes_nics(run.vm)
         return self.context if is_outdated else COMMIT
 
@@ -72,9 +79,14 @@ class DetachNic(Operation):
     def announced(self, _run: Run, _result: Result) -> Next:
         return COMMIT  # The guest gets the new CD with its next boot at the latest.
 
+    def commit(self, run: Run) -> State:
+        if devices.find(run.vm, "NIC_ALIAS", self.nic_id):
+            devices.remove_nic(run.draft, run.vm, self.nic_id)
+        return run.began_in
+
     def abort(self, run: Run) -> State:
         devices.mark(run.vm, "NIC", None)
-        return run.began_in
+        return self.commit(run)  # an alias has left the context already
 
     def recover(self, run: Run, *, success: bool) -> Next:
         return super().recover(run, success=success) if run.step == "context" else self.find

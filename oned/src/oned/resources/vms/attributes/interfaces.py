@@ -1,0 +1,27 @@
+"""NIC aliases, and the bandwidth limits of NICs."""
+
+from __future__ import annotations
+
+from oned.config.restricted import BANDWIDTH_LIMITS
+from oned.resources.vms.attributes.core import CORE
+from oned.resources.vms.attributes.level3 import REFUSED
+from oned.resources.vms.attributes.topic import Topic
+from oned.template.types import TEXT, Integer, is_off
+
+ALIASES_MAX = 32
+
+
+class _Limit(Integer):
+    """KiB, or KiB per second. Release 0.2 also accepted NO for 0."""
+
+    def parse(self, text: str) -> int:
+        return 0 if is_off(text) else super().parse(text)
+
+
+TOPIC = Topic(
+    devices={
+        "NIC": dict.fromkeys(BANDWIDTH_LIMITS, _Limit(0, 2**32 - 1)),
+        "NIC_ALIAS": {**CORE.devices["NIC"], **REFUSED.devices["NIC"], "PARENT": TEXT},
+    },
+    most={"NIC_ALIAS": ALIASES_MAX},
+)

@@ -1,0 +1,131 @@
+"""``one.vm.updatenic``."""
+
+from __future__ import annotations
+
+from oned.agent.actions.tuning import LimitNic
+from oned.agent.protocol import Result, Work
+from oned.config.restricted import BANDWIDTH_LIMITS
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error, unauthorized, wrong_parameter
+from oned.model.calls.registry import Parameter, Registry, Type, integer, template
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import checks, verbs
+from oned.model.tables.levels import Level
+from oned.model.vm_states import State
+from oned.resources.vms import attributes, bandwidth, lifecycle, storing, work
+from oned.resources.vms.hotplug import devices, methods
+from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step
+from oned.resources.vms.model import Vm
+from oned.resources.vms.steps.teardown import UNPLACED
+from oned.template import Vector
+
+_HISTORY_ACTION = 51
+
+
+class UpdateNic(Operation):
+    """Change the bandwidth limits of a NIC. Unless the guest runs, this takes no step."""
+
+    KIND = Kind(
+        "nic-update",
+        begins_in=(*UNPLACED, *storing.STORED, State.POWEROFF, State.SUSPENDED, State.RUNNING),
+    )
+
+    nic_id: int
+    limits: dict[str, str]
+
+    def begin(self, run: Run) -> Next:
+        if bandwidth.limits(self.limits) == bandwidth.limits(self._nic(run)):
+            return COMMIT
+        if run.began_in is State.RUNNING:
+            run.split_record(_HISTORY_ACTION)
+            return self.limit
+        if run.began_in is State.SUSPENDED or storing.has_memory(run.vm):
+            run.log("W", "The saved guest keeps its bandwidth limits until it is powered off")
+        return COMMIT
+
+    @step(State.HOTPLUG_NIC)
+    def limit(self, run: Run) -> Work:
+        """Set the new limits on the host."""
+        return self._work(run, self.limits)
+
+    @limit.result
+    def limited(self, _run: Run, result: Result) -> Next:
+        return COMMIT if result["outcome"] == "done" else self.revert
+
+    @step(State.HOTPLUG_NIC)
+    def revert(self, run: Run) -> Work:
+        """After an error: restore the old limits."""
+        return self._work(run, dict(self._nic(run)))
+
+    @revert.result
+    def reverted(self, _run: Run, _result: Result) -> Next:
+        return ABORT
+
+    def commit(self, run: Run) -> State:
+        items = dict.fromkeys(BANDWIDTH_LIMITS, "") | self.limits
+        devices.update_nic(run.vm, self.nic_id, items)
+        return run.began_in
+
+    def recover(self, run: Run, *, success: bool) -> Next:
+        return self.retry(run) if success else self.revert
+
+    def _nic(self, run: Run) -> Vector:
+        return devices.get(run.vm, "NIC", self.nic_id)
+
+    def _work(self, run: Run, items: dict[str, str]) -> LimitNic:
+        return LimitNic(
+            action="limit-nic",
+            machine=work.machine(run.call, run.vm),
+            mac=self._nic(run)["MAC"],
+            limits=bandwidth.limits(items),
+        )
+
+
+def register(registry: Registry) -> None:
+    """Declare the method."""
+    with registry.since(Level.OPERATIONS):
+        registry.write(
+            "one.vm.updatenic",
+            _update,
+            *(integer("id"), integer("nic_id"), template("template", secret=True)),
+            Parameter("append", Type.INT, default=verbs.REPLACE),
+            rights=verbs.needed(Right.MANAGE, Vm.KIND),
+            summary="Change the bandwidth limits of a NIC",
+        )
+
+
+def _update(call: Call, oid: int, nic_id: int, given: TemplateArgument, how: int) -> int:
+    vm = methods.load(call, oid, "NIC")
+    if how not in (verbs.REPLACE, verbs.APPEND):
+        raise wrong_parameter("Wrong update type")
+    if devices.find(vm, "NIC_ALIAS", nic_id):
+        raise action_error("Action not supported for NIC_ALIAS")
+    if (nic := devices.find(vm, "NIC", nic_id)) is None:
+        raise action_error(f"VM {oid}: NIC {nic_id} does not exist")
+    refusal, wanted = f"Error updating NIC ({nic_id}) for VM {oid}", given.accept()
+    if (new := wanted.vector("NIC")) is None or len(wanted) != 1:
+        raise action_error(f"{refusal}: Wrong NIC definition, give one NIC and nothing else")
+    operation = UpdateNic(nic_id, _read(call, nic, new, appends=how == verbs.APPEND))
+    with Draft(call) as draft:
+        if not lifecycle.accepts(draft, vm, operation):
+            raise action_error(f"{refusal}: Wrong state {vm.lifecycle_state.name}")
+        lifecycle.start(draft, draft.update(vm), operation)
+    return oid
+
+
+def _read(call: Call, old: Vector, given: Vector, *, appends: bool) -> dict[str, str]:
+    """Return the NIC's new limits. Its other items may be repeated, but not changed."""
+    checks.validate(attributes.VECTORS["NIC"], given, old)
+    new = attributes.items("NIC", {**old, **given} if appends else given)
+    known, restricted = attributes.items("NIC", old), verbs.restricted(call, Vm.KIND)
+    for key in (*BANDWIDTH_LIMITS, *new):
+        if new.get(key) == known.get(key):
+            continue
+        if {"NIC", "NIC/*", f"NIC/{key}"}.intersection(restricted):  # also to remove a limit
+            raise unauthorized(call.caller.uid, f"NIC includes a restricted attribute NIC/{key}")
+        if key not in BANDWIDTH_LIMITS:
+            raise action_error(f"Cannot update {key}, only {', '.join(BANDWIDTH_LIMITS)}")
+    bandwidth.check(new)
+    return {key: new[key] for key in BANDWIDTH_LIMITS if key in new}

@@ -1,0 +1,79 @@
+"""Guests leave their hosts and return on others, while leaders die."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from lab.cloudlab.cloud import DATASTORES, Cloud, settle, vm_template
+from lab.cloudlab.gates import Moment
+from lab.cloudlab.guest import Guest
+from lab.cloudlab.servers import Servers
+from lab.hostlab import guests
+from oned.model.vm_states import State
+
+pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(500)]
+
+
+def stored(guest: Guest) -> list[Path]:
+    return list(guest.cloud.lab.hosts[0].path(DATASTORES).glob(f"*/stored/{guest.vm}-*"))
+
+
+def deploy(guest: Guest, host: int, datastore: int = -1) -> None:
+    guest.state = State.RUNNING
+    guest.call("deploy", guest.cloud.host_id(guest.cloud.lab.hosts[host]), False, datastore)
+
+
+def test_a_stopped_guest_continues_on_another_host(cloud: Cloud, zone: Servers) -> None:
+    template = vm_template(cloud.import_image("linux", guests.linux()), guests.LINUX_MEMORY_MB)
+    guest = Guest.boot(cloud, zone, f"{template} GRAPHICS = [TYPE = vnc]")
+    before = guest.page()
+    with guest.leader_killed("store", Moment.AFTER):
+        guest.begin("stop", State.STOPPED)
+    (directory,) = stored(guest)
+    assert (directory / "checkpoint").exists()
+    assert not cloud.lab.hosts[1].path(f"{DATASTORES}/0/{guest.vm}").exists()
+
+    with guest.leader_killed("fetch", Moment.AFTER):
+        deploy(guest, 0, cloud.system_datastore("other", "ssh"))
+    after = guest.page()
+    assert after["boots"] == 1
+    assert after["counter"] > before["counter"]
+    settle(lambda: stored(guest))
+
+
+def test_an_undeployed_vm_keeps_all_its_files(cloud: Cloud, zone: Servers) -> None:
+    image, host = cloud.import_image("own", guests.tiny(), "PERSISTENT = YES"), cloud.lab.hosts[1]
+    guest = Guest.boot(cloud, zone, vm_template(image))
+    cloud.wait_for_boot(guest.vm)
+    nested = f"{DATASTORES}/0/{guest.vm}/state/of it"
+    host.run("install", "-D", "-o", "oneadmin", "/etc/passwd", nested)
+    host.run("chown", "oneadmin", str(Path(nested).parent))
+    with guest.leader_killed("delete", Moment.BEFORE):
+        guest.begin("undeploy", State.UNDEPLOYED)
+    assert cloud.boots(guest.vm) == []
+
+    with guest.leader_killed("fetch", Moment.BEFORE):
+        deploy(guest, 1)
+    cloud.wait_for_boot(guest.vm, 2)
+    assert "oneadmin" in host.path(nested).read_text()
+
+    guest.act("undeploy-hard", State.UNDEPLOYED)
+    guest.act("terminate", State.DONE)
+    assert guests.tiny_boots(cloud.image_file(image)) == 2
+    settle(lambda: stored(guest))
+
+
+def test_files_on_shared_storage_stay_there(cloud: Cloud, zone: Servers) -> None:
+    template = vm_template(cloud.import_image("tiny", guests.tiny()))
+    guest = Guest.boot(cloud, zone, template, cloud.system_datastore("shared", "shared"))
+    (disk,) = cloud.lab.shared.glob(f"*/{guest.vm}/disk.0")
+    settle(lambda: guests.tiny_boots(disk) != 1)
+    guest.act("undeploy-hard", State.UNDEPLOYED)
+    guest.act("resume", State.RUNNING)
+    settle(lambda: guests.tiny_boots(disk) != 2)
+    guest.act("stop", State.STOPPED)
+    assert not stored(guest)
+    guest.act("terminate", State.DONE)
+    assert not disk.parent.exists()
