@@ -104,6 +104,13 @@ def shown(call: Call, model: type[T], body: str, *, clear: bool = False) -> str:
     return found.body() if any(changed) else body
 
 
+def may_have_secrets(call: Call, kind: Kind, bodies: list[str]) -> bool:
+    """Whether ``shown`` has to look at these bodies one by one."""
+    paths = encrypted_paths(call, kind)
+    text = "".join(bodies) if paths else ""
+    return any(f"<{path.rpartition('/')[2]}>" in text for path in paths)
+
+
 def _values_in(body: str, name: str) -> list[str]:
     """Find the values of all elements called ``name``, and any text that looks like one."""
     return [

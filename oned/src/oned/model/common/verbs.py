@@ -109,7 +109,7 @@ def show_pool(call: Call, resource: Resource[T], found: list[Row]) -> str:
     """Render objects for a list."""
     oids = [int(oid or 0) for oid, _ in found]
     kind, shown = resource.kind, [str(body) for _, body in found]
-    if sealing.encrypted_paths(call, kind):
+    if sealing.may_have_secrets(call, kind, shown):
         shown = [sealing.shown(call, resource.model, body) for body in shown]
     shown = list(map(partial(resource.show, call), oids, shown))
     if kind.relations:
