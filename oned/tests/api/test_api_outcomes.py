@@ -306,6 +306,19 @@ async def test_calls_that_a_stop_cannot_wait_for_are_told_that_their_outcome_is_
     assert database.applied == 0
 
 
+async def test_a_known_session_is_not_throttled_while_it_waits_for_a_barrier(database, config):
+    api = ApiServer(database, config)
+    await api.start()
+    database.read_barrier = lambda: asyncio.sleep(0)
+    one, turns, charged = Client(api.port, ONEADMIN), api._turns, []
+    await one("zone.info", 0)
+    pay = turns._pay
+    turns._pay = lambda work, *rest: charged.append(work.is_authenticated) or pay(work, *rest)
+    await one("zone.info", 0)
+    await api.stop()
+    assert charged[-2:] == [True, True]  # the turns before and after the barrier
+
+
 async def test_nothing_is_changed_before_the_answer_is_there(database, config, capsys):
     registry = Registry()
 

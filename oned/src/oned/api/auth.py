@@ -156,15 +156,15 @@ class Authenticator:
                 self._sessions.popitem(last=False)
         return caller
 
-    def is_known(self, session: str, *, reader: Reader, version: int, address: str) -> bool:
-        """Whether the session was last accepted from this address, and is still good here.
+    def known(self, session: str, *, reader: Reader, version: int, address: str) -> Caller | None:
+        """Return the caller of a valid session that was last accepted from this address.
 
         This counts no guess, so it must not reveal a session to other addresses.
         """
         known = self._sessions.get(self._hash(session[: _SESSION_LENGTH_MAX + 1]))
         if known is None or known.address != address or self._clock() >= known.expires:
-            return False
-        return self._unchanged(known, reader, version)
+            return None
+        return known.caller if self._unchanged(known, reader, version) else None
 
     def _hash(self, text: str) -> bytes:
         return hashlib.blake2b(text.encode(), digest_size=32, key=self._key).digest()

@@ -114,7 +114,8 @@ class Dispatcher:
             parsed = parse_start(start)
             method = self._registry.get(parsed.name)
             name = method.name
-            await self._catch_up_for_login(parsed, work)
+            self._recognize(parsed, work)
+            await self._catch_up_for_login(work)
             self._authenticate(method, parsed, work)
         except Fault as fault:
             answer, outcome = write_fault(fault), "fault"
@@ -248,8 +249,9 @@ class Dispatcher:
         database, freshness = self._services.database, self._services.freshness
         if database.is_removed:
             return Tables.UNCONFIRMED
+        self._recognize(parsed, envelope.work)
         if method.where is Where.LEADER:
-            await self._catch_up_for_login(parsed, envelope.work)
+            await self._catch_up_for_login(envelope.work)
             await self._until_decided()
             if method.linearizable and database.status().role is not Role.FOLLOWER:
                 return await freshness.confirm()
@@ -260,17 +262,22 @@ class Dispatcher:
             return await freshness.catch_up()
         return Tables.UNCONFIRMED
 
-    async def _catch_up_for_login(self, parsed: MethodCall, work: Work) -> None:
-        """Catch up before a follower checks a new session: its user or password may be new too."""
+    def _recognize(self, parsed: MethodCall, work: Work) -> None:
+        """Charge a known session's user before the call waits: anonymous work is throttled."""
         services, database = self._services, self._services.database
         session = parsed.parameters[0] if parsed.parameters else None
-        if database.status().role is not Role.FOLLOWER or not isinstance(session, str):
+        if not isinstance(session, str):
             return
         version = database.table_version(users.KIND.table)
-        if not services.authenticator.is_known(
+        if caller := services.authenticator.known(
             session, reader=database.reader, version=version, address=work.address
         ):
-            await services.freshness.confirm()
+            work.account, work.is_authenticated = services.turns.account(caller.uid), True
+
+    async def _catch_up_for_login(self, work: Work) -> None:
+        """Catch up before a follower checks a new session: its user or password may be new too."""
+        if not work.is_authenticated and self._services.database.status().role is Role.FOLLOWER:
+            await self._services.freshness.confirm()
 
     def _authenticate(self, method: Method, parsed: MethodCall, work: Work) -> Caller:
         """Authenticate the caller, and charge the rest of the call to their account.
