@@ -122,6 +122,7 @@ class _DiskOptions(TypedDict, total=False):
     kind: Literal["copy", "thin", "link"]
     volume: Location
     is_cdrom: bool
+    snapshots: list[int]
 
 
 class Disk(_DiskOptions):
@@ -130,6 +131,7 @@ class Disk(_DiskOptions):
     ``filesystem`` is what an empty one is formatted with: ``ext4``, ``swap``, or nothing.
     A ``thin`` disk holds only the changes to its source, and a ``link`` is the source itself.
     With ``volume``, the disk is that RBD image and has no file.
+    ``snapshots`` are those of a persistent source, which are copied with it.
     """
 
     name: str

@@ -15,6 +15,7 @@ from oned.resources import images
 from oned.resources.fencing import jobs
 from oned.resources.hosts.fences import POWER_OFF
 from oned.resources.hosts.model import Host
+from oned.resources.images import snapshots
 from oned.resources.vms.lifecycle import engine
 from oned.resources.vms.model import Vm
 from oned.template import Attribute, Template, Vector
@@ -40,7 +41,8 @@ def _finish_image(draft: Draft, sent: OpenOrder, result: Result) -> None:
     stored = draft.get(orders.ROWS, orders.name(sent.kind, sent.oid))
     if stored and (row := OpenOrder.parse(stored.body)).order["id"] == sent.order["id"]:
         draft.delete(orders.ROWS, stored.name)
-        images.finish(draft, row, result)
+        apply = snapshots.finish if row.purpose in snapshots.PURPOSES else images.finish
+        apply(draft, row, result)
 
 
 def copy_account(call: Call, row: OpenOrder) -> tuple[int, int]:

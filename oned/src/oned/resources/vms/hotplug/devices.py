@@ -55,7 +55,7 @@ def add_disk(draft: Draft, vm: Vm, given: Vector, origin: Origin) -> int:
         _check_cluster(vm, disk, f"Image [{disk['IMAGE_ID']}]")
     datastore = call.load(Datastore, vm.current_history.ds_id)
     volumes.bind_disk(draft, vm, disk, datastore)
-    _check_space(call, vm, disk, datastore)
+    check_space(call, vm, disk, datastore)
     drives = [work.drive(call, each) for each in vm.spec.vectors("DISK")]
     hardware.set_item(vm, "OS", hardware.BOOT_DISKS, " ".join(domain.boot_disks(vm, drives)))
     _add(draft, vm, "DISK", disk, given)
@@ -83,6 +83,7 @@ def update_nic(vm: Vm, number: int, items: Mapping[str, str]) -> None:
 
 def remove_disk(draft: Draft, vm: Vm, number: int) -> None:
     """Remove a DISK, and release its image unless another disk has the same one."""
+    vm.snapshots.pop(number, None)
     image = _remove(draft.call, vm, "DISK", number).get("IMAGE_ID")
     if image and all(disk.get("IMAGE_ID") != image for disk in vm.spec.vectors("DISK")):
         images.release(draft, int(image), vm.oid)
@@ -171,7 +172,7 @@ def _check_cluster(vm: Vm, device: Mapping[str, str], subject: str) -> None:
         raise action_error(f"{subject} is not part of cluster [{cluster}]")
 
 
-def _check_space(call: Call, vm: Vm, disk: Mapping[str, str], datastore: Datastore) -> None:
+def check_space(call: Call, vm: Vm, disk: Mapping[str, str], datastore: Datastore) -> None:
     if reason := volumes.lack_of_space([disk], datastore):
         raise action_error(reason)
     host, needed = call.load(Host, vm.current_history.hid), volumes.host_mb([disk], datastore)

@@ -45,6 +45,11 @@ class LiveMigrate(Move):
                     "A live migration cannot change both the host and the system datastore."
                     " Change one after the other"
                 )
+        if "SNAPSHOT" in run.vm.spec and not orders.is_same_directory(run, Role.TARGET):
+            raise action_error(
+                "A live migration that copies disks would lose the system snapshots inside them."
+                " Migrate without --live, or delete them first"
+            )
         return self.receive
 
     @step(State.MIGRATE, on=Role.TARGET, seconds=COPY_SECONDS)
