@@ -17,6 +17,7 @@ from oned.resources.vms import (
     context,
     disks,
     domain,
+    file_images,
     hardware,
     leniency,
     nics,
@@ -90,6 +91,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
     origin.warnings.extend(hardware.password_warnings(given))
     hardware.resolve(vm, draft.call.fresh)
     volumes.check_mode(draft.call, vm)
+    file_images.resolve_boot(draft, vm, origin)
 
     schedules.take(draft, vm)
     wanted_context = context.take(vm)
@@ -107,6 +109,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
     variables = Variables(draft, vm, wanted_context or {})
     if wanted_context is not None:
         vm.spec.set("CONTEXT", context.resolve(draft, vm, wanted_context, variables, origin))
+        origin.warnings.extend(file_images.script_warnings(vm))
     domain.check(draft.call, vm)
     requirements.resolve(given, Template(), variables.expand)
     written.record(vm, original, sealing.encrypted_paths(draft.call, Vm.KIND))
@@ -120,7 +123,7 @@ def release(draft: Draft, vm: Vm, *, damaged: bool) -> None:
     """Give images and leases back; ``damaged`` when persistent disks were not saved."""
     schedules.delete(draft, vm, *vm.sched_actions)
     nics.release(draft, vm)
-    for oid in _ids(vm, "IMAGE_ID"):
+    for oid in {*_ids(vm, "IMAGE_ID"), *file_images.image_ids(vm)}:
         images.release(draft, oid, vm.oid, damaged=damaged)
 
 
@@ -133,7 +136,8 @@ def clusters(call: Call, vm: Vm) -> frozenset[int] | None:
 
 def _ids(vm: Vm, key: str) -> list[int]:
     """Of the images of a VM, or of their datastores."""
-    return sorted({int(disk[key]) for disk in vm.spec.vectors("DISK") if "IMAGE_ID" in disk})
+    holders = (*vm.spec.vectors("DISK"), *file_images.boot_records(vm))
+    return sorted({int(disk[key]) for disk in holders if "IMAGE_ID" in disk})
 
 
 def check_size(vm: Vm) -> None:
@@ -170,7 +174,12 @@ def _set_boot_order(vm: Vm, devices: dict[str, list[dict[str, str]]]) -> None:
 def _common_clusters(vm: Vm) -> list[int]:
     """Those of a new VM; none when any will do."""
     common: set[int] = set()
-    for name, holder in (("DISK", "Datastore"), ("NIC", "Network"), ("NIC_ALIAS", "Network")):
+    for name, holder in (
+        (file_images.VECTOR, "Datastore"),
+        ("DISK", "Datastore"),
+        ("NIC", "Network"),
+        ("NIC_ALIAS", "Network"),
+    ):
         for number, device in enumerate(vm.spec.vectors(name)):
             if name == "DISK" and "IMAGE_ID" not in device:
                 continue

@@ -7,7 +7,7 @@ from oned.agent.protocol import Result, Work
 from oned.model.calls.failures import action_error
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
-from oned.resources.vms import firmware
+from oned.resources.vms import file_images, firmware
 from oned.resources.vms.lifecycle import COPY_SECONDS, FAIL, Kind, Next, Role, Run, step
 from oned.resources.vms.migration import orders
 from oned.resources.vms.migration.move import Move
@@ -39,6 +39,11 @@ class LiveMigrate(Move):
                 raise action_error(
                     "UEFI variables and TPM state cannot move to another datastore while the guest"
                     " runs. Migrate it without --live"
+                )
+            if file_images.boot_records(run.vm):  # The running domain would keep their old paths.
+                raise action_error(
+                    "A kernel from KERNEL_DS cannot move to another datastore while the guest runs."
+                    " Migrate it without --live"
                 )
             if not orders.is_same_host(run, Role.TARGET):
                 raise action_error(
