@@ -121,6 +121,16 @@ class On(Enum):
     NEW = "nothing: it makes one, and prints its id"
 
 
+class Member(NamedTuple):
+    """A parameter that names a part of the command's object, by ID or by name.
+
+    ``xpath`` finds its ID, with ``$word`` for the name and a variable for each other argument.
+    """
+
+    parameter: str
+    xpath: str
+
+
 class Command(NamedTuple):
     """A command that calls a method, once for each object that it is given.
 
@@ -147,6 +157,7 @@ class Command(NamedTuple):
     repeats: bool = False
     later: tuple[str, ...] = ()
     schedules: bool = False
+    member: Member | None = None
 
 
 class Edit(NamedTuple):

@@ -181,6 +181,8 @@ def _add_command(group: click.Group, program: Program, declared: Command) -> Non
         if _DRY.name in typed:
             echo(inputs.template(session, templates[0], typed))
             return
+        if declared.member and identity is not None:
+            typed = inputs.with_member_id(session, resource, identity, declared.member, typed)
         values = inputs.values(session, parameters, typed)
         if identity is None:
             for _ in range(multiple):

@@ -26,6 +26,7 @@ from oned.cli.declare.parameters import (
     TemplateFile,
     Typed,
 )
+from oned.cli.declare.program import Member
 from oned.cli.toolkit.resource import CommandError, Resource, read_template
 
 if TYPE_CHECKING:
@@ -108,6 +109,23 @@ def values(session: Session, parameters: Iterable[Parameter], typed: Words) -> l
             case _:
                 found.append(each)
     return found
+
+
+def with_member_id(
+    session: Session, resource: Resource, identity: str, member: Member, typed: Words
+) -> Words:
+    """Replace the name of a member with its ID."""
+    word = typed.get(member.parameter)
+    if word is None or word.removeprefix("-").isdecimal():
+        return typed
+    found = session.document(f"{resource.prefix}.info", session.identify(resource, identity))
+    variables: dict[str, Any] = {name: it for name, it in typed.items() if name.isidentifier()}
+    is_valid = all(it.isprintable() for it in typed.values())
+    ids: Any = found.xpath(member.xpath, word=word, **variables) if is_valid else []
+    if len(ids) != 1:
+        problem = "several have that name, so give its ID" if ids else "none has that name"
+        raise CommandError(f'Invalid {member.parameter} "{word}": {problem}.')
+    return {**typed, member.parameter: ids[0].text}
 
 
 def _value(session: Session, part: Typed, typed: Words) -> Scalar | tuple[Scalar, ...]:

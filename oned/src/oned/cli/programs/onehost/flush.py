@@ -3,26 +3,21 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from oned.cli.client import ApiError, ClientError
+from oned.cli.client import ApiError
 from oned.cli.declare.values import number
 from oned.cli.declare.vm_values import LAST_RECORD
 from oned.cli.programs.onehost import STATE
 from oned.cli.terminal import echo
+from oned.cli.toolkit.outages import POLL_SECONDS, is_outage, through_outages
 from oned.cli.toolkit.resource import CommandError
-from oned.model.calls.failures import Code
 from oned.model.vm_states import State
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
 
     from oned.cli.toolkit.session import Session
-
-POLL_SECONDS = 1.0
-OUTAGE_SECONDS = 120
-"""How long the zone may be unavailable before the command gives up."""
 
 _DISABLE = 1
 _MOVABLE = (State.RUNNING, State.POWEROFF, State.SUSPENDED, State.UNKNOWN)
@@ -42,10 +37,10 @@ class Flush:
         # All hosts first, so that no VM moves to another of them.
         for oid in [it for it in self._hosts if STATE(self._host(it)) != "OFFLINE"]:
             self._session.call("one.host.status", oid, _DISABLE)
-        _through_outages(self._poll)
+        through_outages(self._poll)
         while wait and self._shown.keys() - self._stuck:
             time.sleep(POLL_SECONDS)
-            _through_outages(self._poll)
+            through_outages(self._poll)
         if left := self._stuck | (self._shown.keys() - self._marked):
             raise CommandError(
                 f"These VMs have not moved: {', '.join(map(str, sorted(left)))}."
@@ -93,7 +88,7 @@ class Flush:
             try:
                 self._session.call("one.vm.action", "resched", oid)
             except ApiError as refusal:
-                if _is_outage(refusal):
+                if is_outage(refusal):
                     raise
                 return self._give_up(oid, refusal.message)
             self._marked.add(oid)
@@ -110,18 +105,3 @@ class Flush:
 
 def _hostname(vm: _Element) -> str:
     return vm.findtext(f"{LAST_RECORD}/HOSTNAME") or "another host"
-
-
-def _is_outage(error: ClientError) -> bool:
-    return not isinstance(error, ApiError) or error.code in (Code.INTERNAL, Code.REPLICATION)
-
-
-def _through_outages(step: Callable[[], None]) -> None:
-    deadline = time.monotonic() + OUTAGE_SECONDS
-    while True:
-        try:
-            return step()
-        except ClientError as error:
-            if not _is_outage(error) or time.monotonic() > deadline:
-                raise
-        time.sleep(POLL_SECONDS)

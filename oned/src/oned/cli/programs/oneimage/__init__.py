@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from oned.cli.declare import ownership
+from oned.cli.declare import ownership, snapshots
 from oned.cli.declare.parameters import (
     NAME,
     Argument,
@@ -24,6 +24,7 @@ from oned.cli.declare.program import (
     UPDATE,
     Column,
     Command,
+    Member,
     On,
     Program,
     Section,
@@ -67,6 +68,19 @@ def _compose(given: Given) -> str:
 
 
 TEMPLATE = TemplateFile(tuple(_ATTRIBUTES.values()), _compose)
+
+
+def _snapshot(verb: str, description: str, doing: str) -> Command:
+    return Command(
+        f"snapshot-{verb}",
+        description,
+        f"{doing} snapshot",
+        On.ONE,
+        method=f"snapshot{verb}",
+        parameters=(snapshots.ID,),
+        member=Member(snapshots.ID.name, "SNAPSHOTS/SNAPSHOT[NAME=$word]/ID"),
+    )
+
 
 PROGRAM = Program(
     noun="image",
@@ -122,6 +136,9 @@ PROGRAM = Program(
             each="ORDER",
         ),
         ownership.permissions(),
+        Section(
+            "IMAGE SNAPSHOTS", rows="SNAPSHOTS/SNAPSHOT", columns=snapshots.columns(), optional=True
+        ),
         Section("IMAGE TEMPLATE", template="TEMPLATE"),
         Section("VIRTUAL MACHINES", rows="VMS/ID", lists_vms=True, keeps_header=False),
     ),
@@ -158,8 +175,11 @@ PROGRAM = Program(
             "Type changed",
             parameters=(Argument("type"),),
         ),
+        _snapshot("delete", "Delete a snapshot of an image that no VM uses.", "deleting"),
+        _snapshot("revert", "Revert an image to a snapshot. Its content is lost.", "reverting"),
+        _snapshot("flatten", "Revert an image, and delete all its snapshots.", "flattening"),
         *ownership.COMMANDS,
         *ownership.locks("Image"),
     ),
-    later=("restore", "snapshot-delete", "snapshot-flatten", "snapshot-revert"),
+    later=("restore",),
 )

@@ -13,6 +13,7 @@ from oned.cli.programs.onevm import (
     migration,
     schedules,
     sections,
+    snapshots,
 )
 
 PROGRAM = Program(
@@ -52,6 +53,7 @@ PROGRAM = Program(
         *lifecycle.COMMANDS,
         *migration.COMMANDS,
         *devices.COMMANDS,
+        *snapshots.COMMANDS,
         *configuration.COMMANDS,
         *schedules.COMMANDS,
         UPDATE._replace(shown=("USER_TEMPLATE",)),
@@ -62,12 +64,6 @@ PROGRAM = Program(
     lists=("TEMPLATE/DISK", "TEMPLATE/NIC", "TEMPLATE/NIC_ALIAS", "HISTORY_RECORDS/HISTORY"),
     later=(
         *("pci-attach", "pci-detach", "sg-attach", "sg-detach"),
-        *(
-            f"{kind}-{verb}"
-            for kind in ("snapshot", "disk-snapshot")
-            for verb in ("create", "revert", "delete", "list")
-        ),
-        *("disk-snapshot-rename", "disk-resize", "disk-saveas", "save"),
         *("backup", "backup-cancel", "backupmode", "restore"),
         *("vmgroup-add", "vmgroup-del"),
     ),

@@ -7,7 +7,13 @@ from typing import TYPE_CHECKING
 
 from oned.cli.command import argument
 from oned.cli.declare.values import number
-from oned.cli.programs.onevm import PROGRAM, access, guest_exec, schedule_commands
+from oned.cli.programs.onevm import (
+    PROGRAM,
+    access,
+    guest_exec,
+    schedule_commands,
+    snapshot_commands,
+)
 from oned.cli.terminal import echo
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
@@ -18,6 +24,7 @@ if TYPE_CHECKING:
 
 onevm = build(PROGRAM)
 for _each in (
+    *snapshot_commands.CLICK_COMMANDS,
     *access.CLICK_COMMANDS,
     *guest_exec.CLICK_COMMANDS,
     *schedule_commands.CLICK_COMMANDS,

@@ -10,7 +10,7 @@ from oned.cli.declare.program import (
     Section,
 )
 from oned.cli.declare.values import duration, if_set, local_time, numbered, text
-from oned.cli.programs.onevm import schedules
+from oned.cli.programs.onevm import schedules, snapshots
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
@@ -101,6 +101,7 @@ SECTIONS = (
         ),
         optional=True,
     ),
+    snapshots.OF_DISKS,
     Section(
         "VM NICS",
         rows="TEMPLATE/NIC",
@@ -123,6 +124,7 @@ SECTIONS = (
         ),
         optional=True,
     ),
+    snapshots.OF_SYSTEM,
     Section(
         "VIRTUAL MACHINE HISTORY",
         rows="HISTORY_RECORDS/HISTORY",
@@ -144,6 +146,6 @@ SECTIONS = (
     Section(
         "VIRTUAL MACHINE TEMPLATE",
         template="TEMPLATE",
-        hidden=("DISK", "NIC", "NIC_ALIAS", "SCHED_ACTION"),
+        hidden=("DISK", "SNAPSHOT", "NIC", "NIC_ALIAS", "SCHED_ACTION"),
     ),
 )
