@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 from lab import apt
-from lab.hostlab import ceph, guests, packages
+from lab.hostlab import bmc, ceph, guests, packages
 from lab.hostlab.lab import DEFAULT_FOLDER, Lab
 from lab.processes import BenchmarkError
 
@@ -24,6 +24,7 @@ VERBS = {
     "kill": "cut a host's power; its disk stays",
     "cut": "pull a host's network cables",
     "heal": "give a host power and network again",
+    "bmc": "start a host's management controller, and print its FENCE_* attributes",
     "down": "remove everything, disks too",
 }
 
@@ -34,7 +35,7 @@ def _arguments() -> argparse.Namespace:
     subparsers = parser.add_subparsers(dest="verb", required=True)
     verbs = {verb: subparsers.add_parser(verb, help=text) for verb, text in VERBS.items()}
     verbs["up"].add_argument("count", nargs="?", type=int, default=2)
-    for verb in ("ssh", "kill", "cut", "heal"):
+    for verb in ("ssh", "kill", "cut", "heal", "bmc"):
         verbs[verb].add_argument("host")
     verbs["ssh"].add_argument("command", nargs=argparse.REMAINDER)
     return parser.parse_args()
@@ -78,6 +79,8 @@ def main() -> None:
             _status(lab)
         case "ssh":
             os.execvp("ssh", [*lab.host(arguments.host).ssh(), *arguments.command])
+        case "bmc":
+            print(bmc.start(lab, lab.host(arguments.host)), end="")
         case "down":
             lab.down()
         case fault:

@@ -15,6 +15,8 @@ PACKAGES = (
     *("openssh-server", "openssh-client", "sudo", "iproute2", "iptables", "nftables", "procps"),
     # to unpack images
     "zstd",
+    # to fence hosts, and for their management controllers
+    *("fence-agents", "ipmitool", "openipmi"),
     # to read context CDs in tests
     "genisoimage",
     # to build the guests

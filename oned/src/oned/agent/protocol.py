@@ -365,6 +365,8 @@ class Result(_Outcome, total=False):
 class _ReportOptions(TypedDict, total=False):
     halted: dict[str, str]
     shared: list[str]
+    boot_id: str
+    addresses: list[str]
 
 
 class Report(_ReportOptions):
@@ -378,6 +380,8 @@ class Report(_ReportOptions):
         halted: for each paused, sleeping or crashed domain, by name: the reason and the remedy.
         directories: those of VMs, and those that were moved aside, as ``<datastore>/<name>``.
         shared: the directories of its domains on shared storage. They are not in ``directories``.
+        boot_id: changes with each boot of the host.
+        addresses: its IP addresses of global scope.
         problems: why it cannot run VMs, each with the command that fixes it.
         warnings: the same for what only some VMs need.
     """
