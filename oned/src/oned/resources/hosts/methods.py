@@ -119,7 +119,7 @@ def _allocate(call: Call, name: str, im_mad: str, vm_mad: str, cluster_id: int) 
         vm_mad=vm_mad,
         cluster_id=cluster.oid,
         cluster=cluster.name,
-        template=clusters.nothing_updatedd(),
+        template=clusters.nothing_reserved(),
     )
     host.normalize_template()
     with Draft(call) as draft:
