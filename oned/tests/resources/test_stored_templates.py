@@ -109,7 +109,7 @@ def test_templates_store_what_a_vm_cannot_have(inventory, text):
         ("NIC=[NETWORK_ID=0, NETWORK_MODE=auto]", "NETWORK_MODE other than"),
         ("NIC=[NETWORK_ID=0] NIC_DEFAULT=[FILTER=clean-traffic]", "FILTER is not supported"),
         ("NIC=[NETWORK_ID=0, DNS=ns] " * 9, "Too many NIC"),
-        ("OS=[MACHINE=virt]", "MACHINE must be"),
+        ("OS=[MACHINE=isapc]", "MACHINE must be"),
         ("OS=[ARCH=i686] OS=[ARCH=x86_64]", "Only one OS"),
         ("DISK=[IMAGE_ID=0, READONLY=YES, TARGET=hda]", "needs virtio"),
     ],
