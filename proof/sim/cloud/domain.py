@@ -17,7 +17,7 @@ def attribute(device: ET.Element, tag: str, name: str) -> str:
 
 
 def target_of(device: ET.Element) -> str:
-    return attribute(device, "target", "dev")
+    return attribute(device, "target", "dev") or attribute(device, "alias", "name")
 
 
 @dataclass(slots=True)
@@ -61,6 +61,28 @@ class Domain:
     @property
     def xml(self) -> str:
         return ET.tostring(self._root, encoding="unicode")
+
+    @property
+    def size(self) -> tuple[int, int]:
+        """The vCPUs and the megabytes that its guest has."""
+        vcpu, memory = self.node("vcpu"), self._root.findtext("currentMemory")
+        return int(vcpu.get("current") or vcpu.text or 0), int(
+            memory or self.node("memory").text or 0
+        )
+
+    def node(self, path: str) -> ET.Element:
+        """Find or create an element of its XML."""
+        parent = self._root
+        for tag in path.split("/"):
+            child = parent.find(tag)
+            parent = ET.SubElement(parent, tag) if child is None else child
+        return parent
+
+    def count_memory(self, device: ET.Element, sign: int) -> None:
+        """Add a memory module to the total, or subtract it."""
+        if device.tag == "memory":
+            total = self.size[1] + sign * int(device.findtext("target/size", ""))
+            self.node("memory").text = str(total)
 
     def device(self, target: str) -> ET.Element:
         for device in self.devices:

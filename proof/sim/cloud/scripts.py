@@ -61,6 +61,8 @@ async def _call(trial: CloudTrial, word: str) -> None:
             await users.create(hold=word == "create-on-hold")
         case "create-too-large":
             await users.create(cpu=5)
+        case "create-with-modules":
+            await users.create(resize_mode="HOTPLUG")
         case "fill-host":
             await users.create(cpu=3, as_admin=True)
         case "create-with-tpm":

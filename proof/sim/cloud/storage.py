@@ -23,7 +23,9 @@ from proof.sim.cloud.tables import (
 )
 
 STORAGE_HOST = "storage"
-FINAL_NAME = re.compile(rf"{DATASTORES}/\d+/(\d+|\d+/disk\.\d+|image-[^.]+)|{ceph.ROOT}/[^.]+")
+FINAL_NAME = re.compile(
+    rf"{DATASTORES}/\d+/(\d+|\d+/disk\.\d+|image-[^.]+|stored/[\d-]+/disk\.\d+)|{ceph.ROOT}/[^.]+"
+)
 """Of a VM's directory, a disk or an image."""
 
 _IMAGES = f"{DATASTORES}/{IMAGE_DATASTORE}/"
@@ -77,9 +79,10 @@ class Storage:
                     continue
                 if not (_has(file.synced) or (isinstance(file.synced, bytes) and file.synced)):
                     yield "files are complete or absent", f"{host.name}:{path}"
-                if path.startswith(_IMAGES) and path not in sources:
+                if path.startswith(f"{_IMAGES}image-") and path not in sources:
                     yield "no file is without its image", path
         yield from self._foreign_directories()
+        yield from self._stored_directories(tables)
         for oid, image in tables.images.items():
             if image_state(image) in ("READY", "USED", "USED_PERS", "CLONE"):
                 if not _has(self._synced(STORAGE_HOST, image.findtext("SOURCE", ""))):
@@ -107,6 +110,14 @@ class Storage:
                     if not is_placed and not self._requests[vm.name].is_overruled:
                         yield "no disk is without its VM", f"{host.name} has those of {vm} in {oid}"
 
+    def _stored_directories(self, tables: Tables) -> Findings:
+        for name in self._hosts[STORAGE_HOST].files.names(f"{_IMAGES}stored"):
+            if not name.startswith("."):
+                vm = tables.vms[int(name.partition("-")[0])]
+                is_placed = any(it.directory.endswith(name) for it in tables.placements[vm.oid])
+                if not is_placed and not self._requests[vm.name].is_overruled:
+                    yield "no disk is without its VM", f"the storage host has {name}"
+
     def _foreign_directories(self) -> Findings:
         for foreign, host in self._foreign.items():
             paths = (f"{DATASTORES}/0/{name}" for name in host.files.names(f"{DATASTORES}/0"))
@@ -126,7 +137,7 @@ class Storage:
                 yield "what a guest wrote is not lost", f"detached {target} of {vm}"
         is_unprepared = vm.state in ("PROLOG", "PROLOG_FAILURE") or vm.state.startswith("CLEANUP")
         for disk in vm.disks:
-            is_optional = vm.state.startswith(("EPILOG", "DONE")) or (
+            is_optional = vm.state in ("EPILOG", "EPILOG_FAILURE", "DONE") or (
                 disk.get("ATTACH") == "YES" and tables.step_of(vm).name in ("create", "delete")
             )
             copies = self._copies(tables, vm, disk)
@@ -142,9 +153,14 @@ class Storage:
         """A live migration hands the guest over before the tables can know."""
         if "RBD_NAME" in disk:
             return [self._synced(STORAGE_HOST, disk["RBD_NAME"])]
-        if vm.host and is_in_place(disk):
+        stored = tables.stored(vm)
+        if (vm.host or stored) and is_in_place(disk):
             image = tables.images[int(disk["IMAGE_ID"])]
-            return [self._synced(vm.host, image.findtext("SOURCE", ""))]
+            return [self._synced(STORAGE_HOST, image.findtext("SOURCE", ""))]
+        if stored:
+            directory = stored.directory or f"{DATASTORES}/{stored.datastore}/{vm.oid}"
+            host = stored.host or next(iter(self._hosts))
+            return [self._synced(host, f"{directory}/disk.{disk['DISK_ID']}")]
         return [
             self._synced(it.host, f"{DATASTORES}/{it.datastore}/{vm.oid}/disk.{disk['DISK_ID']}")
             for it in tables.placements[vm.oid]

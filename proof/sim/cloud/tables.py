@@ -44,6 +44,8 @@ class Placement(NamedTuple):
     host: str
     datastore: int
     port: int
+    is_stored: bool = False
+    directory: str = ""
 
 
 class Step(NamedTuple):
@@ -67,6 +69,7 @@ class Vm:
     memory_mb: int
     disks: list[dict[str, str]]
     nics: list[dict[str, str]]
+    aliases: list[dict[str, str]]
 
     @property
     def has_failed(self) -> bool:
@@ -85,9 +88,9 @@ def _parse(body: str) -> ET.Element:
 def _vm(xml: ET.Element) -> Vm:
     active = number(xml, "LCM_STATE")
     state = State((number(xml, "STATE"), active)).name
-    disks, nics = (
+    disks, nics, aliases = (
         [{key.tag: key.text or "" for key in device} for device in xml.iterfind(f"TEMPLATE/{tag}")]
-        for tag in ("DISK", "NIC")
+        for tag in ("DISK", "NIC", "NIC_ALIAS")
     )
     is_placed = active or state in ("POWEROFF", "SUSPENDED")
     return Vm(
@@ -101,6 +104,7 @@ def _vm(xml: ET.Element) -> Vm:
         memory_mb=number(xml, "TEMPLATE/MEMORY"),
         disks=disks,
         nics=nics,
+        aliases=aliases,
     )
 
 
@@ -139,10 +143,18 @@ class Tables:
             for vm, kind, step in reference.rows("SELECT vm, kind, step FROM operations")
         }
         self.placements: dict[int, list[Placement]] = defaultdict(list)
-        for vm, role, host, datastore, port in reference.rows(
-            "SELECT vm, role, hostname, ds_id, port FROM placements ORDER BY epoch"
+        for vm, role, host, datastore, port, is_stored, directory in reference.rows(
+            "SELECT vm, role, hostname, ds_id, port, host_id < 0, directory"
+            " FROM placements ORDER BY epoch"
         ):
-            placement = Placement(str(role), str(host), int(datastore or 0), int(port or 0))
+            placement = Placement(
+                str(role),
+                str(host),
+                int(datastore or 0),
+                int(port or 0),
+                bool(is_stored),
+                str(directory),
+            )
             self.placements[int(vm or 0)].append(placement)
 
     def step_of(self, vm: Vm) -> Step:
@@ -159,6 +171,11 @@ class Tables:
     def vms_on(self, host: str) -> list[Vm]:
         placed = self.placements
         return [vm for oid, vm in self.vms.items() if any(it.host == host for it in placed[oid])]
+
+    def stored(self, vm: Vm) -> Placement | None:
+        """The placement with the good copy of a VM that was stopped or undeployed."""
+        found = (it for it in self.placements[vm.oid] if it.role in ("home", "source"))
+        return next((it for it in found if it.is_stored), None)
 
     def is_busy(self, vm: Vm) -> bool:
         return any(self.vm_of(key) is vm for key in self.orders)

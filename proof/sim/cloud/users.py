@@ -93,12 +93,14 @@ class Users:
         cpu: float = 1,
         hold: bool = False,
         as_admin: bool = False,
+        resize_mode: str = "BALLOONING",
         extra: str = "",
     ) -> str:
         """Ask for a VM; its name. oneadmin creates it directly, the user from the template."""
         name = f"vm{next(self._numbers)}"
         text = f'NAME = "{name}"\nCPU = {cpu}\nMEMORY = 1024\nNIC = [ NETWORK_ID = 0 ]\n'
         text += "".join(f"DISK = [ IMAGE_ID = {oid} ]\n" for oid in images) + extra
+        text += f"VCPU_MAX = 2\nMEMORY_MAX = 2048\nMEMORY_RESIZE_MODE = {resize_mode}\n"
         operation = "create-on-hold" if hold else "create"
         if as_admin:
             text += 'DISK = [ TYPE = "swap", SIZE = 4 ]\nGRAPHICS = [ TYPE = "vnc" ]'

@@ -26,7 +26,9 @@ def fits(tables: Tables, host: str, *more: Vm) -> bool:
 
 
 def _is_off(vm: Vm) -> bool:
-    return vm.state in ("POWEROFF", "SUSPENDED") or bool(_WORK_WHILE_OFF.match(vm.state))
+    return vm.state in ("POWEROFF", "SUSPENDED", "STOPPED", "UNDEPLOYED") or bool(
+        _WORK_WHILE_OFF.match(vm.state)
+    )
 
 
 def _usage(tables: Tables, owner: str, oid: int) -> Counter[str]:
@@ -47,7 +49,7 @@ def _usage(tables: Tables, owner: str, oid: int) -> Counter[str]:
             used[quota] += 0 if is_in_place(disk) else 100 * int(disk["SIZE"])
             if "IMAGE_ID" in disk:
                 used[f"IMAGE/{disk['IMAGE_ID']}/RVMS"] += 100
-        for nic in vm.nics:
+        for nic in vm.nics + vm.aliases:
             used[f"NETWORK/{nic['NETWORK_ID']}/LEASES"] += 100
     for image in (image for image in tables.images.values() if number(image, owner) == oid):
         datastore = f"DATASTORE/{number(image, 'DATASTORE_ID')}"
@@ -91,7 +93,7 @@ def _capacity(tables: Tables) -> Findings:
 
 
 def _leases(tables: Tables) -> Findings:
-    nics = [nic for vm in tables.live_vms for nic in vm.nics]
+    nics = [nic for vm in tables.live_vms for nic in vm.nics + vm.aliases]
     for address, count in Counter(nic[key] for nic in nics for key in ("IP", "MAC")).items():
         if count > 1:
             yield "leases are unique", f"{count} NICs have {address}"
@@ -99,7 +101,12 @@ def _leases(tables: Tables) -> Findings:
         pairs = network.findtext("AR_POOL/AR/ALLOCATED", "").split()  # of an index and a VM
         in_rows = [str(vm) for owner, vm in tables.leases if owner == oid]
         holders = sorted(map(int, pairs[1::2] + in_rows))
-        vms = [vm.oid for vm in tables.live_vms for it in vm.nics if it["NETWORK_ID"] == str(oid)]
+        vms = [
+            vm.oid
+            for vm in tables.live_vms
+            for it in vm.nics + vm.aliases
+            if it["NETWORK_ID"] == str(oid)
+        ]
         if holders != vms:
             yield "each lease has its NIC", f"network {oid} has leases of {holders}, not of {vms}"
 

@@ -32,7 +32,10 @@ class _Devices:
             disks = domain.open(device)
             host.require_unlocked(disks.values())
             domain.disks |= disks
+            if device.tag == "memory":
+                ET.SubElement(device, "alias", name=f"dimm{domain.counter}")
             domain.devices.append(device)
+            domain.count_memory(device, 1)
             host.run_guest(domain)
 
         await self.system.virsh("attach-device", host.health.start_seconds, plug, lock)
@@ -44,6 +47,7 @@ class _Devices:
             if host.is_running(domain) and device in list(domain.devices):
                 host.run_guest(domain)
                 domain.devices.remove(device)
+                domain.count_memory(device, -1)
                 domain.disks.pop(target_of(device), None)
                 host.observer.released(domain)
 

@@ -5,6 +5,7 @@ from functools import partial
 from proof.sim.cloud.declarations import LOCAL, Case, Verb
 
 _UP = ("RUNNING", "UNKNOWN")
+_STORED = ("STOPPED", "UNDEPLOYED")
 _case = partial(Case, sweeps_journal=True)
 _local = partial(_case, storages=(LOCAL,))
 
@@ -25,10 +26,10 @@ VERBS = {
     ),
     "poweroff": Verb(_UP, "POWEROFF"),
     "poweroff-hard": Verb((*_UP, "SHUTDOWN_POWEROFF"), "POWEROFF"),
-    "resume": Verb(("UNKNOWN", "POWEROFF", "SUSPENDED"), "RUNNING", boots=True),
+    "resume": Verb(("UNKNOWN", "POWEROFF", "SUSPENDED", *_STORED), "RUNNING", boots=True),
     "reboot": Verb(("RUNNING",)),
     "reboot-hard": Verb(("RUNNING",)),
-    "terminate": Verb((*_UP, "PENDING", "HOLD", "POWEROFF", "SUSPENDED"), "DONE"),
+    "terminate": Verb((*_UP, "PENDING", "HOLD", "POWEROFF", "SUSPENDED", *_STORED), "DONE"),
     "terminate-hard": Verb((*_UP, "SHUTDOWN"), "DONE"),
     "recover-failure": _recover(0),
     "recover-success": _recover(1),
@@ -39,7 +40,7 @@ VERBS = {
 }
 FAILURE_STATES = {
     "prepare": ("PROLOG_FAILURE",),
-    "boot": ("BOOT_FAILURE", "POWEROFF"),
+    "boot": ("BOOT_FAILURE", "BOOT_UNDEPLOY_FAILURE", "POWEROFF"),
     "shutdown": ("RUNNING",),
     "save": ("EPILOG_FAILURE",),
 }

@@ -3,7 +3,15 @@
 from proof.sim.cloud.declarations import Case, Verb
 
 VERBS = {"suspend": Verb(("RUNNING",), "SUSPENDED")}
-FAILURE_STATES = {"checkpoint": ("RUNNING", "SUSPENDED", "POWEROFF", "BOOT_MIGRATE_FAILURE")}
+FAILURE_STATES = {
+    "checkpoint": (
+        "RUNNING",
+        "SUSPENDED",
+        "POWEROFF",
+        "BOOT_MIGRATE_FAILURE",
+        "BOOT_STOPPED_FAILURE",
+    )
+}
 CASES = {
     "suspend": Case("create", "suspend", ("guest-crashes",)),
     "suspend-fails": Case("create failing-copies", "suspend @inspect"),
