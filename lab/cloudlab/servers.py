@@ -65,6 +65,10 @@ class Servers:
                     self._zone.network.cut(name, other)
                     self._zone.network.cut(other, name)
 
+    def kill_all(self) -> None:
+        for name in self._zone.names:
+            self.inject(Fault.KILL, name)
+
     def heal(self) -> None:
         """End all faults, and wait until every server has applied the whole log."""
         self.run(self._zone.heal())

@@ -47,7 +47,7 @@ def _status(lab: Lab) -> None:
         print(host.name, host.address, "on" if host.has_power() else "off", *domains)
 
 
-def main() -> None:
+def main() -> None:  # noqa: PLR0912 (one for each verb)
     arguments = _arguments()
     lab = Lab(arguments.dir)
     match arguments.verb:
