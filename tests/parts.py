@@ -122,7 +122,7 @@ SLOW = (
         "guests",
         (
             *_files("tests/cloud", "debian_guest first_vm host_trouble hostlab"),
-            *_files("tests/cloud", "hotplug shared_storage"),
+            *_files("tests/cloud", "hotplug shared_storage snapshots"),
             "tests/cloud/test_uploads.py",
             *_files("tests/cloud", "reconfiguration undeploy"),
             "oned/tests/processes/test_upgrade_with_guests.py",

@@ -189,6 +189,12 @@ OPERATIONS: tuple[Operation, ...] = (
 )
 
 OWN_TESTS = {
+    **dict.fromkeys(("disk-resize", "disk-saveas"), "tests/cloud/test_snapshots.py"),
+    **{
+        f"{kind}-{verb}": "tests/cloud/test_snapshots.py"
+        for kind in ("snapshot", "disk-snapshot")
+        for verb in ("create", "revert", "delete")
+    },
     **dict.fromkeys(("exec", "exec-cancel"), "tests/cloud/test_guest_access.py"),
     **dict.fromkeys(
         ("stop", "undeploy", "deploy-stopped", "deploy-undeployed"), "tests/cloud/test_undeploy.py"

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 from lxml import etree
 
+from lab.hostlab.lab import Lab
 from oned.agent import storage
 from oned.agent.protocol import Order
 from oned.resources.datastores.backends import BY_TM_MAD, Backend
@@ -69,6 +70,9 @@ class Guest(Vm):
 
     def create(self) -> Order:
         return self.order("prepare", disks=[self.volume])
+
+    def change(self, action: str, **arguments: Any) -> Order:
+        return self.order(action, disk=dict(self.volume), device="vda", **arguments)
 
     def start(self) -> Order:
         work = self.boot()["work"]
@@ -227,3 +231,87 @@ async def test_a_checkpoint_is_restored_once(pair: Pair, backend: Backend) -> No
     assert pair.writes(vm.disk) == 1, "it did not boot again"
     await refused(host, vm.order("checkpoint", verb="restore"), "is missing")
     await refused(host, vm.order("checkpoint", verb="save"), "stopped before")
+
+
+@pytest.mark.parametrize(("backend", "kind"), KINDS)
+async def test_snapshots_keep_content_and_size(pair: Pair, backend: Backend, kind: str) -> None:
+    host, image = pair.hosts[0], pair.new_image()
+    vm = Guest(backend, image, kind)
+
+    async def change(verb: str, number: int) -> None:
+        await do(host, vm.change(f"{verb}-disk-snapshot", snapshot=number))
+
+    async def grow(size_mb: int) -> None:
+        vm.volume["size_mb"] = size_mb
+        await do(host, vm.change("resize-disk"))
+
+    async def inspect() -> tuple[int, int, list[int]]:
+        found = await send(host, vm.change("settle-disk"))
+        return pair.writes(vm.disk), found["size_mb"], found["details"]["snapshots"]
+
+    async def export(**arguments: int) -> int:
+        copy = locate(f"{image}-{Subject().name}") | {"owner": "image"}
+        await do(host, vm.change("export-disk", image=copy, **arguments))
+        assert not pair.is_thin(copy["path"])
+        return pair.writes(copy["path"])
+
+    await do(host, vm.create())
+    await grow(8)
+    await change("create", 0)
+    await change("create", 1)  # A restored zone does not know this one, and uses its ID again.
+    await do(host, vm.start())
+    await pair.let_guest_write(vm, vm.disk, 1)
+    await grow(12)
+    await grow(10)
+    await change("create", 1)
+    assert (await export(), await export(snapshot=0)) == (1, 0)
+    await refused(host, vm.change("revert-disk-snapshot", snapshot=0), "is running")
+    await do(host, vm.order("release"))
+    await change("revert", 0)
+    assert await inspect() == (0, 8, [0, 1])
+    for _ in range(2):
+        await change("delete", 0)
+    await change("revert", 1)
+    assert await inspect() == (1, 12, [1])
+    assert pair.is_thin(vm.disk) == (kind == "thin")
+
+
+@shared
+async def test_a_system_snapshot_outlasts_its_domain(pair: Pair, backend: Backend) -> None:
+    host, vm = pair.hosts[0], Guest(backend, pair.new_image(), "thin")
+
+    def order(verb: str) -> Order:
+        return vm.order(f"{verb}-snapshot", name="snap-0", disks=[vm.volume])
+
+    await do(host, vm.create(), vm.start())
+    await pair.let_guest_write(vm, vm.disk, 1)
+    await do(host, order("create"), order("create"), vm.order("release"), vm.start())
+    await pair.let_guest_write(vm, vm.disk, 2)
+    await do(host, order("revert"), vm.order("release"))
+    assert pair.writes(vm.disk) == 1
+    await do(host, vm.change("create-disk-snapshot", snapshot=0))
+    await do(host, order("delete"))
+    assert (await send(host, order("settle")))["details"] == {"exists": False}
+    await do(host, vm.change("revert-disk-snapshot", snapshot=0))
+    assert (await send(host, order("settle")))["details"] == {"exists": False}
+    assert (pair.writes(vm.disk), pair.is_thin(vm.disk)) == (1, True)
+
+
+@shared
+@pytest.mark.parametrize("pair", ["real"], indirect=True)
+async def test_the_layers_of_opennebula_stay_intact(pair: Pair, backend: Backend, lab: Lab) -> None:
+    host, vm = pair.hosts[0], Guest(backend, pair.new_image())
+    await do(host, vm.create())
+    layers = """
+        cd "$0" && mkdir disk.0.snap && mv disk.0 disk.0.snap/0 && ln -s disk.0.snap/1 disk.0 &&
+        qemu-img create -f qcow2 -F qcow2 -b 0 disk.0.snap/1 &&
+        qemu-io -c 'write -P 7 512 1' disk.0.snap/1 && chown -R oneadmin disk.0.snap
+    """
+    lab.hosts[0].run("sh", "-c", layers, vm.directory)
+    await refused(host, vm.change("create-disk-snapshot", snapshot=1), "top layer")
+    for verb, number, data in (
+        *(("delete", 1, 7), ("create", 2, 7), ("revert", 0, 0)),
+        *(("delete", 0, 0), ("revert", 2, 7)),
+    ):
+        await do(host, vm.change(f"{verb}-disk-snapshot", snapshot=number))
+        assert pair.writes(f"{vm.disk}.snap/1") == data

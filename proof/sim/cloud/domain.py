@@ -54,6 +54,7 @@ class Domain:
         self.mirrors: dict[str, Mirror] = {}
         self.commands: list[dict[str, Any]] = []
         self.has_locks = False
+        self.is_frozen = False
         self.migration: Migration | None = None
         for device in self.devices:
             self.disks |= self.open(device)

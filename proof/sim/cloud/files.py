@@ -12,6 +12,15 @@ from oned.agent.errors import Failed
 
 
 @dataclass(frozen=True, slots=True)
+class Internal:
+    """A snapshot inside a qcow2 file."""
+
+    name: str
+    time: int
+    writes: tuple[int, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class DiskImage:
     """The content of a disk; ``writes`` has a number for each time that a guest wrote to it.
 
@@ -24,6 +33,7 @@ class DiskImage:
     complete: bool = True
     writes: tuple[int, ...] = ()
     xml: str = ""
+    internal: tuple[Internal, ...] = ()
 
 
 Content = bytes | DiskImage

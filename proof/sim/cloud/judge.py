@@ -279,5 +279,9 @@ class Judge(Observer):
                 yield "a VM reaches its desired state", f"{name} does not exist"
         for oid, image in self.tables.images.items():
             is_created = image.findtext("FORMAT") or f"image-{oid}" in self._failed_images
+            if not is_created and (saver := image.findtext("TEMPLATE/SAVED_VM_ID")):
+                requests = self.requests[self.tables.vms[int(saver)].name]
+                was_recovered = any(it.startswith("recover") for it in requests.calls)
+                is_created = requests.may_abort or self.hosts_failed or was_recovered
             if not is_created or image_state(image).startswith(("LOCKED", "DELETE", "CLONE")):
                 yield "an image reaches its desired state", f"image {oid}: {image_state(image)}"

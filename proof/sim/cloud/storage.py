@@ -44,6 +44,7 @@ class Storage:
         self._hosts = hosts
         self._requests = requests
         self._numbers = count()
+        self._reverted: set[int] = set()
         self._counters: dict[int, int] = {}
         # By VM and target device: the last write, and the DISK that got it.
         self._writes: dict[int, dict[str, tuple[int, dict[str, str]]]] = defaultdict(dict)
@@ -131,6 +132,8 @@ class Storage:
         if requests.is_overruled or (vm.state.startswith("CLEANUP") and is_discarded):
             writes.clear()
             return
+        if tables.step_of(vm).kind.endswith("-revert"):
+            writes.clear()  # ``checks.snapshots`` has the rules for a revert
         for target in sorted(writes.keys() - {disk["TARGET"] for disk in vm.disks}):
             last, detached = writes.pop(target)
             if self._is_unsaved(tables, detached, last):
@@ -171,4 +174,7 @@ class Storage:
         image = tables.images.get(int(disk.get("IMAGE_ID", -1)))
         if image is None or image.findtext("PERSISTENT") != "1" or image_state(image) == "DELETE":
             return False
-        return not _has(self._synced(STORAGE_HOST, image.findtext("SOURCE", "")), write)
+        if image.findtext("TARGET_SNAPSHOT") != "-1":
+            self._reverted.add(write)
+        content = self._synced(STORAGE_HOST, image.findtext("SOURCE", ""))
+        return write not in self._reverted and not _has(content, write)

@@ -145,6 +145,9 @@ class Users:
         name = f"image{next(self._numbers)}"
         await self._call("image-clone", self._alice, "one.image.clone", oid, name, -1)
 
+    async def flatten_image(self, oid: int) -> None:
+        await self._call("image-flatten", self._alice, "one.image.snapshotflatten", oid, 0)
+
     async def delete_image(self, oid: int) -> None:
         await self._call("image-delete", self._alice, "one.image.delete", oid)
 

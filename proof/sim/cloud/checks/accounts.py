@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import re
 from collections import Counter
+from xml.etree import ElementTree as ET
 
 from proof.sim.cloud.evidence import Evidence, Findings
 from proof.sim.cloud.hypervisor import CORES, MEMORY_KB
 from proof.sim.cloud.tables import Tables, Vm, ids, image_state, is_in_place, number
 
-_WORK_WHILE_OFF = re.compile(r"(HOTPLUG_\w+|PROLOG_MIGRATE)_(POWEROFF|SUSPEND)")
+_WORK_WHILE_OFF = re.compile(
+    r"((HOTPLUG|DISK)_\w+|PROLOG_MIGRATE)_(STOPPED|UNDEPLOYED|POWEROFF|SUSPEND)"
+)
 _QUOTA_TABLES = {"UID": "user_quotas", "GID": "group_quotas"}
 
 
@@ -39,6 +42,7 @@ def _usage(tables: Tables, owner: str, oid: int) -> Counter[str]:
             used[f"{prefix}VMS"] += 100
             used[f"{prefix}CPU"] += vm.cpu
             used[f"{prefix}MEMORY"] += 100 * vm.memory_mb
+        used["VM//SYSTEM_DISK_SIZE"] += 100 * _total(vm.xml, "TEMPLATE/SNAPSHOT/SYSTEM_DISK_SIZE")
         for disk in vm.disks:
             is_beside_image = disk.get("CLONE_TARGET") == "SELF"
             quota = (
@@ -46,7 +50,8 @@ def _usage(tables: Tables, owner: str, oid: int) -> Counter[str]:
                 if is_beside_image
                 else "VM//SYSTEM_DISK_SIZE"
             )
-            used[quota] += 0 if is_in_place(disk) else 100 * int(disk["SIZE"])
+            snapshots = _total(vm.xml, f"SNAPSHOTS[DISK_ID='{disk['DISK_ID']}']/SNAPSHOT/SIZE")
+            used[quota] += 0 if is_in_place(disk) else 100 * (int(disk["SIZE"]) + snapshots)
             if "IMAGE_ID" in disk:
                 used[f"IMAGE/{disk['IMAGE_ID']}/RVMS"] += 100
         for nic in vm.nics + vm.aliases:
@@ -54,8 +59,12 @@ def _usage(tables: Tables, owner: str, oid: int) -> Counter[str]:
     for image in (image for image in tables.images.values() if number(image, owner) == oid):
         datastore = f"DATASTORE/{number(image, 'DATASTORE_ID')}"
         used[f"{datastore}/IMAGES"] += 100
-        used[f"{datastore}/SIZE"] += 100 * number(image, "SIZE")
+        used[f"{datastore}/SIZE"] += 100 * _total(image, ".//SIZE")
     return used
+
+
+def _total(element: ET.Element, path: str) -> int:
+    return sum(int(it.text or 0) for it in element.iterfind(path))
 
 
 def _quotas(tables: Tables) -> Findings:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Iterable
 from functools import partial
@@ -25,7 +26,8 @@ _DEVICES = ("DISK", "NIC", "NIC_ALIAS")
 _CAPACITY = ("CPU", "VCPU", "MEMORY")
 _OF_DISKS = ("DEV_PREFIX", "TARGET", "READONLY", "CACHE", "IO", "DISCARD")
 _OF_VOLATILE_DISKS = ("TYPE", "SIZE", "FORMAT", "FS")
-_OF_NICS = ("NETWORK_ID", "MODEL", "PARENT")
+_OF_NICS = ("NETWORK_ID", "MODEL", "NAME", "PARENT")
+_GENERATED_NAME = re.compile(r"NIC[0-9]+(_ALIAS[0-9]+)?")
 _OF_ORIGINALS = (
     *("IMAGE", "IMAGE_ID", "IMAGE_UID", "IMAGE_UNAME", "SIZE", "TYPE", "FORMAT", "DRIVER"),
     *("NETWORK", "NETWORK_UID", "NETWORK_UNAME", "IP", "MAC", "NAME"),
@@ -103,9 +105,12 @@ def _disk(disk: dict[str, str], images: dict[str, int]) -> dict[str, str]:
 
 
 def _nic(nic: dict[str, str]) -> dict[str, str]:
-    """A generated name is kept only if aliases refer to it."""
-    is_named = "ALIAS_IDS" in nic or not nic.get("NAME", "").startswith("NIC")
-    return _pick(nic, (*_OF_NICS, "NAME") if is_named else _OF_NICS)
+    """A generated name has the old ID. It is dropped, or escaped if aliases refer to it."""
+    items = _pick(nic, _OF_NICS)
+    for key in ("NAME", "PARENT"):
+        if _GENERATED_NAME.fullmatch(name := items.get(key, "")):
+            items[key] = f"_{name}" if key == "PARENT" or "ALIAS_IDS" in nic else ""
+    return _pick(items, _OF_NICS)
 
 
 def _items(vector: _Element) -> dict[str, str]:

@@ -1,0 +1,93 @@
+"""Guests see their disks grow and go back in time, while leaders die."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from lab.cloudlab.cloud import DATASTORES, IMAGE_READY, Cloud, settle, vm_template
+from lab.cloudlab.gates import Moment
+from lab.cloudlab.guest import Guest
+from lab.cloudlab.servers import Servers
+from lab.hostlab import guests
+from oned.model.vm_states import State
+
+pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(500)]
+
+
+def migrate(guest: Guest, host: int, *, live: bool, datastore: int = -1) -> None:
+    target = guest.cloud.host_id(guest.cloud.lab.hosts[host])
+    guest.change("migrate", target, live, False, datastore, 0)
+
+
+def test_a_running_guest_grows_and_goes_back(cloud: Cloud, zone: Servers, tmp_path: Path) -> None:
+    file = tmp_path / "linux.qcow2"
+    subprocess.run(["qemu-img", "convert", "-O", "qcow2", guests.linux(), file], check=True)
+    template = vm_template(cloud.import_image("qcow2", file), guests.LINUX_MEMORY_MB)
+    extra = "GRAPHICS = [TYPE = vnc, PASSWD = secret] FEATURES = [GUEST_AGENT = YES]"
+    guest = Guest.boot(cloud, zone, template + extra)
+    guest.page()
+    with guest.leader_killed("resize-disk", Moment.AFTER):
+        guest.call("diskresize", 0, "300")
+    guest.shows(lambda details: details["disks"]["vda"]["size_mb"] == 300)
+    guest.change("disksnapshotcreate", 0, "frozen")
+
+    before = guest.page()
+    with guest.leader_killed("create-snapshot", Moment.AFTER):
+        guest.call("snapshotcreate", "")
+    for _ in range(5):
+        latest = guest.page()
+    migrate(guest, 0, live=False, datastore=cloud.system_datastore("other", "ssh"))
+    with guest.leader_killed("revert-snapshot", Moment.AFTER):
+        guest.call("snapshotrevert", 0)
+    after = guest.page()
+    assert before["counter"] < after["counter"] < latest["counter"]
+    assert (after["boots"], after["booted"]) == (1, before["booted"])
+    with guest.leader_killed("delete-snapshot", Moment.BEFORE):
+        guest.call("snapshotdelete", 0)
+    migrate(guest, 1, live=True)
+    assert guest.page()["counter"] > after["counter"]
+
+
+def test_disk_snapshots_follow_the_vm_and_its_image(cloud: Cloud, zone: Servers) -> None:
+    image = cloud.import_image("own", guests.tiny(), "PERSISTENT = YES")
+    guest = Guest.boot(cloud, zone, vm_template(image))
+    cloud.wait_for_boot(guest.vm)
+    with guest.leader_killed("create-disk-snapshot", Moment.AFTER):
+        guest.call("disksnapshotcreate", 0, "one boot")
+    with guest.leader_killed("export-disk", Moment.BEFORE):
+        live = guest.call("disksaveas", 0, "live", "", -1)
+    migrate(guest, 0, live=True)
+
+    guest.act("undeploy-hard", State.UNDEPLOYED)
+    guest.change("diskresize", 0, "3")
+    stored = guest.change("disksaveas", 0, "stored", "", 0)
+    assert [guests.tiny_boots(cloud.image_file(it)) for it in (live, stored)] == [1, 1]
+    guest.act("resume", State.RUNNING)
+    cloud.wait_for_boot(guest.vm, 2)
+    guest.act("poweroff-hard", State.POWEROFF)
+    for name in ("two boots", "spare"):
+        guest.change("disksnapshotcreate", 0, name)
+    guest.act("terminate", State.DONE)
+
+    guest = Guest.boot(cloud, zone, vm_template(image))
+    cloud.wait_for_boot(guest.vm, 3)
+    with guest.leader_killed("delete-disk-snapshot", Moment.AFTER):
+        guest.call("disksnapshotdelete", 0, 2)
+    guest.act("poweroff-hard", State.POWEROFF)
+    with guest.leader_killed("revert-disk-snapshot", Moment.AFTER):
+        guest.call("disksnapshotrevert", 0, 0)
+    assert cloud.boots(guest.vm) == [1]
+    guest.change("detach", 0)
+    assert not list(cloud.lab.hosts[1].path(f"{DATASTORES}/0/{guest.vm}").glob("disk.0*"))
+
+    file = cloud.image_file(image)
+    assert sorted(it.name for it in Path(f"{file}.snap").iterdir()) == ["0", "1"]
+    cloud.call("image.snapshotflatten", image, 1)
+    settle(lambda: cloud.info("image", image).findtext("STATE") != IMAGE_READY)
+    assert (guests.tiny_boots(file), file.stat().st_size) == (2, 3 << 20)
+    assert not list(Path(f"{file}.snap").iterdir())
+    cloud.call("image.delete", image)
+    settle(lambda: list(file.parent.glob(f"{file.name}*")))
