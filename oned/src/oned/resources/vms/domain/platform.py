@@ -42,7 +42,7 @@ def build(domain: Domain) -> None:
     add(domain.root, "on_crash", "preserve")
     named = vm.spec.get("EMULATOR") or bare(domain.host.template.get("EMULATOR"))
     if emulator := named or domain.defaults.single("EMULATOR"):
-        add(domain.devices, "emulator", emulator)
+        domain.devices.insert(0, add(domain.devices, "emulator", emulator))
     if is_arm:
         if "GIC" in features:
             add(domain.node("features"), "gic", version=features["GIC"])
