@@ -350,3 +350,51 @@ def test_show_and_log_work_without_a_leader(sh, zone, monkeypatch):
     finally:
         for server in (leader, other):
             os.kill(server["pid"], signal.SIGCONT)
+
+
+def test_snapshots_and_saving(sh, zone):
+    one = zone.client(zone.leader())
+    sh("oneimage create -d store --name kept --type datablock --size 8 --persistent")
+    sh.wait("oneimage", "kept", "rdy")
+    disks = "DISK=[IMAGE=os] DISK=[IMAGE=kept] DISK=[TYPE=swap,SIZE=4]"
+    nics = "NIC=[NETWORK=lan] NIC_ALIAS=[NETWORK=lan,PARENT=NIC0]"
+    sh("onetemplate create", f"NAME=original CPU=0.1 MEMORY=64 {disks} {nics}")
+    vm = int(sh("onetemplate instantiate original --name snapped").split()[-1])
+    for line in (
+        "disk-resize snapped 0 2g",
+        "disk-snapshot-create snapped 1 first",
+        "disk-snapshot-rename snapped 1 first clean",
+        "snapshot-create snapped whole",
+        "snapshot-revert snapped whole",
+    ):
+        sh.wait("onevm", "snapped", "runn")
+        sh(f"onevm {line}")
+    sh.wait("onevm", "snapped", "runn")
+    assert {"VM DISK SNAPSHOTS", "SNAPSHOTS"} <= set(titles(sh("onevm show snapped")))
+    assert re.search(r"=> +0 +1 +-1 .* 8M +clean", sh("onevm disk-snapshot-list snapped 1"))
+    assert "snap-0" in sh("onevm snapshot-list snapped")
+    assert one.vm.info(vm).SNAPSHOTS[0].SNAPSHOT[0].NAME == "clean"
+    assert "none has that name" in sh.refused("onevm disk-snapshot-delete snapped 0 clean")
+    assert "must be POWEROFF" in sh.refused("onevm save snapped golden")
+
+    for line in ("poweroff snapped", "disk-saveas snapped 1 taken-disk-1 -s clean"):
+        sh(f"onevm {line}")
+        sh.wait("onevm", "snapped", "poff")
+    assert "already taken" in sh.refused("onevm save snapped taken")
+    assert not sh.cells("onetemplate", "taken", "ID")
+    sh.wait("oneimage", "taken-disk-0", "")
+    assert sh("onevm save snapped golden --persistent").startswith("Template ID: ")
+    copy = one.vm.info(int(sh("onetemplate instantiate golden --hold").split()[-1]))
+    assert [(it.get("IMAGE"), it["SIZE"], it["SAVE"]) for it in copy.TEMPLATE["DISK"]] == [
+        ("golden-disk-0", "2048", "YES"),
+        ("golden-disk-1", "8", "YES"),
+        (None, "4", "NO"),
+    ]
+    assert copy.TEMPLATE["NIC_ALIAS"]["PARENT_ID"] == "0"
+
+    sh(f"onevm terminate snapped,{copy.ID}")
+    sh.wait("oneimage", "kept", "rdy")
+    assert "IMAGE SNAPSHOTS" in titles(sh("oneimage show kept"))
+    sh("oneimage snapshot-flatten kept clean")
+    sh.wait("oneimage", "kept", "rdy")
+    sh("oneimage nonpersistent kept")
