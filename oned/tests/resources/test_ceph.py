@@ -41,9 +41,9 @@ def set_state(known, oid, new):
 @pytest.fixture
 def zone(known):
     prepared(known)
-    for name in ("a", "b"):
+    for name in ("n1", "n2"):
         set_state(known, known(ONEADMIN, "one.host.allocate", name, "kvm", "kvm", -1), MONITORED)
-    measure(known, add(known, f'DS_MAD=ceph {SETTINGS} BRIDGE_LIST="a b"', "images"))
+    measure(known, add(known, f'DS_MAD=ceph {SETTINGS} BRIDGE_LIST="n1 n2"', "images"))
     measure(known, add(known, f"TYPE=SYSTEM_DS {SETTINGS} POOL_NAME=vms", "ceph"))
     measure(known, add(known, "TYPE=SYSTEM_DS TM_MAD=shared", "nas"))
     ready(known, name="os", datastore=IMAGES)
@@ -187,7 +187,7 @@ def test_only_the_zones_own_images_are_deleted(zone):
 
 def test_a_bridge_that_is_down_is_skipped(zone):
     set_state(zone, 0, ERROR)
-    assert datastores.target(new_call(zone, ONEADMIN), Datastore.load(zone, IMAGES)).host == "b"
+    assert datastores.target(new_call(zone, ONEADMIN), Datastore.load(zone, IMAGES)).host == "n2"
 
 
 def test_the_disk_of_a_new_vm_is_no_orphan(zone):

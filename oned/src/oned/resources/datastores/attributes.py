@@ -54,12 +54,12 @@ class _Subnet(types.Type[str]):
         return types.bare(text)
 
 
-class _StorageHost(types.Type[str]):
+class _StorageHosts(types.Type[str]):
     def parse(self, text: str) -> str:
-        host = types.bare(text)
-        if "%" in host or not is_host(host):  # an IPv6 scope can be any text
+        hosts = types.ListOf(types.TEXT, most=64).parse(text)
+        if "%" in text or not all(map(is_host, hosts)):  # an IPv6 scope can be any text
             raise types.BadValue("a host name or an IP address.")
-        return host
+        return " ".join(hosts)
 
 
 class _Bandwidth(types.Size):
@@ -80,7 +80,7 @@ SCHEMA = Schema(
         **dict.fromkeys(("SAFE_DIRS", "RESTRICTED_DIRS"), _Directories()),
         **dict.fromkeys(_LATER, types.UNSUPPORTED),
         "SAFE_ADDRESSES": ADDRESSES,
-        "BRIDGE_LIST": types.ListOf(_StorageHost(), " ", most=64),
+        "BRIDGE_LIST": _StorageHosts(),
         "LIMIT_MB": LIMIT,
         "QCOW2_STANDALONE": types.BOOLEAN,
         "DRIVER": types.Choice("raw", "qcow2"),

@@ -26,7 +26,7 @@ def plan(run: Run, *, keeps_memory: bool) -> None:
         keeper = storing.keeper(run.call, run.vm)
         # No late order, and no restored zone that repeats epochs, can name this directory.
         directory = f"{keeper.base_path}/stored/{new.vm}-{new.epoch}-{run.call.now}"
-        hostname = "" if keeper.backend.is_shared else keeper.bridge.split()[0]
+        hostname = "" if keeper.backend.is_shared else keeper.bridge
         new = new._replace(hostname=hostname, directory=directory)
     run.placements = [*run.placements, new]
 
