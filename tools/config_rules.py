@@ -36,6 +36,7 @@ _FIXED: dict[kinds.Kind, Rule] = {
         bounds=(0, kinds.PORT.most + 1),
         is_ranges=True,
     ),
+    types.Number(): Rule(expected='a number, such as "0.5"', pattern=r"\d{1,9}(\.\d{1,12})?"),
     kinds.Text(): Rule(),
     kinds.Text(required=True): Rule(
         expected="a name without surrounding spaces or quotes", pattern=r"[\w/:](.*[^ ])?"

@@ -93,7 +93,7 @@ def run(zone: Oned, *, hosts: int, vms: int, kills: int) -> dict[str, float]:
         "vm": leader.milliseconds(500, "vm.info", 0),
         "hosts": leader.milliseconds(21, "hostpool.info") * 125 / hosts,
         "body": leader.select("length(body) FROM vm_pool WHERE oid = 0") / 1000,
-        "memory": max(map(_peak_mb, zone.pids().values())),
+        "memory": max(map(peak_mb, zone.pids().values())),
         "terms": _term(zone) - term,
     }
     return values | {"failover": _failover_seconds(zone, kills)}
@@ -138,6 +138,6 @@ def _term(zone: Oned) -> int:
     return max(int(status["term"]) for status in map(zone.status, zone.listed()) if status)
 
 
-def _peak_mb(pid: int) -> float:
+def peak_mb(pid: int) -> float:
     (kib,) = re.findall(r"VmHWM:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())
     return int(kib) * 1024 / 1e6

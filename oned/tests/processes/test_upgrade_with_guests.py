@@ -32,7 +32,7 @@ DOCUMENTS = 80
 PADDING = "x" * 70_000
 """Makes each document a batch of its own, so that the migration lasts long enough to be killed."""
 
-MEASURED = {"MONITORING", "TOTAL_MB", "FREE_MB", "USED_MB", "FREE_DISK", "USED_DISK"}
+MEASURED = {"MONITORING", "LAST_POLL", "TOTAL_MB", "FREE_MB", "USED_MB", "FREE_DISK", "USED_DISK"}
 """Elements that follow a host's reports."""
 
 

@@ -29,7 +29,7 @@ class Known:
     """
 
     cipher = None
-    observed = Observed()
+    now = 1_700_000_000
 
     def __init__(self, level=LATEST) -> None:
         space = {"total_mb": 100_000, "used_mb": 0, "free_mb": 100_000}
@@ -38,6 +38,7 @@ class Known:
             "measure": {"outcome": "done", "space": space},
         }
         self.asked = []
+        self.observed = Observed()
         self.config = Config()
         self._connection = sqlite3.connect(":memory:")
         for statement in tables.CREATE:
@@ -119,6 +120,6 @@ def new_call(known, caller, method="") -> Call:
         facts=known,
         servers=SimpleNamespace(lagging=lambda _level: ()),
         config=known.config,
-        now=1_700_000_000,
+        now=known.now,
         fresh="f" * 64,
     )

@@ -71,6 +71,8 @@ def test_others_are_for_everybody():
         name for name in METHODS.names() if name.startswith("one.") and not METHODS.get(name).rights
     }
     lists = {name for name in free if "pool.info" in name or name.endswith("quota.info")}
+    lists |= {f"one.vmpool.{name}" for name in ("accounting", "monitoring", "showback")}
+    lists.add("one.hostpool.monitoring")
     refused = {
         f"one.zone.{name}" for name in ("replicate", "voterequest", "fedreplicate", "updatedb")
     }

@@ -10,6 +10,8 @@ import re
 from collections.abc import Mapping
 from typing import Any, Literal, TypedDict, Union
 
+from oned.agent.usage import Usage
+
 LOOPBACK = ("127.0.0.0/8", "::1", "0.0.0.0/32", "::")
 """As ``safe_addresses`` of an ``Origin``, these allow downloads from the host itself."""
 
@@ -365,6 +367,7 @@ class Result(_Outcome, total=False):
 class _ReportOptions(TypedDict, total=False):
     halted: dict[str, str]
     shared: list[str]
+    usage: Usage
     boot_id: str
     addresses: list[str]
 
@@ -382,6 +385,7 @@ class Report(_ReportOptions):
         shared: the directories of its domains on shared storage. They are not in ``directories``.
         boot_id: changes with each boot of the host.
         addresses: its IP addresses of global scope.
+        usage: in the periodic reports, not in those about a change.
         problems: why it cannot run VMs, each with the command that fixes it.
         warnings: the same for what only some VMs need.
     """

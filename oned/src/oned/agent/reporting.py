@@ -64,6 +64,7 @@ class Reporter:
             host = await self._describe(hypervisor)
             await watch.may_have_changed()
             last = await self._complete(host)
+            host.pop("usage", None)
             yield last
             while clock() < due:
                 await asyncio.sleep(min(_WATCH_SECONDS, interval_seconds))

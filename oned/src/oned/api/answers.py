@@ -9,7 +9,7 @@ from collections.abc import Callable, Generator, Iterable
 from functools import partial
 from typing import Any
 
-from oned.api.listings import LongList
+from oned.api.listings import LongList, LongStream
 from oned.api.xmlrpc import PIECE, write_success_in_pieces
 from oned.transactions.budget import Budget
 
@@ -38,7 +38,7 @@ class LongAnswer:
 
 def is_short(answer: Any) -> bool:
     """Whether the answer is small enough to send without streaming."""
-    return not isinstance(answer, LongList) and not (
+    return not isinstance(answer, (LongList, LongStream)) and not (
         isinstance(answer, str) and len(answer) > PIECE
     )
 

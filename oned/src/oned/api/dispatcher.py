@@ -42,7 +42,7 @@ from oned.model.calls import failures
 from oned.model.calls.failures import Code, Failure, from_proposal, internal_error, lost
 from oned.model.calls.registry import INTROSPECTION, Method, Registry, Where
 from oned.model.calls.values import Fault, FaultCode
-from oned.model.common.lists import Listing
+from oned.model.common.lists import Listing, Stream
 from oned.raft.types import NO_SERVER, RaftStatus, Role
 from oned.transactions.changes import Changes
 from oned.transactions.effects import PassToNewLeader
@@ -337,7 +337,7 @@ class Dispatcher:
 
         def read() -> Any:
             answer = method.handler(call, *arguments)
-            is_list = isinstance(answer, Listing)
+            is_list = isinstance(answer, (Listing, Stream))
             return listings.read(answer, services.database.reader) if is_list else answer
 
         answer = read()

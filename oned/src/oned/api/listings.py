@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Generator, Iterator
 from contextlib import closing
+from itertools import islice
 
 from oned.api.xmlrpc import PIECE
 from oned.model.calls.failures import internal_error
-from oned.model.common.lists import Listing
+from oned.model.common.lists import Listing, Stream
 from oned.model.tables.entry import Reader, Row
 
 LIST_MAX = 256 * 2**20
@@ -15,6 +16,9 @@ LIST_MAX = 256 * 2**20
 
 CHUNK = PIECE * 3 // 4
 """Characters of rows that are rendered at a time. The margin lets most chunks fit one piece."""
+
+_SHORT_PARTS = 5
+"""A stream with fewer parts, counting its two tags, is answered as one string."""
 
 
 class LongList:
@@ -50,6 +54,27 @@ class LongList:
         return f"<{root}>{listing.show(found)}{listing.ending}</{root}>"
 
 
+class LongStream:
+    """A computed answer within its root element. Each iteration computes it again."""
+
+    def __init__(self, stream: Stream) -> None:
+        self._stream = stream
+
+    def __iter__(self) -> Iterator[str]:
+        return self._parts()
+
+    def _parts(self) -> Generator[str, None, None]:
+        yield f"<{self._stream.root}>"
+        yield from self._stream.parts()
+        yield f"</{self._stream.root}>"
+
+    def short(self) -> str | None:
+        """Return the whole answer, or None if it takes too long to compute at once."""
+        with closing(self._parts()) as parts:
+            first = list(islice(parts, _SHORT_PARTS))
+        return "".join(first) if len(first) < _SHORT_PARTS else None
+
+
 def _chunk(rows: Iterator[Row]) -> tuple[list[Row], bool]:
     """Read rows until they fill a chunk. Also return whether they ran out first."""
     found, size = [], 0
@@ -61,12 +86,15 @@ def _chunk(rows: Iterator[Row]) -> tuple[list[Row], bool]:
     return found, True
 
 
-def read(listing: Listing, reader: Reader) -> str | LongList:
+def read(listing: Listing | Stream, reader: Reader) -> str | LongList | LongStream:
     """Return a short list as a string, and a long one as a stream.
 
     Raises:
         Failure: the list is too long, and the caller can request it in pages.
     """
+    if isinstance(listing, Stream):
+        stream = LongStream(listing)
+        return stream.short() or stream
     found = LongList(listing, reader)
     short = found.short()
     if short is not None:

@@ -289,7 +289,7 @@ def write_success_in_pieces(text: Iterable[str]) -> Generator[bytes, None, None]
     """The same for one long string that comes in parts."""
     yield f"{_SUCCESS}<value><string>".encode()
     for part in text:
-        for start in range(0, len(part), PIECE):
+        for start in range(0, len(part) or 1, PIECE):  # The sender pauses after an empty one too.
             # As ``_escape`` does, but bytes are faster.
             piece = part[start : start + PIECE].encode().replace(b"&", b"&amp;")
             yield piece.replace(b"<", b"&lt;").replace(b">", b"&gt;").replace(b"\r", b"&#13;")

@@ -315,6 +315,30 @@ class VncPortSettings:
 
 
 @dataclass(frozen=True, slots=True)
+class CostSettings:
+    """DEFAULT_COST: the hourly prices of a CPU, an MB of memory and an MB of disk."""
+
+    cpu: Decimal = _lenient("CPU_COST", types.Number(), Decimal(0))
+    memory: Decimal = _lenient("MEMORY_COST", types.Number(), Decimal(0))
+    disk: Decimal = _lenient("DISK_COST", types.Number(), Decimal(0))
+
+
+@dataclass(frozen=True, slots=True)
+class UsageSettings:
+    """Monitoring samples and showback."""
+
+    host_seconds: int = _lenient("HOST_MONITORING_EXPIRATION_TIME", types.Integer(0), 43200)
+    vm_seconds: int = _lenient("VM_MONITORING_EXPIRATION_TIME", types.Integer(0), 43200)
+    default_cost: CostSettings = _section("DEFAULT_COST", CostSettings)
+    only_running: bool = _lenient("SHOWBACK_ONLY_RUNNING", types.BOOLEAN, False)
+
+    @property
+    def expiration_seconds(self) -> tuple[int, int]:
+        """How long samples are kept, by their kind: hosts, then VMs."""
+        return self.host_seconds, self.vm_seconds
+
+
+@dataclass(frozen=True, slots=True)
 class MigrationSettings:
     """The limit of a live migration, and how the scheduler migrates VMs."""
 
@@ -413,6 +437,7 @@ class Config:
     vm_submit_on_hold: bool = _single("VM_SUBMIT_ON_HOLD", types.BOOLEAN, False)
     migration: MigrationSettings = _group(MigrationSettings)
     ha: HaSettings = _group(HaSettings)
+    usage: UsageSettings = _group(UsageSettings)
     vm_operations: VmOperationSettings = _group(VmOperationSettings)
     vnc_ports: VncPortSettings = _section("VNC_PORTS", VncPortSettings)
     log: LogSettings = _section("LOG", LogSettings)

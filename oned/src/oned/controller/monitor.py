@@ -14,7 +14,7 @@ from oned.controller.tasks import Tasks
 from oned.model.access.callers import SERVER
 from oned.model.calls.failures import Failure, not_supported
 from oned.model.tables.orders import Target
-from oned.resources import datastores
+from oned.resources import datastores, sampling
 from oned.resources.datastores import Datastore, measurements
 from oned.resources.hosts import records, reports
 from oned.resources.hosts.model import INIT, OFFLINE, Host
@@ -48,6 +48,7 @@ class Monitor:
         self._tasks = tasks
         self._config = changes.services.config
         self._reports = changes.services.observed.hosts
+        self._samples = changes.services.observed.samples
         self._watched: dict[int, tuple[str, str]] = {}
         self._ids: dict[str, int] = {}
         self._measured: dict[int, object] = {}
@@ -124,6 +125,7 @@ class Monitor:
                 self._fencer.note_contact(host.oid, is_alive=True)
                 await self._notice_reboot(host.oid, report)
                 self._reports[host.oid] = self._changes.services.now(), report
+                self._samples.publish(self._changes.read(sampling.take, host.oid, report))
                 await self._changes.decide(reports.record, host.oid, report)
                 if addresses := report.get("addresses"):
                     await self._changes.decide(records.record_addresses, host.oid, addresses)

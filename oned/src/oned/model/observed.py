@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from oned.agent.protocol import Report
+from oned.model.samples import Samples
 
 
 @dataclass(slots=True)
@@ -22,3 +23,5 @@ class Observed:
 
     orders: dict[str, Progress] = field(default_factory=dict)
     hosts: dict[int, tuple[int, Report]] = field(default_factory=dict)
+    samples: Samples = field(default_factory=Samples)
+    """Unlike the rest, these are on every server and outlast a term."""

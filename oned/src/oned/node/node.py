@@ -35,6 +35,7 @@ from oned.node.replica import Replica
 from oned.node.report import Report
 from oned.node.role_changes import RoleChanges
 from oned.node.runtime import Runtime
+from oned.node.sample_channel import SampleChannel
 from oned.node.server_status import ServerStatus
 from oned.node.settings import Observers, Settings
 from oned.node.snapshots import Snapshots
@@ -80,6 +81,7 @@ class Node:
         )
         self._connections = Connections()
         self.mailbox = Mailbox(self._replica, self._connections)
+        self.samples = SampleChannel(self._replica, self._connections)
         self._make_roles()
         self._make_trust(runtime)
         self._make_database(runtime, snapshot_directory)
@@ -190,6 +192,7 @@ class Node:
             removal=self._removal,
             corruption=self.corruption,
             snapshots=self.snapshots,
+            samples=self.samples,
             database_failed=self._database_failed,
         )
         self._driver = Driver(

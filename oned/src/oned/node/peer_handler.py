@@ -15,6 +15,7 @@ from oned.node.mailbox import Mailbox
 from oned.node.membership import Membership
 from oned.node.removal import Removal
 from oned.node.replica import Replica
+from oned.node.sample_channel import SampleChannel
 from oned.node.server_status import ServerStatus
 from oned.node.settings import Settings
 from oned.node.snapshots import Snapshots
@@ -28,6 +29,7 @@ from oned.node.transport.codec import (
     Frame,
     Hello,
     Remembered,
+    SampleData,
 )
 from oned.node.transport.links import Link
 from oned.raft.types import Configuration, ServerId
@@ -57,6 +59,7 @@ class PeerHandler:
         removal: Removal,
         corruption: CorruptionCheck,
         snapshots: Snapshots,
+        samples: SampleChannel,
         database_failed: Callable[[StorageError], None],
     ) -> None:
         self._replica = replica
@@ -73,6 +76,7 @@ class PeerHandler:
         self._removal = removal
         self._corruption = corruption
         self._snapshots = snapshots
+        self._samples = samples
         self._database_failed = database_failed
         self._reached: tuple[Configuration | None, tuple[bytes, ...]] = _NOBODY
 
@@ -147,6 +151,8 @@ class PeerHandler:
             return
         elif isinstance(frame, DigestRequest | DigestReply | DigestVerdict):
             self._corruption.received(link, frame)
+        elif isinstance(frame, SampleData):
+            self._samples.received(link, frame)
         elif (
             not isinstance(frame, Hello)
             and not self._mailbox.is_full

@@ -14,16 +14,12 @@ RESOURCES = (
 
 METHODS = {
     "cluster": "optimize plandelete planexecute",
-    "host": "monitoring",
-    "hostpool": "monitoring",
     "image": "restore",
     "system": "sql sqlquery",
     "vm": """
         attachpci attachsg backup backupcancel detachpci detachsg
-        monitoring
         resize restore
         updateconf updatenic vmgroupadd vmgroupdel""",
-    "vmpool": "accounting calculateshowback monitoring showback",
     "vn": "reserve",
 }
 

@@ -23,6 +23,7 @@ from oned.config import Config, Environment
 from oned.controller import Controller
 from oned.controller.drivers.builtin import drivers
 from oned.controller.drivers.ssh.driver import SshDriver
+from oned.controller.sample_relay import SampleRelay
 from oned.errors import (
     DatabaseDamaged,
     DatabaseFailed,
@@ -49,6 +50,7 @@ from oned.storage.backends import open_store
 from oned.storage.bootstrap import bootstrap_change
 from oned.storage.engine import Engine, SQLiteEngine
 from oned.storage.mirror import Mirror
+from oned.storage.sample_file import SampleFile
 from oned.storage.store import Store
 from oned.telemetry import destinations, logs, systemd
 from oned.telemetry import metrics as telemetry
@@ -260,6 +262,7 @@ class _Parts:
     admin: AdminServer
     hooks: HookRunner
     cloud: Controller
+    samples: SampleRelay
 
 
 def _settings(config: Config, environment: Environment) -> Settings:
@@ -373,7 +376,10 @@ def _build(config: Config, environment: Environment, store: Store) -> _Parts:
     cloud = Controller(api.changes, drivers(environment.ssh_directory, own_files))
     controller.Metrics(metrics.registry, cloud.ages, cloud.fencing)
     observers.changed = cloud.changed
-    return _Parts(store, node, peers, api, admin, hooks, cloud)
+    sample_file = SampleFile(environment.var / "monitoring.db")
+    samples = SampleRelay(api.changes.services, node.samples, sample_file)
+    node.samples.deliver = samples.received
+    return _Parts(store, node, peers, api, admin, hooks, cloud, samples)
 
 
 def _is_confirmed(node: Node) -> bool:
@@ -440,6 +446,7 @@ async def _take_part(config: Config, environment: Environment, ends: _Ends) -> i
         await parts.api.start()
         await parts.node.start(parts.peers)
         parts.node.observers.installed()
+        parts.samples.start()
         _settle_memory()
         systemd.notify("READY=1")
         _log.info("serving", port=config.port)
@@ -538,6 +545,7 @@ async def _stop(parts: _Parts) -> None:
     await parts.node.hand_over()
     await parts.hooks.close()
     await parts.api.stop()
+    await parts.samples.close()
     await parts.node.stop()
     await parts.cloud.close()
     await parts.admin.stop()

@@ -95,6 +95,21 @@ REPLICATED: dict[str, tuple[str, ...]] = {
         "uid",
         "egid",
     ),
+    "showback_months": ("oid", "cutoff", "cpu_cost", "memory_cost", "disk_cost", "only_running"),
+    "vm_accounting": (
+        "oid",
+        "vm",
+        "uid",
+        "gid",
+        "cpu",
+        "memory_mb",
+        "disk_mb",
+        "scale",
+        "stime",
+        "etime",
+        "traffic",
+        "summary",
+    ),
     "vm_short_forms": ("oid", "body"),
     "vm_spellings": ("oid", "stored_xml", "shown_xml"),
     "pool_control": ("tablename", "last_oid"),
@@ -131,6 +146,8 @@ LEVELS: dict[str, int] = {
     "quota_usage": 4,
     "resched_marks": 4,
     "scheduled_actions": 4,
+    "showback_months": 4,
+    "vm_accounting": 4,
     "vm_short_forms": 4,
     "vm_spellings": 4,
 }
@@ -441,6 +458,15 @@ CREATE: tuple[str, ...] = (
     PRIMARY KEY (vm, id)
 )
  WITHOUT ROWID""",
+    """CREATE TABLE IF NOT EXISTS showback_months (
+    oid INTEGER NOT NULL,
+    cutoff INTEGER NOT NULL,
+    cpu_cost TEXT NOT NULL,
+    memory_cost TEXT NOT NULL,
+    disk_cost TEXT NOT NULL,
+    only_running INTEGER NOT NULL,
+    PRIMARY KEY (oid)
+)""",
     """CREATE TABLE IF NOT EXISTS system_attributes (
     name VARCHAR(128) NOT NULL,
     body TEXT NOT NULL,
@@ -481,6 +507,25 @@ CREATE: tuple[str, ...] = (
     body TEXT NOT NULL,
     PRIMARY KEY (user_oid)
 )""",
+    """CREATE TABLE IF NOT EXISTS vm_accounting (
+    oid INTEGER NOT NULL,
+    vm INTEGER NOT NULL,
+    uid INTEGER NOT NULL,
+    gid INTEGER NOT NULL,
+    cpu TEXT NOT NULL,
+    memory_mb TEXT NOT NULL,
+    disk_mb INTEGER NOT NULL,
+    scale INTEGER NOT NULL,
+    stime INTEGER NOT NULL,
+    etime INTEGER NOT NULL,
+    traffic TEXT NOT NULL,
+    summary TEXT NOT NULL,
+    PRIMARY KEY (oid)
+)""",
+    """CREATE INDEX IF NOT EXISTS vm_accounting_scale_stime
+    ON vm_accounting (scale, stime)""",
+    """CREATE INDEX IF NOT EXISTS vm_accounting_uid_scale_stime
+    ON vm_accounting (uid, scale, stime)""",
     """CREATE TABLE IF NOT EXISTS vm_history (
     oid INTEGER NOT NULL,
     body TEXT NOT NULL,
@@ -836,6 +881,30 @@ MYSQL: tuple[str, ...] = (
     uid BIGINT NOT NULL,
     egid BIGINT NOT NULL,
     PRIMARY KEY (vm, id)
+)""",
+    """CREATE TABLE IF NOT EXISTS showback_months (
+    oid BIGINT NOT NULL,
+    cutoff BIGINT NOT NULL,
+    cpu_cost LONGTEXT NOT NULL,
+    memory_cost LONGTEXT NOT NULL,
+    disk_cost LONGTEXT NOT NULL,
+    only_running BIGINT NOT NULL,
+    PRIMARY KEY (oid)
+)""",
+    """CREATE TABLE IF NOT EXISTS vm_accounting (
+    oid BIGINT NOT NULL,
+    vm BIGINT NOT NULL,
+    uid BIGINT NOT NULL,
+    gid BIGINT NOT NULL,
+    cpu LONGTEXT NOT NULL,
+    memory_mb LONGTEXT NOT NULL,
+    disk_mb BIGINT NOT NULL,
+    scale BIGINT NOT NULL,
+    stime BIGINT NOT NULL,
+    etime BIGINT NOT NULL,
+    traffic LONGTEXT NOT NULL,
+    summary LONGTEXT NOT NULL,
+    PRIMARY KEY (oid)
 )""",
     """CREATE TABLE IF NOT EXISTS vm_short_forms (
     oid BIGINT NOT NULL,

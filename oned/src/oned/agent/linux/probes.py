@@ -9,6 +9,7 @@ from glob import glob
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.linux import bridges, files, libvirt, programs
+from oned.agent.linux.meter import Meter
 from oned.agent.protocol import Report, Space
 from oned.agent.system import Storage
 
@@ -23,6 +24,7 @@ class Probes:
         self._domain_types: set[str] = set()
         self._can_create_bridges = False
         self._ticks = (0, 0)
+        self._meter = Meter()
 
     async def describe(self, hypervisor: str) -> Report:
         memory, cpu, machine = _fields("/proc/meminfo"), _fields("/proc/cpuinfo"), os.uname()
@@ -46,6 +48,7 @@ class Probes:
             directories=[],
             problems=[],
             warnings=[],
+            usage=await self._meter.read(),
         )
         try:
             await self._check_emulator(report, hypervisor)

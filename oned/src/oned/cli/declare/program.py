@@ -224,6 +224,7 @@ class Program(NamedTuple):
         root: its XML element, if that is not the noun.
         pool_parameters: of the method that lists.
         extended_pool: the method of ``list --extended``.
+        extended_columns: the columns that need that method.
         info_parameters: of ``info``, between the id and ``decrypt``.
         beside: a resource whose list is put into this one's, since columns look at it.
         device: the vector and the attribute by which VM templates use one; it has ``orphans``.
@@ -243,6 +244,7 @@ class Program(NamedTuple):
     root: str = ""
     pool_parameters: tuple[Typed | Scalar, ...] = ()
     extended_pool: str = ""
+    extended_columns: tuple[str, ...] = ()
     info_parameters: tuple[Flag, ...] = ()
     beside: str = ""
     device: tuple[str, str] | None = None

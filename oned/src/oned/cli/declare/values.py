@@ -73,6 +73,11 @@ def size(path: str, unit: str = "K") -> Value:
     return value
 
 
+def byte_size(path: str) -> Value:
+    """A number of bytes; ``-`` when there is none."""
+    return lambda it: in_units(number(it, path) / _UNIT_STEP) if it.findtext(path) else "-"
+
+
 def local_time(path: str) -> Value:
     """Month, day and time; ``-`` when there is none."""
 

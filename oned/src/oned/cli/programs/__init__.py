@@ -28,10 +28,10 @@ def names() -> list[str]:
     return [module.name for module in iter_modules(__path__)]
 
 
-def load(name: str) -> click.Group:
+def load(name: str) -> click.Command:
     """Return the program called ``name``."""
     module = importlib.import_module(f"{__name__}.{name}")
     if not hasattr(module, "__path__"):
         return build(module.PROGRAM)
-    found: click.Group = getattr(importlib.import_module(f"{module.__name__}.commands"), name)
+    found: click.Command = getattr(importlib.import_module(f"{module.__name__}.commands"), name)
     return found

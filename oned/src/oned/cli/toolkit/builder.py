@@ -71,7 +71,9 @@ def _add_list(group: click.Group, program: Program, prepare: Prepare) -> None:
     def command(
         session: Session, options: ListOptions, form: str | None, typed: inputs.Words
     ) -> None:
-        method = program.extended_pool if _EXTENDED.name in typed else resource.pool
+        wanted = table if form else layouts.read(str(group.name), options.layout, program.columns)
+        needs_more = wanted.needed(options).intersection(program.extended_columns)
+        method = program.extended_pool if _EXTENDED.name in typed or needs_more else resource.pool
         parameters = inputs.values(session, program.pool_parameters, typed)
 
         def rows(pool: _Element) -> list[_Element]:
@@ -82,7 +84,6 @@ def _add_list(group: click.Group, program: Program, prepare: Prepare) -> None:
             return found
 
         if form is None:
-            wanted = layouts.read(str(group.name), options.layout, program.columns)
             wanted.show(lambda: rows(session.document(method, *parameters)), options)
             return
         # Loaded late, as all that knows XML: a help text needs none of it.

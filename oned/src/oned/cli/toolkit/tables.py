@@ -90,6 +90,11 @@ class Table:
         """Columns by name, in that order."""
         return [self._named(name) for name in names]
 
+    def needed(self, options: ListOptions) -> set[str]:
+        """Return the names of the columns that are shown or filtered by."""
+        filtered = [match[1] for match in map(_FILTER.fullmatch, options.filters) if match]
+        return {each.name for each in self.chosen([*(options.columns or self.default), *filtered])}
+
     def _named(self, name: str) -> Column:
         for known, column in self.columns.items():
             if name and name.upper() in {known.upper(), column.alias}:

@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 
 from oned.agent.protocol import Order, Query, Report, Result, Space, Token
+from oned.agent.usage import Usage
 
 IMAGE_MB = 1024
 _CPU = 8 * 100
@@ -63,6 +64,7 @@ class DummyConnection:
                 directories=[],
                 problems=[],
                 warnings=[],
+                usage=Usage(received=0, sent=0, clock_ms=0, age_seconds=0, domains={}),
             )
             await asyncio.sleep(interval_seconds)
 

@@ -47,6 +47,9 @@ UPDATED = Reactions()
 RENAMED = Reactions()
 """An object got a new name."""
 
+WRITTEN = Reactions()
+"""An object is about to be stored. A reaction may run twice, and edits no other object."""
+
 _DERIVED: dict[type[PoolObject], list[tuple[Layout, Callable[[Call, Any], Row | None]]]] = {}
 
 
@@ -90,6 +93,7 @@ class Draft:
         for value, write in list(self._rows.values()):
             write(value)
         for (model, oid), found in self._objects.items():
+            WRITTEN.run(self, found)
             self._set_references(found)
             self._set(model.KIND.rows, (oid,), found.row())
             self._set_derived(model, oid, found)

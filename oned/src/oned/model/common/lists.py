@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import NamedTuple, TypeAlias
 
 from oned.model.calls import access
 from oned.model.calls.access import Condition
@@ -44,6 +44,15 @@ class Chosen(NamedTuple):
             self.parameters,
         )
 
+    def ids(self) -> Statement:
+        """Build the query for the ids alone, in ascending order."""
+        table = self.kind.table
+        return Statement(
+            f"SELECT oid FROM {table} INDEXED BY {table}_access{self.condition}"  # noqa: S608
+            f" ORDER BY oid{self.page}",
+            self.parameters,
+        )
+
     def size(self) -> Statement:
         """Build the query for the total size of the bodies, in bytes."""
         table = self.kind.table
@@ -75,6 +84,23 @@ class Listing:
     has_parts: bool = False
 
 
+Parts: TypeAlias = Generator[str, None, None]
+
+
+@dataclass(frozen=True, slots=True)
+class Stream:
+    """An answer that is computed while it is sent.
+
+    Attributes:
+        root: its XML element.
+        parts: yields the content after every few milliseconds of work, even if there is none, so
+            that other calls get their turn. It may be started more than once.
+    """
+
+    root: str
+    parts: Callable[[], Parts]
+
+
 def choose(
     call: Call,
     kind: Kind,
@@ -101,7 +127,7 @@ def choose(
     may_see = access.visible(
         call.caller, kind, call.rules, call.reader, only_own=filter_flag == MINE
     )
-    for text, values in (_chosen(call, filter_flag), may_see, where):
+    for text, values in (by_filter(call, filter_flag), may_see, where):
         if text:
             conditions.append(f"({text})")
             parameters.extend(values)
@@ -125,7 +151,8 @@ def _order(call: Call) -> str:
     return "ASC" if order == "ASC" else "DESC"
 
 
-def _chosen(call: Call, filter_flag: int) -> Condition:
+def by_filter(call: Call, filter_flag: int) -> Condition:
+    """Build the condition on ``uid`` and ``gid`` that a pool's filter stands for."""
     caller = call.caller
     if filter_flag == ALL:
         return Condition()

@@ -15,6 +15,10 @@ READ_MAX = 5000
 """The newest rows that an answer has."""
 
 
+def key(oid: int, number: int) -> int:
+    return oid * _NUMBERS + number
+
+
 class Piece(NamedTuple):
     """One row of a series."""
 
@@ -30,7 +34,7 @@ class Series:
         self.rows = Table(table, Piece, level=Level.VMS, has_counter=has_counter)
 
     def row(self, oid: int, number: int, body: str) -> Piece:
-        return Piece(oid * _NUMBERS + number, body)
+        return Piece(key(oid, number), body)
 
     def read(self, reader: Reader, oid: int) -> str:
         """Those of a VM, the oldest first."""

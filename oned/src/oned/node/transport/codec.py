@@ -30,7 +30,10 @@ PROTOCOL = 1
 DIGESTS = "digests"
 """Answers with digests of its tables, and hears what they came to."""
 
-SUPPORTS: tuple[str, ...] = (DIGESTS,)
+SAMPLES = "samples"
+"""Exchanges monitoring samples."""
+
+SUPPORTS: tuple[str, ...] = (DIGESTS, SAMPLES)
 """What this release can do that a former one of the same protocol cannot, by name.
 
 A former release closes the connection on a frame that it does not know, and passes over fields of
@@ -162,7 +165,16 @@ class DigestVerdict:
     text: str
 
 
-Frame: TypeAlias = Hello | Adopt | DigestRequest | DigestReply | DigestVerdict | Message
+@dataclass(frozen=True, slots=True)
+class SampleData:
+    """A message of ``oned.controller.sample_relay``."""
+
+    data: bytes
+
+
+Frame: TypeAlias = (
+    Hello | Adopt | DigestRequest | DigestReply | DigestVerdict | SampleData | Message
+)
 
 _KINDS: tuple[type, ...] = (
     Hello,
@@ -177,6 +189,7 @@ _KINDS: tuple[type, ...] = (
     DigestRequest,
     DigestReply,
     DigestVerdict,
+    SampleData,
 )
 _NUMBERS = {kind: bytes((number,)) for number, kind in enumerate(_KINDS)}
 _DECODERS: tuple[msgspec.msgpack.Decoder[Frame], ...] = tuple(

@@ -48,6 +48,10 @@ class Link:
         self._wake = asyncio.Event()
         self._writer = asyncio.create_task(self._write(), name=f"peer-writer {name}")
 
+    @property
+    def queued_bytes(self) -> int:
+        return self._queued_bytes
+
     def supports(self, name: str) -> bool:
         """Whether the peer said that it can do this: see ``codec.SUPPORTS``."""
         return self.hello is not None and name in self.hello.supports

@@ -8,6 +8,7 @@ from oned.agent.protocol import Report
 from oned.model.calls.call import Call
 from oned.model.calls.draft import save
 from oned.model.pools import xml
+from oned.model.samples import HostSample
 from oned.resources.clusters import Cluster
 from oned.resources.hosts import fences
 from oned.resources.hosts.model import DISABLED, ERROR, MONITORED, OFFLINE, Host
@@ -44,19 +45,21 @@ def record_error(call: Call, oid: int, reason: str) -> None:
     _write(call, host, host.body(), reason)
 
 
+def sample(oid: int, time: int, report: Report) -> HostSample:
+    """Extract the host's load from a report."""
+    cpu, memory, usage = report["used_cpu"], report["used_memory_kb"], report.get("usage")
+    free = report["total_cpu"] - cpu, report["total_memory_kb"] - memory
+    traffic = (usage["received"], usage["sent"]) if usage else (0, 0)
+    return HostSample(oid, time, *free, cpu, memory, *traffic)
+
+
 def with_sample(call: Call, oid: int, body: str) -> str:
-    """A host's body with its last report, which only the leader has."""
-    if oid not in call.reader.observed.hosts:
-        return body
-    time, report = call.reader.observed.hosts[oid]
-    cpu, memory = report["used_cpu"], report["used_memory_kb"]
-    sample = (
-        f"<TIMESTAMP>{time}</TIMESTAMP><ID>{oid}</ID><CAPACITY>"
-        f"<FREE_CPU>{report['total_cpu'] - cpu}</FREE_CPU>"
-        f"<FREE_MEMORY>{report['total_memory_kb'] - memory}</FREE_MEMORY>"
-        f"<USED_CPU>{cpu}</USED_CPU><USED_MEMORY>{memory}</USED_MEMORY></CAPACITY>"
-    )
-    return f"<MONITORING>{sample}</MONITORING>".join(body.rsplit("<MONITORING/>", 1))
+    """Add the current sample to a host's body, or else the load in its last report."""
+    observed = call.reader.observed
+    found = observed.samples.hosts.get(oid)
+    if found is None and oid in observed.hosts:
+        found = sample(oid, *observed.hosts[oid])
+    return found.to_xml().join(body.rsplit("<MONITORING/>", 1)) if found else body
 
 
 def _list_strays(host: Host, report: Report) -> None:

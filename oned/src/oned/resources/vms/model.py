@@ -58,6 +58,12 @@ class HistoryRecord:
     gid: int = -1
     request_id: int = -1
 
+    @staticmethod
+    def parse(text: str) -> HistoryRecord:
+        record = _read_record(Body(f"<VM><HISTORY_RECORDS>{text}</HISTORY_RECORDS></VM>"))
+        assert record is not None
+        return record
+
     def close(self, now: int) -> None:
         """End the stay, and each of its phases that has begun."""
         for phase in ("", "p", "r", "e"):

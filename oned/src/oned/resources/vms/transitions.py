@@ -6,6 +6,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import dated
 from oned.model.pools import xml
 from oned.model.tables import series
+from oned.resources.vms import ledger
 from oned.resources.vms.model import HistoryRecord, Vm
 
 
@@ -15,6 +16,7 @@ def open_record(draft: Draft, vm: Vm, record: HistoryRecord) -> None:
         former.close(draft.call.now)
         row = series.HISTORY.row(vm.oid, former.seq, former.to_xml())
         draft.put(series.HISTORY.rows, row, is_new=True)
+        ledger.close(draft, former)
         record.seq = former.seq + 1
     vm.record = record
 

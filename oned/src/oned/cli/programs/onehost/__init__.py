@@ -133,5 +133,4 @@ PROGRAM = Program(
             "fenced",
         ),
     ),
-    later=("monitoring",),
 )

@@ -9,6 +9,7 @@ from oned.cli.declare.parameters import Argument, Flag, Option
 from oned.cli.declare.program import CLUSTER
 from oned.cli.declare.values import number
 from oned.cli.programs.onehost import PROGRAM, STATE
+from oned.cli.programs.onehost.monitoring import monitoring
 from oned.cli.terminal import echo
 from oned.cli.toolkit import inputs
 from oned.cli.toolkit.builder import build
@@ -36,6 +37,7 @@ _HOSTS = Argument("range|hostid_list", default="")
 _IN_CLUSTER = CLUSTER._replace(description="Only the hosts of this cluster")
 
 onehost = build(PROGRAM)
+onehost.add_command(monitoring)
 
 
 @onehost.command("create")

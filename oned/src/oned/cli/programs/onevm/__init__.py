@@ -5,7 +5,7 @@ from __future__ import annotations
 from oned.cli.declare import ownership, vm_values
 from oned.cli.declare.parameters import Option
 from oned.cli.declare.program import RENAME, UPDATE, Column, Program, amount
-from oned.cli.declare.values import duration, joined, text
+from oned.cli.declare.values import byte_size, duration, joined, text
 from oned.cli.programs.onevm import (
     configuration,
     devices,
@@ -14,6 +14,13 @@ from oned.cli.programs.onevm import (
     schedules,
     sections,
     snapshots,
+)
+
+_USAGE = (
+    Column("UCPU", "Used CPU, in percent of a core", 6, text("MONITORING/CPU", missing="0")),
+    amount("UMEM", "Used memory", "MONITORING/MEMORY", "K"),
+    Column("NETRX", "Received", 7, byte_size("MONITORING/NETRX")),
+    Column("NETTX", "Sent", 7, byte_size("MONITORING/NETTX")),
 )
 
 PROGRAM = Program(
@@ -27,6 +34,7 @@ PROGRAM = Program(
         Option("", "--search", "query", "Let the server search, such as VM.NAME=web"),
     ),
     extended_pool="one.vmpool.infoextended",
+    extended_columns=tuple(each.name for each in _USAGE),
     beside="cluster",
     columns=(
         *ownership.COLUMNS,
@@ -47,6 +55,7 @@ PROGRAM = Program(
             adjusts=True,
             extra=True,
         ),
+        *(each._replace(extra=True) for each in _USAGE),
     ),
     sections=sections.SECTIONS,
     commands=(

@@ -1,0 +1,93 @@
+"""Reads the usage counters of a host and its domains."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+import time
+
+from oned.agent.errors import Failed, Unavailable
+from oned.agent.linux import libvirt
+from oned.agent.usage import DomainUsage, Usage
+
+_WAIT_SECONDS = 1
+_DOMAINS_MAX = 2000
+"""Keeps a report within the size of a reply."""
+_WRAP = 2**53
+"""The leader rejects larger numbers."""
+_GROUPS = ("--cpu-total", "--balloon", "--interface", "--block")
+_DISK = re.compile(r"^ *block\.(\d+)\.path=.*/disk\.(\d+)\b", re.MULTILINE)
+
+_Reading = tuple[float, dict[str, DomainUsage]]
+
+
+class Meter:
+    """Asks libvirt in the background, so that a hanging guest cannot make a report late."""
+
+    def __init__(self) -> None:
+        self._reading: asyncio.Task[_Reading] | None = None
+
+    async def read(self) -> Usage:
+        """Return the counters. If libvirt is slow, the next call returns those of the domains."""
+        late = self._collect()
+        self._reading = self._reading or asyncio.create_task(_read_domains())
+        await asyncio.wait([self._reading], timeout=_WAIT_SECONDS)
+        measured, domains = self._collect() or late or (time.monotonic(), {})
+        received, sent = _traffic()
+        return Usage(
+            received=received,
+            sent=sent,
+            clock_ms=int(measured * 1000),
+            age_seconds=int(time.monotonic() - measured),
+            domains=domains,
+        )
+
+    def _collect(self) -> _Reading | None:
+        if self._reading is None or not self._reading.done():
+            return None
+        finished, self._reading = self._reading, None
+        return finished.result()
+
+
+async def _read_domains() -> _Reading:
+    try:
+        text = await libvirt.query("domstats", "--nowait", "--list-running", *_GROUPS)
+    except (Failed, Unavailable):  # The report's problems say why.
+        text = ""
+    return time.monotonic(), parse(text)
+
+
+def parse(domstats: str) -> dict[str, DomainUsage]:
+    """Read the output of ``virsh domstats``. A busy domain lacks its disks, and is left out."""
+    parts = re.split(r"^Domain: '(.*)'$", domstats, flags=re.MULTILINE)
+    return {
+        name: _domain(text)
+        for name, text in list(zip(parts[1::2], parts[2::2]))[:_DOMAINS_MAX]
+        if "balloon.rss=" in text
+    }
+
+
+def _domain(text: str) -> DomainUsage:
+    def total(key: str, unit: int = 1) -> int:
+        return sum(map(int, re.findall(rf" {key}=(\d+)", text))) // unit % _WRAP
+
+    return DomainUsage(
+        cpu_ms=total(r"cpu\.time", 10**6),
+        memory_kb=total(r"balloon\.rss"),
+        received=total(r"net\.\d+\.rx\.bytes"),
+        sent=total(r"net\.\d+\.tx\.bytes"),
+        read_bytes=total(r"block\.\d+\.rd\.bytes"),
+        reads=total(r"block\.\d+\.rd\.reqs"),
+        written_bytes=total(r"block\.\d+\.wr\.bytes"),
+        writes=total(r"block\.\d+\.wr\.reqs"),
+        disks={disk: total(rf"block\.{at}\.physical", 2**20) for at, disk in _DISK.findall(text)},
+    )
+
+
+def _traffic() -> tuple[int, int]:
+    """Sum the physical interfaces: bridges, bonds and taps would count the same packets again."""
+    with open("/proc/net/dev", errors="replace") as file:
+        lines = [line.replace(":", " ").split() for line in file if ":" in line]
+    physical = [it for it in lines if os.path.exists(f"/sys/class/net/{it[0]}/device")]
+    return sum(int(it[1]) for it in physical) % _WRAP, sum(int(it[9]) for it in physical) % _WRAP

@@ -1,0 +1,38 @@
+"""``oneacct``: its columns. The command, which has no subcommands, is in ``commands``."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from oned.cli.declare import vm_values
+from oned.cli.declare.program import Column, Program, amount
+from oned.cli.declare.values import byte_size, in_units, local_time, number, text
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+
+def _disk(record: _Element) -> str:
+    return in_units(sum(number(each, "SIZE") for each in record.iterfind("VM/TEMPLATE/DISK")), "M")
+
+
+PROGRAM = Program(
+    noun="acct",
+    plural="accounting records",
+    columns=(
+        Column("UID", "ID of the owner", 4, text("VM/UID"), adjusts=True, extra=True),
+        Column("VID", "ID of the VM", 4, text("OID"), adjusts=True),
+        Column("SEQ", "Number of the record", 3, text("SEQ"), adjusts=True, extra=True),
+        Column("HOSTNAME", "Host", 15, text("HOSTNAME"), left=True),
+        Column("ACTION", "What ended the record", 16, vm_values.ACTION, left=True),
+        Column("START_TIME", "Start", 14, local_time("STIME")),
+        Column("END_TIME", "End", 14, local_time("ETIME")),
+        amount("MEMORY", "Memory", "VM/TEMPLATE/MEMORY", "M"),
+        Column("CPU", "Reserved host CPUs", 3, text("VM/TEMPLATE/CPU"), adjusts=True),
+        Column("NETRX", "Bytes received", 6, byte_size("VM/MONITORING/NETRX")),
+        Column("NETTX", "Bytes sent", 6, byte_size("VM/MONITORING/NETTX")),
+        Column("DISK", "Size of all disks", 6, _disk, adjusts=True),
+    ),
+    sections=(),
+    commands=(),
+)

@@ -1,0 +1,78 @@
+"""``oneshowback list`` and ``oneshowback calculate``."""
+
+from __future__ import annotations
+
+from datetime import datetime
+from typing import TYPE_CHECKING
+
+import click
+
+from oned.cli.command import ResourceGroup
+from oned.cli.programs.oneshowback import PROGRAM
+from oned.cli.toolkit import layouts, reports
+from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.resource import document_options
+from oned.cli.toolkit.tables import ListOptions, list_options
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+    from oned.cli.toolkit.session import Session
+
+_MONTH = click.DateTime(["%m/%Y", "%Y-%m", *reports.TIME.formats])
+_start = click.option("-s", "--start", type=_MONTH, metavar="MM/YYYY", help="The first month")
+_end = click.option("-e", "--end", type=_MONTH, metavar="MM/YYYY", help="The last month")
+
+oneshowback = ResourceGroup(name="oneshowback", help="Report the monthly cost of virtual machines.")
+
+
+@oneshowback.command("list")
+@connected
+@_start
+@_end
+@reports.user_option
+@reports.group_option
+@list_options(PROGRAM.columns)
+@document_options
+def list_costs(
+    session: Session,
+    *,
+    options: ListOptions,
+    form: str | None,
+    start: datetime | None,
+    end: datetime | None,
+    **given: str | None,
+) -> None:
+    """List the costs of the months that have been calculated."""
+    table = layouts.read("oneshowback", options.layout, PROGRAM.columns)
+
+    def fetch() -> _Element:
+        owner = reports.owner_filter(session, given["user"])
+        found = session.document("one.vmpool.showback", owner, *_month(start), *_month(end))
+        reports.narrow(session, found, "GID", "group", given["group"])
+        found[:] = table.filtered(list(found), options)
+        return found
+
+    if form:
+        from oned.cli.toolkit.documents import print_document  # noqa: PLC0415 (slow to import)
+
+        options.refuse_for_documents()
+        print_document(fetch(), form, lists=("SHOWBACK",))
+    else:
+        table.show(fetch, options)
+
+
+@oneshowback.command("calculate")
+@connected
+@_start
+@_end
+def calculate(session: Session, start: datetime | None, end: datetime | None) -> None:
+    """Calculate the costs up to now, with the present default prices."""
+    session.call("one.vmpool.calculateshowback", *_month(start), *_month(end))
+
+
+def _month(date: datetime | None) -> tuple[int, int]:
+    return (date.month, date.year) if date else (reports.NO_LIMIT, reports.NO_LIMIT)
+
+
+reports.reserve_start_option(list_costs)

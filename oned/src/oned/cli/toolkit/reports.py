@@ -1,0 +1,43 @@
+"""Options and filters of the commands that report on a period."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import click
+
+from oned.cli.declare.values import number
+from oned.cli.toolkit.resource import Resource
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+    from oned.cli.toolkit.session import Session
+
+NO_LIMIT = -1
+
+_ALL = -2
+_DAYS, _HOURS = ("%m/%d/%Y", "%Y/%m/%d", "%Y-%m-%d"), ("", " %H:%M", " %H:%M:%S")
+TIME = click.DateTime([day + hour for day in _DAYS for hour in _HOURS])
+
+user_option = click.option("-u", "--userfilter", "user", metavar="user", help="Only this owner")
+group_option = click.option("-g", "--group", metavar="group", help="Only this group")
+
+
+def owner_filter(session: Session, user: str | None) -> int:
+    """Return the API's filter for ``--userfilter``."""
+    return _ALL if user is None else session.identify(Resource("user"), user)
+
+
+def narrow(session: Session, records: _Element, path: str, noun: str, name: str | None) -> None:
+    """Keep the records that have the id of the named object at a path; without a name, all."""
+    if name is not None:
+        oid = session.identify(Resource(noun), name)
+        records[:] = [each for each in records if number(each, path) == oid]
+
+
+def reserve_start_option(command: click.Command) -> None:
+    """Take ``-s`` away from ``--size``: reports use it for ``--start``."""
+    for option in command.params:
+        if "--size" in option.opts:
+            option.opts = ["--size"]

@@ -1,0 +1,129 @@
+"""Monitoring samples. Every server keeps them outside the log, and no decision depends on them."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from typing import ClassVar, TypeAlias
+
+from msgspec import Struct
+
+QUEUE_MAX = 100_000
+"""Samples that may wait to be sent or saved. Beyond that, the oldest are dropped."""
+
+HOST, VM = 0, 1
+"""The kinds of samples."""
+
+
+class _Sample(Struct, array_like=True, frozen=True, gc=False):
+    """Files and peers get the fields by position: only append new ones, with a default."""
+
+    oid: int
+    time: int
+
+
+class HostSample(_Sample, tag=HOST, frozen=True):
+    """A host's load. CPU is in percent of a core, and traffic in bytes since its boot."""
+
+    KIND: ClassVar[int] = HOST
+
+    free_cpu: int
+    free_memory_kb: int
+    used_cpu: int
+    used_memory_kb: int
+    received: int
+    sent: int
+
+    def to_xml(self) -> str:
+        return (
+            f"<MONITORING><TIMESTAMP>{self.time}</TIMESTAMP><ID>{self.oid}</ID><CAPACITY>"
+            f"<FREE_CPU>{self.free_cpu}</FREE_CPU><FREE_MEMORY>{self.free_memory_kb}</FREE_MEMORY>"
+            f"<USED_CPU>{self.used_cpu}</USED_CPU><USED_MEMORY>{self.used_memory_kb}</USED_MEMORY>"
+            f"</CAPACITY><SYSTEM><NETRX>{self.received}</NETRX><NETTX>{self.sent}</NETTX></SYSTEM>"
+            "</MONITORING>"
+        )
+
+
+class VmSample(_Sample, tag=VM, frozen=True):
+    """A guest's load, with the counters of ``oned.agent.usage.DomainUsage``.
+
+    Attributes:
+        clock_ms: the host's monotonic clock.
+        load: CPU use since the previous sample, in hundredths of a percent of a core.
+    """
+
+    KIND: ClassVar[int] = VM
+
+    host_id: int
+    clock_ms: int
+    load: int
+    cpu_ms: int
+    memory_kb: int
+    received: int
+    sent: int
+    read_bytes: int
+    reads: int
+    written_bytes: int
+    writes: int
+    disks: tuple[tuple[int, int], ...]
+
+    def to_xml(self) -> str:
+        sizes = [
+            f"<DISK_SIZE><ID>{disk_id}</ID><SIZE>{size_mb}</SIZE></DISK_SIZE>"
+            for disk_id, size_mb in self.disks
+        ]
+        return (
+            f"<MONITORING><CPU>{self.load / 100}</CPU><DISKRDBYTES>{self.read_bytes}</DISKRDBYTES>"
+            f"<DISKRDIOPS>{self.reads}</DISKRDIOPS><DISKWRBYTES>{self.written_bytes}</DISKWRBYTES>"
+            f"<DISKWRIOPS>{self.writes}</DISKWRIOPS>{''.join(sizes)}<ID>{self.oid}</ID>"
+            f"<MEMORY>{self.memory_kb}</MEMORY><NETRX>{self.received}</NETRX>"
+            f"<NETTX>{self.sent}</NETTX><TIMESTAMP>{self.time}</TIMESTAMP></MONITORING>"
+        )
+
+
+Sample: TypeAlias = HostSample | VmSample
+
+
+class Samples:
+    """This server's samples.
+
+    Attributes:
+        hosts: the current sample of each host, by id; ``vms`` has those of VMs.
+        unsent: samples that this server took as the leader, and has yet to send and save.
+        saved: reads the saved samples of a kind and id after a time, in short runs, oldest first.
+    """
+
+    def __init__(self) -> None:
+        self.hosts: dict[int, HostSample] = {}
+        self.vms: dict[int, VmSample] = {}
+        self.unsent: deque[Sample] = deque(maxlen=QUEUE_MAX)
+        self.saved: Callable[[int, int, int], Iterable[list[Sample]]] = lambda *_: ()
+
+    def publish(self, samples: list[Sample]) -> None:
+        """Add samples that this server has taken."""
+        self.make_current(samples)
+        self.unsent.extend(samples)
+
+    def make_current(self, samples: list[Sample]) -> None:
+        for sample in samples:
+            if isinstance(sample, VmSample):
+                self.vms[sample.oid] = sample
+            else:
+                self.hosts[sample.oid] = sample
+
+    def expire(self, before: int) -> None:
+        """Stop treating older samples as current."""
+        self.hosts = {oid: it for oid, it in self.hosts.items() if it.time >= before}
+        self.vms = {oid: it for oid, it in self.vms.items() if it.time >= before}
+
+    def current(self, kind: int, oid: int) -> Sample | None:
+        return self.vms.get(oid) if kind == VM else self.hosts.get(oid)
+
+    def series(self, kind: int, oid: int, after: int) -> Iterator[list[Sample]]:
+        """Like ``saved``, followed by the current sample if that is not saved yet."""
+        newest = after
+        for run in self.saved(kind, oid, after):
+            newest = run[-1].time if run else newest
+            yield run
+        current = self.current(kind, oid)
+        yield [current] if current and current.time > newest else []

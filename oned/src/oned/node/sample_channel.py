@@ -1,0 +1,43 @@
+"""Carries monitoring samples between members, outside the log. Frames may be lost."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from oned.node.connections import Connections
+from oned.node.replica import Replica
+from oned.node.transport.codec import SAMPLES, SampleData
+from oned.node.transport.links import Link
+
+BACKLOG_BYTES = 2**20
+"""A peer with so much data waiting gets no samples, which would delay Raft's messages."""
+
+
+class SampleChannel:
+    """Leaves out peers of earlier releases, which close the connection on an unknown frame.
+
+    Attributes:
+        deliver: gets the sender's name and the data of each frame.
+    """
+
+    def __init__(self, replica: Replica, connections: Connections) -> None:
+        self._replica = replica
+        self._connections = connections
+        self.deliver: Callable[[str, bytes], None] = lambda _name, _data: None
+
+    def peers(self) -> list[str]:
+        """Return the names of the connected members that exchange samples."""
+        return sorted({it.name for it in self._connections.greeted() if self._takes_part(it)})
+
+    def send(self, name: str, data: bytes) -> None:
+        link = self._connections.link(name)
+        if link is not None and self._takes_part(link) and link.queued_bytes < BACKLOG_BYTES:
+            link.send(SampleData(data))
+
+    def received(self, link: Link, frame: SampleData) -> None:
+        if self._takes_part(link):
+            self.deliver(link.name, frame.data)
+
+    def _takes_part(self, link: Link) -> bool:
+        is_member = self._replica.core.configuration.named(link.name) is not None
+        return is_member and not link.refused and link.supports(SAMPLES)

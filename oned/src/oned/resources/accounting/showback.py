@@ -1,0 +1,183 @@
+"""The monthly cost of VMs.
+
+A calculation stores only each month's prices and cut-off time, so it is one small log entry for any
+number of VMs. The costs follow from that and the ledger whenever they are read.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from calendar import timegm
+from collections import defaultdict
+from decimal import ROUND_HALF_UP, Context, Decimal
+from typing import NamedTuple
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import unauthorized, wrong_parameter
+from oned.model.calls.registry import Registry, integer
+from oned.model.common.lists import Parts, Stream
+from oned.model.pools import xml
+from oned.model.tables.table import Table
+from oned.resources.accounting import records
+from oned.resources.accounting.records import NO_LIMIT, Selection
+from oned.resources.vms.ledger import LEDGER, NEVER, Account
+from oned.resources.vms.model import Vm
+from oned.template import types
+
+_YEARS = range(1970, 3000)
+_MONTHS = range(12 * _YEARS.start, 12 * _YEARS.stop)
+_PERIOD = tuple(integer(f"{at}_{unit}") for at in ("start", "end") for unit in ("month", "year"))
+_CENT, _ROUNDING = Decimal("0.01"), Context(prec=60, rounding=ROUND_HALF_UP)
+_NUMBER = types.Number(most=2**63)
+
+
+class Month(NamedTuple):
+    """A calculated month in UTC, with the settings of oned.conf at the time of the calculation.
+
+    Attributes:
+        oid: the number of months since January of the year 0.
+        cutoff: the end of the month, or the time of the calculation if that was earlier.
+    """
+
+    oid: int
+    cutoff: int
+    cpu_cost: str
+    memory_cost: str
+    disk_cost: str
+    only_running: int
+
+
+CALCULATED = Table("showback_months", Month, level=LEDGER.level)
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods."""
+    with registry.since(CALCULATED.level):
+        registry.write(
+            "one.vmpool.calculateshowback",
+            _calculate,
+            *_PERIOD,
+            when_disabled=True,
+            rights=("group 0",),
+            summary="Calculate the cost of all virtual machines in a range of months",
+        )
+        registry.read(
+            "one.vmpool.showback",
+            _showback,
+            *(integer("filter"), *_PERIOD),
+            summary="The calculated cost of virtual machines by month, as XML",
+        )
+
+
+def _calculate(call: Call, *period: int) -> str:
+    if not call.caller.is_admin:
+        raise unauthorized(call.caller.uid, "Action reserved for group 0 only")
+    wanted, settings = _months(*period), call.config.usage
+    records.require_complete(call)
+    cost = settings.default_cost
+    terms = f"{cost.cpu:f}", f"{cost.memory:f}", f"{cost.disk:f}", int(settings.only_running)
+    with Draft(call) as draft:
+        for month in range(_month_at(records.first_time(call)), _month_at(call.now) + 1):
+            if month in wanted:
+                draft.put(CALCULATED, Month(month, min(_start(month + 1), call.now), *terms))
+    return " "
+
+
+def _showback(call: Call, flag: int, *period: int) -> Stream:
+    wanted, selection = _months(*period), Selection(call, flag)
+
+    def parts() -> Parts:
+        for month in CALCULATED.find(call.reader):
+            if month.oid in wanted:
+                yield from _bills(selection, month)
+
+    return Stream("SHOWBACK_RECORDS", parts)
+
+
+def _bills(selection: Selection, month: Month) -> Parts:
+    """Render one bill for each VM and each owner that it had in the month."""
+    bills: defaultdict[tuple[int, int], _Bill] = defaultdict(lambda: _Bill(month))
+    current = None
+    for run in selection.overlapping(_start(month.oid), month.cutoff):
+        finished: list[_Bill] = []
+        for row, vm in run:
+            if row.vm != current:
+                finished += bills.values()
+                bills.clear()
+                current = row.vm
+            bills[row.owner].add(row, vm)
+        yield "".join([each.to_xml() for each in finished])
+    yield "".join([each.to_xml() for each in bills.values()])
+
+
+class _Bill:
+    """Sums records by the second, and rounds once."""
+
+    def __init__(self, month: Month) -> None:
+        self._month = month
+        self._names: dict[str, object] = {}
+        self._sums: defaultdict[str, Decimal] = defaultdict(Decimal)
+
+    def add(self, row: Account, vm: Vm) -> None:
+        month, record = self._month, vm.current_history
+        placed = self._seconds(record.stime, record.etime)
+        running = self._seconds(record.rstime, record.retime)
+        charged = running if month.only_running else placed
+        costs = {
+            name: amount * _number(vm.spec.get(name) or "", default_price)
+            for name, default_price, amount in (
+                ("CPU_COST", month.cpu_cost, charged * _number(row.cpu)),
+                ("MEMORY_COST", month.memory_cost, charged * _number(row.memory_mb)),
+                ("DISK_COST", month.disk_cost, placed * row.disk_mb),
+            )
+        }
+        costs.update(TOTAL_COST=sum(costs.values(), Decimal()), HOURS=placed, RHOURS=running)
+        for name, value in costs.items():
+            self._sums[name] += value
+        self._names.update(VMID=vm.oid, VMNAME=vm.name, UID=vm.uid, GID=vm.gid)
+        self._names.update(UNAME=vm.uname, GNAME=vm.gname)
+
+    def to_xml(self) -> str:
+        year, month = divmod(self._month.oid, 12)
+        sums = {
+            name: f"{_ROUNDING.quantize(value / 3600, _CENT):f}".removesuffix(".00")
+            for name, value in self._sums.items()
+        }
+        return xml.record("SHOWBACK", {**self._names, "YEAR": year, "MONTH": month + 1, **sums})
+
+    def _seconds(self, start: int, end: int) -> Decimal:
+        overlap = min(end or NEVER, self._month.cutoff) - max(start, _start(self._month.oid))
+        return Decimal(max(overlap, 0) if start else 0)
+
+
+def _number(text: str, default: str = "0") -> Decimal:
+    try:
+        return _NUMBER.parse(text)
+    except ValueError:  # It is missing, or an earlier release stored it unchecked.
+        return Decimal(default)
+
+
+def _months(start_month: int, start_year: int, end_month: int, end_year: int) -> range:
+    first = _month(start_month, start_year, default=_MONTHS[0])
+    last = _month(end_month, end_year, default=_MONTHS[-1])
+    if last < first:
+        raise wrong_parameter("The last month is before the first month")
+    return range(first, last + 1)
+
+
+def _month(month: int, year: int, *, default: int) -> int:
+    if month not in (NO_LIMIT, *range(1, 13)) or (year != NO_LIMIT and year not in _YEARS):
+        raise wrong_parameter(
+            f"Invalid month {month}/{year}: give 1 to 12 and {_YEARS[0]} to {_YEARS[-1]},"
+            " or -1 for no limit"
+        )
+    return default if NO_LIMIT in (month, year) else 12 * year + month - 1
+
+
+def _start(month: int) -> int:
+    return timegm((month // 12, month % 12 + 1, 1, 0, 0, 0))
+
+
+def _month_at(time: int) -> int:
+    return _MONTHS[bisect_right(_MONTHS, time, key=_start) - 1]

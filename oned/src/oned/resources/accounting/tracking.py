@@ -1,0 +1,65 @@
+"""Updates the ledger in the log entry of each change of a VM, so no failover can separate them."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from oned.model.calls.draft import WRITTEN, Draft
+from oned.model.calls.migrations import Migration
+from oned.model.tables import rows, series
+from oned.resources.vms import ledger, transitions
+from oned.resources.vms.ledger import LEDGER
+from oned.resources.vms.model import HistoryRecord, Vm
+
+_CHOWN, _RESIZE = 31, 35
+_RECORDS_PER_ENTRY = 16
+_UNACCOUNTED = rows.loose(
+    series.HISTORY.table,
+    "SELECT body FROM vm_history AS record WHERE oid >= ? AND oid < ?"
+    " AND NOT EXISTS (SELECT 1 FROM vm_accounting WHERE oid = record.oid) ORDER BY oid LIMIT ?",
+)
+
+
+@WRITTEN.of(Vm)
+def _track(draft: Draft, vm: Vm) -> None:
+    call, record = draft.call, vm.record
+    if record is None or not call.has(LEDGER.level):
+        return
+    if record.etime:
+        ledger.close(draft, record)
+        return
+    row = ledger.opened(vm, record)
+    stored = draft.get(LEDGER, row.oid)
+    if record.stime < call.now:
+        former = stored or ledger.opened(call.view(Vm, vm.oid), record)
+        if (former.owner, former.size) != (row.owner, row.size):
+            _split(draft, vm, _RESIZE if former.owner == row.owner else _CHOWN)
+            row = ledger.opened(vm, vm.current_history)
+        elif record.retime:  # The last sample may expire long before the record ends.
+            row = row._replace(traffic=former.traffic or ledger.traffic(call, record))
+    if row != stored:
+        draft.put(LEDGER, row)
+
+
+def _split(draft: Draft, vm: Vm, action: int) -> None:
+    """Begin a new record, so that a change does not apply to the past. Open phases continue."""
+    call, former = draft.call, vm.current_history
+    record = replace(former, stime=call.now)
+    for name in ("pstime", "petime", "rstime", "retime", "estime", "eetime"):
+        if getattr(former, name):
+            setattr(record, name, call.now)
+    former.action, former.uid, former.gid = action, call.caller.uid, call.caller.gid
+    transitions.open_record(draft, vm, record)
+
+
+def _add_old_records(draft: Draft, oid: int) -> bool:
+    """Account for the records from level 3, with the VM's present owner and size."""
+    _track(draft, draft.call.view(Vm, oid))
+    keys = series.key(oid, 0), series.key(oid + 1, 0)
+    found = draft.call.reader.rows(*_UNACCOUNTED(*keys, _RECORDS_PER_ENTRY))
+    for (body,) in found:
+        ledger.close(draft, HistoryRecord.parse(str(body)))
+    return len(found) == _RECORDS_PER_ENTRY
+
+
+MIGRATION = Migration("vm-accounting", LEDGER.level, Vm.KIND.rows, _add_old_records)

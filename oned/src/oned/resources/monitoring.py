@@ -1,0 +1,85 @@
+"""The ``monitoring`` methods of hosts, VMs and their pools."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import closing
+from functools import partial
+
+from oned.model import samples
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.failures import wrong_parameter
+from oned.model.calls.registry import Parameter, Registry, Type, integer
+from oned.model.common import lists, verbs
+from oned.model.common.lists import Parts, Stream
+from oned.model.pools.objects import PoolObject
+from oned.model.tables.levels import Level
+from oned.resources.hosts.model import Host
+from oned.resources.vms.model import Vm
+
+_ALL, _NEWEST = -1, 0
+_ROOT = "MONITORING_DATA"
+_MODELS: dict[int, type[PoolObject]] = {samples.HOST: Host, samples.VM: Vm}
+_SECONDS = Parameter("seconds", Type.INT, default=_ALL)
+_PART_COST, _READ_COST = 400, 10
+"""The work for one part of an answer, and for one read, in units of rendering a sample."""
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods."""
+    with registry.since(Level.VMS):
+        for kind, model in _MODELS.items():
+            registry.read(
+                f"one.{model.KIND.root.lower()}.monitoring",
+                partial(_of_one, kind),
+                integer("id"),
+                rights=verbs.needed(Right.USE, model.KIND),
+                summary=f"The monitoring samples of a {model.KIND.word}, as XML",
+            )
+        registry.read(
+            "one.hostpool.monitoring",
+            lambda call, seconds: _of_pool(samples.HOST, call, lists.ALL, seconds),
+            _SECONDS,
+            summary="Samples of hosts from the last seconds (0: the newest, -1: all), as XML",
+        )
+        registry.read(
+            "one.vmpool.monitoring",
+            partial(_of_pool, samples.VM),
+            *(integer("filter"), _SECONDS),
+            summary="Samples of VMs from the last seconds (0: the newest, -1: all), as XML",
+        )
+
+
+def _of_one(kind: int, call: Call, oid: int) -> Stream:
+    call.load_authorized(_MODELS[kind], oid, Right.USE, lock=False)
+    return Stream(_ROOT, partial(_render, call, kind, [oid], _ALL))
+
+
+def _of_pool(kind: int, call: Call, flag: int, seconds: int) -> Stream:
+    if seconds < _ALL:
+        raise wrong_parameter("The seconds must be positive, 0 for the newest sample or -1 for all")
+    chosen = lists.choose(call, _MODELS[kind].KIND, filter_flag=flag)
+
+    def parts() -> Parts:
+        with closing(call.reader.scan(*chosen.ids())) as rows:
+            yield from _render(call, kind, (int(oid or 0) for (oid,) in rows), seconds)
+
+    return Stream(_ROOT, parts)
+
+
+def _render(call: Call, kind: int, oids: Iterable[int], seconds: int) -> Parts:
+    known, kept = call.reader.observed.samples, call.config.usage.expiration_seconds[kind]
+    after = call.now - (kept if seconds == _ALL else min(seconds, kept))
+    texts, cost = list[str](), 0
+    for oid in oids if kept else ():
+        runs = (
+            [[known.current(kind, oid)]] if seconds == _NEWEST else known.series(kind, oid, after)
+        )
+        for run in runs:
+            texts += [each.to_xml() for each in run if each]
+            cost += len(run) + (0 if seconds == _NEWEST else _READ_COST)
+            if cost >= _PART_COST:
+                yield "".join(texts)
+                texts, cost = [], 0
+    yield "".join(texts)

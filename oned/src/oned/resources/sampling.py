@@ -1,0 +1,82 @@
+"""Turns a host's report into monitoring samples."""
+
+from __future__ import annotations
+
+import json
+from itertools import islice
+
+from oned.agent.protocol import Report
+from oned.agent.usage import DomainUsage
+from oned.model.calls.call import Call
+from oned.model.samples import Sample, VmSample
+from oned.model.vm_states import ACTIVE
+from oned.resources.hosts import reports
+from oned.resources.hosts.model import Host
+from oned.resources.vms.lifecycle.placements import Role
+
+DISKS_MAX = 64
+
+_LOAD_MAX = 2**31
+_SHORTEST_MS = 500
+"""CPU time is too coarse to give a load over less time than this."""
+
+# Below level 4, a VM has no placement row.
+_GUESTS = """SELECT oid, coalesce(cpu, 0), coalesce(memory_kb, 0)
+FROM vm_pool INDEXED BY vm_pool_access LEFT JOIN placements ON vm = oid AND role = ?
+WHERE oid IN (SELECT value FROM json_each(?)) AND state = ? AND coalesce(host_id = ?, 1)"""
+
+
+def take(call: Call, host_id: int, report: Report) -> list[Sample]:
+    """Return the samples of a host and of the VMs whose home it is. It reads no VM's body."""
+    if (usage := report.get("usage")) is None:
+        return []
+    host = call.load(Host, host_id)
+    is_dummy = host.vm_mad == "dummy"
+    clock_ms = call.now * 1000 if is_dummy else usage["clock_ms"]
+    samples: list[Sample] = [reports.sample(host_id, call.now, report)]
+    wanted = Role.HOME.value, json.dumps(sorted(host.vms)), ACTIVE, host_id
+    for row in call.reader.rows(_GUESTS, wanted):
+        oid, cpu, memory_kb = (int(each or 0) for each in row)
+        last = call.reader.observed.samples.vms.get(oid)
+        used = usage["domains"].get(f"one-{oid}")
+        if is_dummy:
+            used = _simulated(last, clock_ms, cpu, memory_kb)
+        if used is None:
+            continue
+        disks = islice(used["disks"].items(), DISKS_MAX)
+        samples.append(
+            VmSample(
+                *(oid, call.now - usage["age_seconds"], host_id, clock_ms),
+                _load(last, host_id, clock_ms, used["cpu_ms"]),
+                *(used["cpu_ms"], used["memory_kb"], used["received"], used["sent"]),
+                *(used["read_bytes"], used["reads"], used["written_bytes"], used["writes"]),
+                tuple((int(key[:9]), size_mb) for key, size_mb in disks if key.isdecimal()),
+            )
+        )
+    return samples
+
+
+def _load(last: VmSample | None, host_id: int, clock_ms: int, cpu_ms: int) -> int:
+    """Compute the CPU use since the last sample, which an earlier leader may have taken."""
+    if last is None:
+        return 0
+    elapsed, used = clock_ms - last.clock_ms, cpu_ms - last.cpu_ms
+    if last.host_id != host_id or elapsed < _SHORTEST_MS or used < 0:
+        return last.load
+    return min(10_000 * used // elapsed, _LOAD_MAX)
+
+
+def _simulated(last: VmSample | None, clock_ms: int, cpu: int, memory_kb: int) -> DomainUsage:
+    """A guest on a dummy host uses half of its capacity, and does I/O in proportion."""
+    cpu_ms = last.cpu_ms + max(clock_ms - last.clock_ms, 0) * cpu // 200 if last else 0
+    return DomainUsage(
+        cpu_ms=cpu_ms,
+        memory_kb=memory_kb // 2,
+        received=200 * cpu_ms,
+        sent=100 * cpu_ms,
+        read_bytes=400 * cpu_ms,
+        reads=cpu_ms // 10,
+        written_bytes=200 * cpu_ms,
+        writes=cpu_ms // 20,
+        disks={},
+    )

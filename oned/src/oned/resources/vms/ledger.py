@@ -1,0 +1,114 @@
+"""The accounting row of each history record. It never changes once the record has ended."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import NamedTuple
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.tables import series
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+from oned.resources.vms.model import HistoryRecord, Vm
+from oned.template import Template
+
+OPEN_SCALE = 40
+NEVER = 2**OPEN_SCALE
+
+_KEPT = (
+    *("CPU", "CPU_COST", "DISK", "DISK_COST", "MEMORY", "MEMORY_COST", "NIC", "NIC_ALIAS", "PCI"),
+    *("TEMPLATE_ID", "VCPU", "VMID"),
+)
+_DISK_SIZES = ("SIZE", "DISK_SNAPSHOT_TOTAL_SIZE")
+
+
+class Account(NamedTuple):
+    """The owner and size of a VM during one history record.
+
+    Attributes:
+        oid: the record's key in ``series.HISTORY``.
+        scale: the record lasts less than ``2 ** scale`` seconds. That bounds how long before a
+            period it can begin and still overlap it, so an index can find it.
+        etime: 0 while the record is open.
+        traffic: the network counters when the guest stopped or the record ended, as XML.
+        summary: the VM with this record, once that has ended. Until then the VM itself is read.
+    """
+
+    oid: int
+    vm: int
+    uid: int
+    gid: int
+    cpu: str
+    memory_mb: str
+    disk_mb: int
+    scale: int
+    stime: int
+    etime: int
+    traffic: str = ""
+    summary: str = ""
+
+    @property
+    def owner(self) -> tuple[int, int]:
+        return self.uid, self.gid
+
+    @property
+    def size(self) -> tuple[str, str, int]:
+        return self.cpu, self.memory_mb, self.disk_mb
+
+
+LEDGER = Table(
+    "vm_accounting",
+    Account,
+    level=Level.OPERATIONS,
+    indexes=(("scale", "stime"), ("uid", "scale", "stime")),
+)
+
+
+def opened(vm: Vm, record: HistoryRecord) -> Account:
+    """Build the row of an open record."""
+    sizes = [disk.get(name, "") for disk in vm.spec.vectors("DISK") for name in _DISK_SIZES]
+    return Account(
+        *(series.key(vm.oid, record.seq), vm.oid, vm.uid, vm.gid),
+        *(vm.spec.get("CPU") or "0", vm.spec.get("MEMORY") or "0"),
+        sum(int(size) for size in sizes if size.isdecimal()),
+        *(OPEN_SCALE, record.stime, 0),
+    )
+
+
+def close(draft: Draft, record: HistoryRecord) -> None:
+    """Store an ended record with the VM before this draft, whose changes belong to the next one."""
+    call = draft.call
+    if not call.has(LEDGER.level):
+        return
+    row = draft.get(LEDGER, series.key(record.oid, record.seq))
+    if row is None or not row.etime:
+        vm = call.view(Vm, record.oid)
+        closed = opened(vm, record)._replace(
+            scale=max(record.etime - record.stime, 0).bit_length(),
+            etime=record.etime,
+            traffic=traffic(call, record) or (row.traffic if row else ""),
+            summary=summarize(replace(vm, record=record)).body(),
+        )
+        draft.put(LEDGER, closed)
+
+
+def summarize(vm: Vm) -> Vm:
+    """Copy a VM without its context and custom attributes, which may be large or confidential."""
+    return replace(vm, spec=_only(vm.spec, _KEPT), template=_only(vm.template, ("LABELS",)))
+
+
+def traffic(call: Call, record: HistoryRecord) -> str:
+    """Render the network counters of the VM's current sample, if that is from this record."""
+    sample = call.reader.observed.samples.vms.get(record.oid)
+    if (
+        sample
+        and sample.host_id == record.hid
+        and record.stime <= sample.time <= (record.etime or NEVER)
+    ):
+        return f"<NETRX>{sample.received}</NETRX><NETTX>{sample.sent}</NETTX>"
+    return ""
+
+
+def _only(template: Template, names: tuple[str, ...]) -> Template:
+    return Template.stored([each for name in names for each in template.attributes(name)])

@@ -1,0 +1,58 @@
+"""The query of ``one.vmpool.info``, such as ``VM.NAME=web&VM.TEMPLATE.NIC[*].IP=10.0.``."""
+
+from __future__ import annotations
+
+import re
+
+from lxml import etree
+
+from oned.model.calls.failures import wrong_parameter
+
+QUERY_MAX = 1024
+TERMS_MAX = 16
+
+_STEP = re.compile(r"([A-Za-z_]\w*|\*)(?:\[(?:\*|(\d{1,6}))\])?", re.ASCII)
+
+
+class Query:
+    """Terms that must all match: an optional path, and a part of its value with ``%`` as wildcard.
+
+    Raises:
+        Failure: the text is malformed or too long.
+    """
+
+    def __init__(self, text: str) -> None:
+        terms = text.split("&", TERMS_MAX)
+        if len(text) > QUERY_MAX or len(terms) > TERMS_MAX:
+            raise wrong_parameter(
+                f"A search has at most {QUERY_MAX} characters and {TERMS_MAX} terms"
+            )
+        self._terms = [_term(each) for each in terms]
+        self._parser = etree.XMLParser(huge_tree=True, resolve_entities=False)
+
+    def matches(self, body: str) -> bool:
+        """Whether a VM's XML matches. A path to a vector searches all of its values."""
+        vm = etree.fromstring(body, self._parser)
+        return all(
+            any(_contains(it.text or "", pieces) for found in path(vm) for it in found.iter())
+            for path, pieces in self._terms
+        )
+
+
+def _term(text: str) -> tuple[etree.XPath, list[str]]:
+    key, value = text.split("=", 1) if "=" in text else ("*", text)
+    root, *names = key.strip().upper().split(".")
+    steps = [step for name in names if (step := _STEP.fullmatch(name))]
+    if root not in {"VM", "*"} or len(steps) < len(names):
+        raise wrong_parameter(f'The search term "{text}" must have the form VM.PATH=value')
+    path = [f"{step[1]}[{int(step[2]) + 1}]" if step[2] else step[1] for step in steps]
+    return etree.XPath("/".join([".", *path])), [*filter(None, value.split("%"))]
+
+
+def _contains(text: str, pieces: list[str]) -> bool:
+    at = 0
+    for piece in pieces:
+        if (at := text.find(piece, at)) < 0:
+            return False
+        at += len(piece)
+    return True

@@ -1,0 +1,164 @@
+"""Stores monitoring samples in a SQLite file of bounded size, apart from the zone's database.
+
+Rows are ordered by a short period, then by object. Writes therefore touch only the newest pages,
+expiry removes the oldest, and reading one object takes one lookup per period.
+"""
+
+from __future__ import annotations
+
+import json
+import shutil
+import sqlite3
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import TypeAlias
+
+import msgspec
+
+from oned.errors import StorageError
+from oned.model.samples import Sample
+
+BYTES_MAX = 2**30
+DISK_SHARE = 0.1
+"""The file takes no more than this part of its file system, nor half of the space left for it."""
+
+PERIOD_SECONDS = 120
+_PERIODS_PER_READ = 30
+
+Position: TypeAlias = tuple[int, int, int, int]
+"""Period, kind, id and time."""
+
+_SETUP = """
+PRAGMA auto_vacuum = FULL;
+PRAGMA journal_mode = WAL;
+PRAGMA synchronous = NORMAL;
+PRAGMA journal_size_limit = 16777216;
+CREATE TABLE IF NOT EXISTS samples (
+    period INTEGER, kind INTEGER, oid INTEGER, time INTEGER, data BLOB,
+    PRIMARY KEY (period, kind, oid, time)
+) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS progress (history TEXT PRIMARY KEY, complete_until REAL);
+"""
+_PERIODS = "SELECT (SELECT min(period) FROM samples), (SELECT max(period) FROM samples)"
+_SIZE = """SELECT (page_count - freelist_count) * page_size
+FROM pragma_page_count, pragma_freelist_count, pragma_page_size"""
+_SERIES = """SELECT data FROM samples WHERE period IN (SELECT value FROM json_each(?))
+AND kind = ? AND oid = ? AND time > ? ORDER BY period, kind, oid, time"""
+_PAGE = """SELECT data FROM samples WHERE (period, kind, oid, time) > (?, ?, ?, ?)
+ORDER BY period, kind, oid, time LIMIT ?"""
+_DECODER: msgspec.msgpack.Decoder[Sample] = msgspec.msgpack.Decoder(Sample)
+_ERRORS = (sqlite3.Error, msgspec.DecodeError, OSError)
+
+
+def position(sample: Sample) -> Position:
+    return sample.time // PERIOD_SECONDS, sample.KIND, sample.oid, sample.time
+
+
+def position_before(time: float) -> Position:
+    """Return a position that precedes all samples from this time on."""
+    return int(time // PERIOD_SECONDS), -1, 0, 0
+
+
+class SampleFile:
+    """The file is created by the first ``save``, and deleted if it turns out to be damaged.
+
+    ``series`` and ``close`` belong to the event loop. The other methods block, run in one other
+    thread at a time, and raise ``StorageError``.
+    """
+
+    def __init__(self, path: Path, bytes_max: int = BYTES_MAX) -> None:
+        self._path = path
+        self._bytes_max = bytes_max
+        self._history = ""
+        self._reader: sqlite3.Connection | None = None
+        self._writer: sqlite3.Connection | None = None
+        self._is_replaced = False
+
+    def open(self, history: str) -> float:
+        """Return the last ``complete_until``. Samples of another zone history are discarded.
+
+        A restored zone has a new history, and gives the same ids to other VMs.
+        """
+        self._history = history
+        if self._path.exists():
+            with self._transaction() as database:
+                known = dict(database.execute("SELECT * FROM progress"))
+            if history in known:
+                return float(known[history])
+            self._delete()
+        return 0
+
+    def save(self, samples: Iterable[Sample], *, keep_from: int, complete_until: float) -> None:
+        """Add samples, and drop the oldest periods while they have expired or do not fit."""
+        rows = [(*position(each), msgspec.msgpack.encode(each)) for each in samples]
+        with self._transaction() as database:
+            database.executemany("INSERT OR IGNORE INTO samples VALUES (?, ?, ?, ?, ?)", rows)
+            database.execute("REPLACE INTO progress VALUES (?, ?)", (self._history, complete_until))
+            disk = shutil.disk_usage(self._path)
+            available = disk.free + self._path.stat().st_size
+            room = min(self._bytes_max, disk.total * DISK_SHARE, available / 2)
+            while (oldest := database.execute(_PERIODS).fetchone()[0]) is not None and (
+                oldest < keep_from // PERIOD_SECONDS or database.execute(_SIZE).fetchone()[0] > room
+            ):
+                database.execute("DELETE FROM samples WHERE period = ?", (oldest,))
+                database.commit()  # keeps the write-ahead log short
+
+    def page(self, after: Position, limit: int) -> list[Sample]:
+        """Return the samples of all objects that follow a position."""
+        with self._transaction() as database:
+            return [_DECODER.decode(data) for (data,) in database.execute(_PAGE, (*after, limit))]
+
+    def series(self, kind: int, oid: int, after: int) -> Iterator[list[Sample]]:
+        """See ``Samples.saved``. A missing or unreadable file has none."""
+        with suppress(*_ERRORS):
+            ((oldest, newest),) = self._reading().execute(_PERIODS)
+            periods = range(max(oldest or 0, after // PERIOD_SECONDS), (newest or 0) + 1)
+            for at in range(0, len(periods), _PERIODS_PER_READ):
+                run = json.dumps(list(periods[at : at + _PERIODS_PER_READ]))
+                found = self._reading().execute(_SERIES, (run, kind, oid, after))
+                yield [_DECODER.decode(data) for (data,) in found]
+
+    def close(self) -> None:
+        self._close_reader()
+        self._close_writer()
+
+    def _close_reader(self) -> None:
+        if self._reader is not None:
+            self._reader.close()
+            self._reader = None
+
+    def _reading(self) -> sqlite3.Connection:
+        if self._is_replaced:
+            self._is_replaced = False
+            self._close_reader()
+        if self._reader is None:
+            uri = f"{self._path.absolute().as_uri()}?mode=ro"
+            self._reader = sqlite3.connect(uri, uri=True, timeout=0)
+        return self._reader
+
+    @contextmanager
+    def _transaction(self) -> Iterator[sqlite3.Connection]:
+        try:
+            if self._writer is None:
+                self._writer = sqlite3.connect(self._path, check_same_thread=False)
+                self._writer.executescript(_SETUP)
+            with self._writer:
+                yield self._writer
+        except _ERRORS as error:
+            self._close_writer()
+            if not isinstance(error, sqlite3.OperationalError | OSError):
+                self._delete()
+            raise StorageError(f"{self._path}: {error}") from error
+
+    def _close_writer(self) -> None:
+        if self._writer is not None:
+            self._writer.close()
+            self._writer = None
+
+    def _delete(self) -> None:
+        self._close_writer()
+        for suffix in ("-wal", "-shm", ""):
+            with suppress(OSError):
+                Path(f"{self._path}{suffix}").unlink()
+        self._is_replaced = True
