@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 from oned.agent.agent import Agent
 from oned.agent.errors import AgentError, Stale
 from oned.agent.protocol import Order, Query, Report, Result, Token
-from oned.controller.drivers.interface import Fenced, NoAnswer, Unreachable
+from oned.controller.drivers.interface import Fenced, NoAnswer, Silent, Unreachable
 from proof.sim.cloud.hypervisor import Hypervisor
 from proof.sim.cloud.judge import JOB, Job, Judge
 from proof.sim.cloud.system import SimSystem
@@ -59,7 +59,7 @@ class SimDriver:
     async def connect(self, host: str, token: Token) -> SimConnection:
         if host not in self._hosts or not self._hosts[host].is_up or self.routes[host].is_cut:
             await asyncio.sleep(0.1)
-            raise Unreachable(f"ssh: connect to host {host}: No route to host")
+            raise Silent(f"ssh: connect to host {host}: No route to host")
         connection = SimConnection(self, self._hosts[host], token)
         self.connections.append(connection)
         await connection.open()

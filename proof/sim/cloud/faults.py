@@ -68,6 +68,8 @@ def lose_power(world: CloudWorld, host: Hypervisor) -> Stop:
             world.judge.requests[vm.name].excused.add("POWEROFF")
     for domain in list(host.domains.values()):
         _stop_guest(world, host, domain)
+    for vm in world.judge.tables.vms_on(host.name):
+        world.judge.requests[vm.name].lose_host()
     host.lose_power()
     return lambda: setattr(host, "is_up", True)
 
@@ -88,7 +90,9 @@ def lose_journal(world: CloudWorld, host: Hypervisor) -> Stop:
 
 def _guest_stops(world: CloudWorld, host: Hypervisor) -> None:
     if host.domains:
-        _stop_guest(world, host, host.chance.choice(list(host.domains.values())))
+        domain = host.chance.choice(list(host.domains.values()))
+        world.judge.requests[world.judge.vm_in(domain).name].has_stopped = True
+        _stop_guest(world, host, domain)
 
 
 def _guest_pauses(world: CloudWorld, host: Hypervisor) -> None:

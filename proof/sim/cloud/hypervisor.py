@@ -97,6 +97,7 @@ class Hypervisor:
         self.blank_tpms: list[str] = []
         self.halts_and_resumes = 0
         self.boots = 0
+        self.power_switch: Callable[[], None] = self.lose_power
         self.files.make_directory(DATASTORES)
 
     def lose_power(self) -> None:

@@ -13,7 +13,12 @@ _GOALS = {"create": "RUNNING", "create-on-hold": "HOLD"} | {
     name: verb.goal for name, verb in VERBS.items() if verb.goal
 }
 _ANY_END = {state for states in FAILURE_STATES.values() for state in states}
-STARTS = ("create", "create-on-hold", *(name for name, verb in VERBS.items() if verb.boots))
+STARTS = (
+    "restart",
+    "create",
+    "create-on-hold",
+    *(name for name, verb in VERBS.items() if verb.boots),
+)
 REBOOTS = ("reboot", "reboot-hard", "schedule-reboot")
 
 
@@ -32,6 +37,8 @@ class Requests:
         may_lack_devices: its guest released a device after the detach had been given up.
         was_paused: something other than the zone has paused its guest.
         has_skipped_work: ``recover --success`` has met a step that creates or deletes files.
+        policy: its HA_POLICY, if it has one.
+        has_stopped: its guest has powered itself off.
     """
 
     calls: list[str] = field(default_factory=list)
@@ -43,6 +50,8 @@ class Requests:
     may_lack_devices: bool = False
     was_paused: bool = False
     has_skipped_work: bool = False
+    policy: str = ""
+    has_stopped: bool = False
 
     def begin(self, operation: str) -> None:
         self.calls.append(operation)
@@ -62,6 +71,11 @@ class Requests:
             self.goal = _GOALS.get(operation, self.goal)
         elif operation in _GOALS:
             self.excused.add(_GOALS[operation])
+
+    def lose_host(self) -> None:
+        """A policy asks for one start each time that a host of the VM loses power."""
+        if self.policy:
+            self.calls.insert(0, "restart")
 
     def count(self, *operations: str) -> int:
         return sum(call in operations for call in self.calls)

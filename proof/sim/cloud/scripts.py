@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from proof.sim.cloud import faults
+from proof.sim.cloud import faults, fencing
 from proof.sim.cloud.declarations import OS_IMAGE, PERSISTENT_IMAGE
 from proof.sim.cloud.system import STEP_SECONDS
 from proof.sim.cloud.trial import CloudTrial
@@ -47,6 +47,8 @@ async def perform(trial: CloudTrial, script: str) -> None:
             await asyncio.sleep(float(word[:-1]))
         elif word == "heal":
             trial.heal_hosts()
+        elif word in fencing.WORDS:
+            await fencing.WORDS[word](trial)
         elif word in faults.IN_SCRIPTS:
             for host in trial.world.hosts.values():
                 faults.IN_SCRIPTS[word](trial.world, host)

@@ -106,7 +106,7 @@ class Storage:
                     vm = tables.vms[int(name)]
                     is_placed = any(
                         it.datastore == oid and (datastore.is_shared or it.host == host.name)
-                        for it in tables.placements[vm.oid]
+                        for it in tables.placements[vm.oid] + tables.leftovers[vm.oid]
                     )
                     if not is_placed and not self._requests[vm.name].is_overruled:
                         yield "no disk is without its VM", f"{host.name} has those of {vm} in {oid}"
@@ -129,6 +129,8 @@ class Storage:
     def _disks(self, tables: Tables, vm: Vm) -> Findings:
         requests, writes = self._requests[vm.name], self._writes[vm.oid]
         is_discarded = requests.count("recover-delete", "recover-recreate")
+        if (requests.policy, vm.state) == ("RECREATE", "PENDING"):
+            writes.clear()
         if requests.is_overruled or (vm.state.startswith("CLEANUP") and is_discarded):
             writes.clear()
             return

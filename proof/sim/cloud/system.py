@@ -229,6 +229,7 @@ class SimSystem:
             used_memory_kb=USED_MEMORY_KB,
             space=Space(total_mb=0, used_mb=0, free_mb=0),
             attributes={"ARCH": "x86_64", "HOSTNAME": self.host.name, "HYPERVISOR": hypervisor},
+            boot_id=str(self.host.boots),
             domains=None,
             directories=[],
             problems=[],

@@ -142,6 +142,10 @@ class Tables:
             vm: Step(str(kind), str(step))
             for vm, kind, step in reference.rows("SELECT vm, kind, step FROM operations")
         }
+        self.leftovers: dict[int, list[Placement]] = defaultdict(list)
+        for (body,) in reference.rows("SELECT body FROM host_leftovers"):
+            oid, _, _, _, hostname, _, _, ds_id, *_ = json.loads(str(body))
+            self.leftovers[oid].append(Placement("fenced", hostname, ds_id, 0))
         self.placements: dict[int, list[Placement]] = defaultdict(list)
         for vm, role, host, datastore, port, is_stored, directory in reference.rows(
             "SELECT vm, role, hostname, ds_id, port, host_id < 0, directory"

@@ -121,6 +121,15 @@ class Users:
             caller = self._alice
         await self._request(vm.name, operation, caller, method, *arguments)
 
+    async def administer(self, method: str, *arguments: object) -> None:
+        """Repeat an idempotent call of oneadmin until it succeeds."""
+        while True:
+            leader = self._world.leader()
+            answer = leader and await self._admin.call(leader.endpoint, method, *arguments)
+            if answer and answer.outcome is Outcome.OK:
+                return
+            await asyncio.sleep(POLL_SECONDS)
+
     async def create_image(self, *, empty: bool) -> None:
         """An empty one is a persistent data block, the other is imported."""
         kind = 'TYPE = "DATABLOCK"\nSIZE = 8\nPERSISTENT = "YES"' if empty else f'PATH = "{UPLOAD}"'
