@@ -117,6 +117,10 @@ def test_a_failed_upload_leaves_no_file(cloud: Cloud, tmp_path: Path) -> None:
     (tmp_path / "page").write_text("<html>Please log in</html>")
     with pytest.raises(OnedError, match="HTML or XML page"):
         upload(cloud.client, tmp_path / "page")
+    script = "echo a | tee a.img >b.img; tar -cf two.ova a.img b.img"
+    subprocess.run(["sh", "-ec", script], cwd=tmp_path, check=True)
+    with pytest.raises(OnedError, match=r"^The archive has 2 disks"):
+        upload(cloud.client, tmp_path / "two.ova")
     settle(lambda: cloud.pool("image"))
     image = begin(cloud, DISK[::-1])
     settle(lambda: cloud.info("image", image).findtext("SIZE") != "0")

@@ -160,10 +160,10 @@ def test_level_3_has_only_copies():
 
 def test_an_image_datastore_limits_the_system_datastores(known):
     set_up(known, f'TM_MAD=shared COMPATIBLE_SYS_DS="{SHARED}, 101"')
-    oid, extra = create(known), TemplateArgument.parse("")
+    oid = create(known)
     with pytest.raises(Failure, match="0 is not in COMPATIBLE_SYS_DS of datastore 1"):
-        known(ONEADMIN, "one.vm.deploy", oid, 0, False, 0, extra)
-    known(ONEADMIN, "one.vm.deploy", oid, 0, False, -1, extra)
+        known(ONEADMIN, "one.vm.deploy", oid, 0, False, 0, "")
+    known(ONEADMIN, "one.vm.deploy", oid, 0, False, -1, "")
     assert Vm.load(known, oid).current_history.ds_id == SHARED
 
 

@@ -30,6 +30,7 @@ from oned.agent.unpacking.readers import BLOCK, Lookahead, Meter, blocks, drain
 
 _ZEROS = bytes(BLOCK)
 _MEMORY = 512 * MB
+_DAMAGED = "The archive is cut off or damaged. Download or copy it again"
 
 
 def main() -> None:
@@ -42,11 +43,11 @@ def main() -> None:
     except Failed as error:
         sys.exit(str(error))
     except (InvalidURL, ValueError):  # Their texts quote the URL, which may be secret.
-        sys.exit("The image's URL is not valid")
+        sys.exit(_DAMAGED if source.is_file else "The image's URL is not valid")
     except (EOFError, IncompleteRead):
         sys.exit("The image is cut off: its data ends too early. Download or copy it again")
     except (TarError, BadZipFile, RecursionError):
-        sys.exit("The archive is cut off or damaged. Download or copy it again")
+        sys.exit(_DAMAGED)
     except HTTPException as error:  # These quote whatever service has answered.
         sys.exit(f"Cannot download the image: {type(error).__name__}")
     except (OSError, MemoryError, lzma.LZMAError, zlib.error) as error:
@@ -57,6 +58,7 @@ class _Source:
     """A real path or a URL."""
 
     def __init__(self, source: str, safe_addresses: list[str], reading: Reading) -> None:
+        self.is_file = source.startswith("/")
         self.is_verbatim = reading.get("verbatim", False)
         self._source = source
         self._safe_addresses = safe_addresses
@@ -72,7 +74,7 @@ class _Source:
     @contextmanager
     def open(self, *, is_read_whole: bool) -> Iterator[Entry]:
         """Yield the unpacked disk. If it is read whole, then check the rest of the file too."""
-        read = self._read_file if self._source.startswith("/") else self._read_url
+        read = self._read_file if self.is_file else self._read_url
         with closing(read()) as disks:
             yield next(disks)
             if is_read_whole:

@@ -25,6 +25,10 @@ _RAW_NAME = re.compile(r"(\.(raw|img|iso|vhd)|-flat\.vmdk)(\.(gz|bz2|xz|zstd?))?
 _CHOOSE = "Choose one with ARCHIVE_MEMBER, or with: oneimage create --member NAME"
 
 
+class NoSingleDisk(Failed):
+    """The user has to name the archive's member."""
+
+
 class Entry(NamedTuple):
     """A file's content, its size if that is known, and its name if it is in an archive."""
 
@@ -47,12 +51,12 @@ def find_disk(entry: Entry, member: str, file: BinaryIO | None) -> Generator[Ent
                 if len(found) == 1:
                     yield each
     if len(found) > 1:
-        raise Failed(f"The archive has {len(found)} disks: {_listed(found)}. {_CHOOSE}")
+        raise NoSingleDisk(f"The archive has {len(found)} disks: {_listed(found)}. {_CHOOSE}")
     if not found and member and not walk.names:
         raise Failed("ARCHIVE_MEMBER is set, but the file is not an archive")
     if not found:
         missing = f"no file {member!r}" if member else "no recognizable disk"
-        raise Failed(f"The archive has {missing}, only: {_listed(walk.names)}. {_CHOOSE}")
+        raise NoSingleDisk(f"The archive has {missing}, only: {_listed(walk.names)}. {_CHOOSE}")
 
 
 class _Walk:

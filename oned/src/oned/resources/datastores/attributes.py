@@ -63,8 +63,8 @@ class _StorageHosts(types.Type[str]):
 
 
 class _Bandwidth(types.Size):
-    def is_empty(self, text: str) -> bool:
-        return types.is_off(text)
+    def parse(self, text: str) -> int:
+        return 0 if types.is_off(text) else super().parse(text)
 
 
 BANDWIDTH = _Bandwidth(1024, 1 << 40, "B")

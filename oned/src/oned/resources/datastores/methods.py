@@ -44,7 +44,7 @@ def _in_use(call: Call, datastore: Datastore) -> str | None:
 
 def _check_level(call: Call, datastore: Datastore) -> None:
     for name, kind in ((COMPATIBLE, IDS), ("LIMIT_TRANSFER_BW", BANDWIDTH)):
-        if not kind.is_empty(datastore.template.get(name)):
+        if kind.read(datastore.template.get(name), None):
             call.require(Level.OPERATIONS, name)
     if datastore.is_system:
         call.require(datastore.backend.level, f"A system datastore with TM_MAD {datastore.tm_mad}")

@@ -13,7 +13,9 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Any, BinaryIO
 
-from oned.agent import progress
+from oned.agent import contents, progress
+from oned.agent.unpacking import archives
+from oned.agent.unpacking.readers import Lookahead
 from oned.cli.client import ApiError, ClientError, UnreachableError
 from oned.cli.programs.oneimage.failover import Servers
 from oned.cli.programs.oneimage.status_line import StatusLine
@@ -56,6 +58,8 @@ def choose(session: Session, text: str, is_required: bool) -> Template | None:
 def create(session: Session, template: Template, datastore: int, *, unchecked: bool) -> int:
     """Upload the file, and return the image's ID once it is ready. A refused one is deleted."""
     with closing(StatusLine()) as status, Path(template.get("PATH")).open("rb") as file:
+        status.show("Checking the file")
+        _check_archive(file, template)
         upload = _Upload(file, template, status.show)
         servers = Servers(session, status.show)
         oid = servers.retry(lambda server: upload.allocate(server, datastore, unchecked))
@@ -73,6 +77,19 @@ def create(session: Session, template: Template, datastore: int, *, unchecked: b
             echo(f"Run the command again to continue, or: oneimage delete {oid}", err=True)
             raise
     return oid
+
+
+def _check_archive(file: BinaryIO, template: Template) -> None:
+    """Ask for --member before an OVA is uploaded. The host makes all other checks."""
+    stream, kind = Lookahead(file), types.bare(template.get("TYPE")).upper()
+    if kind in ("KERNEL", "RAMDISK", "CONTEXT") or not contents.is_tar(stream.peek()):
+        return
+    try:
+        list(archives.find_disk(archives.Entry(stream, None), template.get("ARCHIVE_MEMBER"), None))
+    except archives.NoSingleDisk as error:
+        raise CommandError(str(error)) from None
+    except Exception:  # noqa: BLE001 (this machine may lack zstd, for example)
+        return
 
 
 class _Upload:

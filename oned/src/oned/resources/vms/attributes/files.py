@@ -5,8 +5,8 @@ from oned.template.types import TEXT, Pattern, is_off
 
 
 class _OptionalPath(Pattern):
-    def is_empty(self, text: str) -> bool:
-        return is_off(text)
+    def parse(self, text: str) -> str:
+        return text if is_off(text) else super().parse(text)
 
 
 _PATH = _OptionalPath(r"/[\w./+~-]{1,255}", "an absolute path")
