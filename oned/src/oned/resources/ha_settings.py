@@ -51,6 +51,14 @@ def check_level(call: Call, new: Template, old: Template) -> None:
             call.require(Level.OPERATIONS, name)
 
 
+def check_cluster(call: Call, new: Template, old: Template) -> None:
+    """Refuse a fence device on a cluster, since hosts do not inherit it."""
+    check_level(call, new, old)
+    for name in ("FENCE_AGENT", "FENCE_PASSWORD"):
+        if new.get(name) not in ("", old.get(name)):
+            raise internal_error(f"{name} belongs to a host, not to a cluster")
+
+
 def check_host(call: Call, new: Template, old: Template) -> None:
     """Apply the rules for a host's template that its schema cannot express."""
     check_level(call, new, old)

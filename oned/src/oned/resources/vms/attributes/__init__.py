@@ -15,6 +15,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.model.tables.levels import Level
+from oned.resources.ha_settings import POLICY
 from oned.resources.networks.attributes import LINK
 from oned.resources.vm_settings.fields import is_off
 from oned.resources.vms.attributes.core import (
@@ -65,9 +66,10 @@ def _vectors(topic: Topic) -> dict[str, Schema]:
 def _schema(topic: Topic) -> Schema:
     vectors = _vectors(topic)
     repeated = {name: Repeated(vectors[name], most) for name, most in topic.most.items()}
+    guarded = [name for name in POLICY if name in topic.others]
     return Schema(
         {**topic.others, **topic.singles, **vectors, **repeated},
-        guarded=("SCHED_REQUIREMENTS", "SCHED_DS_REQUIREMENTS", "SUBMIT_ON_HOLD"),
+        guarded=("SCHED_REQUIREMENTS", "SCHED_DS_REQUIREMENTS", "SUBMIT_ON_HOLD", *guarded),
     )
 
 
