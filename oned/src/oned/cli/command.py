@@ -154,10 +154,12 @@ def _metavar(argument: click.Argument) -> str:
     return f"<{name}>" if argument.required else f"[<{name}>]"
 
 
-def argument(name: str, *, required: bool = True, metavar: str | None = None) -> Callable[..., Any]:
+def argument(
+    name: str, *, required: bool = True, metavar: str | None = None, **settings: Any
+) -> Callable[..., Any]:
     """A positional parameter, shown as ``<name>`` or ``[<name>]``."""
     shown = metavar or name
-    return click.argument(name, required=required, metavar=f"<{shown}>")
+    return click.argument(name, required=required, metavar=f"<{shown}>", **settings)
 
 
 def run(
