@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+
 from oned.agent.system import MB
 from proof.sim.cloud.files import DiskImage
 from proof.sim.cloud.world import CloudWorld
@@ -18,4 +20,4 @@ def keep_sending(world: CloudWorld) -> None:
             files, path = world.hosts[name].files, order["work"]["staged"]
             if (content := files.read(path)) not in (None, _DISK):
                 files.write(path, _DISK if content else b"first part")
-    world.loop.call_later(_SECONDS, keep_sending, world)
+    asyncio.get_running_loop().call_later(_SECONDS, keep_sending, world)

@@ -123,8 +123,8 @@ def _leases(tables: Tables) -> Findings:
 def _references(tables: Tables) -> Findings:
     users: dict[int, set[int]] = {}
     for vm in tables.live_vms:
-        for disk in (disk for disk in vm.disks if "IMAGE_ID" in disk):
-            users.setdefault(int(disk["IMAGE_ID"]), set()).add(vm.oid)
+        for holder in vm.xml.iterfind("TEMPLATE/*[IMAGE_ID]"):  # disks, kernels and context files
+            users.setdefault(number(holder, "IMAGE_ID"), set()).add(vm.oid)
     for oid in sorted(users.keys() | tables.images.keys()):
         image, vms = tables.images.get(oid), users.get(oid, set())
         in_rows = {vm for owner, vm in tables.image_users if owner == oid}
