@@ -132,7 +132,7 @@ SLOW = (
     ),
     Part(
         "migration",
-        _files("tests/cloud", "migration migration_orders uefi"),
+        _files("tests/cloud", "days_work migration migration_orders uefi"),
         needs=("host lab", "UEFI guest"),
         workers_per_cpu=1,
     ),

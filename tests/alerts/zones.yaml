@@ -508,6 +508,90 @@ tests:
       - expr: ALERTS{alertname="OneZoneOrderStuck", alertstate="firing"}
         eval_time: 19m
         exp_samples: []
+  - name: "OneZoneHostDown fires after 5 minutes"
+    interval: 1m
+    input_series:
+      - series: 'oned_hosts_silent{namespace="n", pod="z-0", zone="z"}'
+        values: '1x10'
+      - series: 'oned_hosts_fenced{state="fenced", namespace="n", pod="z-0", zone="z"}'
+        values: '1x10'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneHostDown", alertstate="firing"}
+        eval_time: 8m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneHostDown", alertstate="firing", namespace="n", zone="z", severity="warning"}'
+            value: 1
+  - name: "OneZoneHostDown does not fire in the first minute"
+    interval: 1m
+    input_series:
+      - series: 'oned_hosts_silent{namespace="n", pod="z-0", zone="z"}'
+        values: '0x6 1 1'
+      - series: 'oned_hosts_fenced{state="fenced", namespace="n", pod="z-0", zone="z"}'
+        values: '0x6 1 1'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneHostDown", alertstate="firing"}
+        eval_time: 8m
+        exp_samples: []
+  - name: "OneZoneFencingFailing fires after 2 minutes"
+    interval: 1m
+    input_series:
+      - series: 'oned_hosts_fenced{state="fencing", namespace="n", pod="z-0", zone="z"}'
+        values: '1x10'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneFencingFailing", alertstate="firing"}
+        eval_time: 8m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneFencingFailing", alertstate="firing", namespace="n", zone="z", severity="critical"}'
+            value: 1
+  - name: "OneZoneFencingFailing does not fire in the first minute"
+    interval: 1m
+    input_series:
+      - series: 'oned_hosts_fenced{state="fencing", namespace="n", pod="z-0", zone="z"}'
+        values: '0x6 1 1'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneFencingFailing", alertstate="firing"}
+        eval_time: 8m
+        exp_samples: []
+  - name: "OneZoneFencingSuspended fires after 2 minutes"
+    interval: 1m
+    input_series:
+      - series: 'oned_fencing_suspended_clusters{namespace="n", pod="z-0", zone="z"}'
+        values: '1x10'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneFencingSuspended", alertstate="firing"}
+        eval_time: 8m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneFencingSuspended", alertstate="firing", namespace="n", zone="z", severity="critical"}'
+            value: 1
+  - name: "OneZoneFencingSuspended does not fire in the first minute"
+    interval: 1m
+    input_series:
+      - series: 'oned_fencing_suspended_clusters{namespace="n", pod="z-0", zone="z"}'
+        values: '0x6 1 1'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneFencingSuspended", alertstate="firing"}
+        eval_time: 8m
+        exp_samples: []
+  - name: "OneZoneVMsStranded fires after 2 minutes"
+    interval: 1m
+    input_series:
+      - series: 'oned_vms_stranded{namespace="n", pod="z-0", zone="z"}'
+        values: '1x10'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneVMsStranded", alertstate="firing"}
+        eval_time: 8m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneVMsStranded", alertstate="firing", namespace="n", zone="z", severity="critical"}'
+            value: 1
+  - name: "OneZoneVMsStranded does not fire in the first minute"
+    interval: 1m
+    input_series:
+      - series: 'oned_vms_stranded{namespace="n", pod="z-0", zone="z"}'
+        values: '0x6 1 1'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneVMsStranded", alertstate="firing"}
+        eval_time: 8m
+        exp_samples: []
   - name: "OneZoneSnapshotStuck fires after ten minutes"
     interval: 15s
     input_series:

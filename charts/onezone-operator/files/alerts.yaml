@@ -192,6 +192,42 @@ groups:
           summary: An operation on a host of zone {{ $labels.namespace }}/{{ $labels.zone }} does not finish
           description: A VM or an image has been waiting for its host for {{ $value | humanizeDuration }}.
           runbook_url: docs/runbooks/OneZoneOrderStuck.md
+      - alert: OneZoneHostDown
+        expr: max by (namespace, zone) (oned_hosts_silent + sum without (state) (oned_hosts_fenced)) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A host of zone {{ $labels.namespace }}/{{ $labels.zone }} is out of service
+          description: "{{ $value }} hosts do not answer or are fenced."
+          runbook_url: docs/runbooks/OneZoneHostDown.md
+      - alert: OneZoneFencingFailing
+        expr: max by (namespace, zone) (oned_hosts_fenced{state="fencing"}) > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Zone {{ $labels.namespace }}/{{ $labels.zone }} cannot fence a host
+          description: "The VMs of {{ $value }} hosts cannot start elsewhere."
+          runbook_url: docs/runbooks/OneZoneFencingFailing.md
+      - alert: OneZoneFencingSuspended
+        expr: max by (namespace, zone) (oned_fencing_suspended_clusters) > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Zone {{ $labels.namespace }}/{{ $labels.zone }} has lost most hosts of a cluster
+          description: "The leader suspects its own network, and fences none of them."
+          runbook_url: docs/runbooks/OneZoneFencingSuspended.md
+      - alert: OneZoneVMsStranded
+        expr: max by (namespace, zone) (oned_vms_stranded) > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: VMs of zone {{ $labels.namespace }}/{{ $labels.zone }} cannot leave a fenced host
+          description: "{{ $value }} VMs should restart elsewhere, but cannot."
+          runbook_url: docs/runbooks/OneZoneVMsStranded.md
       - alert: OneZoneSnapshotStuck
         expr: oned_snapshot_sending_seconds > 600
         labels:

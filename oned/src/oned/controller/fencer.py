@@ -62,7 +62,7 @@ class Fencer:
             self._members[oid] = _Member(host.cluster_id, target.driver)
             self._clusters[host.cluster_id].add(oid)
         else:
-            self._silence.since.pop(oid, None)
+            self._silence.end(oid)
 
     def follow_fence(self, oid: int, fence: Fence | None) -> None:
         if fence is None:
@@ -73,13 +73,15 @@ class Fencer:
             _log.warning("a host is out of service", host=oid, fence_state=fence.phase.value)
             self._look_now(oid)
 
-    def note_contact(self, oid: int, is_alive: bool) -> None:
-        """Record a sign of life from a host, or a failed attempt to reach it."""
-        if is_alive:
-            if self._silence.since.pop(oid, None) is not None:
-                self._look_now(oid)
-        elif oid not in self._silence.since:
-            self._silence.since[oid] = self._now()
+    def note_answer(self, oid: int) -> None:
+        if oid in self._silence.since:
+            self._silence.end(oid)
+            self._look_now(oid)
+
+    def note_silence(self, oid: int, *, is_confirmed: bool) -> None:
+        """Record a broken connection, or a failed attempt to open the next, which confirms it."""
+        if oid not in self._silence.confirmed:
+            self._silence.note(oid, self._now(), is_confirmed=is_confirmed)
             self._look_now(oid)
 
     def summary(self) -> Summary:

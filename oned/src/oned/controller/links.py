@@ -14,7 +14,6 @@ from oned.controller.drivers.interface import (
     Driver,
     LoginRefused,
     NoAnswer,
-    Silent,
     Unreachable,
 )
 from oned.controller.slots import Slots
@@ -65,7 +64,7 @@ class Links:
         self._tasks = tasks
         self._links: dict[Target, _Link] = {}
         self._pauses: dict[Target, float] = {}
-        self._refusing: set[Target] = set()
+        self._failures: dict[Target, type[Unreachable]] = {}
         self._queries = Slots(per_user=QUERIES_PER_USER)
 
     @asynccontextmanager
@@ -116,9 +115,9 @@ class Links:
         except (Unreachable, TimeoutError) as error:
             return Result(outcome="failed", message=str(error) or f"no answer from {target.host}")
 
-    def is_refusing(self, target: Target) -> bool:
-        """Whether the last attempt to connect failed for another cause than silence."""
-        return target in self._refusing
+    def last_failure(self, target: Target) -> type[Unreachable] | None:
+        """How the last attempt to connect failed; None if it succeeded."""
+        return self._failures.get(target)
 
     def close(self) -> None:
         for target, link in list(self._links.items()):
@@ -134,11 +133,11 @@ class Links:
             link.connection = await self._drivers[target.driver].connect(target.host, self._token)
         except Unreachable as error:
             link.error = str(error)
-            (self._refusing.discard if isinstance(error, Silent) else self._refusing.add)(target)
+            self._failures[target] = type(error)
             if isinstance(error, LoginRefused):
                 self._pauses[target] = REFUSED_SECONDS
         else:
-            self._refusing.discard(target)
+            self._failures.pop(target, None)
             link.tried.set()
             await asyncio.sleep(longest)
             del self._pauses[target]  # not before: a host may accept connections and drop them

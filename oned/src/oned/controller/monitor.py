@@ -7,7 +7,7 @@ from collections import Counter
 from functools import partial
 
 from oned.agent.protocol import Report
-from oned.controller.drivers.interface import NoAnswer, Unreachable
+from oned.controller.drivers.interface import Silent, Unreachable
 from oned.controller.fencer import Fencer
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
@@ -104,8 +104,10 @@ class Monitor:
             try:
                 await self._listen(host, target)
             except Unreachable as error:
-                is_alive = isinstance(error, NoAnswer) or self._links.is_refusing(target)
-                self._fencer.note_contact(oid, is_alive)
+                if (failure := self._links.last_failure(target)) in (None, Silent):
+                    self._fencer.note_silence(oid, is_confirmed=failure is Silent)
+                else:
+                    self._fencer.note_answer(oid)
                 wait = SECOND_CHANCE_SECONDS if self._reports.pop(oid, None) else 0
                 if ("lost", oid) not in self._tasks:
                     self._tasks.start(("lost", oid), partial(self._lose, oid, str(error), wait))
@@ -113,6 +115,7 @@ class Monitor:
     async def _listen(self, host: Host, target: Target) -> None:
         interval = self._config.monitoring_interval_host_seconds
         async with self._links.to(target) as connection:
+            self._fencer.note_answer(host.oid)
             stream = connection.reports(
                 hypervisor=host.vm_mad,
                 datastores=str(self._config.datastore_location),
@@ -122,7 +125,6 @@ class Monitor:
                 async with asyncio.timeout(interval + LATE_SECONDS):
                     report = await anext(stream)
                 self._tasks.cancel(("lost", host.oid))
-                self._fencer.note_contact(host.oid, is_alive=True)
                 await self._notice_reboot(host.oid, report)
                 self._reports[host.oid] = self._changes.services.now(), report
                 self._samples.publish(self._changes.read(sampling.take, host.oid, report))

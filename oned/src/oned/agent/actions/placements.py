@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
-from oned.agent import machines, storage
+from oned.agent import directories, machines, storage
 from oned.agent.action import Action
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
@@ -36,16 +36,21 @@ class TakeOver(TypedDict):
     Attributes:
         disks: the CD-ROMs for a new directory on this host; None if the directory is shared.
         port: the console's new port; 0 if it stays the same.
+        former_epoch: that of the fenced host, which may have been creating or deleting the VM.
     """
 
     action: Literal["take-over"]
     machine: Machine
     disks: list[Disk] | None
     port: int
+    former_epoch: int
 
 
 async def take_over(attempt: Attempt, work: TakeOver) -> Result:
     machine = work["machine"]
+    for stage in ("new", "old"):
+        suffix = f".{stage}-{work.get('former_epoch', 0)}"
+        await attempt.system.remove(directories.scratch_path(attempt, machine["directory"], suffix))
     if (disks := work["disks"]) is not None:
         await machines.prepare(attempt, {"action": "prepare", "machine": machine, "disks": disks})
     if (volumes := pooled.volumes(attempt, machine)) and not await machines.is_running(

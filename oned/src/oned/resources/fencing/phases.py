@@ -17,7 +17,7 @@ from oned.resources.vms.failover import policy, returning
 from oned.resources.vms.lifecycle.run import INTERPOSED, RETIRE
 from oned.resources.vms.model import Vm
 
-BLOCKLIST_AFTER_SECONDS = 5
+BLOCKLIST_AFTER_SECONDS = 3
 """The fence agent's head start. A management controller often dies with its host."""
 
 

@@ -12,12 +12,27 @@ CALM_SECONDS = 30.0
 
 
 class Silence:
-    """``since`` has the monotonic time at which each silent host stopped answering."""
+    """The hosts that do not answer.
+
+    Attributes:
+        since: the monotonic time at which each lost its connection.
+        confirmed: those that have also failed to accept a new one.
+    """
 
     def __init__(self, delay_seconds: float) -> None:
         self.since: dict[int, float] = {}
+        self.confirmed: set[int] = set()
         self._delay_seconds = delay_seconds
         self._suspended_until: dict[int, float] = {}
+
+    def note(self, oid: int, now: float, *, is_confirmed: bool) -> None:
+        self.since.setdefault(oid, now)
+        if is_confirmed:
+            self.confirmed.add(oid)
+
+    def end(self, oid: int) -> None:
+        self.since.pop(oid, None)
+        self.confirmed.discard(oid)
 
     def review(self, cluster: int, members: Collection[int], now: float) -> None:
         """Suspend fencing if at least two, and most, of these hosts fell silent together."""
@@ -31,5 +46,5 @@ class Silence:
         return now < self._suspended_until.get(cluster, now)
 
     def may_fence(self, oid: int, cluster: int, now: float) -> bool:
-        is_overdue = oid in self.since and now >= self.since[oid] + self._delay_seconds
+        is_overdue = oid in self.confirmed and now >= self.since[oid] + self._delay_seconds
         return is_overdue and not self.is_suspended(cluster, now)

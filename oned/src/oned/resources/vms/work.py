@@ -47,12 +47,18 @@ def prepare(call: Call, vm: Vm) -> Prepare:
     return Prepare(action="prepare", machine=machine(call, vm), disks=files)
 
 
-def take_over(call: Call, vm: Vm, port: int = 0) -> TakeOver:
+def take_over(call: Call, vm: Vm, port: int = 0, former_epoch: int = 0) -> TakeOver:
     """For a VM on shared storage whose former host is fenced."""
     is_shared = call.view(Datastore, vm.current_history.ds_id).backend.is_shared
     cdroms = filter(disks.is_cdrom, volumes.files(vm.spec.vectors("DISK")))
     copies = None if is_shared else [volumes.reference(call, disk) for disk in cdroms]
-    return TakeOver(action="take-over", machine=machine(call, vm), disks=copies, port=port)
+    return TakeOver(
+        action="take-over",
+        machine=machine(call, vm),
+        disks=copies,
+        port=port,
+        former_epoch=former_epoch,
+    )
 
 
 def boot(call: Call, vm: Vm) -> Boot:

@@ -44,7 +44,7 @@ def move(run: Run, host: Host) -> None:
     record.action, record.uid, record.gid = reason
     if was_running:
         run.stamp("rstime")
-    interpose(run, work.take_over(run.call, run.vm, 0 if port == home.port else port))
+    interpose(run, work.take_over(run.call, run.vm, 0 if port == home.port else port, home.epoch))
 
 
 def interpose(run: Run, wanted: Work) -> None:

@@ -143,6 +143,9 @@ class _Return(Operation):
         run.vm.current_history.close(run.call.now)
         return State.STOPPED if self.has_checkpoint else State.UNDEPLOYED
 
+    def may_change_host(self, run: Run) -> bool:
+        return storage.is_shared(run) or not (self.has_checkpoint or run.step == "fetch")
+
     def recover(self, run: Run, *, success: bool) -> Next:
         """No verdict skips the copy. Until it is complete, a failure frees the host again."""
         if run.step in ("start", "inspect"):

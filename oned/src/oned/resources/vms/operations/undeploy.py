@@ -111,6 +111,9 @@ class _Leave(Operation):
             run.stamp("retime")
         return State.SUSPENDED if self.has_checkpoint else State.POWEROFF
 
+    def may_change_host(self, run: Run) -> bool:
+        return run.step != "delete" and (storage.is_shared(run) or not self.has_checkpoint)
+
     def wants_guest(self, _run: Run) -> bool:
         return False
 
