@@ -70,7 +70,7 @@ def main() -> None:  # noqa: PLR0912 (one for each verb)
             (cluster := ceph.Ceph(lab)).start()
             print(cluster.attributes)
         case "prepare-uefi":
-            packages.install("ovmf", "swtpm", "qemu-system-arm", "qemu-efi-aarch64")
+            packages.install("ovmf", "swtpm-tools", "qemu-system-arm", "qemu-efi-aarch64")
             guests.build(guests.UEFI_SOURCE)
         case "up":
             lab.up(arguments.count)
