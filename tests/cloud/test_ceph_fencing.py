@@ -3,16 +3,23 @@
 from __future__ import annotations
 
 import subprocess
+import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from lab.cloudlab import gates
+from lab.cloudlab.cloud import HOST_MONITORED, Cloud, settle, vm_template
+from lab.cloudlab.servers import Fault, Servers
+from lab.hostlab import guests
 from lab.hostlab.ceph import USER, Ceph
-from lab.hostlab.lab import Host, Lab, temporary
+from lab.hostlab.lab import VIRSH, Host, Lab, temporary
 from lab.hostlab.processes import LabError
+from oned.model.vm_states import State
 from proof.orders import Subject
+from tests.cloud.ceph_cloud import Pool
 from tests.cloud.contract_hosts import JOURNAL, do
 from tests.cloud.storage_hosts import CLUSTER, RealPair
 
@@ -86,3 +93,71 @@ async def test_a_blocklisted_host_cannot_write(lab: Lab, ceph: Ceph, image: str)
     assert ceph.read_byte(image, 0) == 5
     for each in lab.hosts:  # for the zone of the next tests
         each.path(f"{JOURNAL}/token.json").unlink()
+
+
+def running_on(lab: Lab, vm: int) -> list[str]:
+    return [run.host for run in lab.runs(f"one-{vm}") if run.is_running]
+
+
+def wait_until_back(cloud: Cloud, host: Host) -> None:
+    def problem() -> object:
+        found = cloud.info("host", cloud.host_id(host))
+        return found.findtext("STATE") != HOST_MONITORED and f"{found.findtext('.//ERROR')}"
+
+    settle(problem)
+
+
+def test_the_old_copy_runs_but_never_writes_again(
+    cloud: Cloud, zone: Servers, ceph: Ceph, tiny_image: str
+) -> None:
+    """The host loses only the servers. It still reaches Ceph, so nothing else stops its writes."""
+    lab, pool, (other, host) = cloud.lab, Pool(cloud, ceph), cloud.lab.hosts
+    cloud.call("cluster.update", 0, "HA_POLICY=RESTART HA_BLOCKLIST=YES", 1)
+    template = vm_template(pool.image("tiny", f"PATH={tiny_image}"))
+    file = cloud.import_image("file", guests.tiny(), "TYPE=DATABLOCK")
+    vm, unwilling = (
+        cloud.deploy(template + it, host, pool.system) for it in ("", "HA_BLOCKLIST=NO")
+    )
+    shared = cloud.system_datastore("nas", "shared")
+    mixed = cloud.deploy(f"{template} DISK=[IMAGE_ID={file}]", host, shared)
+    for each in (vm, unwilling, mixed):
+        pool.wait_for_boots(each, 1)
+
+    entry, rule = f"{host.address}:0/0", ("INPUT", "-s", lab.address(1), "-j", "DROP")
+    other.run("ssh", host.name, "sudo", "iptables", "-A", *rule)
+    leader, _ = zone.leader()
+    cloud.client = zone.client(avoiding=leader)
+    settle(lambda: not cloud.info("host", cloud.host_id(host)).findtext(".//FENCE_STATE"))
+    zone.inject(Fault.KILL, leader)
+    pool.wait_for_boots(vm, 2)
+    assert running_on(lab, vm) == [other.name, host.name]
+    assert running_on(lab, unwilling) == running_on(lab, mixed) == [host.name]
+    other.run("ssh", host.name, *VIRSH, "reset", f"one-{vm}")  # It would count one more boot.
+
+    with gates.hold(lab, zone.leader()[1], f"vm-{vm}", "release", gates.Moment.BEFORE) as gate:
+        other.run("ssh", host.name, "sudo", "iptables", "-D", *rule)
+        settle(lambda: not gate.is_reached())
+        settle(lambda: running_on(lab, unwilling) or running_on(lab, mixed))
+        assert entry in ceph.blocklist(), "the old domain is still there"
+    wait_until_back(cloud, host)
+    assert running_on(lab, vm) == [other.name]
+    assert entry not in ceph.blocklist()
+    for each in (unwilling, mixed, vm):  # The first two had lost their disks, and restart.
+        cloud.wait_for_vm(each, State.RUNNING)
+        pool.wait_for_boots(each, 2)
+
+
+def test_a_guest_outlives_its_host(cloud: Cloud, ceph: Ceph, tiny_image: str) -> None:
+    pool, (other, host) = Pool(cloud, ceph), cloud.lab.hosts
+    cloud.call("cluster.update", 0, "HA_POLICY=RESTART HA_BLOCKLIST=YES", 1)
+    vm = cloud.deploy(vm_template(pool.image("second", f"PATH={tiny_image}")), host, pool.system)
+    pool.wait_for_boots(vm, 1)
+    began = time.monotonic()
+    host.kill()
+    settle(lambda: running_on(cloud.lab, vm) != [other.name])
+    pool.wait_for_boots(vm, 2)
+    print(f"The guest wrote to its disk {time.monotonic() - began:.1f} s after the power failure")
+    host.heal()
+    wait_until_back(cloud, host)
+    assert running_on(cloud.lab, vm) == [other.name]
+    assert f"{host.address}:0/0" not in ceph.blocklist()

@@ -8,4 +8,6 @@ ON_CEPH = (
     *("live-migrate", "live-migrate-recalled", "live-migrate-deleted", "migrate"),
     *("disk-resize", "disk-resize-off", "disk-saveas", "image-flatten"),
     *("disk-snapshot-create", "disk-snapshot-revert", "disk-snapshot-delete"),
+    *("undeploy", "undeployed-resume", "undeployed-terminate", "stopped-deploy"),
+    *("fence", "fence-migration-source"),
 )
