@@ -69,10 +69,12 @@ def test_a_nic_has_the_limits_that_its_host_could_set(cloud: Cloud, zone: Server
     guest = Guest.boot(cloud, zone, vm_template(cloud.import_image("tiny", guests.tiny())))
     host = cloud.lab.hosts[1]
     probe = "tc qdisc add dev lo root sfq && tc qdisc del dev lo root && echo yes; true"
-    can_shape = "yes" in host.run("sh", "-c", probe)
+    can_shape = "yes" in host.run("sh", "-c", probe, user="root")
     guest.error = "" if can_shape else "tc qdisc add"
     with guest.leader_killed("limit-nic", Moment.AFTER):
         guest.call("updatenic", 0, "NIC = [INBOUND_AVG_BW = 1000]")
     shown = cloud.info("vm", guest.vm).findtext("TEMPLATE/NIC/INBOUND_AVG_BW")
     assert shown == ("1000" if can_shape else None)
-    assert ("8Mbit" in host.run("tc", "class", "show", "dev", f"one-{guest.vm}-0")) == can_shape
+    assert (
+        "8Mbit" in host.run("/sbin/tc", "class", "show", "dev", f"one-{guest.vm}-0")
+    ) == can_shape

@@ -47,14 +47,29 @@ async def resize(attempt: Attempt, work: Resize) -> Result:
     elif work["memory_mb"]:
         await attempt.check()
         await tuning.set_balloon(uuid, work["memory_mb"], attempt.lock)
-    (vcpu,) = domain.iterfind("vcpu")
-    if work["vcpus"] not in (0, int(vcpu.get("current") or vcpu.text or 0)):
-        await attempt.check()
-        await tuning.set_vcpus(uuid, work["vcpus"], attempt.lock)
+    if work["vcpus"]:
+        await _set_vcpus(attempt, uuid, work["vcpus"])
     if work["shares"]:
         await attempt.check()
         await tuning.set_shares(uuid, work["shares"], attempt.lock)
     return {"outcome": "done"}
+
+
+async def _set_vcpus(attempt: Attempt, uuid: str, count: int) -> None:
+    """Libvirt gives the guest only five seconds to release a vCPU, so the request is repeated."""
+    while True:
+        (vcpu,) = (await _describe(attempt, uuid)).iterfind("vcpu")
+        if count == (present := int(vcpu.get("current") or vcpu.text or 0)):
+            return
+        await attempt.check()
+        try:
+            await attempt.system.facet(TUNING).set_vcpus(uuid, count, attempt.lock)
+        except Failed as error:
+            if count > present or "timed out" not in str(error) or attempt.is_overdue:
+                raise
+            await attempt.pause(_POLL_SECONDS)
+        else:
+            return
 
 
 async def _set_dimms(attempt: Attempt, uuid: str, wanted_mb: int) -> None:
