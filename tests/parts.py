@@ -121,7 +121,7 @@ SLOW = (
     Part(
         "guests",
         (
-            *_files("tests/cloud", "debian_guest first_vm host_trouble hostlab"),
+            *_files("tests/cloud", "debian_guest first_vm guest_access host_trouble hostlab"),
             *_files("tests/cloud", "hotplug shared_storage snapshots"),
             "tests/cloud/test_uploads.py",
             *_files("tests/cloud", "reconfiguration undeploy"),

@@ -94,7 +94,7 @@ async def relay_stdio(socket: Socket, escape: bytes = b"") -> None:
             return None
         block = await _read_stdin()
         has_escaped = bool(escape) and escape in block
-        return block.partition(escape)[0] if has_escaped else block
+        return (block.partition(escape)[0] or None) if has_escaped else block
 
     await _relay(socket, read, partial(asyncio.to_thread, _write_stdout))
 

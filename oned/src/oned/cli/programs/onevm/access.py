@@ -15,6 +15,8 @@ from oned.cli.toolkit.connection import connected
 from oned.cli.toolkit.resource import CommandError, Resource
 
 if TYPE_CHECKING:
+    from lxml.etree import _Element
+
     from oned.cli.toolkit.session import Session
 
 _VM = Resource("vm")
@@ -95,6 +97,7 @@ def port_forward(
 @click.option("--cmd", metavar="command", help="Run this instead of a shell")
 @click.option("--ssh-options", default="", metavar="options", help="Further options for ssh")
 @click.option("--port", type=_PORT, default=22, metavar="port", help="The guest's SSH port")
+@click.option("--direct", is_flag=True, help="Connect to the guest's address, without the tunnel")
 @connected
 def ssh(
     session: Session,
@@ -105,6 +108,7 @@ def ssh(
     cmd: str | None,
     ssh_options: str,
     port: int,
+    direct: bool,
 ) -> None:
     """Log in to a guest with ssh, as root by default."""
     from oned.cli.programs.onevm import connections
@@ -113,13 +117,21 @@ def ssh(
     if any(word.startswith("-p") for word in options):
         raise CommandError("Give the guest's port with --port, not in --ssh-options.")
     vm = session.identify(_VM, vmid)
+    found = session.document("one.vm.info", vm)
     # Addresses and IDs recur, so the host key is remembered under the VM's UUID.
-    uuid = session.document("one.vm.info", vm).findtext("TEMPLATE/OS/UUID")
-    options += [f"-oHostKeyAlias=one-{uuid}", "-l", login or "root", "--", f"one-{vm}"]
-    status = connections.ssh(
-        session.client, _tcp(vm, port, nic_id), [*options, *filter(None, [cmd])]
-    )
-    raise click.exceptions.Exit(status)
+    options += [f"-oHostKeyAlias=one-{found.findtext('TEMPLATE/OS/UUID')}", "-l", login or "root"]
+    options += ["--", _address(found, nic_id) if direct else f"one-{vm}", *filter(None, [cmd])]
+    if direct:
+        raise click.exceptions.Exit(connections.run("ssh", f"-p{port}", *options))
+    raise click.exceptions.Exit(connections.ssh(session.client, _tcp(vm, port, nic_id), options))
+
+
+def _address(vm: _Element, nic_id: int | None) -> str:
+    nics = vm.findall("TEMPLATE/NIC[IP]" + ("" if nic_id is None else f"[NIC_ID='{nic_id}']"))
+    if not nics:
+        raise CommandError("The VM has no such NIC with an IPv4 address.")
+    chosen = next((nic for nic in nics if nic.findtext("SSH", "").upper() == "YES"), nics[0])
+    return chosen.findtext("IP", "")
 
 
 def _tcp(vm: int, port: int, nic_id: int | None) -> str:

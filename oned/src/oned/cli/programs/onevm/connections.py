@@ -82,3 +82,6 @@ async def _run(*command: str) -> int:
     except OSError as error:
         raise CommandError(f"Cannot start {command[0]}: {error.strerror}.") from None
     return await process.wait()
+
+
+run = _blocking(_run)

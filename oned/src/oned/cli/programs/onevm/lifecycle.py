@@ -9,7 +9,6 @@ from oned.cli.declare.program import (
     create,
 )
 
-SCHEDULE = ("--schedule", "--weekly", "--monthly", "--yearly", "--hourly", "--end")
 _RECOVERIES = (
     Flag("", "--failure", "Treat the open operation as failed", 0),
     Flag("", "--success", "Treat the open operation as done", 1),

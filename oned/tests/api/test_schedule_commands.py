@@ -1,0 +1,59 @@
+"""``--schedule``, ``sched-*`` and charters as they are typed, and as pyone reads the result."""
+
+import pytest
+
+
+@pytest.fixture
+async def actions(one):
+    await one("vm.allocate", "CPU=1 MEMORY=64", True)
+
+    async def read(*items):
+        found = (await one("vm.info", 0)).TEMPLATE.get("SCHED_ACTION", [])
+        return [
+            tuple(it[name] for name in items)
+            for it in (found if isinstance(found, list) else [found])
+        ]
+
+    return read
+
+
+async def test_an_action_is_added_changed_and_deleted(typed, actions, tmp_path):
+    options = ("--schedule", "2040-01-01 8:00Z", "--weekly", "1,5", "--end", 3)
+    assert await typed("onevm", "poweroff", 0, "--hard", *options) == (
+        0,
+        "VM 0: poweroff-hard scheduled\n",
+        "",
+    )
+    (tmp_path / "lines").write_text('DAYS="2,3"\nACTION=snapshot-create\nARGS="a<b"')
+    assert await typed("onevm", "sched-update", 0, 0, tmp_path / "lines") == (0, "", "")
+    assert await actions("TIME", "DAYS", "ARGS") == [("2209017600", "2,3", "a<b")]
+    assert "Weekly 2,3 After 3 times Waiting" in (await typed("onevm", "show", 0))[1]
+    assert await typed("onevm", "sched-delete", 0, 0) == (0, "", "")
+    assert await actions() == []
+
+
+async def test_a_snapshots_arguments_are_kept(typed, actions):
+    await typed("onevm", "disk-snapshot-create", 0, 1, "nightly", "--schedule", "+60")
+    assert await actions("ACTION", "ARGS") == [("disk-snapshot-create", "1,nightly")]
+
+
+@pytest.mark.parametrize(
+    "options", ["--weekly 1", "--schedule soon", "--schedule=", "--schedule now --end 3"]
+)
+async def test_an_incomplete_schedule_does_nothing(typed, actions, one, options):
+    assert (await typed("onevm", "terminate", 0, *options.split()))[0] != 0
+    assert (await actions(), (await one("vm.info", 0)).ETIME) == ([], 0)
+
+
+async def test_a_charter_is_added_whole_or_not_at_all(typed, actions, tmp_path):
+    file = tmp_path / ".one/cli/onevm.yaml"
+    file.parent.mkdir()
+    charter = (
+        ':charters:\n :stop:\n  :time: "+60"\n :{}:\n  :time: "+40"\n  :warning:\n   :time: 10'
+    )
+    file.write_text(charter.format("explode"))
+    assert "ACTION must be" in (await typed("onevm", "create-chart", 0))[2]
+    file.write_text(charter.format("terminate"))
+    await typed("onevm", "create-chart", 0)
+    (first, _), second = await actions("TIME", "WARNING")
+    assert [int(each) - int(first) for each in second] == [40, 30]

@@ -1,0 +1,220 @@
+"""Scheduled actions run once, at their times, and with their user's rights."""
+
+from contextlib import closing
+from dataclasses import replace
+from datetime import datetime
+
+import pytest
+from decisions import ALICE, METHODS, ONEADMIN, Known, new_call
+from test_life_cycle import SMALL, Cloud
+
+from oned.model.calls.failures import Failure
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.tables.levels import Level
+from oned.model.vm_states import State
+from oned.resources.vms import actions
+from oned.resources.vms.attributes.schedules import ACTIONS_MAX, SCHEMA, SNAPSHOT_ACTIONS
+from oned.resources.vms.schedules import reading, recurrence, running
+from oned.resources.vms.schedules.model import SCHEDULES, Repeat, ScheduledAction
+
+NOW, HOUR = 1_700_000_000, 3600
+HOURLY = "ACTION=reboot, TIME=+0, REPEAT=3, DAYS=1"
+parse = TemplateArgument.parse
+
+
+class Zone(Cloud):
+    def add(self, items, caller=ALICE):
+        return self.known(caller, "one.vm.schedadd", 0, parse(f"SCHED_ACTION=[{items}]"))
+
+    def change(self, items):
+        self.known(ALICE, "one.vm.schedupdate", 0, 0, parse(f"SCHED_ACTION=[{items}]"))
+
+    def tick(self, seconds=0, oid=0):
+        """Run what is due so long after the VM's creation; return whether anything changed."""
+        call = new_call(self.known, ONEADMIN)
+        call.now += seconds
+        running.run_due(call, METHODS, oid)
+        self.known.write(call.changes)
+        return bool(call.changes)
+
+    def shown(self, item, oid=0):
+        return [
+            it.text
+            for it in self.xml("vm.info", oid, False).iterfind(f"TEMPLATE/SCHED_ACTION/{item}")
+        ]
+
+
+@pytest.fixture
+def zone(known):
+    made = Zone(known)
+    made.start()
+    return made
+
+
+def test_an_action_runs_once_as_its_user(zone):
+    assert zone.add("ACTION=poweroff, TIME=+60") == 0
+    assert not zone.tick(59)
+    assert zone.tick(500)
+    zone.answer("shutdown", running=False)
+    assert (zone.shown("DONE"), zone.vm().record.uid) == ([str(NOW + 500)], ALICE.uid)
+    assert not zone.tick(501)
+
+
+@pytest.mark.parametrize(
+    "end", ["END_TYPE=1, END_VALUE=3", f"END_TYPE=2, END_VALUE={NOW + 2 * HOUR}"]
+)
+def test_a_series_ends(zone, end):
+    zone.add(f"{HOURLY}, {end}")
+    assert [zone.tick(hour * HOUR + 5) for hour in range(5)] == [True] * 3 + [False] * 2
+
+
+def test_missed_runs_are_made_up_once_and_leave_the_latest_state(zone):
+    zone.add("ACTION=poweroff, TIME=+0, REPEAT=3, DAYS=24")
+    zone.add(f"ACTION=resume, TIME=+{12 * HOUR}, REPEAT=3, DAYS=24")
+    assert [zone.tick(49 * HOUR) for _ in range(3)] == [True, True, False]
+    assert zone.vm().lifecycle_state is State.SHUTDOWN_POWEROFF
+    assert zone.shown("TIME") == [str(NOW + 72 * HOUR), str(NOW + 60 * HOUR)]
+
+
+def test_a_refused_action_is_retried_and_blocks_no_other(zone):
+    zone.act("poweroff")
+    zone.answer("shutdown", running=False)
+    zone.add("ACTION=suspend, TIME=+0")
+    zone.add("ACTION=resume, TIME=+10")
+    assert [zone.tick(1), zone.tick(2)] == [True, False]
+    assert "not available for state POWEROFF" in zone.shown("MESSAGE")[0]
+    zone.tick(10)
+    zone.answer("boot", running=True)
+    zone.tick(11)
+    assert (zone.vm().lifecycle_state, zone.shown("MESSAGE")) == (State.SAVE_SUSPEND, [None, None])
+
+
+@pytest.mark.parametrize(
+    "revocation",
+    [
+        ("vm.chown", 0, 0, 0),
+        ("user.enable", 2, False),
+        ("vm.lock", 0, 1, False),
+        ("user.update", 2, parse("VM_ADMIN_OPERATIONS=terminate"), 1),
+    ],
+)
+def test_rights_are_checked_when_it_runs(zone, revocation):
+    zone.add("ACTION=terminate, TIME=+0")
+    zone.admin(*revocation)
+    zone.tick()
+    assert zone.vm().lifecycle_state is State.RUNNING
+    assert "User [2]" in zone.shown("MESSAGE")[0]
+
+
+def test_nobody_gains_rights_through_a_schedule(zone):
+    zone.admin("user.update", 2, parse("VM_ADMIN_OPERATIONS=terminate"), 1)
+    zone.add("ACTION=terminate, TIME=+99", ONEADMIN)
+    with pytest.raises(Failure, match="ADMIN VM"):
+        zone.change("TIME=+0")
+    with pytest.raises(Failure, match="ADMIN VM"):
+        zone.create(f"{SMALL} SCHED_ACTION=[ACTION=terminate-hard, TIME=+0]")
+    zone.change("ACTION=reboot")
+    assert SCHEDULES.get(zone.known, 0, 0).uid == ALICE.uid
+
+
+def test_a_session_limited_to_a_group_stays_limited(zone):
+    zone.add("ACTION=reboot, TIME=+0", replace(ALICE, restricted=True))
+    zone.admin("vm.chown", 0, -1, 0)
+    zone.tick()
+    assert "Not authorized" in zone.shown("MESSAGE")[0]
+
+
+def test_a_templates_actions_follow_the_owner_and_end_with_the_vm(zone):
+    text = f"NAME=t {SMALL} SCHED_ACTION=[ACTION=terminate, TIME=+5] SCHED_ACTION=[{HOURLY}]"
+    zone.known(ALICE, "one.template.allocate", parse(text))
+    oid = zone.known(ALICE, "one.template.instantiate", 0, "", True, parse(""), False)
+    assert zone.shown("TIME", oid) == [str(NOW + 5), str(NOW)]
+    assert "SCHED_ACTION" not in zone.vm(oid).template
+    zone.admin("vm.chown", oid, 0, 0)
+    zone.tick(5, oid)
+    assert (zone.vm(oid).lifecycle_state, SCHEDULES.find(zone.known)) == (State.DONE, [])
+
+
+def test_an_update_with_an_outdated_time_repeats_no_run(zone):
+    zone.add(HOURLY)
+    zone.tick(5)
+    zone.change(f"TIME={NOW}, DAYS=2")
+    assert [zone.tick(6), zone.tick(HOUR), zone.tick(2 * HOUR)] == [False, False, True]
+
+
+@pytest.mark.parametrize(
+    ("items", "message"),
+    [
+        ("TIME=1", "No ACTION"),
+        ("ACTION=reboot", "No TIME"),
+        ("ACTION=explode, TIME=1", "ACTION must be"),
+        ("ACTION=backup, TIME=1", "not supported yet"),
+        ("ACTION=reboot, TIME=tomorrow", "TIME must be"),
+        ("ACTION=reboot, TIME=1, ARGS=x", "takes no ARGS"),
+        ("ACTION=reboot, TIME=1, REPAET=1", "REPEAT"),
+        ("ACTION=reboot, TIME=1, DAYS=1", "REPEAT is empty"),
+        ("ACTION=reboot, TIME=1, REPEAT=0", "DAYS are empty"),
+        ("ACTION=reboot, TIME=1, REPEAT=0, DAYS=7", "Days in a week"),
+        ('ACTION=reboot, TIME=1, REPEAT=3, DAYS="1,2"', "one number"),
+        (f"{HOURLY}, END_TYPE=1", "END_VALUE is empty"),
+        (f"{HOURLY}, END_TYPE=2, END_VALUE=5", "before its first run"),
+        ("ACTION=disk-snapshot-revert, TIME=1, ARGS=0", "disk_id,snapshot_id"),
+    ],
+)
+def test_bad_input_is_refused(zone, items, message):
+    with pytest.raises(Failure, match=message):
+        zone.add(items)
+    with pytest.raises(Failure, match=message):
+        zone.create(f"{SMALL} SCHED_ACTION=[{items}]")
+
+
+def test_an_update_of_the_vm_adds_no_action(zone):
+    with pytest.raises(Failure, match="schedadd"):
+        zone.admin("vm.update", 0, parse(f"SCHED_ACTION=[{HOURLY}]"), 1)
+
+
+def test_an_action_belongs_to_one_vm(zone):
+    zone.add(HOURLY)
+    with pytest.raises(Failure, match="doesn't exist"):
+        zone.admin("vm.scheddelete", zone.create(), 0)
+    zone.admin("vm.scheddelete", 0, 0)
+    assert (zone.tick(), zone.vm().sched_actions) == (False, set())
+
+
+def test_only_pending_actions_count_for_the_limit(zone):
+    for _ in range(ACTIONS_MAX):
+        zone.add("ACTION=reboot, TIME=+0")
+    with pytest.raises(Failure, match="at most"):
+        zone.add(HOURLY)
+    zone.tick()
+    zone.add(HOURLY)
+    assert zone.vm().sched_actions == set(range(1, ACTIONS_MAX + 1))
+
+
+def test_level_3_has_no_actions():
+    with closing(Known(Level.VMS)) as known, pytest.raises(Failure, match="once all servers"):
+        Cloud(known).create(f"{SMALL} SCHED_ACTION=[{HOURLY}]")
+
+
+@pytest.mark.parametrize("name", SCHEMA.fields["ACTION"].words)
+def test_every_action_has_its_method(name):
+    args = ",".join("1" for _ in SNAPSHOT_ACTIONS.get(name, ()))
+    method, arguments = reading.api_call(ScheduledAction(0, 0, name, args))
+    assert METHODS.get(method).bind(arguments) == arguments
+    assert name in (*SNAPSHOT_ACTIONS, *actions.names())
+
+
+@pytest.mark.parametrize(
+    ("period", "days", "dates"),
+    [
+        (Repeat.WEEKLY, "0,5", "2027-12-29 2027-12-31 2028-01-02 2028-01-07"),
+        (Repeat.WEEKLY, "6", "2028-01-01 2028-01-08"),
+        (Repeat.MONTHLY, "30,31", "2028-01-30 2028-01-31 2028-02-29 2028-03-30"),
+        (Repeat.YEARLY, "0,365", "2027-01-01 2027-12-31 2028-01-01 2028-12-31"),
+    ],
+)
+def test_the_calendar(period, days, dates):
+    times = [int(datetime.fromisoformat(f"{it}T23:30Z").timestamp()) for it in dates.split()]
+    action = ScheduledAction(0, 0, time=times[0], period=period, days=days)
+    assert [recurrence.following(action, time + HOUR) for time in times[:-1]] == times[1:]
+    assert [recurrence.latest(action, time - 1) for time in times[1:]] == times[:-1]
