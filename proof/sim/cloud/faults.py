@@ -82,7 +82,7 @@ def lose_journal(world: CloudWorld, host: Hypervisor) -> Stop:
     world.reinstalled.add(host.name)
     judge.tokens.pop(host.name, None)
     judge.results[host.name].clear()
-    _excuse_open(world, host, "import")
+    _excuse_open(world, host, "import", "end-upload")
     for vm in judge.tables.vms_on(host.name):
         judge.requests[vm.name].excused.update(("BOOT_FAILURE", "POWEROFF"))
     return start
