@@ -281,7 +281,7 @@ async def test_a_system_snapshot_outlasts_its_domain(pair: Pair, backend: Backen
     host, vm = pair.hosts[0], Guest(backend, pair.new_image(), "thin")
 
     def order(verb: str) -> Order:
-        return vm.order(f"{verb}-snapshot", name="snap-0", disks=[vm.volume])
+        return vm.order(f"{verb}-snapshot", name="snap-0", memory="32", disks=[vm.volume])
 
     await do(host, vm.create(), vm.start())
     await pair.let_guest_write(vm, vm.disk, 1)

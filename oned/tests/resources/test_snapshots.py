@@ -224,6 +224,18 @@ def test_snapshots_go_with_a_persistent_image(zone):
     assert (zone.tree(), zone.tree("image", DATA_IMAGE), zone.used()) == (saved, saved, used)
 
 
+def test_recreating_keeps_the_snapshots_that_were_saved(zone):
+    zone.do("disksnapshotcreate", PERSISTENT, "")
+    zone.admin("vm.action", "terminate-hard", 0)
+    assert [zone.answer(), zone.answer()] == ["destroy", "save"]
+    for _ in range(2):
+        zone.admin("vm.recover", 0, RECREATE)
+        zone.finish()
+        zone.admin("vm.deploy", 0, 0, False, -1, "")
+        zone.finish()
+    assert zone.tree("image", DATA_IMAGE) == ({0: -1}, [0])
+
+
 def test_image_snapshots(zone):
     for size in ("300", "400", "500"):
         zone.do("disksnapshotcreate", PERSISTENT, "")

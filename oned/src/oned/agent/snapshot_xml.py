@@ -14,10 +14,12 @@ _OF_THE_HOST = {
 """Elements with paths, ports, passwords or limits. A revert keeps them as they are now."""
 
 
-def describe(name: str, time: int, domain_xml: str) -> str:
+def describe(name: str, time: int, domain_xml: str, memory: str) -> str:
+    """``memory`` is the VM's MEMORY: the size of the balloon in the XML depends on the guest."""
     snapshot = ET.Element("domainsnapshot")
     for tag, text in (("name", name), ("state", "running"), ("creationTime", str(time))):
         ET.SubElement(snapshot, tag).text = text
+    ET.SubElement(snapshot, "description").text = memory
     ET.SubElement(snapshot, "memory", snapshot="internal")
     snapshot.append(_parse(domain_xml))
     for graphics in snapshot.iter("graphics"):
@@ -29,7 +31,7 @@ def creation_time(snapshot_xml: str) -> int:
     return int(_parse(snapshot_xml).findtext("creationTime", "0"))
 
 
-def for_revert(snapshot_xml: str, domain_xml: str) -> str:
+def for_revert(snapshot_xml: str, domain_xml: str, memory: str) -> str:
     """Adapt a snapshot to the domain's present host.
 
     Raises:
@@ -37,7 +39,8 @@ def for_revert(snapshot_xml: str, domain_xml: str) -> str:
     """
     snapshot, present = _parse(snapshot_xml), _parse(domain_xml)
     (saved,) = snapshot.iterfind("domain")
-    then, now = _resources(saved), _resources(present)
+    then = {"MEMORY": snapshot.findtext("description", memory), **_resources(saved)}
+    now = {"MEMORY": memory, **_resources(present)}
     for name in then:
         if then[name] != now[name]:
             raise Failed(

@@ -22,6 +22,7 @@ class SystemSnapshot(TypedDict):
     action: Verb
     machine: Machine
     name: str
+    memory: str
     disks: list[Disk]
 
 
@@ -41,7 +42,7 @@ async def create(attempt: Attempt, work: SystemSnapshot) -> Result:
         times = await _times(attempt, work)
         for path in times:
             await attempt.system.sync(path)
-        xml = snapshot_xml.describe(name, max(times.values(), default=0), domain)
+        xml = snapshot_xml.describe(name, max(times.values(), default=0), domain, work["memory"])
         await files.replace(attempt.system, _description(work), xml.encode())
         await attempt.note("complete", True)
     return {"outcome": "done"}
@@ -57,7 +58,7 @@ async def revert(attempt: Attempt, work: SystemSnapshot) -> Result:
         saved = (await system.read(_description(work)) or b"").decode(errors="replace")
         if not saved:
             raise Failed(f"{_description(work)} is missing")
-        xml = snapshot_xml.for_revert(saved, await _definition(attempt, work))
+        xml = snapshot_xml.for_revert(saved, await _definition(attempt, work), work["memory"])
         times = await _times(attempt, work)
         for disk in work["disks"]:
             if times.get(data_path(machine, disk)) != snapshot_xml.creation_time(saved):
@@ -74,7 +75,9 @@ async def delete(attempt: Attempt, work: SystemSnapshot) -> Result:
     await storage.of(attempt, machine).require()
     times = await _times(attempt, work)
     if times and await machines.is_running(system, machine):
-        xml = snapshot_xml.describe(name, max(times.values()), await _definition(attempt, work))
+        xml = snapshot_xml.describe(
+            name, max(times.values()), await _definition(attempt, work), work["memory"]
+        )
         await attempt.check()
         await system.facet(SNAPSHOTS).delete(machine["uuid"], name, xml, attempt.lock)
     else:

@@ -9,7 +9,9 @@ from oned.model.calls.registry import Registry, integer, string
 from oned.model.vm_states import State
 from oned.resources.images.attributes import SIZE
 from oned.resources.vms import disks
-from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Run, step
+from oned.resources.vms.hotplug.methods import start
+from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Run, right, step
+from oned.resources.vms.model import Vm
 from oned.resources.vms.snapshots import checks, methods, records
 from oned.resources.vms.snapshots.change import DiskChange
 
@@ -69,7 +71,8 @@ def register(registry: Registry) -> None:
 
 
 def _resize(call: Call, oid: int, disk_id: int, size: str) -> int:
+    call.load_authorized(Vm, oid, right(call, "disk-resize"))
     if (size_mb := SIZE.read(size, None)) is None:
         raise action_error(f"Disk SIZE is not a valid integer. Give 1 to {SIZE.most} MB")
     operation = ResizeDisk(disk_id=disk_id, size_mb=size_mb)
-    return methods.start(call, oid, "disk-resize", operation, "Could not resize disk for")
+    return start(call, oid, operation, "Could not resize disk for")

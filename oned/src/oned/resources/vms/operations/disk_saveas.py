@@ -7,7 +7,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, integer, string
-from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources import images
 from oned.resources.images import Image, creation
@@ -15,6 +14,7 @@ from oned.resources.vms import lifecycle
 from oned.resources.vms.hotplug import devices
 from oned.resources.vms.lifecycle import COPY_SECONDS, Kind, Next, Run, step
 from oned.resources.vms.model import Vm
+from oned.resources.vms.snapshots import methods
 from oned.resources.vms.snapshots.change import DiskChange
 
 _STATE = {
@@ -81,15 +81,9 @@ class SaveDiskAs(DiskChange):
 
 def register(registry: Registry) -> None:
     """Declare the method."""
-    with registry.since(Level.OPERATIONS):
-        registry.write(
-            "one.vm.disksaveas",
-            _save,
-            *(integer("id"), integer("disk_id"), string("name"), string("type")),
-            integer("snapshot_id"),
-            rights=("MANAGE VM", "CREATE IMAGE", "USE DATASTORE"),
-            summary="Copy a disk, or its snapshot unless that is -1, to a new image",
-        )
+    summary = "Copy a disk or its snapshot to a new image; also needs CREATE IMAGE, USE DATASTORE"
+    parameters = integer("disk_id"), string("name"), string("type"), integer("snapshot_id")
+    methods.declare(registry, "disksaveas", _save, summary, *parameters)
 
 
 def _save(  # noqa: PLR0917

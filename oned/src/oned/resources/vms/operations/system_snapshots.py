@@ -42,6 +42,7 @@ class _SnapshotChange(Operation):
             action=action,
             machine=work.machine(run.call, run.vm),
             name=_snapshots(run.vm)[self.snapshot_id]["HYPERVISOR_ID"],
+            memory=run.vm.spec.get("MEMORY"),
             disks=[volumes.reference(run.call, it) for it in volumes.files(_writable(run.vm))],
         )
 

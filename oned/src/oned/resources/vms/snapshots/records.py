@@ -58,6 +58,9 @@ def discard_unsaved(draft: Draft, vm: Vm) -> None:
                 edit(vm, "DISK", disk_id, DISK_SNAPSHOT_TOTAL_SIZE="0")
         elif volumes.save_target(draft.call, disk):
             _restore_image(draft, vm, disk_id, disk)
+        else:  # The image has all changes, and a recreated VM starts from there.
+            next_id = str(tree(vm, disk_id).next_id or "")
+            edit(vm, "DISK", disk_id, ORIGINAL_SIZE=disk["SIZE"], ORIGINAL_NEXT_SNAPSHOT=next_id)
 
 
 def _restore_image(draft: Draft, vm: Vm, disk_id: int, disk: Mapping[str, str]) -> None:
