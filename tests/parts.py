@@ -102,6 +102,7 @@ SLOW = (
             "tests/benchmarks/",
             *_files("oned/tests/processes", "disk_trouble leader_killed_twenty_times"),
             *_files("oned/tests/processes", "certificates_rotate upgrade_of_a_running_zone"),
+            "oned/tests/processes/test_usage_survives.py",
         ),
         needs=("network tools", "MariaDB"),
     ),
@@ -123,6 +124,7 @@ SLOW = (
         (
             *_files("tests/cloud", "debian_guest first_vm guest_access host_trouble hostlab"),
             *_files("tests/cloud", "hotplug shared_storage snapshots"),
+            "tests/cloud/test_guest_samples.py",
             "tests/cloud/test_uploads.py",
             *_files("tests/cloud", "reconfiguration undeploy"),
             "oned/tests/processes/test_upgrade_with_guests.py",

@@ -91,6 +91,16 @@ def test_a_disk_counts_while_it_is_attached(cloud):
     assert billed(cloud, "DISK_COST RHOURS") == ["8 7"]
 
 
+def test_a_larger_disk_counts_from_its_reservation(cloud):
+    cloud.start(f"{SMALL}DISK=[TYPE=fs,SIZE=8,FORMAT=raw]")
+    after(cloud, 1)
+    cloud.admin("vm.diskresize", 0, 0, "16")
+    after(cloud, 1)
+    after(cloud, 1)
+    assert accounted(cloud, "VM/TEMPLATE/DISK/SIZE") == ["8", "16"]
+    assert billed(cloud, "DISK_COST RHOURS") == ["20 3"]
+
+
 def test_any_change_of_size_begins_a_record(cloud):
     cloud.start()
     after(cloud, 1)

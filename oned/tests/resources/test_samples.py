@@ -1,5 +1,6 @@
 """From libvirt's counters to the monitoring methods, and the file that keeps the samples."""
 
+import asyncio
 from contextlib import closing
 
 import pytest
@@ -55,7 +56,7 @@ def report(cloud, cpu_seconds, *, is_home=True):
 
 def save(file, times, hosts=1, keep_from=0):
     samples = [HostSample(oid, time, *[0] * 6) for time in times for oid in range(hosts)]
-    file.save(samples, keep_from=keep_from, complete_until=5)
+    file.save(samples, keep=range(keep_from, 20_000), complete_until=5)
 
 
 def times(file):
@@ -66,8 +67,20 @@ def test_a_busy_domain_has_no_sample():
     assert list(meter.parse(DOMSTATS.format(1))) == ["one-0"]
 
 
+async def test_a_slow_libvirt_delays_samples_but_no_report(monkeypatch):
+    answers = asyncio.Queue()
+    monkeypatch.setattr(meter.libvirt, "query", lambda *_: answers.get())
+    monkeypatch.setattr(meter, "_WAIT_SECONDS", 0)
+    host = meter.Meter()
+    assert not (await host.read())["domains"]
+    for seconds in (1, 2):
+        answers.put_nowait(DOMSTATS.format(seconds))
+        await asyncio.sleep(0)
+        assert (await host.read())["domains"]["one-0"]["cpu_ms"] == 1000 * seconds
+
+
 def test_methods_show_saved_and_current_samples(cloud, file):
-    file.save(report(cloud, 10) + report(cloud, 60), keep_from=0, complete_until=0)
+    file.save(report(cloud, 10) + report(cloud, 60), keep=range(2**31), complete_until=0)
     report(cloud, 210)
     assert listed(cloud, "CPU", "vm.monitoring", 0, caller=ALICE) == ["0.0", "50.0", "150.0"]
     assert listed(cloud, "CPU", "vmpool.monitoring", -2, 150) == ["50.0", "150.0"]
@@ -105,7 +118,7 @@ def test_the_oldest_samples_make_room(file, tmp_path):
     assert times(file)[-5:] == [11_520, 11_640, 11_760, 11_880, 12_000]
     file.close()
     assert (tmp_path / "samples").stat().st_size <= 200_000
-    save(file, [12_000], keep_from=11_880)
+    save(file, [12_000, 99_000], keep_from=11_880)
     assert times(file) == [11_880, 12_000]
 
 

@@ -26,6 +26,8 @@ MESSAGE_SAMPLES = 5000
 CURRENT_SECONDS = 60
 """A sample stays current for two monitoring intervals and this long."""
 
+_CLOCK_SKEW_SECONDS = 3600
+
 _log = structlog.get_logger()
 
 _Time: TypeAlias = Annotated[float, msgspec.Meta(ge=0, le=2**40)]
@@ -171,7 +173,7 @@ class SampleRelay:
             await asyncio.to_thread(
                 self._file.save,
                 samples,
-                keep_from=now - max(kept),
+                keep=range(now - max(kept), now + _CLOCK_SKEW_SECONDS),
                 complete_until=self._gap[0] if self._gap else self._last_batch,
             )
             self._error = ""

@@ -89,17 +89,22 @@ class SampleFile:
             self._delete()
         return 0
 
-    def save(self, samples: Iterable[Sample], *, keep_from: int, complete_until: float) -> None:
-        """Add samples, and drop the oldest periods while they have expired or do not fit."""
+    def save(self, samples: Iterable[Sample], *, keep: range, complete_until: float) -> None:
+        """Add samples, and drop the oldest periods while they do not fit.
+
+        Periods outside the times in ``keep`` go too: they have expired, or a clock was wrong.
+        """
         rows = [(*position(each), msgspec.msgpack.encode(each)) for each in samples]
         with self._transaction() as database:
             database.executemany("INSERT OR IGNORE INTO samples VALUES (?, ?, ?, ?, ?)", rows)
             database.execute("REPLACE INTO progress VALUES (?, ?)", (self._history, complete_until))
+            database.execute("DELETE FROM samples WHERE period > ?", (keep.stop // PERIOD_SECONDS,))
             disk = shutil.disk_usage(self._path)
             available = disk.free + self._path.stat().st_size
             room = min(self._bytes_max, disk.total * DISK_SHARE, available / 2)
             while (oldest := database.execute(_PERIODS).fetchone()[0]) is not None and (
-                oldest < keep_from // PERIOD_SECONDS or database.execute(_SIZE).fetchone()[0] > room
+                oldest < keep.start // PERIOD_SECONDS
+                or database.execute(_SIZE).fetchone()[0] > room
             ):
                 database.execute("DELETE FROM samples WHERE period = ?", (oldest,))
                 database.commit()  # keeps the write-ahead log short

@@ -7,6 +7,7 @@ from dataclasses import replace
 from oned.model.calls.draft import WRITTEN, Draft
 from oned.model.calls.migrations import Migration
 from oned.model.tables import rows, series
+from oned.model.tables.levels import Level
 from oned.resources.vms import ledger, transitions
 from oned.resources.vms.ledger import LEDGER
 from oned.resources.vms.model import HistoryRecord, Vm
@@ -62,4 +63,4 @@ def _add_old_records(draft: Draft, oid: int) -> bool:
     return len(found) == _RECORDS_PER_ENTRY
 
 
-MIGRATION = Migration("vm-accounting", LEDGER.level, Vm.KIND.rows, _add_old_records)
+MIGRATION = Migration("vm-accounting", Level.OPERATIONS, Vm.KIND.rows, _add_old_records)

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
+from typing import Any
 
 from lxml import etree
 
@@ -39,7 +41,7 @@ class Query:
         )
 
 
-def _term(text: str) -> tuple[etree.XPath, list[str]]:
+def _term(text: str) -> tuple[Callable[[etree._Element], Any], list[str]]:
     key, value = text.split("=", 1) if "=" in text else ("*", text)
     root, *names = key.strip().upper().split(".")
     steps = [step for name in names if (step := _STEP.fullmatch(name))]
