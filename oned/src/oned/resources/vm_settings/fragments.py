@@ -89,7 +89,7 @@ def _check_switches(root: Node, known: tuple[str, ...], place: str) -> None:
     """Any user may set these, so their values must be plain words."""
     for node in root.iter():
         _check_children(node, known, place)
-        if not all(re.fullmatch(r"[\w .-]{1,32}", it, re.ASCII) for it in node.values()):
+        if not all(re.fullmatch(r"[\w .-]{1,32}", str(it), re.ASCII) for it in node.values()):
             raise BadValue("XML whose attributes are words or numbers")
 
 

@@ -5,6 +5,8 @@ It cannot be appended: libvirt reads only the first of most elements, and its sc
 
 from __future__ import annotations
 
+from typing import cast
+
 from lxml.etree import _Element as Node
 
 from oned.model.calls.call import Call
@@ -95,7 +97,7 @@ def _key(node: Node) -> tuple[object, ...]:
 
 def _merge_devices(domain: Domain, given: Node) -> None:
     present = {key: it for it in domain.devices if (key := _device_key(it))}
-    on_pci = given.xpath(_PCI_DEVICES)
+    on_pci = cast("list[Node]", given.xpath(_PCI_DEVICES))
     for device in list(given):
         if (same := present.pop(_device_key(device), None)) is None:
             domain.devices.append(device)
