@@ -82,6 +82,6 @@ def admit(draft: Draft, image: Image, row: OpenOrder, size_mb: int) -> Import:
 
 
 def resize(draft: Draft, image: Image, size_mb: int) -> None:
-    growth = {("DATASTORE", str(image.datastore_id), "SIZE"): size_mb - image.size}
+    growth: usage.Usage = {("DATASTORE", str(image.datastore_id), "SIZE"): size_mb - image.size}
     usage.charge(draft, image.uid, image.gid, growth)
     image.size = size_mb
