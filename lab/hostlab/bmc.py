@@ -9,7 +9,7 @@ from lab.hostlab import processes
 from lab.hostlab.lab import SOURCE, Host, Lab
 from lab.hostlab.processes import run
 
-USER, PASSWORD = "admin", "lab $ecret"
+USER, PASSWORD = "admin", "lab$ecret"
 _NUMBER, _FIRST_PORT = 9, 6230
 _COMMANDS = """mc_setbmc 0x20
 mc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 0x1291 0xf02

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 
-from proof.sim.cloud import faults
+from proof.sim.cloud import faults, fencing
 from proof.sim.cloud.trial import CloudTrial
 from proof.sim.liveness import ELECTED
 
@@ -61,8 +62,10 @@ COMMON = {
     "agent-killed": _of_hosts(faults.kill_agents),
     "power-lost": _of_hosts(faults.lose_power),
     "journal-lost": _of_hosts(faults.lose_journal),
+    "host-fenced": partial(fencing.fence, index=0),
 }
 OPTIONAL = {
+    "target-fenced": partial(fencing.fence, index=-1),
     "source-lost": _of_placement(0, "power-lost"),
     "target-lost": _of_placement(-1, "power-lost"),
     "link-cut": _of_placement(0, "link-cut"),

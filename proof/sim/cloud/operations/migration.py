@@ -4,7 +4,7 @@ from proof.sim.cloud.declarations import LOCAL, Case, Verb
 from proof.sim.cloud.tables import SYSTEM_DATASTORES, Tables, Vm
 
 _RUNNING, _ANY = ("RUNNING",), ("RUNNING", "POWEROFF", "SUSPENDED")
-_ENDS = ("source-lost", "target-lost", "link-cut")
+_ENDS = ("source-lost", "target-lost", "target-fenced", "link-cut")
 _ALL = (*_ENDS, "libvirt-restarts", "guest-crashes")
 
 
