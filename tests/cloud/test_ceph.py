@@ -9,7 +9,7 @@ from lab.cloudlab.gates import Moment
 from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Servers
 from lab.hostlab import guests
-from lab.hostlab.ceph import Ceph
+from lab.hostlab.ceph import CAPABILITIES, Ceph
 from oned.model.vm_states import State
 from tests.cloud.ceph_cloud import Pool
 
@@ -81,3 +81,24 @@ def test_a_wrong_setting_is_named(cloud: Cloud, ceph: Ceph) -> None:
     for setting, error in (("POOL_NAME=two", "has no pool two"), ("CEPH_USER=nobody", "keyring")):
         cloud.call("datastore.update", oid, setting, 1)
         settle(lambda error=error: error not in (it := cloud.call("datastore.info", oid)) and it)
+
+
+def test_the_key_may_be_anywhere(cloud: Cloud, ceph: Ceph, tiny_image: str) -> None:
+    """With a key file and a ceph.conf of its own, and with an administrator's libvirt secret."""
+    pool, secret = Pool(cloud, ceph), "0e0e0e0e-0000-4000-8000-000000000002"
+    key = ceph.run("ceph", "auth", "get-or-create-key", "client.other", *CAPABILITIES).strip()
+    for host in cloud.lab.hosts:
+        host.path("/srv/key").write_text(key)
+        host.path("/srv/other.conf").write_text(host.path("/etc/ceph/ceph.conf").read_text())
+    xml = f"<secret><uuid>{secret}</uuid><usage type='ceph'><name>mine</name></usage></secret>"
+    host.path("/srv/secret.xml").write_text(xml)
+    host.virsh("secret-define", "/srv/secret.xml")
+    host.virsh("secret-set-value", secret, "--file=/srv/key")
+    settings = f"CEPH_USER=other CEPH_KEY=/srv/key CEPH_CONF=/srv/other.conf CEPH_SECRET={secret}"
+    pool.images = cloud.ensure(
+        "datastore", "other", f"DS_MAD=ceph TM_MAD=ceph SAFE_DIRS=/shared {settings}", -1
+    )
+    template = vm_template(pool.image("other", f"PATH={tiny_image}"))
+    for each in cloud.lab.hosts:
+        pool.wait_for_boots(cloud.deploy(template, each), 1)
+    assert "mine" in host.virsh("secret-list")
