@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from lab.cloudlab.cloud import MIGRATABLE, Cloud, settle, vm_template
+from lab.cloudlab.cloud import DATASTORES, MIGRATABLE, Cloud, settle, vm_template
 from lab.cloudlab.gates import Moment
 from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Servers
@@ -95,3 +95,17 @@ def test_raw_xml_that_libvirt_would_skip_fails_the_boot(cloud: Cloud) -> None:
     cloud.wait_for_vm(vm, State.BOOT_FAILURE)
     assert "failed to validate" in cloud.info("vm", vm).findtext(".//ERROR", "")
     wait_for_emulators(cloud, 0, 0)
+
+
+@pytest.mark.parametrize(
+    ("machine", "variables"),
+    [
+        ("OS=[FIRMWARE=UEFI]", "nvram"),
+        ("OS=[FIRMWARE=/usr/share/OVMF/OVMF_CODE_4M.fd]", "nvram.OVMF_CODE_4M.fd"),
+        ("OS=[ARCH=aarch64] GRAPHICS=[TYPE=VNC] TPM=[MODEL=tpm-tis]", "nvram"),
+    ],
+)
+def test_other_firmware_starts(cloud: Cloud, machine: str, variables: str) -> None:
+    host = cloud.lab.hosts[1]
+    vm = cloud.deploy(vm_template(cloud.import_image("tiny", guests.tiny()), 128) + machine, host)
+    assert host.path(f"{DATASTORES}/0/{vm}/{variables}").stat().st_size

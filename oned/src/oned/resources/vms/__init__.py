@@ -3,6 +3,7 @@
 model        what is stored
 allocation   a new VM; ``spec`` resolves its template into disks, NICs and context
 attributes   the type of each attribute; ``written`` shows values as the client spelt them
+defaults     from host, cluster and zone; ``hardware`` and ``firmware`` give the resulting machine
 operations   one module for each kind; ``steps`` has shared parts, and ``lifecycle`` runs them
 migration    what live and cold migrations share; ``migration_methods`` starts them
 failover     restarts VMs after their host was fenced or has rebooted

@@ -202,8 +202,17 @@ class _Platform(NamedTuple):
     machine: str = ""
 
 
+_PLATFORM_ITEMS = ("ARCH", "MACHINE", "FIRMWARE", "FIRMWARE_SECURE")
+
+
 def _platform(vm: Vm) -> _Platform:
-    system = effective(vm, "OS")
+    return _derive_platform(*map(section(vm, "OS").get, (_DEFAULTS, *_PLATFORM_ITEMS)))
+
+
+@lru_cache(maxsize=64)  # one domain asks dozens of times
+def _derive_platform(defaults: str | None, *values: str | None) -> _Platform:
+    own = {key: it for key, it in zip(_PLATFORM_ITEMS, values, strict=True) if it}
+    system = {**_parse_defaults(defaults or "", "OS"), **own}
     arm, machine = implies_arm(system), system.get("MACHINE", "")
     loader = system.get("FIRMWARE", "UEFI" if arm else "BIOS")
     if loader != "UEFI" and not loader.startswith("/"):  # release 0.2 stored any spelling of BIOS

@@ -24,6 +24,7 @@ from oned.resources.vms.defaults import Defaults
 from oned.resources.vms.device_xml import Drive, add
 from oned.resources.vms.domain.builder import Domain
 from oned.resources.vms.domain.buses import boot_disks, check_disk
+from oned.resources.vms.domain.hyperv import drop_hyperv_if_emulated
 from oned.resources.vms.domain.raw import merge, needs_validation
 from oned.resources.vms.model import Vm
 
@@ -53,5 +54,6 @@ def build_xml(call: Call, vm: Vm, machine: Machine, drives: list[Drive]) -> str:
     for extend in (*_BUILDERS, *_FINISHERS):
         extend(domain)
     merge(domain)
+    drop_hyperv_if_emulated(domain)
     root.append(domain.devices)  # last, as in libvirt's own output
     return device_xml.to_text(root)

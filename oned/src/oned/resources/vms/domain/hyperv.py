@@ -32,3 +32,11 @@ def build(domain: Domain) -> None:
     ):
         own = fragments.HYPERV[name].read(vm.spec.get(name), "")
         domain.node(path).extend(fragments.parse(own or domain.defaults.single(name) or built_in))
+
+
+def drop_hyperv_if_emulated(domain: Domain) -> None:
+    """KVM implements the enlightenments. Without it, QEMU refuses to start with some of them."""
+    if domain.root.get("type") == "qemu":
+        for parent, path in (("features", "hyperv"), ("clock", "timer[@name='hypervclock']")):
+            for node in domain.root.findall(f"{parent}/{path}"):
+                domain.node(parent).remove(node)
