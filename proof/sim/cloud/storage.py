@@ -145,6 +145,8 @@ class Storage:
             is_optional = vm.state in ("EPILOG", "EPILOG_FAILURE", "DONE") or (
                 disk.get("ATTACH") == "YES" and tables.step_of(vm).name in ("create", "delete")
             )
+            # An RBD rollback is not atomic, but ends before the VM can boot.
+            is_optional |= "RBD_NAME" in disk and vm.state == "DISK_SNAPSHOT_REVERT_POWEROFF"
             copies = self._copies(tables, vm, disk)
             if vm.host and not (is_optional or is_unprepared or any(map(_has, copies))):
                 yield "no VM is without its disks", f"{vm} lacks disk {disk['DISK_ID']}"

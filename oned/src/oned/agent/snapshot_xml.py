@@ -41,10 +41,10 @@ def for_revert(snapshot_xml: str, domain_xml: str, memory: str) -> str:
     (saved,) = snapshot.iterfind("domain")
     then = {"MEMORY": snapshot.findtext("description", memory), **_resources(saved)}
     now = {"MEMORY": memory, **_resources(present)}
-    for name in then:
-        if then[name] != now[name]:
+    for name, former in then.items():
+        if former != now[name]:
             raise Failed(
-                f"The snapshot has {name} {then[name] or 'none'}, but the VM has"
+                f"The snapshot has {name} {former or 'none'}, but the VM has"
                 f" {now[name] or 'none'}. Undo that change first"
             )
     for path, tags in _OF_THE_HOST.items():

@@ -140,6 +140,8 @@ class DeleteDiskSnapshot(DiskChange):
 
     def begin(self, run: Run) -> Next:
         _require_snapshot(run.vm, self.disk_id, self.snapshot_id)
+        if disks.is_read_only(self.disk(run)):
+            raise action_error("The snapshots of a read-only disk cannot be deleted")
         checks.image_rights(run, self.disk(run))
         return self.delete
 

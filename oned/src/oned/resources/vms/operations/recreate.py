@@ -12,7 +12,6 @@ from oned.resources.vms.lifecycle import (
     Role,
     Run,
 )
-from oned.resources.vms.snapshots import records
 from oned.resources.vms.steps import power, teardown
 from oned.resources.vms.steps.teardown import PLACED, Teardown
 from oned.resources.vms.storing import STORED
@@ -52,6 +51,5 @@ class Recreate(Teardown):
 
     def commit(self, run: Run) -> State:
         teardown.leave_hosts(run)
-        records.discard_unsaved(run.draft, run.vm)
         run.vm.deploy_id = ""
         return State.PENDING

@@ -82,8 +82,9 @@ def is_confirmed(result: Result) -> bool:
 
 
 def leave_hosts(run: Run) -> None:
-    """End the placements that are not retired, and the operation that was interrupted."""
+    """End the placements that are not retired, their snapshots, and the interrupted operation."""
     engine.abandon_interrupted(run)
+    records.discard_unsaved(run.draft, run.vm)
     for role in _roles(run):
         run.unplace(role)
 
@@ -91,7 +92,6 @@ def leave_hosts(run: Run) -> None:
 def end_vm(run: Run, *, damaged: bool = False) -> State:
     """Give back all that a VM holds. ``damaged`` marks its persistent images as failed."""
     leave_hosts(run)
-    records.discard_unsaved(run.draft, run.vm)
     run.vm.etime = run.call.now
     spec.release(run.draft, run.vm, damaged=damaged)
     return State.DONE
