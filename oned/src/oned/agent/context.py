@@ -8,9 +8,8 @@ from oned.agent import files, iso, vm_files
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
 from oned.agent.facets.transfers import TRANSFERS
-from oned.agent.protocol import Machine
+from oned.agent.protocol import CONTEXT_SCRIPT, Machine
 
-SCRIPT = "context.sh"
 _LABEL = "CONTEXT"
 
 
@@ -19,7 +18,7 @@ async def write_cd(
 ) -> None:
     """Replace a VM's CD atomically. ``vm_files.provide`` must have fetched its files."""
     system, script = attempt.system, _script(variables)
-    transfers, sizes = system.facet(TRANSFERS), {SCRIPT: len(script)}
+    transfers, sizes = system.facet(TRANSFERS), {CONTEXT_SCRIPT: len(script)}
     parts: list[bytes | str] = [script, iso.padding(len(script))]
     for file in machine.get("files", ()):
         if name := file["name_on_cd"]:
@@ -33,8 +32,8 @@ async def write_cd(
 
 
 def build_cd(variables: dict[str, str]) -> bytes:
-    """Return a CD that has only the variables."""
-    return iso.build(_LABEL, SCRIPT, _script(variables))
+    """Return a CD that has only the variables. Kept for callers of release 0.2."""
+    return iso.build(_LABEL, CONTEXT_SCRIPT, _script(variables))
 
 
 def _script(variables: dict[str, str]) -> bytes:

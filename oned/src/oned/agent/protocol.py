@@ -21,6 +21,9 @@ HALTED = "The domain is "
 CHECKPOINT = "checkpoint"
 """The file in a VM's directory that holds the memory of a suspended guest."""
 
+CONTEXT_SCRIPT = "context.sh"
+"""The file on the context CD that has the variables."""
+
 CONTEXT_FILE = "file."
 """Followed by an image's ID, this names the copy of a context file in a VM's directory."""
 

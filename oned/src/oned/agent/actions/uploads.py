@@ -8,38 +8,17 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 from posixpath import dirname
-from typing import Literal, TypedDict
 
 from oned.agent import actions, images, progress
 from oned.agent.action import Action
 from oned.agent.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.errors import Failed, Uncertain
 from oned.agent.facets.transfers import TRANSFERS
-from oned.agent.protocol import Reading, Result, Work
+from oned.agent.protocol import Result, Work
 from oned.agent.system import MB
+from oned.agent.upload_protocol import AwaitUpload, EndUpload
 
 _VERIFY_SECONDS = 3600
-
-
-class AwaitUpload(TypedDict):
-    """Wait until ``staged`` has ``length`` bytes, verify it, and report its size as a disk.
-
-    The order fails if the file does not grow for ``idle_seconds``.
-    """
-
-    action: Literal["await-upload"]
-    staged: str
-    length: int
-    idle_seconds: int
-    reading: Reading
-
-
-class EndUpload(TypedDict):
-    """Carry out ``work``, an import or a deletion if any, and then delete ``staged``."""
-
-    action: Literal["end-upload"]
-    staged: str
-    work: Work | None
 
 
 async def await_upload(attempt: Attempt, work: AwaitUpload) -> Result:

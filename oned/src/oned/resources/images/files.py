@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pathlib import PurePosixPath
 
-from oned.agent.actions.uploads import EndUpload
 from oned.agent.protocol import Remove, Result, Work
 from oned.agent.system import MB
+from oned.agent.upload_protocol import EndUpload
 from oned.model.access.permissions import Right
 from oned.model.calls import ordering
 from oned.model.calls.call import Call

@@ -9,9 +9,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 
-from oned.agent.context import SCRIPT
 from oned.agent.iso import NAME_BYTES_MAX
-from oned.agent.protocol import CONTEXT_FILE, VmFile
+from oned.agent.protocol import CONTEXT_FILE, CONTEXT_SCRIPT, VmFile
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error, unauthorized
@@ -195,7 +194,7 @@ def _matches(pattern: re.Pattern[str], text: str) -> Iterator[re.Match[str]]:
 
 
 def _check_names(names: list[str]) -> None:
-    taken = {SCRIPT, ".", ".."}
+    taken = {CONTEXT_SCRIPT, ".", ".."}
     for name in names:
         if name.lower() in taken:  # Windows ignores case.
             raise internal_error(f"The context CD already has a file {name}. Rename the image")
