@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import AsyncIterator, Iterator
 from contextlib import closing, contextmanager
 from datetime import UTC, datetime, timedelta
 
@@ -37,6 +37,15 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
 def image(ceph: Ceph) -> str:
     ceph.run("rbd", "create", "--size=1M", name := f"one/{Subject().name}")
     return name
+
+
+@pytest.fixture
+async def pair(lab: Lab) -> AsyncIterator[RealPair]:
+    with closing(RealPair(lab)) as made:
+        await made.connect()
+        yield made
+    for host in lab.hosts:  # for the zone of the later tests
+        host.path(f"{JOURNAL}/token.json").unlink()
 
 
 class Writer:
@@ -73,11 +82,12 @@ def test_the_exclusive_lock_lets_two_hosts_write(lab: Lab, ceph: Ceph, image: st
             assert ceph.read_byte(image, 0) == value
 
 
-async def test_a_blocklisted_host_cannot_write(lab: Lab, ceph: Ceph, image: str) -> None:
+async def test_a_blocklisted_host_cannot_write(
+    lab: Lab, pair: RealPair, ceph: Ceph, image: str
+) -> None:
     (other, host), subject = lab.hosts, Subject()
     work = {"clusters": [CLUSTER], "addresses": [host.address, "fd00:0::12"]}
-    with closing(RealPair(lab)) as pair, opened(host, image) as old:
-        await pair.connect()
+    with opened(host, image) as old:
         assert old.writes(1)
         ceph.run("ceph", "osd", "blocklist", "add", "[fd00::12]:0/0")  # for an hour
         await do(pair.hosts[0], subject.order("blocklist-add", **work))
@@ -91,8 +101,6 @@ async def test_a_blocklisted_host_cannot_write(lab: Lab, ceph: Ceph, image: str)
         await do(pair.hosts[0], *(subject.order("blocklist-remove", **work) for _ in range(2)))
         write_as_new_client(host, image, 5)
     assert ceph.read_byte(image, 0) == 5
-    for each in lab.hosts:  # for the zone of the next tests
-        each.path(f"{JOURNAL}/token.json").unlink()
 
 
 def running_on(lab: Lab, vm: int) -> list[str]:

@@ -40,6 +40,7 @@ async def test_another_host_finishes_a_rollback_before_the_boot(pair):
 
 
 async def test_a_whole_host_is_blocklisted_for_years(pair):
+    pair.cluster.blocklist["192.0.2.1:0/0"] = 3600  # an administrator's, with Ceph's default
     for addresses, outcome in (([], "failed"), (["node1"], "failed"), (["192.0.2.1"], "done")):
         order = Subject().order("blocklist-add", clusters=[CLUSTER], addresses=addresses)
         assert (await send(pair.hosts[0], order))["outcome"] == outcome

@@ -147,6 +147,8 @@ class Storage:
             )
             # An RBD rollback is not atomic, but ends before the VM can boot.
             is_optional |= "RBD_NAME" in disk and vm.state == "DISK_SNAPSHOT_REVERT_POWEROFF"
+            # RBD rolls back in place. The disk must be whole again when the operation ends.
+            is_optional |= "RBD_NAME" in disk and tables.step_of(vm).kind == "disk-snapshot-revert"
             copies = self._copies(tables, vm, disk)
             if vm.host and not (is_optional or is_unprepared or any(map(_has, copies))):
                 yield "no VM is without its disks", f"{vm} lacks disk {disk['DISK_ID']}"

@@ -112,12 +112,12 @@ class _Cluster:
             self._host.observer.acts(self._host, "remove", path_of(image))
             self._change({image: None})
 
-    async def blocklist(self) -> list[str]:
-        return list(self._blocklist)
+    async def blocklist(self) -> dict[str, int]:
+        return dict(self._blocklist)
 
     async def block(self, address: str, seconds: int) -> None:
         await self._system.step(f"blocklist {address}")
-        self._blocklist[address] = seconds
+        self._blocklist.setdefault(address, seconds)
 
     async def unblock(self, address: str) -> None:
         await self._system.step(f"unblock {address}")

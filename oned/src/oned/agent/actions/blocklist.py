@@ -11,7 +11,7 @@ from typing import Literal, TypedDict
 from oned.agent.action import Action
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
-from oned.agent.facets.ceph import CEPH
+from oned.agent.facets.ceph import CEPH, Cluster
 from oned.agent.protocol import Ceph, Result
 
 LIFETIME_SECONDS = 10 * 365 * 24 * 3600
@@ -26,21 +26,38 @@ class Blocklist(TypedDict):
     addresses: list[str]
 
 
-async def change(attempt: Attempt, work: Blocklist) -> Result:
-    is_added = work["action"] == "blocklist-add"
+async def add(attempt: Attempt, work: Blocklist) -> Result:
     entries = list(map(_entry, work["addresses"]))
-    if is_added and not (entries and work["clusters"]):
+    if not (entries and work["clusters"]):
         raise Failed("The host has no known address, or no Ceph cluster, to be blocklisted in")
-    for ceph in work["clusters"]:
-        cluster = attempt.system.facet(CEPH)(ceph, attempt.lock)
-        for entry in entries:
-            await attempt.check()
-            # An existing entry is added again, because it may be about to expire.
-            await (cluster.block(entry, LIFETIME_SECONDS) if is_added else cluster.unblock(entry))
+    for cluster in _clusters(attempt, work):
         listed = await cluster.blocklist()
-        if wrong := [entry for entry in entries if (entry in listed) != is_added]:
-            raise Failed(f"Ceph's blocklist has not taken the change of {wrong[0]}")
+        for entry in _lacking(entries, listed):
+            await attempt.check()
+            # Ceph reports success for an entry that it has, but keeps the old expiry.
+            if entry in listed:
+                await cluster.unblock(entry)
+            await cluster.block(entry, LIFETIME_SECONDS)
+        if lacking := _lacking(entries, await cluster.blocklist()):
+            raise Failed(f"Ceph's blocklist has no lasting entry for {lacking[0]}")
     return {"outcome": "done"}
+
+
+async def remove(attempt: Attempt, work: Blocklist) -> Result:
+    for cluster in _clusters(attempt, work):
+        for entry in map(_entry, work["addresses"]):
+            await attempt.check()
+            await cluster.unblock(entry)
+    return {"outcome": "done"}
+
+
+def _clusters(attempt: Attempt, work: Blocklist) -> list[Cluster]:
+    return [attempt.system.facet(CEPH)(ceph, attempt.lock) for ceph in work["clusters"]]
+
+
+def _lacking(entries: list[str], listed: dict[str, int]) -> list[str]:
+    """The entries that are missing, or expire so soon that no restart has relied on them."""
+    return [entry for entry in entries if listed.get(entry, 0) < LIFETIME_SECONDS // 2]
 
 
 def _entry(text: str) -> str:
@@ -51,4 +68,4 @@ def _entry(text: str) -> str:
     return f"[{address}]:0/0" if ":" in address else f"{address}:0/0"
 
 
-ACTIONS = {"blocklist-add": Action(change), "blocklist-remove": Action(change)}
+ACTIONS = {"blocklist-add": Action(add), "blocklist-remove": Action(remove)}

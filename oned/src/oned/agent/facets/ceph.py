@@ -65,9 +65,11 @@ class Cluster(Protocol):
 
     # An address is ``IP:0/NONCE`` for one client, and ``IP:0/0`` for all clients on a host.
 
-    async def blocklist(self) -> list[str]: ...
+    async def blocklist(self) -> dict[str, int]:
+        """The seconds that each entry has left."""
 
-    async def block(self, address: str, seconds: int) -> None: ...
+    async def block(self, address: str, seconds: int) -> None:
+        """Add an entry. An existing one keeps its expiry."""
 
     async def unblock(self, address: str) -> None: ...
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 import errno
 import json
 import re
+import time
+from datetime import datetime
 from typing import Any
 
 from oned.agent import formats
@@ -122,8 +124,12 @@ class _Cluster:
     async def remove(self, image: str) -> None:
         await self._rbd("rm", "--no-progress", image, seconds=None, tolerated=_NO_IMAGE)
 
-    async def blocklist(self) -> list[str]:
-        return list((await self._query("ceph", "osd", "dump"))["blocklist"])
+    async def blocklist(self) -> dict[str, int]:
+        entries = (await self._query("ceph", "osd", "dump"))["blocklist"]
+        return {
+            address: int(datetime.strptime(end, "%Y-%m-%dT%H:%M:%S.%f%z").timestamp() - time.time())
+            for address, end in entries.items()
+        }
 
     async def block(self, address: str, seconds: int) -> None:
         await self._run("ceph", "osd", "blocklist", "add", address, str(seconds))
