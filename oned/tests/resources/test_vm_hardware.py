@@ -142,6 +142,9 @@ def test_raw_xml_and_limits_are_for_oneadmin(inventory):
     for text in (raw("<pm/>"), f"DISK=[{VIRTIO}, TOTAL_IOPS_SEC=0]"):
         with pytest.raises(Failure, match="restricted"):
             inventory.vm(text)
+    given = TemplateArgument.parse(raw("<pm/>"))
+    with pytest.raises(Failure, match="restricted"):
+        inventory(ALICE, "one.vm.updateconf", inventory.vm().oid, given, 1)
     inventory(ONEADMIN, "one.acl.addrule", "100000002", "200400000000", "3", "400000000")
     update(inventory, "cluster", "DISK=[CACHE=none]", ALICE)
     for text in ('RAW="<pm/>"', "EMULATOR=/bin/sh", 'SPICE_OPTIONS="<sound/>"'):
