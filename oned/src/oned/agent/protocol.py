@@ -10,6 +10,7 @@ import re
 from collections.abc import Mapping
 from typing import Any, Literal, TypedDict, Union
 
+from oned.agent.inventory import Inventory
 from oned.agent.usage import Usage
 
 LOOPBACK = ("127.0.0.0/8", "::1", "0.0.0.0/32", "::")
@@ -372,6 +373,7 @@ class _ReportOptions(TypedDict, total=False):
     shared: list[str]
     usage: Usage
     boot_id: str
+    inventory: Inventory
     addresses: list[str]
 
 

@@ -16,7 +16,7 @@ from oned.model.calls.failures import Failure, not_supported
 from oned.model.tables.orders import Target
 from oned.resources import datastores, sampling
 from oned.resources.datastores import Datastore, measurements
-from oned.resources.hosts import records, reports
+from oned.resources.hosts import inventory, records, reports
 from oned.resources.hosts.model import INIT, OFFLINE, Host
 from oned.resources.vms import halts, monitoring
 from oned.resources.vms.failover import autostart
@@ -128,6 +128,8 @@ class Monitor:
                 await self._notice_reboot(host.oid, report)
                 self._reports[host.oid] = self._changes.services.now(), report
                 self._samples.publish(self._changes.read(sampling.take, host.oid, report))
+                if found := report.get("inventory"):
+                    await self._changes.decide(inventory.record, host.oid, found)
                 await self._changes.decide(reports.record, host.oid, report)
                 if addresses := report.get("addresses"):
                     await self._changes.decide(records.record_addresses, host.oid, addresses)

@@ -18,7 +18,7 @@ from oned.model.pools.elements import ID, NAME, TEMPLATE, references
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables.levels import Level
-from oned.resources import ha_settings, host_settings
+from oned.resources import dedication_settings, ha_settings, host_settings
 from oned.resources.vm_settings import defaults
 from oned.template import Template
 
@@ -87,11 +87,16 @@ def _delete_blocker(call: Call, cluster: Cluster) -> str | None:
     return None
 
 
+def _check_update(call: Call, cluster: Cluster, new: Template) -> None:
+    ha_settings.check_cluster(call, new, cluster.template)
+    dedication_settings.check_level(call, new, cluster.template)
+
+
 RESOURCE: Resource[Cluster] = Resource(
     noun="cluster",
     model=Cluster,
     schema=host_settings.CLUSTER,
-    before_update=lambda call, cluster, new: ha_settings.check_cluster(call, new, cluster.template),
+    before_update=_check_update,
     after_update=defaults.check_delegated,
     delete_right=Right.ADMIN,
     delete_blocker=_delete_blocker,

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import NamedTuple
 
-from oned.resources import ha_settings
+from oned.resources import dedication_settings, ha_settings
 from oned.template import types
 from oned.template.schema import Schema
 
@@ -55,8 +55,8 @@ CLUSTER = Schema(
     {
         **RESERVED,
         **ha_settings.POLICY,
-        "PIN_POLICY": types.Unsupported("NONE"),
+        **dedication_settings.FIELDS,
     },
-    guarded=(*RESERVED, *ha_settings.POLICY),
+    guarded=(*RESERVED, *ha_settings.POLICY, "ISOLCPUS", "PCI_FILTER", "PCI_SHORT_ADDRESS"),
     ignored={"ONE_DRS": types.UNSUPPORTED},
 )

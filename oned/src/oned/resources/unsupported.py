@@ -17,7 +17,7 @@ METHODS = {
     "image": "restore",
     "system": "sql sqlquery",
     "vm": """
-        attachpci attachsg backup backupcancel detachpci detachsg
+        attachsg backup backupcancel detachsg
         resize restore
         updateconf updatenic vmgroupadd vmgroupdel""",
     "vn": "reserve",

@@ -37,8 +37,10 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "data_migrations": ("name", "last_key", "done", "total"),
     "guest_commands": ("vm", "token", "pid"),
     "host_addresses": ("host_id", "body"),
+    "host_bookings": ("host_id", "vm", "body"),
     "host_boots": ("host_id", "boot_id"),
     "host_fences": ("host_id", "body"),
+    "host_inventories": ("host_id", "body"),
     "host_leftovers": ("host_id", "vm", "body"),
     "lease_cursors": ("network_id", "range_id", "next_index"),
     "lease_gaps": ("network_id", "range_id", "address_index"),
@@ -76,6 +78,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
         "port",
         "remaining",
         "directory",
+        "booking",
     ),
     "quota_usage": ("holder", "owner_id", "item", "item_id", "amount"),
     "resched_marks": ("vm", "host_id"),
@@ -133,8 +136,10 @@ LEVELS: dict[str, int] = {
     "data_migrations": 4,
     "guest_commands": 4,
     "host_addresses": 4,
+    "host_bookings": 4,
     "host_boots": 4,
     "host_fences": 4,
+    "host_inventories": 4,
     "host_leftovers": 4,
     "lease_cursors": 4,
     "lease_gaps": 4,
@@ -154,6 +159,7 @@ LEVELS: dict[str, int] = {
 """From which level on a zone has a table, if that is not the first one."""
 
 KEY_WIDTHS: dict[str, int] = {
+    "host_bookings": 2,
     "host_leftovers": 2,
     "lease_cursors": 2,
     "lease_gaps": 3,
@@ -268,12 +274,24 @@ CREATE: tuple[str, ...] = (
     body TEXT NOT NULL,
     PRIMARY KEY (host_id)
 )""",
+    """CREATE TABLE IF NOT EXISTS host_bookings (
+    host_id INTEGER NOT NULL,
+    vm INTEGER NOT NULL,
+    body TEXT NOT NULL,
+    PRIMARY KEY (host_id, vm)
+)
+ WITHOUT ROWID""",
     """CREATE TABLE IF NOT EXISTS host_boots (
     host_id INTEGER NOT NULL,
     boot_id TEXT NOT NULL,
     PRIMARY KEY (host_id)
 )""",
     """CREATE TABLE IF NOT EXISTS host_fences (
+    host_id INTEGER NOT NULL,
+    body TEXT NOT NULL,
+    PRIMARY KEY (host_id)
+)""",
+    """CREATE TABLE IF NOT EXISTS host_inventories (
     host_id INTEGER NOT NULL,
     body TEXT NOT NULL,
     PRIMARY KEY (host_id)
@@ -413,6 +431,7 @@ CREATE: tuple[str, ...] = (
     port INTEGER NOT NULL,
     remaining TEXT NOT NULL,
     directory TEXT NOT NULL,
+    booking TEXT NOT NULL,
     PRIMARY KEY (vm, epoch)
 )
  WITHOUT ROWID""",
@@ -770,12 +789,23 @@ MYSQL: tuple[str, ...] = (
     body LONGTEXT NOT NULL,
     PRIMARY KEY (host_id)
 )""",
+    """CREATE TABLE IF NOT EXISTS host_bookings (
+    host_id BIGINT NOT NULL,
+    vm BIGINT NOT NULL,
+    body LONGTEXT NOT NULL,
+    PRIMARY KEY (host_id, vm)
+)""",
     """CREATE TABLE IF NOT EXISTS host_boots (
     host_id BIGINT NOT NULL,
     boot_id LONGTEXT NOT NULL,
     PRIMARY KEY (host_id)
 )""",
     """CREATE TABLE IF NOT EXISTS host_fences (
+    host_id BIGINT NOT NULL,
+    body LONGTEXT NOT NULL,
+    PRIMARY KEY (host_id)
+)""",
+    """CREATE TABLE IF NOT EXISTS host_inventories (
     host_id BIGINT NOT NULL,
     body LONGTEXT NOT NULL,
     PRIMARY KEY (host_id)
@@ -850,6 +880,7 @@ MYSQL: tuple[str, ...] = (
     port BIGINT NOT NULL,
     remaining LONGTEXT NOT NULL,
     directory LONGTEXT NOT NULL,
+    booking LONGTEXT NOT NULL,
     PRIMARY KEY (vm, epoch)
 )""",
     """CREATE TABLE IF NOT EXISTS quota_usage (

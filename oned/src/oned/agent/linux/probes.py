@@ -8,7 +8,8 @@ from contextlib import suppress
 from glob import glob
 
 from oned.agent.errors import Failed, Unavailable
-from oned.agent.linux import bridges, files, libvirt, programs
+from oned.agent.inventory import DEVICES_MAX
+from oned.agent.linux import bridges, files, libvirt, programs, sysfs
 from oned.agent.linux.meter import Meter
 from oned.agent.protocol import Report, Space
 from oned.agent.system import Storage
@@ -57,6 +58,7 @@ class Probes:
         _check_programs(report)
         await self._check_bridges(report)
         await _identify(report)
+        await _add_inventory(report)
         return report
 
     def _busy_fraction(self) -> float:
@@ -150,3 +152,10 @@ async def _identify(report: Report) -> None:
         links = json.loads(await programs.run("ip", "-json", "address", seconds=5))
         found = (each for link in links for each in link.get("addr_info", ()))
         report["addresses"] = [each["local"] for each in found if each.get("scope") == "global"]
+
+
+async def _add_inventory(report: Report) -> None:
+    report["inventory"] = found = await files.in_thread(sysfs.read_inventory)
+    if len(found["devices"]) > DEVICES_MAX:
+        del found["devices"][DEVICES_MAX:]
+        report["warnings"].append(f"Only the first {DEVICES_MAX} PCI devices can be given to VMs.")

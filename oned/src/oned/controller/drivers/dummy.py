@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Callable
 
+from oned.agent.inventory import Device, Inventory, Node
 from oned.agent.protocol import Order, Query, Report, Result, Space, Token
 from oned.agent.usage import Usage
 
@@ -16,6 +17,29 @@ IMAGE_MB = 1024
 _CPU = 8 * 100
 _MEMORY_KB = 16 * 1024 * 1024
 _SPACE = Space(total_mb=1024 * 1024, used_mb=0, free_mb=1024 * 1024)
+_GPU = ("10de", "0863", "0302"), ("NVIDIA Corporation", "Dummy GPU", "3D controller")
+_NIC = ("15b3", "1016", "0200"), ("Mellanox Technologies", "Dummy NIC", "Ethernet controller")
+
+INVENTORY = Inventory(
+    nodes=[
+        Node(
+            id=number,
+            cores=[[cpu, cpu + 4] for cpu in (2 * number, 2 * number + 1)],
+            memory_kb=_MEMORY_KB // 2,
+            pages=[(2048, 1024), (1024 * 1024, 0)],
+            distances=distances,
+        )
+        for number, distances in enumerate(([10, 20], [20, 10]))
+    ],
+    devices=[
+        Device(address=address, ids=ids, names=names, node=node, group=group, sriov=sriov)
+        for address, (ids, names), node, group, sriov in (
+            ("0000:02:00.0", _GPU, "0", "1", "no"),
+            ("0000:81:00.2", _NIC, "1", "2", "vf"),
+            ("0000:81:00.3", _NIC, "1", "3", "vf"),
+        )
+    ],
+)
 
 
 class DummyDriver:
@@ -64,6 +88,7 @@ class DummyConnection:
                 directories=[],
                 problems=[],
                 warnings=[],
+                inventory=INVENTORY,
                 usage=Usage(received=0, sent=0, clock_ms=0, age_seconds=0, domains={}),
             )
             await asyncio.sleep(interval_seconds)

@@ -13,9 +13,9 @@ from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, integer, string
 from oned.model.common import verbs
 from oned.model.common.resource import Resource
-from oned.resources import clusters, ha_settings, host_settings
+from oned.resources import clusters, dedication_settings, ha_settings, host_settings
 from oned.resources.clusters import DEFAULT, Cluster
-from oned.resources.hosts import fences, records, reports
+from oned.resources.hosts import fences, inventory, inventory_xml, records, reports
 from oned.resources.hosts.model import DISABLED, INIT, MONITORED, OFFLINE, Host
 from oned.resources.vm_settings import defaults
 from oned.template import Template, types
@@ -56,13 +56,19 @@ def _cascade(draft: Draft, host: Host) -> None:
     if draft.call.has(fences.FENCES.level):
         for table in (fences.FENCES, records.LEFTOVERS, records.BOOTS, records.ADDRESSES):
             draft.clear(table, host.oid)
+        draft.clear(inventory.INVENTORIES, host.oid)
 
 
 def _updated(call: Call, host: Host, old: Template) -> None:
     defaults.check(call, host, old)
     ha_settings.check_host(call, host.template, old)
+    dedication_settings.check_level(call, host.template, old)
     fences.show(host, fences.load(call.reader, host.oid))
     host.follow(call.load(Cluster, host.cluster_id))
+
+
+def _show(call: Call, oid: int, body: str) -> str:
+    return inventory_xml.fill(call, oid, reports.with_sample(call, oid, body))
 
 
 RESOURCE: Resource[Host] = Resource(
@@ -76,7 +82,7 @@ RESOURCE: Resource[Host] = Resource(
     delete_blocker=_delete_blocker,
     cascade=_cascade,
     after_update=_updated,
-    show=reports.with_sample,
+    show=_show,
     normalize_template=Host.normalize_template,
 )
 

@@ -22,6 +22,7 @@ from oned.model.pools.objects import Kind, PoolObject
 from oned.model.pools.xml import Body
 from oned.model.tables.orders import DUMMY, SSH, Target
 from oned.resources.clusters import Cluster
+from oned.resources.dedication_settings import VMS_THREAD
 from oned.resources.host_settings import RESERVED
 from oned.template import types
 
@@ -29,6 +30,9 @@ INIT, MONITORED, ERROR, DISABLED, OFFLINE = 0, 2, 3, 4, 8
 
 DRIVERS = {"kvm": SSH, "qemu": SSH, "dummy": DUMMY}
 """By VM_MAD."""
+
+NO_INVENTORY = "<PCI_DEVICES/><NUMA_NODES/>"
+"""As stored. ``inventory_xml`` replaces it for clients."""
 
 _CAPACITY = ("MEM_USAGE", "CPU_USAGE", "TOTAL_MEM", "TOTAL_CPU", "MAX_MEM", "MAX_CPU")
 _SHARE = (*_CAPACITY, "RUNNING_VMS", "VMS_THREAD")
@@ -40,7 +44,7 @@ _DRIVER = types.Choice(*DRIVERS)
 def _write_share(share: dict[str, int]) -> str:
     numbers = "".join([f"<{name}>{share[name]}</{name}>" for name in _SHARE])
     disk = xml.record("DATASTORES", {name: share[name] for name in _DISK})
-    return f"<HOST_SHARE>{numbers}{disk}<PCI_DEVICES/><NUMA_NODES/></HOST_SHARE>"
+    return f"<HOST_SHARE>{numbers}{disk}{NO_INVENTORY}</HOST_SHARE>"
 
 
 def _read_share(body: Body) -> dict[str, int]:
@@ -114,6 +118,8 @@ class Host(PoolObject):
             given = self.template.get(name) or cluster.template.get(name)
             reserved = RESERVED[name].part_of(total, given) if given and total else 0
             self.share[f"MAX_{kind}"] = max(total - reserved, 0)
+        per_thread = self.template.get("VMS_THREAD") or cluster.template.get("VMS_THREAD")
+        self.share["VMS_THREAD"] = VMS_THREAD.read(per_thread, 1) or 1
 
     def normalize_template(self) -> None:
         """Its drivers stand in the template, too: an update may name others, not remove them."""

@@ -17,7 +17,7 @@ DISK_CHANGE = 0.05
 """Free space is written to the log when it has changed by this part."""
 
 ATTRIBUTES_MAX = 64
-_ATTRIBUTE = re.compile(r"(?!IM_MAD|VM_MAD|FENCE_|RESERVED_)[A-Z][A-Z0-9_]{0,63}")
+_ATTRIBUTE = re.compile(r"(?!IM_MAD|VM_MAD|FENCE_|PCI_|RESERVED_)[A-Z][A-Z0-9_]{0,63}")
 """What a host may say of itself."""
 
 

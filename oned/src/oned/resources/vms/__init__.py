@@ -8,6 +8,7 @@ operations   one module for each kind; ``steps`` has shared parts, and ``lifecyc
 migration    what live and cold migrations share; ``migration_methods`` starts them
 failover     restarts VMs after their host was fenced or has rebooted
 hotplug      shared by attach and detach; ``addresses`` and ``device_xml`` serve boot too
+dedicated    pinned CPUs, huge pages and PCI devices, which placements book
 holdings     quota usage; ``transitions`` writes history and log
 work         what orders tell hosts; ``domain`` is the XML for libvirt
 scheduler    where a pending VM goes; ``deployment`` puts it there

@@ -38,7 +38,7 @@ Layout: TypeAlias = dict[str, Address]
 
 
 def name(kind: str, device: Mapping[str, str]) -> str:
-    """The key of a DISK or NIC in a layout."""
+    """The key of a DISK, NIC or PCI in a layout."""
     return kind.lower() + device[f"{kind}_ID"]
 
 
@@ -123,6 +123,7 @@ def _pci_devices(vm: Vm, drives: Layout) -> Iterator[str]:
     yield BALLOON
     inputs = enumerate(vm.spec.vectors("INPUT"))
     yield from (f"input{number}" for number, device in inputs if device.get("BUS") == "virtio")
+    yield from (name("PCI", device) for device in vm.spec.vectors("PCI"))
 
 
 def _assign(found: Layout, key: str, bus: str, first: int) -> None:

@@ -22,6 +22,7 @@ from oned.resources.vms import (
     vnc_ports,
     written,
 )
+from oned.resources.vms.dedicated import pci
 from oned.resources.vms.lifecycle import Role, Run
 from oned.resources.vms.model import Vm
 from oned.template import Template, Vector
@@ -55,6 +56,7 @@ def update(run: Run, given: Template, *, appends: bool) -> None:
     if "CONTEXT" in given:
         context.update(run.draft, vm, merged.vector("CONTEXT") or {})
     domain.check(call, vm)
+    pci.show_guest_addresses(vm)
     _copy(merged, shown, NAMES if "CONTEXT" in given else _MACHINE)
     written.record(vm, shown, sealing.encrypted_paths(call, Vm.KIND))
     sealing.check_own(call, Vm.KIND, vm.spec, old=old.spec)  # variables may have added a secret

@@ -11,6 +11,7 @@ from oned.model.calls.failures import Failure, internal_error
 from oned.model.common import checks, sealing
 from oned.resources.networks import Network
 from oned.resources.vms import attributes, file_images, hardware
+from oned.resources.vms.dedicated import pci
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.variables import Variables
@@ -110,6 +111,13 @@ def remove_nic(vm: Vm, nic: Mapping[str, str]) -> None:
         _replace(vm, {key: value for key, value in items if not key.startswith(prefix)})
 
 
+def remove_pci(vm: Vm, number: int) -> None:
+    """Remove the address and network settings of a PCI device that was removed from the VM."""
+    if items := hardware.section(vm, "CONTEXT"):
+        kept = {key: it for key, it in items.items() if not key.startswith(f"PCI{number}_")}
+        vm.spec.set("CONTEXT", Vector(kept))
+
+
 def _replace(vm: Vm, items: dict[str, str]) -> None:
     """Store a context. Whether it names the addresses of the NICs depends on all of them."""
     nics = {
@@ -126,10 +134,14 @@ def _network_items(draft: Draft, vm: Vm) -> dict[str, str]:
     items = _as_items({nic["NIC_ID"]: _settings(draft, nic) for nic in vm.spec.vectors("NIC")})
     for alias in vm.spec.vectors("NIC_ALIAS"):
         items |= _items(draft, alias)
+    for device in pci.nics(vm):
+        items |= checks.given(_items(draft, device))
     return items
 
 
 def _prefix(nic: Mapping[str, str]) -> str:
+    if pci.is_nic(nic) and "PCI_ID" in nic:
+        return f"PCI{nic['PCI_ID']}_"
     if "PARENT_ID" in nic and "ALIAS_ID" in nic:
         return f"ETH{nic['PARENT_ID']}_ALIAS{nic['ALIAS_ID']}_"
     return f"ETH{nic['NIC_ID']}_"

@@ -235,8 +235,8 @@ def _os(values: dict[str, str], uuid: UUID) -> None:
 
 
 def _topology(values: dict[str, str], count: int) -> None:
-    if not values:
-        return
+    if not values or values.get("PIN_POLICY", "NONE") != "NONE":
+        return  # dedicated.numa completes the topology of a pinned VM
     # As in OpenNebula, 0 means not set, and the default is one socket.
     numbers = {key: it for key in attributes.TOPOLOGY if (it := int(values.get(key, 0)))}
     numbers = numbers or {"CORES": count}

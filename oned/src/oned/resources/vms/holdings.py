@@ -12,6 +12,7 @@ from oned.model.calls.draft import Draft
 from oned.model.common.usage import Usage, charge, refund
 from oned.resources.hosts.model import Capacity
 from oned.resources.vms import volumes
+from oned.resources.vms.dedicated import pci
 from oned.resources.vms.disks import total_mb
 from oned.resources.vms.model import Vm
 
@@ -19,6 +20,7 @@ _REFERENCES = (
     ("DISK", "IMAGE", "RVMS"),
     ("NIC", "NETWORK", "LEASES"),
     ("NIC_ALIAS", "NETWORK", "LEASES"),
+    ("PCI", "NETWORK", "LEASES"),
 )
 
 
@@ -41,6 +43,8 @@ def usage(vm: Vm) -> Usage:
         "CPU": Decimal(needs.cpu) / 100,
         "MEMORY": needs.memory_kb // 1024,
     }
+    if devices := vm.spec.vectors("PCI"):
+        amounts.update(Counter("PCI_NIC" if pci.is_nic(it) else "PCI_DEV" for it in devices))
     if vm.lifecycle_state.counts_as_running:
         amounts |= {f"RUNNING_{name}": amount for name, amount in amounts.items()}
     amounts["SYSTEM_DISK_SIZE"] = volumes.system_mb(vm.spec.vectors("DISK")) + sum(

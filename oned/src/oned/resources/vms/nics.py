@@ -16,6 +16,7 @@ from oned.resources.networks import leases
 from oned.resources.networks.model import Network
 from oned.resources.vms import attributes, bandwidth, hardware
 from oned.resources.vms.attributes import OF_HOST
+from oned.resources.vms.dedicated import pci
 from oned.resources.vms.model import Vm
 from oned.template import Vector
 
@@ -27,7 +28,7 @@ _Nics: TypeAlias = Sequence[Mapping[str, str]]
 
 
 def resolve(draft: Draft, vm: Vm) -> dict[str, list[dict[str, str]]]:
-    """Take the leases of a new VM and return its NIC and NIC_ALIAS attributes."""
+    """Take the leases of a new VM and return its NIC, PCI and NIC_ALIAS attributes."""
     defaults = next(iter(attributes.take(vm, "NIC_DEFAULT")), {})
     for key in _NAMING:
         if key in defaults:
@@ -35,25 +36,31 @@ def resolve(draft: Draft, vm: Vm) -> dict[str, list[dict[str, str]]]:
     if defaults:
         vm.spec.set("NIC_DEFAULT", Vector(defaults))
     found = [_nic(draft, vm, number, nic) for number, nic in enumerate(attributes.take(vm, "NIC"))]
+    devices: list[dict[str, str]] = []
+    for given in attributes.take(vm, "PCI"):
+        devices.append(_pci(draft, vm, given, found, devices))
     aliases: list[dict[str, str]] = []
     for given in attributes.take(vm, "NIC_ALIAS"):
-        aliases.append(_alias(draft, vm, given, found, aliases))
+        aliases.append(_alias(draft, vm, given, found, aliases, devices))
     for nic in found:
         nic.update(checks.given(alias_ids(nic["NIC_ID"], aliases)))
-    return {"NIC": found, "NIC_ALIAS": aliases}
+    return {"NIC": found, "PCI": devices, "NIC_ALIAS": aliases}
 
 
 def resolve_another(draft: Draft, vm: Vm, name: str, written: Mapping[str, str]) -> dict[str, str]:
-    """Resolve a validated NIC or NIC_ALIAS for an existing VM, and take its lease."""
+    """Resolve a validated NIC, PCI or NIC_ALIAS for an existing VM, and take its lease."""
     given = attributes.items(name, written)
     if name == "NIC":
         return _nic(draft, vm, _next_id(with_aliases(vm), "NIC_ID"), given)
-    return _alias(draft, vm, given, vm.spec.vectors("NIC"), vm.spec.vectors("NIC_ALIAS"))
+    found, aliases, devices = map(vm.spec.vectors, ("NIC", "NIC_ALIAS", "PCI"))
+    if name == "PCI":
+        return _pci(draft, vm, given, [*found, *aliases], devices)
+    return _alias(draft, vm, given, found, aliases, devices)
 
 
 def with_aliases(vm: Vm) -> list[Vector]:
-    """All that have a lease."""
-    return vm.spec.vectors("NIC") + vm.spec.vectors("NIC_ALIAS")
+    """All that have a lease, including PCI devices with TYPE=NIC."""
+    return vm.spec.vectors("NIC") + vm.spec.vectors("NIC_ALIAS") + pci.nics(vm)
 
 
 def alias_ids(nic_id: str, aliases: _Nics) -> dict[str, str]:
@@ -62,11 +69,23 @@ def alias_ids(nic_id: str, aliases: _Nics) -> dict[str, str]:
 
 
 def _next_id(devices: _Nics, key: str) -> int:
-    return max((int(device[key]) for device in devices), default=-1) + 1
+    return max((int(device[key]) for device in devices if key in device), default=-1) + 1
 
 
-def _alias(
-    draft: Draft, vm: Vm, given: dict[str, str], nics: _Nics, aliases: _Nics
+def _pci(
+    draft: Draft, vm: Vm, given: dict[str, str], nics: _Nics, devices: _Nics
+) -> dict[str, str]:
+    device = pci.resolve(_next_id(devices, "PCI_ID"), given)
+    if not pci.is_nic(device):
+        return device
+    nic = _nic(draft, vm, _next_id([*nics, *devices], "NIC_ID"), device)
+    # NIC_DEFAULT and the network's bridge and filters apply only to virtual NICs.
+    kept = {*device, *_INHERITED, "NAME", "NIC_ID", "AR_ID", "CLUSTER_ID", "MAC", "VLAN_ID"}
+    return {key: it for key, it in nic.items() if key in kept or key.startswith(("IP", "NETWORK"))}
+
+
+def _alias(  # noqa: PLR0917
+    draft: Draft, vm: Vm, given: dict[str, str], nics: _Nics, aliases: _Nics, devices: _Nics
 ) -> dict[str, str]:
     parent = next((nic["NIC_ID"] for nic in nics if nic["NAME"] == given.get("PARENT")), None)
     if parent is None:
@@ -74,7 +93,7 @@ def _alias(
             f"NIC named {given.get('PARENT', '')} not found for alias. Set PARENT to the NAME of a"
             " NIC, such as NIC0"
         )
-    number, name = _next_id([*nics, *aliases], "NIC_ID"), given.get("NAME", "")
+    number, name = _next_id([*nics, *aliases, *devices], "NIC_ID"), given.get("NAME", "")
     siblings = [alias for alias in aliases if alias["PARENT_ID"] == parent]
     if re.fullmatch(r"NIC[0-9]+_ALIAS[0-9]+", name):
         name = f"_{name}"

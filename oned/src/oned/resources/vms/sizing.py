@@ -8,6 +8,7 @@ from typing import NamedTuple
 from oned.model.calls.failures import action_error
 from oned.model.common import checks
 from oned.resources.vms import attributes, hardware
+from oned.resources.vms.dedicated import numa
 from oned.resources.vms.model import Vm
 
 BLOCK_MB = 128
@@ -33,7 +34,8 @@ def size_of(vm: Vm) -> Size:
 
 def maximum(vm: Vm, name: str) -> int:
     """Read VCPU_MAX or MEMORY_MAX; 0 if unset. A VM of release 0.2 keeps ignoring them."""
-    value = 0 if hardware.is_legacy(vm) else int(vm.spec.get(f"{name}_MAX") or 0)
+    is_fixed = hardware.is_legacy(vm) or numa.is_bound(vm)
+    value = 0 if is_fixed else int(vm.spec.get(f"{name}_MAX") or 0)
     if value and name == "VCPU":  # QEMU cannot add vCPUs to an aarch64 guest
         return 0 if hardware.is_arm(vm) else min(value, attributes.VCPUS_MAX)
     return value
@@ -57,6 +59,8 @@ def check_live(vm: Vm, new: Size) -> None:
             reason = f"HOT_RESIZE/{switch} is off"
         elif hardware.is_legacy(vm):
             reason = "it was created by release 0.2"
+        elif numa.is_bound(vm):
+            reason = "it is bound to NUMA nodes"
         elif not (most := maximum(vm, name)):
             reason = f"it has no {name}_MAX" if name == "MEMORY" else "it needs VCPU_MAX and x86"
         elif after > most:

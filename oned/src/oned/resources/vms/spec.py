@@ -25,6 +25,7 @@ from oned.resources.vms import (
     volumes,
     written,
 )
+from oned.resources.vms.dedicated import numa, pci
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.schedules import editing as schedules
@@ -90,6 +91,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
         given.remove(name)
     origin.warnings.extend(hardware.password_warnings(given))
     hardware.resolve(vm, draft.call.fresh)
+    numa.resolve(vm)
     volumes.check_mode(draft.call, vm)
     file_images.resolve_boot(draft, vm, origin)
 
@@ -179,9 +181,12 @@ def _common_clusters(vm: Vm) -> list[int]:
         ("DISK", "Datastore"),
         ("NIC", "Network"),
         ("NIC_ALIAS", "Network"),
+        ("PCI", "Network"),
     ):
         for number, device in enumerate(vm.spec.vectors(name)):
             if name == "DISK" and "IMAGE_ID" not in device:
+                continue
+            if name == "PCI" and not pci.is_nic(device):
                 continue
             own = {int(oid) for oid in device.get("CLUSTER_ID", "").split(",") if oid}
             subject = f"{holder} for {name} {number}"
@@ -202,7 +207,7 @@ def _any_of(test: str, oids: Iterable[int]) -> str:
 
 def set_automatic_requirements(vm: Vm, common: list[int]) -> None:
     """For clients to show. The scheduler asks ``clusters``, which follows later changes."""
-    of_host = "!(PIN_POLICY = PINNED)"
+    of_host = "(PIN_POLICY = PINNED)" if numa.is_pinned(vm) else "!(PIN_POLICY = PINNED)"
     if common:
         of_host = f"{_any_of('CLUSTER_ID =', common)} & {of_host}"
     for name in ("AUTOMATIC_DS_REQUIREMENTS", "AUTOMATIC_NIC_REQUIREMENTS"):

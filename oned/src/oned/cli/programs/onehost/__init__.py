@@ -16,6 +16,7 @@ from oned.cli.declare.program import (
     name,
 )
 from oned.cli.declare.values import Value, in_units, local_time, number, share, size, text, word
+from oned.cli.programs.onehost import inventory
 
 _STATES = (
     ("INIT", "init"),
@@ -117,6 +118,7 @@ PROGRAM = Program(
             each="HOST_SHARE/DATASTORES/DS",
         ),
         Section("MONITORING INFORMATION", template="TEMPLATE"),
+        *inventory.SECTIONS,
         Section("VIRTUAL MACHINES", rows="VMS/ID", lists_vms=True),
     ),
     commands=(

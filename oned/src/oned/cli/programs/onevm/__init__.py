@@ -72,7 +72,7 @@ PROGRAM = Program(
     ),
     lists=("TEMPLATE/DISK", "TEMPLATE/NIC", "TEMPLATE/NIC_ALIAS", "HISTORY_RECORDS/HISTORY"),
     later=(
-        *("pci-attach", "pci-detach", "sg-attach", "sg-detach"),
+        *("sg-attach", "sg-detach"),
         *("backup", "backup-cancel", "backupmode", "restore"),
         *("vmgroup-add", "vmgroup-del"),
     ),

@@ -1,4 +1,4 @@
-"""Commands that attach and detach disks and NICs."""
+"""Commands that attach and detach disks, NICs and PCI devices."""
 
 from __future__ import annotations
 
@@ -22,12 +22,19 @@ _DISK_OPTIONS = (
     Option("", "--cache", "mode", "Its cache mode, such as none or writeback"),
     Option("", "--discard", "mode", "Whether discards free space: unmap or ignore"),
 )
+_PCI_OPTIONS = (
+    Option("", "--pci", "short_address", "The PCI device at this address, such as 81:00.2"),
+    Option("", "--pci_vendor", "id", "A PCI device of this vendor, such as 10de"),
+    Option("", "--pci_device", "id", "A PCI device of this model"),
+    Option("", "--pci_class", "id", "A PCI device of this class, such as 0302"),
+)
 _NIC_OPTIONS = (
     FILE,
     Option("-n", "--network", "id|name", "The virtual network", of="vnet"),
     Option("-i", "--ip", "ip", "Its address (default: the next free one)"),
     Option("", "--nic_name", "name", "Its name"),
     Option("-a", "--alias", "name", "Add only an address to this interface, such as NIC0"),
+    *_PCI_OPTIONS,
 )
 
 
@@ -42,7 +49,20 @@ def _nic(given: Given) -> str:
     if "--network" not in given:
         raise ValueError("Provide a network or a template: --network or --file.")
     nic = attributes(given, NETWORK_ID="--network", IP="--ip", NAME="--nic_name", PARENT="--alias")
+    if selectors := _selectors(given):
+        return template_text(("PCI", nic | selectors | {"TYPE": "NIC"}))
     return template_text(("NIC_ALIAS" if "PARENT" in nic else "NIC", nic))
+
+
+def _selectors(given: Given) -> dict[str, str]:
+    ids = attributes(given, VENDOR="--pci_vendor", DEVICE="--pci_device", CLASS="--pci_class")
+    return ids | attributes(given, SHORT_ADDRESS="--pci")
+
+
+def _pci(given: Given) -> str:
+    if not (selectors := _selectors(given)):
+        raise ValueError("Provide --file, --pci, --pci_vendor, --pci_device or --pci_class.")
+    return template_text(("PCI", selectors))
 
 
 COMMANDS = (
@@ -72,7 +92,6 @@ COMMANDS = (
         On.ONE,
         method="attachnic",
         parameters=(TemplateFile(_NIC_OPTIONS, _nic),),
-        later=("--pci", "--pci_class", "--pci_vendor", "--pci_device"),
     ),
     Command(
         "nic-detach",
@@ -81,5 +100,22 @@ COMMANDS = (
         On.ONE,
         method="detachnic",
         parameters=(Argument("nicid", convert=integer),),
+    ),
+    Command(
+        "pci-attach",
+        "Add a PCI device of its host to a VM that is powered off or undeployed.\n\n"
+        "Select it with the options, or give one PCI in a file or a pipe.",
+        "Attaching PCI",
+        On.ONE,
+        method="attachpci",
+        parameters=(TemplateFile((FILE, *_PCI_OPTIONS), _pci),),
+    ),
+    Command(
+        "pci-detach",
+        "Remove a PCI device from a VM that is powered off or undeployed.",
+        "Detaching PCI",
+        On.ONE,
+        method="detachpci",
+        parameters=(Argument("pciid", convert=integer),),
     ),
 )

@@ -104,7 +104,7 @@ SECTIONS = (
     snapshots.OF_DISKS,
     Section(
         "VM NICS",
-        rows="TEMPLATE/NIC",
+        rows=lambda vm: vm.findall("TEMPLATE/NIC") + vm.findall("TEMPLATE/PCI[NIC_ID]"),
         columns=(
             Column("ID", "", 3, text("NIC_ID")),
             _cell("NETWORK", 20),

@@ -1,4 +1,4 @@
-"""Adds one DISK or NIC to a deployed VM, or removes one."""
+"""Adds one DISK, NIC or PCI device to a deployed VM, or removes one."""
 
 from __future__ import annotations
 
@@ -27,12 +27,14 @@ from oned.resources.vms import (
     work,
     written,
 )
+from oned.resources.vms.attributes.dedicated import PCI_MAX
 from oned.resources.vms.attributes.interfaces import ALIASES_MAX
+from oned.resources.vms.dedicated import pci
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.template import Template, Vector
 
-Name: TypeAlias = Literal["DISK", "NIC", "NIC_ALIAS"]
+Name: TypeAlias = Literal["DISK", "NIC", "NIC_ALIAS", "PCI"]
 
 
 def find(vm: Vm, name: Name, number: int) -> Vector | None:
@@ -71,6 +73,23 @@ def add_nic(draft: Draft, vm: Vm, name: Name, given: Vector) -> int:
     if name == "NIC_ALIAS":
         _list_aliases(vm, nic["PARENT_ID"])
     return int(nic["NIC_ID"])
+
+
+def add_pci(draft: Draft, vm: Vm, given: Vector) -> None:
+    """Add a validated PCI device. One with TYPE=NIC takes a lease."""
+    _check_count(vm, "PCI", PCI_MAX)
+    device = nics.resolve_another(draft, vm, "PCI", given)
+    if pci.is_nic(device):
+        _check_cluster(vm, device, "Virtual network")
+    _add(draft, vm, "PCI", device, given)
+    domain.check(draft.call, vm)
+
+
+def remove_pci(draft: Draft, vm: Vm, number: int) -> None:
+    device = _remove(draft.call, vm, "PCI", number)
+    context.remove_pci(vm, number)
+    if pci.is_nic(device):
+        leases.release(draft, vm.oid, device)
 
 
 def update_nic(vm: Vm, number: int, items: Mapping[str, str]) -> None:
@@ -124,7 +143,7 @@ def check_hotpluggable(vm: Vm, disk: Mapping[str, str]) -> None:
 
 
 def _id_key(name: Name) -> str:
-    return "DISK_ID" if name == "DISK" else "NIC_ID"
+    return f"{name.removesuffix('_ALIAS')}_ID"
 
 
 def _list_aliases(vm: Vm, parent_id: str) -> None:
@@ -134,7 +153,7 @@ def _list_aliases(vm: Vm, parent_id: str) -> None:
 def _add(draft: Draft, vm: Vm, name: Name, device: dict[str, str], given: Vector) -> None:
     call, layout, old = draft.call, addresses.current(vm), Template.stored(vm.spec)
     vm.spec.add(name, Vector(device))
-    if name != "DISK":
+    if name != "DISK" and "NIC_ID" in device:
         context.add_nic(draft, vm, device)
     addresses.store(vm, layout)
     written.record_last(vm, name, given, sealing.encrypted_paths(call, Vm.KIND))

@@ -10,6 +10,7 @@ from oned.model.calls.draft import Draft
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import Target
 from oned.model.tables.table import Table
+from oned.resources.hosts.inventory import BOOKINGS, BookingRow
 from oned.resources.hosts.model import DRIVERS, Capacity, Host
 from oned.resources.vms import vnc_ports
 from oned.resources.vms.model import HistoryRecord
@@ -39,6 +40,7 @@ class Placement(NamedTuple):
         port: of the console; 0 without one.
         remaining: for a retired one, the work that its host has yet to do, as a JSON list.
         directory: for a stored one, where its files are if they have left the system datastore.
+        booking: its dedicated CPUs, memory and devices as JSON. A stored one only remembers them.
     """
 
     vm: int
@@ -56,6 +58,7 @@ class Placement(NamedTuple):
     port: int
     remaining: str = ""
     directory: str = ""
+    booking: str = ""
 
     @property
     def is_stored(self) -> bool:
@@ -99,7 +102,28 @@ def rebook(draft: Draft, vm: int, before: Sequence[Placement], after: Sequence[P
                 host.book(vm, old[host_id], arrives=False)
             if host_id in new:
                 host.book(vm, new[host_id], arrives=True)
+    _rebook_dedicated(draft, vm, before, after)
     kept = {(each.host_id, each.port) for each in after}
     for each in before:
         if each.port and (each.host_id, each.port) not in kept:
             vnc_ports.release(draft, each.host_id, each.port)
+
+
+def _rebook_dedicated(
+    draft: Draft, vm: int, before: Sequence[Placement], after: Sequence[Placement]
+) -> None:
+    old, new = (
+        {each.host_id: each.booking for each in side if each.booking and not each.is_stored}
+        for side in (before, after)
+    )
+    for host_id in sorted(old | new):
+        if host_id not in new:
+            draft.delete(BOOKINGS, host_id, vm)
+        elif new[host_id] != old.get(host_id):
+            draft.put(BOOKINGS, BookingRow(host_id, vm, new[host_id]))
+
+
+def last_booking(placements: Sequence[Placement]) -> str:
+    """Return the booking of the VM's home, or of its source while it has no home."""
+    by_role = {each.role: each.booking for each in placements}
+    return by_role.get(Role.HOME, by_role.get(Role.SOURCE, ""))

@@ -16,7 +16,14 @@ from oned.resources.datastores import Datastore
 from oned.resources.hosts import fences
 from oned.resources.hosts.model import MONITORED, Capacity, Host
 from oned.resources.vms import holdings, storing, transitions, vnc_ports, volumes, work
-from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement, Role, rebook
+from oned.resources.vms.dedicated import booking
+from oned.resources.vms.lifecycle.placements import (
+    PLACEMENTS,
+    Placement,
+    Role,
+    last_booking,
+    rebook,
+)
 from oned.resources.vms.model import Vm
 
 COMMAND_SECONDS = 300
@@ -164,11 +171,13 @@ class Run:
         vnc_ports.show(copy, placement.port)
         return copy
 
-    def place(self, role: Role, host: Host, datastore: Datastore) -> None:
-        """Add a placement with a new epoch, and book its capacity and port.
+    def place(
+        self, role: Role, host: Host, datastore: Datastore, *, keeps_memory: bool = False
+    ) -> None:
+        """Add a placement with a new epoch, and book its capacity, dedicated resources and port.
 
         Raises:
-            Failure: the host is fenced, has a retired placement, or lacks a port or cluster quota.
+            Failure: the host is fenced, has a retired placement, or lacks a resource or quota.
         """
         draft, vm = self.draft, self.vm
         if host.state != MONITORED and fences.load(self.call.reader, host.oid):
@@ -179,6 +188,11 @@ class Run:
                 f"Host [{host.oid}] has not yet removed an earlier copy of VM [{vm.oid}]:"
                 f" see 'onevm show {vm.oid}'"
             )
+        if there:
+            dedicated = there.booking
+        else:
+            former = last_booking(self.placements)
+            dedicated = booking.make(draft, vm, host, former, keeps_memory=keeps_memory)
         if role is Role.HOME:
             port = vnc_ports.assign(draft, vm, host.oid)
         else:
@@ -188,6 +202,7 @@ class Run:
         new = Placement(
             *(vm.oid, epoch, role.value, host.oid, host.name, host.cluster_id, host.vm_mad),
             *(datastore.oid, datastore.tm_mad, *self._needs(datastore), port),
+            booking=dedicated,
         )
         self.book([*self.placements, new])
         if role is Role.HOME:
@@ -262,6 +277,13 @@ class Run:
             needs = self._needs(self.call.view(Datastore, home.ds_id))
             self.revise(home._replace(**needs._asdict()))
 
+    def refit_home(self) -> None:
+        """Book the dedicated resources again, after the needs of a VM that is off have changed."""
+        if self.has(Role.HOME) and not self.is_stored:
+            home = self.placement(Role.HOME)
+            dedicated = booking.make(self.draft, self.vm, self.call.view(Host, home.host_id))
+            self.revise(home._replace(booking=dedicated))
+
     def revise(self, placement: Placement) -> None:
         """Replace the placement that has the same epoch."""
         self.book([placement if it.epoch == placement.epoch else it for it in self.placements])
@@ -274,6 +296,10 @@ class Run:
         """Replace all placements, and book the difference on their hosts."""
         rebook(self.draft, self.vm.oid, self.placements, placements)
         self.placements = placements
+        if booking.is_needed(self.vm):
+            booking.show(
+                self.vm, next((it.booking for it in self.active if it.role == Role.HOME), "")
+            )
 
     def move_in(self) -> None:
         """Show a new home in the VM's history and GRAPHICS."""

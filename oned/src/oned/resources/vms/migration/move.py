@@ -8,6 +8,7 @@ from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
 from oned.resources.vms import volumes
+from oned.resources.vms.dedicated import pci
 from oned.resources.vms.lifecycle import ABORT, COMMIT, FAIL, Next, Operation, Role, Run, step
 from oned.resources.vms.migration import checks, orders
 from oned.resources.vms.migration.tables import ROUTES, Route
@@ -39,6 +40,8 @@ class Move(Operation):
         host, datastore = call.load(Host, self.host_id), call.load(Datastore, self.datastore_id)
         checks.check_target(call, vm, host, datastore)
         checks.check_hypervisor(vm, host, keeps_memory=keeps_memory)
+        if keeps_memory:
+            pci.check_memory_can_be_saved(vm)
         if self.enforce:
             checks.check_capacity(vm, host, datastore)
         if datastore.backend.is_shared and datastore.oid != vm.current_history.ds_id:
@@ -46,7 +49,7 @@ class Move(Operation):
             run.draft.edit(Datastore, datastore.oid).debit(size_mb)
         new_cluster = -1 if host.cluster_id == vm.current_history.cid else host.cluster_id
         with checks.counting_arrivals(run.draft, vm, new_cluster):
-            run.place(Role.TARGET, host, datastore)
+            run.place(Role.TARGET, host, datastore, keeps_memory=keeps_memory)
         run.draft.put(ROUTES, Route(vm.oid, vm.current_history.hid, host.oid, new_cluster))
         run.log("I", f"Migrating to host {host.name}, datastore {datastore.name}")
         vm.template.remove("SCHED_MESSAGE")

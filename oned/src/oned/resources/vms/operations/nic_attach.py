@@ -7,7 +7,8 @@ from oned.model.calls.call import Call
 from oned.model.calls.registry import Registry, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.vm_states import State
-from oned.resources.vms import context
+from oned.resources.vms import attributes, context
+from oned.resources.vms.dedicated import pci
 from oned.resources.vms.hotplug import devices, methods, orders
 from oned.resources.vms.lifecycle import (
     ABORT,
@@ -19,6 +20,7 @@ from oned.resources.vms.lifecycle import (
     Run,
     step,
 )
+from oned.resources.vms.operations import pci_devices
 from oned.template import Vector
 
 _HISTORY_ACTIONS = {"NIC": 23, "NIC_ALIAS": 46}
@@ -97,6 +99,8 @@ def register(registry: Registry) -> None:
 
 def _attach(call: Call, oid: int, given: TemplateArgument) -> int:
     vm = methods.load(call, oid, "NIC")
+    if pci.is_nic(attributes.items("PCI", given.accept().vector("PCI") or {})):
+        return pci_devices.attach(call, oid, given)
     name: devices.Name = "NIC_ALIAS" if "NIC_ALIAS" in given.accept() else "NIC"
     nic = methods.read_device(call, vm, name, given)
     return methods.start(call, oid, AttachNic(nic, name), "Could not add a new NIC to")

@@ -8,6 +8,7 @@ from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer
 from oned.model.vm_states import State
 from oned.resources.vms import context
+from oned.resources.vms.dedicated import pci
 from oned.resources.vms.hotplug import devices, methods, orders
 from oned.resources.vms.lifecycle import (
     ABORT,
@@ -18,6 +19,7 @@ from oned.resources.vms.lifecycle import (
     Run,
     step,
 )
+from oned.resources.vms.operations import pci_devices
 
 _HISTORY_ACTION, _ALIAS_HISTORY_ACTION = 24, 47
 
@@ -103,4 +105,7 @@ def register(registry: Registry) -> None:
 
 def _detach(call: Call, oid: int, nic_id: int) -> int:
     vm = methods.load(call, oid, "NIC")
+    for device in pci.nics(vm):
+        if device["NIC_ID"] == str(nic_id):
+            return pci_devices.detach(call, oid, int(device["PCI_ID"]))
     return methods.start(call, vm.oid, DetachNic(nic_id=nic_id), "Could not detach NIC from")

@@ -18,6 +18,7 @@ from oned.model.vm_states import State
 from oned.resources.hosts import Host
 from oned.resources.vms import attributes, deployment, domain, lifecycle, sizing, storing, work
 from oned.resources.vms.allocation import RESOURCE
+from oned.resources.vms.dedicated import numa
 from oned.resources.vms.domain import capacity
 from oned.resources.vms.hotplug.orders import UNPLUG_SECONDS
 from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Role, Run, step
@@ -50,9 +51,14 @@ class Resize(Operation):
             raise action_error("Cannot resize a VM that is resuming from state STOPPED")
         if self.new == self.old:
             return COMMIT
+        if numa.is_pinned(vm) and self.new.cpu not in (self.old.cpu, self.new.vcpus):
+            raise action_error("The CPU of a pinned VM always equals its VCPU")
         if is_live:
             sizing.check_live(vm, self.new)
         sizing.apply(vm, self.new, is_live=is_live)
+        if numa.is_bound(vm) and not is_live:
+            numa.resize(vm)
+            run.refit_home()
         domain.check(run.call, vm)
         if run.began_in.is_on_host:
             home = run.placement(Role.HOME)

@@ -7,6 +7,7 @@ from oned.agent.protocol import Result, Work
 from oned.model.calls.call import Call
 from oned.model.vm_states import State
 from oned.resources.vms import work
+from oned.resources.vms.dedicated import pci
 from oned.resources.vms.lifecycle import COMMIT, COPY_SECONDS, Kind, Next, Operation, Run, step
 from oned.resources.vms.model import Vm
 
@@ -61,6 +62,7 @@ class Suspend(_Checkpointing):
     )
 
     def begin(self, run: Run) -> Next:
+        pci.check_memory_can_be_saved(run.vm)
         run.set_reason(_SUSPEND)
         run.vm.resched = False
         return self.save

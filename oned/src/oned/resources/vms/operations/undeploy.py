@@ -6,6 +6,7 @@ from oned.agent.actions.stored_files import Reserve
 from oned.agent.protocol import Result, Work
 from oned.model.vm_states import State
 from oned.resources.vms import storing, work
+from oned.resources.vms.dedicated import pci
 from oned.resources.vms.lifecycle import (
     ABORT,
     COMMIT,
@@ -136,6 +137,7 @@ class Stop(_Leave):
     )
 
     def begin(self, run: Run) -> Next:
+        pci.check_memory_can_be_saved(run.vm)
         return self.plan(run, storing.STOP)
 
     reserve = _Leave.reserve.shown_as(

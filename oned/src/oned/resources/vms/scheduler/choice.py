@@ -54,6 +54,7 @@ class Request(NamedTuple):
     Attributes:
         clusters: those that have all of its images and networks; None if it has neither.
         uncleared_hosts: those that have yet to remove an earlier copy of it.
+        hardware_refusal: why a host's PIN_POLICY, NUMA nodes or PCI devices do not suit it.
     """
 
     needs: Capacity
@@ -65,6 +66,7 @@ class Request(NamedTuple):
     uncleared_hosts: frozenset[int] = frozenset()
     has_architecture: Callable[[int], bool] = lambda _: True
     can_resume_on: Callable[[int], bool] = lambda _host: True
+    hardware_refusal: Callable[[int], str] = lambda _host: ""
 
 
 class Placement(NamedTuple):
@@ -92,10 +94,11 @@ def choose(
         )
         for store in stores:
             if host.cluster in store.clusters:
-                if not (lack := _lack(store.on_host(request.needs), host.free)):
+                lack = _lack(store.on_host(request.needs), host.free)
+                if not (lack := lack or request.hardware_refusal(host.oid)):
                     return Placement(host.oid, store.oid)
                 lacking.setdefault(lack, []).append(host)
-    reasons = [f"Not enough {what} on hosts: {_ids(lacking[what])}" for what in sorted(lacking)]
+    reasons = [f"{what} on hosts: {_ids(lacking[what])}" for what in sorted(lacking)]
     raise NoPlacement(
         "; ".join(reasons) or "No system datastore is in the cluster of a suitable host"
     )
@@ -162,7 +165,7 @@ def _some(candidates: Iterable[T], otherwise: str) -> Iterator[T]:
 def _lack(needs: Capacity, free: Capacity) -> str:
     """What a host has too little of; empty when the VM fits."""
     amounts = zip(("CPU", "MEMORY", "disk space"), needs, free, strict=True)
-    return next((name for name, needed, left in amounts if needed > left), "")
+    return next((f"Not enough {name}" for name, needed, left in amounts if needed > left), "")
 
 
 def _ids(hosts: list[HostOffer]) -> str:

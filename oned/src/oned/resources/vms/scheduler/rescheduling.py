@@ -9,12 +9,14 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.pools import xml
+from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import MONITORED, Host
 from oned.resources.vms import lifecycle, migration_methods, transitions
 from oned.resources.vms.failover import evacuation
 from oned.resources.vms.migration.tables import MARKS, ROUTES
 from oned.resources.vms.model import Vm
+from oned.resources.vms.operations.migrate import SAVE
 from oned.resources.vms.scheduler import scheduling
 from oned.resources.vms.scheduler.choice import DatastoreOffer, NoPlacement, choose
 from oned.resources.vms.scheduler.offers import Offers
@@ -56,10 +58,16 @@ def choose_host(
     home = vm.current_history
     store = call.load(Datastore, home.ds_id)
     stores = [DatastoreOffer(store.oid, store.cluster_ids, True, is_shared=store.backend.is_shared)]
-    # The VM keeps its datastore, and gets another port if its own is taken.
-    request = scheduling.build_request(call, vm, offers, screening)._replace(
-        has_port_on=lambda _host: True, may_use_datastore=lambda _datastore: True
+    settings = call.config.migration
+    keeps_memory = (
+        vm.lifecycle_state is State.RUNNING
+        and bool(settings.live_rescheds or settings.cold_mode == SAVE)
+        and not evacuation.has_fenced_home(call, vm)
     )
+    # The VM keeps its datastore, and gets another port if its own is taken.
+    request = scheduling.build_request(
+        call, vm, offers, screening, keeps_memory=keeps_memory
+    )._replace(has_port_on=lambda _host: True, may_use_datastore=lambda _datastore: True)
     others = [
         it
         for it in offers.ranking

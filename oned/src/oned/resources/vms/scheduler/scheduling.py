@@ -33,7 +33,8 @@ from oned.resources.vms import (
     vnc_ports,
     volumes,
 )
-from oned.resources.vms.lifecycle.placements import PLACEMENTS, Role
+from oned.resources.vms.dedicated import booking
+from oned.resources.vms.lifecycle.placements import PLACEMENTS, Role, last_booking
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler.choice import (
     DatastoreOffer,
@@ -102,8 +103,10 @@ class Batch:
                 if self.placements:
                     return False
                 raise action_error(str(reason)) from None
-            # The batch changes this host's attributes and ports, which were checked without it.
-            if placement.host in self._used and (self._screening.wanted or vnc_ports.port_of(vm)):
+            # The batch changes this host's attributes, ports and bookings after they were checked.
+            if placement.host in self._used and (
+                self._screening.wanted or vnc_ports.port_of(vm) or booking.is_needed(vm)
+            ):
                 return False
             self._used.add(placement.host)
             self._ranking.book(placement.host, stores[placement.datastore].on_host(request.needs))
@@ -129,10 +132,13 @@ class Batch:
         }
 
 
-def build_request(call: Call, vm: Vm, offers: Offers, screening: Screening) -> Request:
+def build_request(
+    call: Call, vm: Vm, offers: Offers, screening: Screening, *, keeps_memory: bool = False
+) -> Request:
     """Describe what a VM needs of a host, and what its owner may use."""
     may, port = _rights_of_owner(call, vm), vnc_ports.port_of(vm)
     placed = PLACEMENTS.find(call.reader, vm=vm.oid) if vm.record else ()
+    refusal = booking.refusals(call, vm, last_booking(placed), keeps_memory=keeps_memory)
     return Request(
         holdings.capacity(vm),
         spec.clusters(call, vm),
@@ -143,6 +149,7 @@ def build_request(call: Call, vm: Vm, offers: Offers, screening: Screening) -> R
         has_architecture=lambda host: architectures.runs_on(vm, offers.hosts[host]),
         uncleared_hosts=frozenset(it.host_id for it in placed if it.role == Role.RETIRED),
         can_resume_on=lambda host: not storing.host_refusal(vm, offers.hosts[host]),
+        hardware_refusal=lambda host: refusal(offers.hosts[host]),
     )
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import ChainMap
 from collections.abc import Iterable, Iterator
 
@@ -9,7 +10,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
 from oned.model.pools import xml
 from oned.resources.clusters import Cluster
-from oned.resources.hosts import reports
+from oned.resources.hosts import inventory_xml, reports
 from oned.resources.vms.model import Vm
 from oned.resources.vms.requirements import expressions
 from oned.resources.vms.requirements.expressions import Attributes
@@ -54,7 +55,9 @@ class Screening:
 
     def _screen(self, call: Call, offers: Offers) -> Iterator[None]:
         stores = ((it.oid, xml.leaves(it.body())) for it in list(offers.datastores.values()))
-        for name, candidates in ((HOSTS, _host_attributes(call, offers)), (DATASTORES, stores)):
+        names_inventory = re.search("PCI/|NODE/", self.wanted.get(HOSTS, ""), re.IGNORECASE)
+        hosts = _host_attributes(call, offers, with_inventory=bool(names_inventory))
+        for name, candidates in ((HOSTS, hosts), (DATASTORES, stores)):
             try:
                 if name in self.wanted:
                     yield from self._evaluate(name, candidates)
@@ -80,7 +83,9 @@ class Screening:
                 yield
 
 
-def _host_attributes(call: Call, offers: Offers) -> Iterator[tuple[int, Attributes]]:
+def _host_attributes(
+    call: Call, offers: Offers, *, with_inventory: bool
+) -> Iterator[tuple[int, Attributes]]:
     """Yield each host's attributes: its own, then its last report's, then its cluster's."""
     inherited: dict[int, _Attributes] = {}
     for host in filter(None, map(offers.hosts.get, list(offers.hosts))):  # may change in a pause
@@ -89,4 +94,6 @@ def _host_attributes(call: Call, offers: Offers) -> Iterator[tuple[int, Attribut
             inherited[host.cluster_id] = xml.leaves(f"<HOST>{template}</HOST>")
         sample = xml.leaves(reports.with_sample(call, host.oid, "<HOST><MONITORING/></HOST>"))
         own = offers.attributes(host.oid)
+        if with_inventory:
+            own = xml.leaves(inventory_xml.fill(call, host.oid, host.body())) | own
         yield host.oid, ChainMap[str, list[str]](own, sample, inherited[host.cluster_id])

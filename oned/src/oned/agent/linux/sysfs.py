@@ -1,0 +1,83 @@
+"""Reads NUMA nodes and PCI devices from sysfs. Entries may vanish while they are read."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from functools import lru_cache
+from pathlib import Path
+
+from oned.agent.inventory import Device, Inventory, Node
+
+_DATABASES = ("usr/share/misc/pci.ids", "usr/share/hwdata/pci.ids")
+_BRIDGES = ("0600", "0601", "0604")
+_NAME_MAX = 80
+
+
+def read_inventory(root: Path = Path("/")) -> Inventory:
+    found = Inventory(nodes=[], devices=[])
+    for directory in root.glob("sys/devices/system/node/node[0-9]*"):
+        with suppress(OSError, ValueError):
+            found["nodes"].append(_node(directory, root / "sys/devices/system/cpu"))
+    found["nodes"].sort(key=lambda node: node["id"])
+    for directory in sorted(root.glob("sys/bus/pci/devices/*")):
+        with suppress(OSError):
+            if (device := _device(directory, root))["ids"][2] not in _BRIDGES:
+                found["devices"].append(device)
+    return found
+
+
+def _node(directory: Path, cpus: Path) -> Node:
+    online = _cpu_list(directory / "cpulist") & _cpu_list(cpus / "online")
+    # core_id is not unique within a node that has several sockets or dies.
+    cores = {_cpu_list(cpus / f"cpu{cpu}/topology/thread_siblings_list") & online for cpu in online}
+    total = re.search(r"MemTotal:\s*([0-9]+)", (directory / "meminfo").read_text())
+    return Node(
+        id=int(directory.name.removeprefix("node")),
+        cores=sorted(sorted(core) for core in cores),
+        memory_kb=int(total[1]) if total else 0,
+        pages=sorted(
+            (int(re.sub(r"\D", "", pool.name)), int((pool / "nr_hugepages").read_text()))
+            for pool in directory.glob("hugepages/hugepages-*kB")
+        ),
+        distances=[int(each) for each in _optional(directory / "distance").split()],
+    )
+
+
+def _cpu_list(path: Path) -> frozenset[int]:
+    ranges = re.findall(r"([0-9]+)(?:-([0-9]+))?", path.read_text())
+    return frozenset(cpu for low, high in ranges for cpu in range(int(low), int(high or low) + 1))
+
+
+def _device(directory: Path, root: Path) -> Device:
+    vendor, device, kind = (
+        (directory / it).read_text()[2:6] for it in ("vendor", "device", "class")
+    )
+    node, group = _optional(directory / "numa_node"), directory / "iommu_group"
+    has_functions = _optional(directory / "sriov_totalvfs") not in ("", "0")
+    return Device(
+        address=directory.name,
+        ids=(vendor, device, kind),
+        names=(*_names(root, vendor, device), _names(root, f"C {kind[:2]}", kind[2:])[1]),
+        node=node if node.isdigit() else "",
+        group=group.readlink().name if group.is_symlink() else "",
+        sriov="vf" if (directory / "physfn").is_symlink() else "pf" if has_functions else "no",
+    )
+
+
+@lru_cache(maxsize=1024)
+def _names(root: Path, outer: str, inner: str) -> tuple[str, str]:
+    """Look up a vendor and its device, or a class and its subclass, in pci.ids."""
+    database = next(filter(None, (_optional(root / path) for path in _DATABASES)), "")
+    block = re.search(rf"\n{re.escape(outer)}  (.*)((?:\n[\t#].*)*)", f"\n{database}")
+    if block is None:
+        return "", ""
+    entry = re.search(rf"\n\t{re.escape(inner)}  (.*)", block[2])
+    return block[1][:_NAME_MAX], entry[1][:_NAME_MAX] if entry else ""
+
+
+def _optional(path: Path) -> str:
+    try:
+        return path.read_text(encoding="utf-8", errors="replace").strip()
+    except OSError:
+        return ""

@@ -1,0 +1,109 @@
+"""The attributes that say which CPUs and PCI devices a host may dedicate to VMs."""
+
+from __future__ import annotations
+
+import re
+from typing import NamedTuple, Self
+
+from oned.agent.inventory import Device
+from oned.model.calls.call import Call
+from oned.model.tables.levels import Level
+from oned.template import Template
+from oned.template.schema import Fields
+from oned.template.types import BadValue, Choice, Integer, ListOf, Pattern, Type, bare
+
+
+class PciId(Type[str]):
+    """The ID of a vendor, device or class, as four hex digits."""
+
+    def parse(self, text: str) -> str:
+        word = bare(text).lower().removeprefix("0x")
+        if not re.fullmatch(r"[0-9a-f]{1,4}", word):
+            raise BadValue("up to four hex digits, such as 10de")
+        return word.zfill(4)
+
+
+class _Filter(Type[tuple[str, ...]]):
+    """Vendor, device and class. An empty or missing part matches anything."""
+
+    def parse(self, text: str) -> tuple[str, ...]:
+        try:
+            return tuple("" if it in ("", "*") else PciId().parse(it) for it in text.split(":", 2))
+        except BadValue:
+            raise BadValue("vendor:device:class in hex, such as 10de:*:0302") from None
+
+    def format(self, value: tuple[str, ...]) -> str:
+        return ":".join(part or "*" for part in value)
+
+
+class _CpuRange(Type[range]):
+    def parse(self, text: str) -> range:
+        found = re.fullmatch(r"([0-9]{1,4})(?:-([0-9]{1,4}))?", text)
+        if not found or not (cpus := range(int(found[1]), int(found[2] or found[1]) + 1)):
+            raise BadValue("a CPU number or a range, such as 0-3")
+        return cpus
+
+    def format(self, value: range) -> str:
+        return f"{value[0]}-{value[-1]}"
+
+
+SHORT_ADDRESS = Pattern(r"[0-9a-f]{2}:[01][0-9a-f]\.[0-7]", "an address like 81:00.1", lower=True)
+VMS_THREAD = Integer(0, 64)
+_POLICY = Choice("NONE", "PINNED")
+_CPUS, _FILTERS, _ADDRESSES = ListOf(_CpuRange()), ListOf(_Filter(), most=64), ListOf(SHORT_ADDRESS)
+
+FIELDS: Fields = {
+    "PIN_POLICY": _POLICY,
+    "ISOLCPUS": _CPUS,
+    "VMS_THREAD": VMS_THREAD,
+    "PCI_FILTER": _FILTERS,
+    "PCI_SHORT_ADDRESS": _ADDRESSES,
+}
+
+
+class Settings(NamedTuple):
+    isolated: tuple[range, ...] = ()
+    vms_per_thread: int = 1
+    filters: tuple[tuple[str, ...], ...] = ()
+    addresses: tuple[str, ...] = ()
+
+    @classmethod
+    def read(cls, host: Template, cluster: Template) -> Self:
+        given = {name: host.get(name) or cluster.get(name) for name in FIELDS}
+        if not any(given.values()):
+            return cls()
+        return cls(
+            _CPUS.read(given["ISOLCPUS"], ()),
+            VMS_THREAD.read(given["VMS_THREAD"], 1) or 1,
+            _FILTERS.read(given["PCI_FILTER"], ()),
+            _ADDRESSES.read(given["PCI_SHORT_ADDRESS"], ()),
+        )
+
+    def is_isolated(self, cpu: int) -> bool:
+        return any(cpu in cpus for cpus in self.isolated)
+
+    def allows(self, device: Device) -> bool:
+        """A device must pass each list that is set. Without any list, none is allowed."""
+        if self.addresses and short_address(device["address"]) not in self.addresses:
+            return False
+        if not self.filters:
+            return bool(self.addresses)
+        return any(has_ids(device, each) for each in self.filters)
+
+
+def short_address(address: str) -> str:
+    return address.partition(":")[2]
+
+
+def has_ids(device: Device, wanted: tuple[str, ...]) -> bool:
+    return all(it in ("", own) for it, own in zip(wanted, device["ids"], strict=False))
+
+
+def is_for_pinned_vms(host: Template, cluster: Template) -> bool:
+    return _POLICY.read(host.get("PIN_POLICY") or cluster.get("PIN_POLICY"), "") == "PINNED"
+
+
+def check_level(call: Call, new: Template, old: Template) -> None:
+    """Refuse a policy that a leader of the previous release would ignore."""
+    if is_for_pinned_vms(new, Template()) and not is_for_pinned_vms(old, Template()):
+        call.require(Level.OPERATIONS, "PIN_POLICY")

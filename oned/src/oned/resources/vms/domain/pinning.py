@@ -1,0 +1,41 @@
+"""The guest's NUMA nodes, their CPUs and memory on the host, and huge pages."""
+
+from __future__ import annotations
+
+from oned.resources.vms import hardware
+from oned.resources.vms.dedicated import numa
+from oned.resources.vms.device_xml import add
+from oned.resources.vms.domain.builder import Domain
+
+
+def build(domain: Domain) -> None:
+    if "TOPOLOGY" not in domain.vm.spec:
+        return
+    wanted = numa.topology(domain.vm)
+    if wanted.cells:
+        _add_cells(domain, is_one_to_one=wanted.policy in ("THREAD", "CORE"))
+    if wanted.page_kb:
+        add(domain.node("memoryBacking/hugepages"), "page", size=wanted.page_kb, unit="KiB")
+    access = hardware.effective(domain.vm, "TOPOLOGY").get("MEMORY_ACCESS")
+    if access:
+        add(domain.node("memoryBacking"), "access", mode=access)
+    if wanted.page_kb or access == "shared":
+        # Otherwise libvirt needs a hugetlbfs mount for the size, or shares a file on disk.
+        add(domain.node("memoryBacking"), "source", type="memfd")
+
+
+def _add_cells(domain: Domain, *, is_one_to_one: bool) -> None:
+    cells, first = domain.vm.spec.vectors("NUMA_NODE"), 0
+    cputune, numatune = domain.node("cputune"), domain.node("numatune")
+    for number, cell in enumerate(cells):
+        count = int(cell["TOTAL_CPUS"])
+        cpusets = cell["CPUS"].split(",") if is_one_to_one else [cell["CPUS"]] * count
+        for vcpu, cpuset in enumerate(cpusets, first):
+            add(cputune, "vcpupin", vcpu=vcpu, cpuset=cpuset)
+        vcpus = f"{first}-{first + count - 1}"
+        add(domain.node("cpu/numa"), "cell", id=number, cpus=vcpus, memory=cell["MEMORY"])
+        add(numatune, "memnode", cellid=number, mode="strict", nodeset=cell["MEMORY_NODE_ID"])
+        first += count
+    add(cputune, "emulatorpin", cpuset=",".join(cell["CPUS"] for cell in cells))
+    nodes = sorted({cell["MEMORY_NODE_ID"] for cell in cells})
+    add(numatune, "memory", mode="strict", nodeset=",".join(nodes))
