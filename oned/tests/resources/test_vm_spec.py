@@ -107,10 +107,10 @@ def test_a_wrong_template_is_refused(inventory, text, reason):
 @pytest.mark.parametrize(
     "text",
     [
-        *("PCI=[CLASS=0300]", "SCHED_RANK=FREE_CPU", "AS_UID=2"),
+        *("PCI=[PROFILE=a]", "SCHED_RANK=FREE_CPU", "AS_UID=2"),
         *("OS=[BOOTLOADER=/etc/shadow]", "CONTEXT=[FILES=/etc/shadow]"),
         *("NIC=[NETWORK_MODE=auto]", "NIC=[BRIDGE=br0]", "NIC=[NETWORK_ID=0, SCRIPT=/bin/sh]"),
-        *("TOPOLOGY=[NODE_AFFINITY=0]", "DISK=[IMAGE_ID=0, SHAREABLE=YES]"),
+        *("NUMA_NODE=[DISTANCE=1:20]", "DISK=[IMAGE_ID=0, SHAREABLE=YES]"),
     ],
 )
 def test_what_is_not_built_says_so(inventory, text):
