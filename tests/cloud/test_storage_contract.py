@@ -127,6 +127,7 @@ async def test_a_former_host_can_change_nothing(pair: Pair, backend: Backend) ->
     (old, new), vm = pair.hosts, Guest(backend, pair.new_image(), "thin")
     await do(old, vm.create())
     late = [vm.start(), vm.create(), *map(vm.order, ("activate", "delete"))]
+    late += [vm.change("resize-disk"), vm.change("revert-disk-snapshot", snapshot=0)]
     late += [vm.order("delete-disk", disk=vm.volume), vm.take_over()]
     late += [vm.order("cleanup")] if backend.is_shared else []
     release = vm.order("release")

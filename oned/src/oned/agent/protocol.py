@@ -28,6 +28,9 @@ CONTEXT_SCRIPT = "context.sh"
 CONTEXT_FILE = "file."
 """Followed by an image's ID, this names the copy of a context file in a VM's directory."""
 
+SNAPSHOTS_SUFFIX = ".snap"
+"""Added to the name of a disk or image file, it names the directory of its snapshots."""
+
 STAT_SECONDS = 50
 """A host answers a ``Stat`` within this time, before the leader and its client give up."""
 

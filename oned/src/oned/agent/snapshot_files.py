@@ -9,12 +9,12 @@ from posixpath import dirname
 from oned.agent import disks
 from oned.agent.attempt import Attempt
 from oned.agent.facets.trees import TREES
-from oned.agent.protocol import Location
+from oned.agent.protocol import SNAPSHOTS_SUFFIX, Location
 from oned.agent.system import System
 
 
 def directory(path: str) -> str:
-    return f"{path}.snap"
+    return path + SNAPSHOTS_SUFFIX
 
 
 def path_of(path: str, number: int) -> str:

@@ -6,11 +6,11 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 
+from oned.agent import progress
 from oned.agent.attempt import POLL_SECONDS, Attempt
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.migrations import MIGRATIONS, Drive
 from oned.agent.facets.snapshots import SNAPSHOTS
-from oned.agent.migration import convergence
 
 
 @dataclass(frozen=True)
@@ -45,9 +45,9 @@ class Guest:
         while not (drive := await self._drive()).is_in_sync:
             if drive.mirror is None:
                 raise Failed(f"The copy to {path} failed. Is its datastore full?")
-            await attempt.say(f"Copying {self.device}: {convergence.describe(drive.mirror)}")
+            await attempt.say(progress.line("Copying", drive.mirror.sent, drive.mirror.total))
             await attempt.pause(delay)
-            delay = convergence.POLL_SECONDS
+            delay = progress.SECONDS
         await attempt.system.sync(path)  # QEMU's last flush must be short: the guest waits for it.
         async with self.quiesced():
             await attempt.check()

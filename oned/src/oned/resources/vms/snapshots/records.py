@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from oned.agent import snapshot_files
 from oned.agent.actions.system_snapshots import description_file
+from oned.agent.protocol import SNAPSHOTS_SUFFIX
 from oned.model.calls.draft import Draft
 from oned.model.common import checks
 from oned.resources.images import snapshots
@@ -77,7 +77,7 @@ def _restore_image(draft: Draft, vm: Vm, disk_id: int, disk: Mapping[str, str]) 
 def files(vm: Vm) -> list[str]:
     """List the snapshots' files in the VM's directory, which must move with it."""
     return [
-        snapshot_files.path_of(disks.file_name(disk), number)
+        f"{disks.file_name(disk)}{SNAPSHOTS_SUFFIX}/{number}"
         for disk in volumes.files(vm.spec.vectors("DISK"))
         if not volumes.is_in_place(disk)
         for number in tree(vm, int(disk["DISK_ID"])).ids
