@@ -125,6 +125,7 @@ SLOW = (
             *_files("tests/cloud", "debian_guest first_vm guest_access host_trouble hostlab"),
             *_files("tests/cloud", "hotplug shared_storage snapshots"),
             "tests/cloud/test_guest_samples.py",
+            "tests/cloud/test_pinning.py",
             "tests/cloud/test_uploads.py",
             *_files("tests/cloud", "reconfiguration undeploy"),
             "oned/tests/processes/test_upgrade_with_guests.py",

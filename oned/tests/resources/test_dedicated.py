@@ -7,6 +7,7 @@ from contextlib import closing
 from copy import deepcopy
 
 import pytest
+import test_fencing
 from decisions import ALICE, ONEADMIN, new_call
 from test_hotplug import Zone
 from test_vm_hardware import schema
@@ -268,3 +269,25 @@ def test_the_scheduler_keeps_pinned_vms_apart_and_says_why_none_fits(zone):
 def test_requirements_see_the_allowed_devices(zone):
     zone.set("PCI_FILTER=15b3")
     assert zone.batch(zone.create(r'SCHED_REQUIREMENTS="\"PCI/VENDOR\" = \"10de\""')) == [1]
+
+
+@pytest.mark.parametrize("is_suspended", [False, True])
+def test_a_vm_of_a_fenced_host_gets_other_cpus_unless_it_has_a_checkpoint(known, is_suspended):
+    zone = test_fencing.Zone(known)
+    for oid in (0, 1):
+        known.decide(inventory.record, oid, INVENTORY)
+        zone.call("vm.allocate", parse(f"CPU=1 MEMORY=64 {CORE}"), True)
+        zone.call("vm.deploy", oid, oid, False, test_fencing.SHARED, "")
+        zone.run()
+    if is_suspended:
+        zone.call("vm.action", "suspend", 0)
+        zone.run()
+    zone.declare()
+    if is_suspended:
+        with pytest.raises(Failure, match="same nodes and CPUs"):
+            zone.call("vm.migrate", 0, 1, False, False, -1, 0)
+    else:
+        zone.evacuate()
+        zone.answer("take-over@b")
+        assert 'vcpu="0" cpuset="2"' in zone.sent()["boot@b"].order["work"]["xml"]
+        assert [row.host_id for row in inventory.BOOKINGS.find(known)] == [1, 1]

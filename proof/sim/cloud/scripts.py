@@ -68,6 +68,8 @@ async def _call(trial: CloudTrial, word: str) -> None:
             await users.create(resize_mode="HOTPLUG")
         case "fill-host":
             await users.create(cpu=3, as_admin=True)
+        case "create-pinned" | "create-with-pci":
+            await users.create_pinned("PCI = [ CLASS = 0200 ]\n" if "pci" in word else "")
         case "create-with-tpm":
             await users.create(extra="TPM = [ MODEL = tpm-crb ]\n")
         case "create-persistent":

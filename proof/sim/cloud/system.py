@@ -12,6 +12,7 @@ from typing import TypeVar, cast
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.protocol import Bridge, Location, Reading, Report, Space
 from oned.agent.system import Facet, ImageInfo, Lock, Signal, Storage
+from oned.controller.drivers.dummy import INVENTORY
 from proof.sim.clock import WALL_START
 from proof.sim.cloud.files import Content, DiskImage
 from proof.sim.cloud.hypervisor import CORES, HOME, MEMORY_KB, USED_MEMORY_KB, Hypervisor
@@ -230,6 +231,7 @@ class SimSystem:
             space=Space(total_mb=0, used_mb=0, free_mb=0),
             attributes={"ARCH": "x86_64", "HOSTNAME": self.host.name, "HYPERVISOR": hypervisor},
             boot_id=str(self.host.boots),
+            inventory=INVENTORY,
             domains=None,
             directories=[],
             problems=[],

@@ -123,6 +123,7 @@ class Tables:
         self.datastores = read("datastore_pool")
         self.networks = read("network_pool")
         self.leases = reference.rows("SELECT network_id, vm_id FROM leases")
+        self.bookings = reference.rows("SELECT host_id, vm, body FROM host_bookings")
         self.schedules = reference.rows("SELECT vm, done, message FROM scheduled_actions")
         self.image_users = reference.rows(
             "SELECT owner_id, member_id FROM object_references WHERE relation = 'IMAGE/VMS'"

@@ -100,7 +100,8 @@ class Users:
         name = f"vm{next(self._numbers)}"
         text = f'NAME = "{name}"\nCPU = {cpu}\nMEMORY = 1024\nNIC = [ NETWORK_ID = 0 ]\n'
         text += "".join(f"DISK = [ IMAGE_ID = {oid} ]\n" for oid in images) + extra
-        text += f"VCPU_MAX = 2\nMEMORY_MAX = 2048\nMEMORY_RESIZE_MODE = {resize_mode}\n"
+        if resize_mode:
+            text += f"VCPU_MAX = 2\nMEMORY_MAX = 2048\nMEMORY_RESIZE_MODE = {resize_mode}\n"
         operation = "create-on-hold" if hold else "create"
         if as_admin:
             text += 'DISK = [ TYPE = "swap", SIZE = 4 ]\nGRAPHICS = [ TYPE = "vnc" ]'
@@ -141,6 +142,11 @@ class Users:
         uploads.keep_sending(self._world)
         text = f'NAME = "image{next(self._numbers)}"\n{uploads.TEMPLATE}'
         await self._call("image-upload", self._alice, "one.image.allocate", text, IMAGE_DATASTORE)
+
+    async def create_pinned(self, extra: str = "") -> None:
+        await self._must("one.cluster.update", 0, 'PIN_POLICY = PINNED PCI_FILTER = "*"', 1)
+        extra += "TOPOLOGY = [ PIN_POLICY = CORE, HUGEPAGE_SIZE = 2 ]\n"
+        await self.create(as_admin=True, resize_mode="", extra=extra)
 
     async def add_files(self) -> None:
         """Import a kernel and a context file, each named after its type."""

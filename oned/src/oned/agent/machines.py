@@ -9,6 +9,7 @@ from posixpath import join
 from oned.agent import context, disks, halts, network, snapshot_files, storage, tpm, vm_files
 from oned.agent.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.errors import Failed, Stale, Unavailable, Uncertain
+from oned.agent.facets.pci import PCI
 from oned.agent.protocol import (
     CHECKPOINT,
     Boot,
@@ -53,6 +54,7 @@ async def boot(attempt: Attempt, work: Boot) -> Result:
             f"Another VM runs under the name {machine['domain']}. If it is no longer needed,"
             f" run on the host: virsh -c qemu:///system destroy {machine['domain']}"
         )
+    await _check_pci_devices(attempt, work)
     await attempt.say(f"Starting {machine['domain']}")
     # A restored zone may not know of a suspension. This boot outdates that memory.
     if await system.exists(checkpoint := join(machine["directory"], CHECKPOINT)):
@@ -73,6 +75,18 @@ async def boot(attempt: Attempt, work: Boot) -> Result:
         raise
     await network.after(attempt, nics)
     return {"outcome": "done", "running": True}
+
+
+async def _check_pci_devices(attempt: Attempt, work: Boot) -> None:
+    """Addresses can shift when cards are added, and the guest must not get the host's own disk."""
+    if expected := work.get("pci_devices"):
+        present = {it["address"]: list(it["ids"]) for it in await attempt.system.facet(PCI)()}
+        for address, ids in expected.items():
+            if present.get(address) != ids:
+                raise Failed(
+                    f"The PCI device {':'.join(ids)} is no longer at {address}."
+                    " Detach and attach it, or undeploy the VM"
+                )
 
 
 def _nics(work: Boot) -> list[Nic]:

@@ -167,6 +167,7 @@ class Prepare(TypedDict):
 
 class _BootOptions(TypedDict, total=False):
     validate: bool
+    pci_devices: dict[str, list[str]]
 
 
 class Boot(_BootOptions):
@@ -174,6 +175,7 @@ class Boot(_BootOptions):
 
     ``context`` has the variables of ``context.sh`` for the CD in the file ``context_disk``; there
     is none when that is empty. They and ``xml`` may be secret.
+    ``pci_devices`` has the expected vendor, device and class by address.
     """
 
     action: Literal["boot"]

@@ -41,6 +41,8 @@ def _usage(tables: Tables, owner: str, oid: int) -> Counter[str]:
         for prefix in ("VM//",) if _is_off(vm) else ("VM//", "VM//RUNNING_"):
             used[f"{prefix}VMS"] += 100
             used[f"{prefix}CPU"] += vm.cpu
+            for _ in vm.xml.iterfind("TEMPLATE/PCI"):
+                used[f"{prefix}PCI_DEV"] += 100
             used[f"{prefix}MEMORY"] += 100 * vm.memory_mb
         used["VM//SYSTEM_DISK_SIZE"] += 100 * _total(vm.xml, "TEMPLATE/SNAPSHOT/SYSTEM_DISK_SIZE")
         for disk in vm.disks:

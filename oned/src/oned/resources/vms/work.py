@@ -10,6 +10,7 @@ from oned.model.calls.call import Call
 from oned.resources import images
 from oned.resources.datastores import Datastore
 from oned.resources.vms import disks, domain, file_images, firmware, hardware, volumes
+from oned.resources.vms.dedicated import pci
 from oned.resources.vms.device_xml import Drive
 from oned.resources.vms.model import Vm
 
@@ -81,6 +82,8 @@ def boot(call: Call, vm: Vm) -> Boot:
     )
     if domain.needs_validation(call, vm):
         order["validate"] = True
+    if devices := pci.ids_by_address(vm):
+        order["pci_devices"] = devices
     return order
 
 

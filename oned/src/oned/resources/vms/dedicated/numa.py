@@ -36,8 +36,13 @@ def is_pinned(vm: Vm) -> bool:
     return hardware.section(vm, "TOPOLOGY").get("PIN_POLICY") in PINNING
 
 
+def settings(vm: Vm) -> dict[str, str]:
+    """The items of TOPOLOGY that apply. A VM of release 0.2 keeps ignoring them."""
+    return {} if hardware.is_legacy(vm) else hardware.effective(vm, "TOPOLOGY")
+
+
 def topology(vm: Vm) -> Topology:
-    items = hardware.effective(vm, "TOPOLOGY")
+    items = settings(vm)
     return Topology(
         items.get("PIN_POLICY", "NONE"),
         int(items.get("THREADS") or 1),

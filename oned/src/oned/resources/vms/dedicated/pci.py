@@ -62,6 +62,14 @@ def selectors(vm: Vm) -> dict[int, Selector]:
     }
 
 
+def ids_by_address(vm: Vm) -> dict[str, list[str]]:
+    """The vendor, device and class of each device that the VM has on its host."""
+    return {
+        f"{it['DOMAIN']}:{it['SHORT_ADDRESS']}": [it[key] for key in PCI_IDS]
+        for it in vm.spec.vectors("PCI")
+    }
+
+
 def check_memory_can_be_saved(vm: Vm) -> None:
     if "PCI" in vm.spec:
         raise action_error(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from oned.resources.vms import hardware
 from oned.resources.vms.dedicated import numa
 from oned.resources.vms.device_xml import add
 from oned.resources.vms.domain.builder import Domain
@@ -16,7 +15,7 @@ def build(domain: Domain) -> None:
         _add_cells(domain, is_one_to_one=wanted.policy in ("THREAD", "CORE"))
     if wanted.page_kb:
         add(domain.node("memoryBacking/hugepages"), "page", size=wanted.page_kb, unit="KiB")
-    access = hardware.effective(domain.vm, "TOPOLOGY").get("MEMORY_ACCESS")
+    access = numa.settings(domain.vm).get("MEMORY_ACCESS")
     if access:
         add(domain.node("memoryBacking"), "access", mode=access)
     if wanted.page_kb or access == "shared":

@@ -1,0 +1,15 @@
+"""Lists PCI devices from sysfs."""
+
+from __future__ import annotations
+
+from oned.agent.facets.pci import ListDevices
+from oned.agent.inventory import Device
+from oned.agent.linux import files, sysfs
+
+
+async def _devices() -> list[Device]:
+    return (await files.in_thread(sysfs.read_inventory))["devices"]
+
+
+def facet() -> ListDevices:
+    return _devices
