@@ -65,8 +65,13 @@ async def _set_vcpus(attempt: Attempt, uuid: str, count: int) -> None:
         try:
             await attempt.system.facet(TUNING).set_vcpus(uuid, count, attempt.lock)
         except Failed as error:
-            if count > present or "timed out" not in str(error) or attempt.is_overdue:
+            if count > present:
                 raise
+            if "timed out" not in str(error) or attempt.is_overdue:
+                raise Failed(
+                    f"The guest did not release a vCPU, but may have taken it offline ({error})."
+                    " Power the VM off, and resize it then"
+                ) from error
             await attempt.pause(_POLL_SECONDS)
         else:
             return
