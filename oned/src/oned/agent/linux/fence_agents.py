@@ -25,7 +25,7 @@ class _FenceAgents:
         lines = [f'{name}="{value}"\n' for name, value in options.items() if value]
         try:
             await programs.run(
-                *("timeout", "--signal=KILL", str(seconds), path),
+                *("timeout", "--signal=KILL", str(seconds), "env", "PYTHONWARNINGS=ignore", path),
                 text="".join(lines) + "action=off\n",
                 lock=lock,
                 outlives_agent=True,
