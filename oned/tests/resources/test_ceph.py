@@ -199,3 +199,8 @@ def test_the_disk_of_a_new_vm_is_no_orphan(zone):
 def test_level_3_has_no_ceph(kind):
     with closing(Known(Level.VMS)) as known, pytest.raises(Failure, match="level"):
         add(known, f"{kind} {SETTINGS}")
+
+
+def test_rbd_disks_have_no_system_snapshots(zone):
+    with pytest.raises(Failure, match="qcow2"):
+        zone(ALICE, "one.vm.snapshotcreate", deploy(zone, "DISK=[IMAGE=os]").oid, "whole")

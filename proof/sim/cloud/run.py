@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from proof.sim import faults
 from proof.sim.cloud.catalogue import VERBS
-from proof.sim.cloud.declarations import OS_IMAGE, STORAGES
+from proof.sim.cloud.declarations import CEPH, LOCAL, OS_IMAGE, STORAGES
 from proof.sim.cloud.faults import KINDS
 from proof.sim.cloud.tables import Vm
 from proof.sim.cloud.trial import CloudTrial, run_cloud
@@ -22,6 +22,7 @@ RECOVER_EVERY = 3
 
 _TERMINATE = ("terminate", "terminate-hard")
 RECOVERIES = [name for name in VERBS if name.startswith("recover-")]
+_STORAGES = (*STORAGES * 3, LOCAL, CEPH)
 _ACTIONS = [name for name, verb in VERBS.items() if verb.states]
 OPERATIONS = (
     *("create", "create-on-hold", *_ACTIONS, *RECOVERIES),
@@ -46,7 +47,7 @@ def simulate(
             [it for it in plan(seed) if keep is None or it.number in keep], KINDS, HOSTILE_SECONDS
         )
 
-    return run_cloud(seed, live, STORAGES[seed % len(STORAGES)], notes=notes, verbose=verbose)
+    return run_cloud(seed, live, _STORAGES[seed % len(_STORAGES)], notes=notes, verbose=verbose)
 
 
 class _Person:
