@@ -104,7 +104,7 @@ def test_ssh_returns_output_and_status(guest: Guest, key: Path) -> None:
         f"-F none -i {key} -oUserKnownHostsFile={key}.hosts -oStrictHostKeyChecking=accept-new"
     )
     status, output, errors = onevm(
-        guest, "ssh", "--ssh-options", options, "--cmd", "whoami; exit 3"
+        guest, "ssh", "--ssh-options", options, "--cmd", "echo $USER; exit 3"
     )
     assert (status, output, errors.splitlines()[1:]) == (3, b"root\n", [])
     assert onevm(guest, "ssh", "--direct", "--ssh-options", options, "--cmd", "true") == (

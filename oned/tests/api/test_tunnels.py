@@ -8,8 +8,8 @@ import pytest
 from aiohttp import WSCloseCode
 
 from oned.api import tunnels
-from oned.cli import tunnel
 from oned.cli.client import Client, ClientError
+from oned.cli.toolkit import tunnel
 
 
 class EchoHost:

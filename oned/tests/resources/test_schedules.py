@@ -68,6 +68,24 @@ def test_a_series_ends(zone, end):
     assert [zone.tick(hour * HOUR + 5) for hour in range(5)] == [True] * 3 + [False] * 2
 
 
+@pytest.mark.parametrize(
+    ("items", "state"),
+    [
+        ("ACTION=stop", State.SAVE_STOP),
+        ("ACTION=undeploy-hard", State.SHUTDOWN_UNDEPLOY),
+        ("ACTION=snapshot-create, ARGS=daily", State.HOTPLUG_SNAPSHOT),
+        ('ACTION=disk-snapshot-create, ARGS="0,daily"', State.DISK_SNAPSHOT),
+    ],
+)
+def test_an_action_begins_its_operation(known, items, state):
+    zone = Zone(known)
+    known(ALICE, "one.image.allocate", parse("NAME=a TYPE=DATABLOCK SIZE=9 FORMAT=qcow2"), 1, False)
+    zone.answer("create", kind="IMAGE", format="qcow2", size_mb=9)
+    zone.start(f"{SMALL} DISK=[IMAGE_ID=0] SCHED_ACTION=[{items}, TIME=+0]")
+    zone.tick()
+    assert (zone.shown("MESSAGE"), zone.vm().lifecycle_state) == ([None], state)
+
+
 def test_missed_runs_are_made_up_once_and_leave_the_latest_state(zone):
     zone.add("ACTION=poweroff, TIME=+0, REPEAT=3, DAYS=24")
     zone.add(f"ACTION=resume, TIME=+{12 * HOUR}, REPEAT=3, DAYS=24")

@@ -10,9 +10,9 @@ from collections.abc import Callable, Coroutine
 from contextlib import ExitStack
 from typing import Any, ParamSpec, TypeVar
 
-from oned.cli import tunnel
 from oned.cli.client import Client
 from oned.cli.terminal import echo
+from oned.cli.toolkit import tunnel
 from oned.cli.toolkit.resource import CommandError
 
 P = ParamSpec("P")

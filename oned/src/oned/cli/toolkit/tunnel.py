@@ -96,7 +96,7 @@ async def relay_stdio(socket: Socket, escape: bytes = b"") -> None:
         has_escaped = bool(escape) and escape in block
         return (block.partition(escape)[0] or None) if has_escaped else block
 
-    await _relay(socket, read, partial(asyncio.to_thread, _write_stdout))
+    await _relay(socket, read, lambda block: asyncio.to_thread(_write_stdout, block))
 
 
 async def _read_stdin() -> bytes:
