@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import os
 from contextlib import suppress
@@ -155,7 +156,7 @@ async def _identify(report: Report) -> None:
 
 
 async def _add_inventory(report: Report) -> None:
-    report["inventory"] = found = await files.in_thread(sysfs.read_inventory)
+    report["inventory"] = found = await asyncio.to_thread(sysfs.read_inventory)
     if len(found["devices"]) > DEVICES_MAX:
         del found["devices"][DEVICES_MAX:]
         report["warnings"].append(f"Only the first {DEVICES_MAX} PCI devices can be given to VMs.")
