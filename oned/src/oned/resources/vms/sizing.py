@@ -10,6 +10,7 @@ from oned.model.common import checks
 from oned.resources.vms import attributes, hardware
 from oned.resources.vms.dedicated import numa
 from oned.resources.vms.model import Vm
+from oned.template import Vector
 
 BLOCK_MB = 128
 """Linux adds and removes memory in blocks of this size."""
@@ -48,7 +49,7 @@ def plugs_memory(vm: Vm) -> bool:
 
 def check_live(vm: Vm, new: Size) -> None:
     """Refuse a size that the VM's template does not allow while it runs."""
-    old, switches = size_of(vm), vm.template.vector("HOT_RESIZE") or {}
+    old, switches = size_of(vm), vm.template.vector("HOT_RESIZE") or Vector()
     for name, switch, before, after in (
         ("VCPU", "CPU_HOT_ADD_ENABLED", old.vcpus, new.vcpus),
         ("MEMORY", "MEMORY_HOT_ADD_ENABLED", old.memory_mb, new.memory_mb),
@@ -94,4 +95,4 @@ def apply(vm: Vm, size: Size, *, is_live: bool) -> None:
         hardware.set_item(vm, "TOPOLOGY", key, str(count))
     for name, old, new in zip(("CPU", "VCPU", "MEMORY"), size_of(vm), size, strict=True):
         if old != new:
-            vm.spec.set(name, attributes.SINGLES[name].canonical(f"{Decimal(new):f}"))
+            vm.spec.set(name, attributes.SINGLES[name].canonical(f"{Decimal(str(new)):f}"))

@@ -148,7 +148,7 @@ def _resize(call: Call, oid: int, given: TemplateArgument, enforce: bool) -> int
 def _read(vm: Vm, wanted: Template, old: Size) -> Size:
     """A value of 0 stays as it is. Clients may repeat other attributes that the VM has."""
     given = Template.stored(
-        it for it in wanted if not isinstance(it.value, str) or Number().read(it.value, Decimal(1))
+        it for it in wanted if not isinstance(it.value, str) or Number().read(it.value, None) != 0
     )
     checks.validate(_SIZE, given, vm.spec, vm.template)
     cpu, vcpus, memory = (attributes.SINGLES[it].canonical(given.get(it)) for it in _SIZE.fields)
