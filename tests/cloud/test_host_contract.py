@@ -67,6 +67,14 @@ async def test_failures_have_a_reason_and_leave_no_files(host: Host, leader: Con
     assert host.names(vm.directory) == [".owner"]
 
 
+async def test_no_guest_boots_if_its_pci_device_has_moved(host: Host, leader: Connection) -> None:
+    vm = Vm()
+    await send(leader, vm.prepare(host.image))
+    result = await send(leader, vm.boot(pci_devices={"0000:02:00.0": ["ffff", "ffff", "0302"]}))
+    assert "no longer at 0000:02:00.0" in result["message"]
+    assert host.starts(vm) == 0
+
+
 async def test_a_new_leader_takes_over_a_copy(host: Host, leader: Connection) -> None:
     vm, lines = Vm(), []
     order = vm.prepare(host.image)

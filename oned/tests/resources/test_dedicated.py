@@ -8,13 +8,14 @@ from copy import deepcopy
 
 import pytest
 import test_fencing
-from decisions import ALICE, ONEADMIN, new_call
+from decisions import ALICE, ONEADMIN, Known, new_call
 from test_hotplug import Zone
 from test_vm_hardware import schema
 
 from oned.controller.drivers.dummy import INVENTORY
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
+from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import Host, inventory
 from oned.resources.hosts.model import MONITORED
@@ -209,6 +210,9 @@ def test_undeploy_frees_everything(zone):
     zone.admin("vm.attachpci", 0, parse(GPU))
     zone.admin("vm.deploy", 0, 0, False, -1, "")
     assert zone.shown("TEMPLATE/PCI/SHORT_ADDRESS") == ["81:00.3", "02:00.0"]
+    while "xml" not in (work := zone.order().order["work"]):
+        zone.answer()
+    assert work["pci_devices"]["0000:02:00.0"] == ["10de", "0863", "0302"]
 
 
 def test_resize_books_again(zone):
@@ -291,3 +295,16 @@ def test_a_vm_of_a_fenced_host_gets_other_cpus_unless_it_has_a_checkpoint(known,
         zone.answer("take-over@b")
         assert 'vcpu="0" cpuset="2"' in zone.sent()["boot@b"].order["work"]["xml"]
         assert [row.host_id for row in inventory.BOOKINGS.find(known)] == [1, 1]
+
+
+def test_nothing_is_accepted_until_all_servers_know_it():
+    with closing(Known(Level.VMS)) as known:
+        known(ONEADMIN, "one.host.allocate", "kvm", "kvm", "kvm", -1)
+        known.decide(inventory.record, 0, INVENTORY)
+        assert "<NUMA_NODES/>" in known(ONEADMIN, "one.host.info", 0, False)
+        for kind in ("host", "cluster"):
+            with pytest.raises(Failure, match="PIN_POLICY"):
+                known(ONEADMIN, f"one.{kind}.update", 0, parse("PIN_POLICY=PINNED"), 1)
+        for text in (CORE, GPU):
+            with pytest.raises(Failure, match="level"):
+                known(ONEADMIN, "one.vm.allocate", parse(f"CPU=1 MEMORY=64 {text}"), True)

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import asyncio
+
 from oned.agent.facets.pci import ListDevices
 from oned.agent.inventory import Device
-from oned.agent.linux import files, sysfs
+from oned.agent.linux import sysfs
 
 
 async def _devices() -> list[Device]:
-    return (await files.in_thread(sysfs.read_inventory))["devices"]
+    return (await asyncio.to_thread(sysfs.read_inventory))["devices"]
 
 
 def facet() -> ListDevices:

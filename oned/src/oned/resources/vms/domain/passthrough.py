@@ -29,5 +29,5 @@ def build(domain: Domain) -> None:
             source["type"] = "pci"
         else:
             node = add(domain.devices, "hostdev", mode="subsystem", type="pci", managed="yes")
-        add(add(node, "source"), "address").attrib.update(source)
+        add(add(node, "source"), "address", **source)
         add_address(node, domain.vm, domain.layout.get(addresses.name("PCI", device)))
