@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import subprocess
+from base64 import b64encode
 from pathlib import Path
 
 import pytest
@@ -16,6 +17,16 @@ from oned.model.vm_states import State
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(500)]
 
+START_SCRIPT = rb"""#!/bin/sh
+printf '#!/bin/sh\necho "$1" >>/run/freezes' >/www/hook
+cat >/www/cgi-bin/freezes <<'END'
+#!/bin/sh
+printf 'Content-Type: application/json\r\n\r\n{"count": %s}' "$(grep -c freeze /run/freezes)"
+END
+chmod +x /www/hook /www/cgi-bin/freezes
+qemu-ga --path /dev/vport* --statedir /run --fsfreeze-hook=/www/hook &
+"""
+
 
 def migrate(guest: Guest, host: int, *, live: bool, datastore: int = -1) -> None:
     target = guest.cloud.host_id(guest.cloud.lab.hosts[host])
@@ -26,6 +37,8 @@ def test_a_running_guest_grows_and_goes_back(cloud: Cloud, zone: Servers, tmp_pa
     file = tmp_path / "linux.qcow2"
     subprocess.run(["qemu-img", "convert", "-O", "qcow2", guests.linux(), file], check=True)
     template = vm_template(cloud.import_image("qcow2", file), guests.LINUX_MEMORY_MB)
+    script = f'START_SCRIPT_BASE64 = "{b64encode(START_SCRIPT).decode()}"'
+    template = template.replace("CONTEXT = [", f"CONTEXT = [{script}, ")
     extra = "GRAPHICS = [TYPE = vnc, PASSWD = secret] FEATURES = [GUEST_AGENT = YES]"
     guest = Guest.boot(cloud, zone, template + extra)
     guest.page()
@@ -33,6 +46,7 @@ def test_a_running_guest_grows_and_goes_back(cloud: Cloud, zone: Servers, tmp_pa
         guest.call("diskresize", 0, "300")
     guest.shows(lambda details: details["disks"]["vda"]["size_mb"] == 300)
     guest.change("disksnapshotcreate", 0, "frozen")
+    assert guests.page(cloud.address(guest.vm), "/cgi-bin/freezes") == {"count": 1}
 
     before = guest.page()
     with guest.leader_killed("create-snapshot", Moment.AFTER):
