@@ -9,9 +9,10 @@ from dataclasses import dataclass
 from typing import NoReturn, TypeVar
 
 from oned.agent.errors import AgentError, Failed, Unavailable
+from oned.agent.facets.bridges import Interface
 from oned.agent.system import Signal
 from proof.sim.cloud.ceph import RbdImage
-from proof.sim.cloud.domain import Domain
+from proof.sim.cloud.domain import Domain, attribute, target_of
 from proof.sim.cloud.files import File, FileSystem
 
 HOME = "/var/lib/one"
@@ -95,6 +96,8 @@ class Hypervisor:
         self.halted: dict[str, str] = {}
         self.tpms: set[str] = set()
         self.blank_tpms: list[str] = []
+        self._interfaces: dict[str, Interface] = {}
+        self.port_vlans: dict[str, int] = {}
         self.halts_and_resumes = 0
         self.boots = 0
         self.power_switch: Callable[[], None] = self.lose_power
@@ -106,10 +109,24 @@ class Hypervisor:
         self.boots += 1
         self.locks.clear()
         self.tpms.clear()
+        self._interfaces.clear()
         self.files.root.lose_power(self.chance)
         for domain in list(self.domains.values()):
             self.stop(domain)
         self.observer.changed(DATASTORES)
+
+    def interfaces(self) -> dict[str, Interface]:
+        """Its network interfaces, which the caller may change. Taps come and go with domains."""
+        links = self._interfaces
+        nics = [it for domain in self.domains.values() for it in domain.devices.iter("interface")]
+        taps = {target_of(nic): attribute(nic, "source", "bridge") for nic in nics}
+        for name in [name for name, it in links.items() if it.kind == "tap" and name not in taps]:
+            del links[name]
+        for name, bridge in taps.items():
+            links.setdefault(name, Interface("tap", bridge * (bridge in links), 1500, is_up=True))
+        for name in ("eth0", "eth1", "eth2"):
+            links.setdefault(name, Interface("", "", 9000, is_up=True))
+        return links
 
     async def reach(self, path: str) -> None:
         """Block while the path is on a mount that hangs."""

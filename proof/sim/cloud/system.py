@@ -10,7 +10,7 @@ from posixpath import normpath
 from typing import TypeVar, cast
 
 from oned.agent.errors import Failed, Unavailable
-from oned.agent.protocol import Bridge, Location, Reading, Report, Space
+from oned.agent.protocol import Location, Reading, Report, Space
 from oned.agent.system import Facet, ImageInfo, Lock, Signal, Storage
 from oned.controller.drivers.dummy import INVENTORY
 from proof.sim.clock import WALL_START
@@ -215,9 +215,6 @@ class SimSystem:
         self.host.require_libvirt()  # it may go down between the effect and its answer
 
     # --- the host --------------------------------------------------------------------
-
-    async def ensure_bridge(self, bridge: Bridge) -> None:
-        await self.step(f"create {bridge['name']}", COMMAND_SECONDS)
 
     async def check_storage(self, datastores: str) -> Storage:
         return Storage(await self.space(datastores), [], [])

@@ -8,13 +8,13 @@ from contextlib import asynccontextmanager
 from posixpath import dirname
 
 from oned.agent.errors import Unavailable
-from oned.agent.system import System
+from oned.agent.system import Lock, System
 
 _LOCK_SECONDS = 60
 
 
 @asynccontextmanager
-async def locked(system: System, path: str) -> AsyncIterator[None]:
+async def locked(system: System, path: str) -> AsyncIterator[Lock]:
     """Hold a lock that everybody holds only briefly."""
     waited, delay = 0.0, 0.002
     while (lock := await system.try_lock(path)) is None:
@@ -23,7 +23,7 @@ async def locked(system: System, path: str) -> AsyncIterator[None]:
         await asyncio.sleep(delay)
         waited, delay = waited + delay, min(2 * delay, 0.1)
     try:
-        yield
+        yield lock
     finally:
         lock.release()
 

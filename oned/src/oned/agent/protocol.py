@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from typing import Any, Literal, TypedDict, Union
 
 from oned.agent.inventory import Inventory
+from oned.agent.link_protocol import Link, Tags
 from oned.agent.usage import Usage
 
 LOOPBACK = ("127.0.0.0/8", "::1", "0.0.0.0/32", "::")
@@ -83,7 +84,13 @@ class Location(_LocationOptions):
     path: str
 
 
-class Nic(TypedDict):
+class _NicOptions(TypedDict, total=False):
+    link: Link
+    tags: Tags
+    limits: Mapping[str, Mapping[str, int]]
+
+
+class Nic(_NicOptions):
     """A guest's interface on its host; ``backend`` is a key of ``oned.agent.network.BACKENDS``."""
 
     backend: str

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Generic, Literal, NamedTuple, Protocol, TypeVar
 
-from oned.agent.protocol import Bridge, Location, Reading, Report, Space
+from oned.agent.protocol import Location, Reading, Report, Space
 
 MB = 1 << 20
 
@@ -158,8 +158,6 @@ class System(Protocol):
         """Fails if there is no such domain. ``shutdown`` only presses the power button."""
 
     # The host.
-
-    async def ensure_bridge(self, bridge: Bridge) -> None: ...
 
     async def check_storage(self, datastores: str) -> Storage: ...
 

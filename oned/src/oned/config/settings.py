@@ -315,6 +315,32 @@ class VncPortSettings:
 
 
 @dataclass(frozen=True, slots=True)
+class VlanSettings:
+    """VLAN_IDS.
+
+    Attributes:
+        start: an automatic VLAN ID is this plus the network's ID, or the first free one from here.
+        reserved: IDs that are never given automatically.
+    """
+
+    start: int = _lenient("START", types.Integer(1, 4094), 2)
+    reserved: tuple[range, ...] = _lenient(
+        "RESERVED", kinds.PortRanges(), (range(1), range(1, 2), range(4095, 4096))
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class VxlanSettings:
+    """VXLAN_IDS.
+
+    Attributes:
+        start: an automatic VXLAN ID is this plus the network's ID, or the first free one from here.
+    """
+
+    start: int = _lenient("START", types.Integer(1, 2**24 - 1), 2)
+
+
+@dataclass(frozen=True, slots=True)
 class CostSettings:
     """DEFAULT_COST: the hourly prices of a CPU, an MB of memory and an MB of disk."""
 
@@ -440,6 +466,8 @@ class Config:
     usage: UsageSettings = _group(UsageSettings)
     vm_operations: VmOperationSettings = _group(VmOperationSettings)
     vnc_ports: VncPortSettings = _section("VNC_PORTS", VncPortSettings)
+    vlan_ids: VlanSettings = _section("VLAN_IDS", VlanSettings)
+    vxlan_ids: VxlanSettings = _section("VXLAN_IDS", VxlanSettings)
     log: LogSettings = _section("LOG", LogSettings)
     database: DatabaseSettings = _section("DB", DatabaseSettings)
     federation: FederationSettings = _section("FEDERATION", FederationSettings)

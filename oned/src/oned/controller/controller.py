@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Mapping, Sequence
 
 from oned.agent.protocol import Query, Result, Token
+from oned.controller import network_updater
 from oned.controller.drivers.interface import Driver
 from oned.controller.fencer import Fencer, Summary
 from oned.controller.guest_commands import GuestCommands
@@ -53,6 +54,7 @@ FOLLOWED = frozenset(
         FENCES.name,
         RUNNING.name,
         SCHEDULES.name,
+        *network_updater.TABLES,
     }
 )
 """The tables whose changes ``Controller.changed`` must get."""
@@ -72,6 +74,7 @@ class _Leadership:
         self._migrator = Migrator(changes, tasks)
         self._timetable = Timetable(changes)
         self._commands = GuestCommands(changes, links, tasks)
+        self._networks = network_updater.NetworkUpdater(changes)
         self.links = links
         self.sender = Sender(changes, links, tasks, self._monitor.order_closed)
         for fence in FENCES.find(self._database.reader):  # before any order is sent
@@ -92,18 +95,22 @@ class _Leadership:
         self._tasks.start("waiting VMs", self._scheduler.retry_waiting)
         self._tasks.start("marked VMs", self._rescheduler.run)
         self._tasks.start("scheduled actions", self._timetable.run)
+        self._tasks.start("network updates", self._networks.run)
         self._commands.load()
         self._migrator.resume()
 
     def changed(self, change: RowChange) -> None:
         after = change.after or {}
         if change.table == _VMS:
+            self._networks.vm_changed(int(change.key or 0))
             self._timetable.vm_changed(int(change.key or 0))
             self._scheduler.follow(
                 int(change.key or 0), after.get("state"), int(after.get("uid") or 0)
             )
         elif change.table == SCHEDULES.name:
             self._timetable.actions_changed(int((change.before or after).get("vm") or 0))
+        elif change.table in network_updater.TABLES:
+            self._networks.row_changed(change)
         elif change.table == RUNNING.name:
             self._commands.follow(int(change.key or 0))
         elif change.table == FENCES.name:

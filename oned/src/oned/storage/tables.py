@@ -46,6 +46,9 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "lease_gaps": ("network_id", "range_id", "address_index"),
     "leases": ("network_id", "range_id", "address_index", "vm_id"),
     "migration_routes": ("vm", "source_id", "target_id", "new_cluster"),
+    "network_sweeps": ("network_id", "next_vm", "status", "only_failed"),
+    "network_updates": ("network_id", "vm_id", "status"),
+    "network_versions": ("network_id", "number"),
     "object_references": ("relation", "owner_id", "member_id"),
     "operations": (
         "vm",
@@ -99,6 +102,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
         "egid",
     ),
     "showback_months": ("oid", "cutoff", "cpu_cost", "memory_cost", "disk_cost", "only_running"),
+    "vlan_claims": ("network_id", "vlan_id"),
     "vm_accounting": (
         "oid",
         "vm",
@@ -145,6 +149,9 @@ LEVELS: dict[str, int] = {
     "lease_gaps": 4,
     "leases": 4,
     "migration_routes": 4,
+    "network_sweeps": 4,
+    "network_updates": 4,
+    "network_versions": 4,
     "object_references": 4,
     "operations": 4,
     "placements": 4,
@@ -152,6 +159,7 @@ LEVELS: dict[str, int] = {
     "resched_marks": 4,
     "scheduled_actions": 4,
     "showback_months": 4,
+    "vlan_claims": 4,
     "vm_accounting": 4,
     "vm_short_forms": 4,
     "vm_spellings": 4,
@@ -164,10 +172,12 @@ KEY_WIDTHS: dict[str, int] = {
     "lease_cursors": 2,
     "lease_gaps": 3,
     "leases": 3,
+    "network_updates": 2,
     "object_references": 3,
     "placements": 2,
     "quota_usage": 4,
     "scheduled_actions": 2,
+    "vlan_claims": 2,
 }
 """The number of leading columns in each primary key that has more than one."""
 
@@ -387,6 +397,25 @@ CREATE: tuple[str, ...] = (
 )""",
     """CREATE INDEX IF NOT EXISTS network_pool_access
     ON network_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
+    """CREATE TABLE IF NOT EXISTS network_sweeps (
+    network_id INTEGER NOT NULL,
+    next_vm INTEGER NOT NULL,
+    status TEXT NOT NULL,
+    only_failed INTEGER NOT NULL,
+    PRIMARY KEY (network_id)
+)""",
+    """CREATE TABLE IF NOT EXISTS network_updates (
+    network_id INTEGER NOT NULL,
+    vm_id INTEGER NOT NULL,
+    status TEXT NOT NULL,
+    PRIMARY KEY (network_id, vm_id)
+)
+ WITHOUT ROWID""",
+    """CREATE TABLE IF NOT EXISTS network_versions (
+    network_id INTEGER NOT NULL,
+    number INTEGER NOT NULL,
+    PRIMARY KEY (network_id)
+)""",
     """CREATE TABLE IF NOT EXISTS object_references (
     relation VARCHAR(128) NOT NULL,
     owner_id INTEGER NOT NULL,
@@ -526,6 +555,14 @@ CREATE: tuple[str, ...] = (
     body TEXT NOT NULL,
     PRIMARY KEY (user_oid)
 )""",
+    """CREATE TABLE IF NOT EXISTS vlan_claims (
+    network_id INTEGER NOT NULL,
+    vlan_id INTEGER NOT NULL,
+    PRIMARY KEY (network_id, vlan_id)
+)
+ WITHOUT ROWID""",
+    """CREATE INDEX IF NOT EXISTS vlan_claims_vlan_id
+    ON vlan_claims (vlan_id)""",
     """CREATE TABLE IF NOT EXISTS vm_accounting (
     oid INTEGER NOT NULL,
     vm INTEGER NOT NULL,
@@ -842,6 +879,24 @@ MYSQL: tuple[str, ...] = (
     new_cluster BIGINT NOT NULL,
     PRIMARY KEY (vm)
 )""",
+    """CREATE TABLE IF NOT EXISTS network_sweeps (
+    network_id BIGINT NOT NULL,
+    next_vm BIGINT NOT NULL,
+    status LONGTEXT NOT NULL,
+    only_failed BIGINT NOT NULL,
+    PRIMARY KEY (network_id)
+)""",
+    """CREATE TABLE IF NOT EXISTS network_updates (
+    network_id BIGINT NOT NULL,
+    vm_id BIGINT NOT NULL,
+    status LONGTEXT NOT NULL,
+    PRIMARY KEY (network_id, vm_id)
+)""",
+    """CREATE TABLE IF NOT EXISTS network_versions (
+    network_id BIGINT NOT NULL,
+    number BIGINT NOT NULL,
+    PRIMARY KEY (network_id)
+)""",
     """CREATE TABLE IF NOT EXISTS object_references (
     relation VARCHAR(128) NOT NULL,
     owner_id BIGINT NOT NULL,
@@ -921,6 +976,11 @@ MYSQL: tuple[str, ...] = (
     disk_cost LONGTEXT NOT NULL,
     only_running BIGINT NOT NULL,
     PRIMARY KEY (oid)
+)""",
+    """CREATE TABLE IF NOT EXISTS vlan_claims (
+    network_id BIGINT NOT NULL,
+    vlan_id BIGINT NOT NULL,
+    PRIMARY KEY (network_id, vlan_id)
 )""",
     """CREATE TABLE IF NOT EXISTS vm_accounting (
     oid BIGINT NOT NULL,

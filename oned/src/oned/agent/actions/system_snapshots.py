@@ -63,10 +63,12 @@ async def revert(attempt: Attempt, work: SystemSnapshot) -> Result:
         for disk in work["disks"]:
             if times.get(data_path(machine, disk)) != snapshot_xml.creation_time(saved):
                 raise Failed(f"{disk['name']} is not the disk that the VM had at the snapshot")
+        await network.before(attempt, machine.get("nics", ()))  # QEMU may be restarted
         await machines.note_issued(attempt)
         await system.facet(SNAPSHOTS).revert(machine["uuid"], name, xml, attempt.lock)
         await attempt.note("complete", True)
     await network.after(attempt, machine.get("nics", ()))
+    await network.limit(attempt, machine, machine.get("nics", ()))
     return {"outcome": "done"}
 
 

@@ -7,7 +7,7 @@ import time
 from importlib import import_module
 from typing import TypeVar, cast
 
-from oned.agent.linux import bridges, disks, files, libvirt, probes
+from oned.agent.linux import disks, files, libvirt, probes
 from oned.agent.system import Facet
 
 T = TypeVar("T")
@@ -49,5 +49,4 @@ class Linux:
     start_domain = staticmethod(libvirt.start_domain)
     signal_domain = staticmethod(libvirt.signal_domain)
 
-    ensure_bridge = staticmethod(bridges.ensure)
     check_storage = staticmethod(probes.check_storage)

@@ -1,73 +1,135 @@
-"""Linux bridges. One that is ready costs no process and needs no sudo."""
+"""Bridges and uplinks. A Linux bridge that is ready costs no process and needs no sudo."""
 
 from __future__ import annotations
 
-import os
+import json
 import re
+from collections.abc import Sequence
+from pathlib import Path
 
 from oned.agent.errors import AgentError, Failed
+from oned.agent.facets.bridges import Bridges, Interface
+from oned.agent.link_protocol import Tags, Uplink
 from oned.agent.linux import programs
-from oned.agent.protocol import Bridge
+from oned.agent.system import Lock
 
-_INTERFACES = "/sys/class/net"
+_INTERFACES = Path("/sys/class/net")
 _IFF_UP = 1
-_SUDO_SECONDS = 10
-ALLOW_SUDO = (
-    "echo 'oneadmin ALL=(root) NOPASSWD: /usr/sbin/ip, /usr/bin/ip'"
-    " | sudo tee /etc/sudoers.d/oneadmin-ip"
-)
+_SECONDS = 30
+_ALLOW = "echo 'oneadmin ALL=(root) NOPASSWD: {}' | sudo tee /etc/sudoers.d/oneadmin-{}"
+ALLOW_SUDO = _ALLOW.format("/usr/sbin/ip link *, /usr/bin/ip link *", "ip")
+_ALLOW_SWITCH = _ALLOW.format("/usr/bin/ovs-vsctl -t 20 -- *", "ovs")
 
 
 def existing() -> list[str]:
-    return [name for name in sorted(os.listdir(_INTERFACES)) if _has(name, "bridge")]
+    return sorted(path.parent.name for path in _INTERFACES.glob("*/bridge"))
 
 
 async def can_create() -> bool:
     try:
-        await _ip("-V")
+        await _link(None, "show", "dev", "lo")
     except AgentError:
         return False
     return True
 
 
-async def ensure(bridge: Bridge) -> None:
-    """Each step is checked by itself: another boot may be at the same work, or was killed in it."""
-    name, phydev = bridge["name"], bridge["phydev"]
-    for interface in (name, phydev or name):
-        if not re.fullmatch(r"\w[\w.-]{0,14}", interface, re.ASCII):
-            raise Failed(f"{interface!r} is not a valid name for a network interface")
-    joins = bool(phydev) and not _has(name, f"brif/{phydev}")
-    if joins and (not _has(phydev) or _has(phydev, "master")):
-        raise Failed(
-            f"PHYDEV {phydev} is missing, or is in another bridge than {name}."
-            " To see the interfaces, run on the host: ip link"
-        )
-    if not _has(name):
-        try:
-            await _ip("link", "add", "name", name, "type", "bridge")
-        except Failed:
-            if not _has(name):
-                raise
-    if not _has(name, "bridge"):
-        raise Failed(f"{name} is not a Linux bridge. Set another BRIDGE with: onevnet update")
-    if joins:
-        await _ip("link", "set", "dev", phydev, "master", name, "up")
-    if not _is_up(name):
-        await _ip("link", "set", "dev", name, "up")
+class _Bridges:
+    async def inspect(self, name: str) -> Interface | None:
+        return _inspect(name)
+
+    async def addresses(self, name: str) -> list[str]:
+        query = ("-json", "address", "show", "dev", name, "scope", "global")
+        links = json.loads(await programs.run("ip", *query, seconds=_SECONDS))
+        return [it["local"] for link in links for it in link.get("addr_info", ()) if it]
+
+    async def ports(self, bridge: str) -> list[str]:
+        return sorted(path.name for path in (_INTERFACES / bridge).glob("brif/*"))
+
+    async def create_bridge(self, name: str, lock: Lock) -> None:
+        await _link(lock, "add", "name", name, "type", "bridge")
+
+    async def create_uplink(self, uplink: Uplink, lock: Lock) -> None:
+        phydev = uplink["phydev"]
+        if uplink["kind"] == "vlan":
+            device = ["link", phydev, "type", "vlan"]
+        elif not uplink["is_routed"]:
+            device = ["type", "vxlan", "dev", phydev]
+        elif addresses := await self.addresses(phydev):
+            device = ["type", "vxlan", "local", addresses[0]]
+        else:
+            raise Failed(f"PHYDEV {phydev} has no IP address, which VXLAN_TEP = local_ip needs")
+        await _link(lock, "add", "name", uplink["name"], *device, *uplink["options"])
+
+    async def set_master(self, name: str, bridge: str, lock: Lock) -> None:
+        await _link(lock, "set", "dev", name, *(("master", bridge) if bridge else ("nomaster",)))
+
+    async def set_up(self, name: str, lock: Lock) -> None:
+        await _link(lock, "set", "dev", name, "up")
+
+    async def set_mtu(self, name: str, mtu: int, lock: Lock) -> None:
+        await _link(lock, "set", "dev", name, "mtu", str(mtu))
+
+    async def delete(self, name: str, lock: Lock) -> None:
+        await _link(lock, "delete", "dev", name)
+
+    async def switch_ports(self, bridge: str) -> list[str]:
+        return (await _vsctl(None, "list-ports", bridge)).split()
+
+    async def create_switch(self, name: str, options: Sequence[str], lock: Lock) -> None:
+        settings = ("--", "set", "Bridge", name, *options) if options else ()
+        await _vsctl(lock, "--may-exist", "add-br", name, *settings)
+
+    async def delete_switch(self, name: str, lock: Lock) -> None:
+        await _vsctl(lock, "--if-exists", "del-br", name)
+
+    async def add_port(self, bridge: str, name: str, lock: Lock) -> None:
+        await _vsctl(lock, "--may-exist", "add-port", bridge, name)
+
+    async def remove_port(self, name: str, lock: Lock) -> None:
+        await _vsctl(lock, "--if-exists", "del-port", name)
+
+    async def tag_port(self, name: str, tags: Tags, lock: Lock) -> None:
+        columns = {"tag": tags["vlan"] or "", "trunks": tags["trunks"], "cvlans": tags["inner"]}
+        words = [f"{column}=[{value}]" for column, value in columns.items()]
+        if tags["inner"]:
+            words += ["vlan_mode=dot1q-tunnel", f"other_config:qinq-ethtype={tags['outer_type']}"]
+            words += ["--", "set", "Open_vSwitch", ".", "other_config:vlan-limit=2"]
+        elif tags["vlan"]:
+            words.append("vlan_mode=native-untagged" if tags["trunks"] else "vlan_mode=access")
+        else:
+            words.append("vlan_mode=trunk")
+        await _vsctl(lock, "--if-exists", "set", "Port", name, *words)
 
 
-def _has(interface: str, attribute: str = "") -> bool:
-    return os.path.exists(f"{_INTERFACES}/{interface}/{attribute}")
+def facet() -> Bridges:
+    return _Bridges()
 
 
-def _is_up(interface: str) -> bool:
-    with open(f"{_INTERFACES}/{interface}/flags") as flags:
-        return bool(int(flags.read(), 16) & _IFF_UP)
-
-
-async def _ip(*arguments: str) -> None:
+def _inspect(name: str) -> Interface | None:
+    if not re.fullmatch(r"\w[\w.-]{0,14}", name, re.ASCII):
+        raise Failed(f"{name!r} is not a valid name for a network interface")
+    path = _INTERFACES / name
     try:
-        await programs.run("sudo", "-n", "ip", *arguments, seconds=_SUDO_SECONDS)
+        kind = re.search(r"^DEVTYPE=(.*)", (path / "uevent").read_text(), re.MULTILINE)
+        master = (path / "master").resolve().name if (path / "master").exists() else ""
+        mtu, flags = (int((path / file).read_text(), 0) for file in ("mtu", "flags"))
+    except OSError:
+        return None
+    return Interface(kind[1] if kind else "", master, mtu, bool(flags & _IFF_UP))
+
+
+async def _link(lock: Lock | None, *arguments: str) -> None:
+    await _sudo(lock, ALLOW_SUDO, "ip", "link", *arguments)
+
+
+async def _vsctl(lock: Lock | None, *arguments: str) -> str:
+    programs.find("ovs-vsctl")
+    return await _sudo(lock, _ALLOW_SWITCH, "ovs-vsctl", "-t", "20", "--", *arguments)
+
+
+async def _sudo(lock: Lock | None, rule: str, *command: str) -> str:
+    try:
+        return await programs.run("sudo", "-n", *command, lock=lock, seconds=_SECONDS)
     except programs.ProgramFailed as error:
-        advice = f". To allow it, run on the host: {ALLOW_SUDO}" if "sudo" in str(error) else ""
-        raise Failed(f"sudo ip {' '.join(arguments)} failed: {error}{advice}") from error
+        advice = f". To allow it, run on the host: {rule}" if "sudo" in str(error) else ""
+        raise Failed(f"sudo {' '.join(command)} failed: {error}{advice}") from error

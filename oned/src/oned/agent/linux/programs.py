@@ -20,6 +20,7 @@ _PACKAGES = {
     "qemu-img": ("qemu-utils", "qemu-img"),
     "ssh": ("openssh-client", "openssh-clients"),
     "ip": ("iproute2", "iproute"),
+    "ovs-vsctl": ("openvswitch-switch", "openvswitch"),
     "setpriv": ("util-linux", "util-linux"),
     "prlimit": ("util-linux", "util-linux"),
     "mkswap": ("util-linux", "util-linux"),

@@ -2,31 +2,55 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from oned.agent.attempt import Attempt
 from oned.agent.errors import AgentError
-from oned.agent.network.backend import Backend
-from oned.agent.network.bridge import LinuxBridge
-from oned.agent.protocol import Nic
+from oned.agent.facets.tuning import TUNING
+from oned.agent.link_protocol import Uplink
+from oned.agent.network.backend import Backend, Bridged
+from oned.agent.network.bridge import LinuxBridge, OpenVSwitch
+from oned.agent.protocol import Machine, Nic
 
-BACKENDS = {"dummy": Backend(), "bridge": LinuxBridge()}
+BACKENDS = {
+    "dummy": Backend(),
+    **dict.fromkeys(("bridge", "fw", "802.1Q", "vxlan"), Bridged(LinuxBridge)),
+    **dict.fromkeys(("ovswitch", "ovswitch_vxlan"), Bridged(OpenVSwitch)),
+}
 """By VN_MAD."""
 
 
 async def before(attempt: Attempt, nics: Iterable[Nic]) -> None:
     for nic in nics:
-        await _backend(nic).before(attempt.system, nic)
+        await _backend(nic).before(attempt, nic)
 
 
 async def after(attempt: Attempt, nics: Iterable[Nic]) -> None:
     for nic in nics:
-        await _backend(nic).after(attempt.system, nic)
+        await _backend(nic).after(attempt, nic)
 
 
 async def clean(attempt: Attempt, nics: Iterable[Nic]) -> None:
     for nic in nics:
-        await _backend(nic).clean(attempt.system, nic)
+        await _backend(nic).clean(attempt, nic)
+
+
+async def update(
+    attempt: Attempt, nics: Iterable[Nic], former: Mapping[str, Uplink | None]
+) -> None:
+    """Give existing taps their network's new settings."""
+    for nic in nics:
+        await _backend(nic).before(attempt, nic, former.get(nic["tap"]))
+        await _backend(nic).after(attempt, nic)
+
+
+async def limit(attempt: Attempt, machine: Machine, nics: Iterable[Nic]) -> None:
+    """Set the bandwidth limits that may have changed since a guest was started or saved."""
+    tuning = attempt.system.facet(TUNING)
+    for nic in nics:
+        if "limits" in nic:
+            await attempt.check()
+            await tuning.set_bandwidth(machine["uuid"], nic["mac"], nic["limits"], attempt.lock)
 
 
 def _backend(nic: Nic) -> Backend:

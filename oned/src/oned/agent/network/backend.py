@@ -2,8 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+
+from oned.agent import files
+from oned.agent.attempt import Attempt
+from oned.agent.errors import Failed
+from oned.agent.link_protocol import Uplink
+from oned.agent.network import uplinks
+from oned.agent.network.bridge import LinuxBridge
+from oned.agent.network.segment import Segment, directory
 from oned.agent.protocol import Nic
-from oned.agent.system import System
 
 
 class Backend:
@@ -12,11 +21,46 @@ class Backend:
     Each step may be repeated, and ``clean`` may run without the others.
     """
 
-    async def before(self, system: System, nic: Nic) -> None:
-        """Prepare the host, before libvirt creates the tap."""
+    async def before(self, attempt: Attempt, nic: Nic, former: Uplink | None = None) -> None:
+        """Prepare the host, before libvirt creates the tap. An update names the former uplink."""
 
-    async def after(self, system: System, nic: Nic) -> None:
+    async def after(self, attempt: Attempt, nic: Nic) -> None:
         """Configure the tap, which exists now."""
 
-    async def clean(self, system: System, nic: Nic) -> None:
+    async def clean(self, attempt: Attempt, nic: Nic) -> None:
         """Remove what only this NIC needed. Its tap is gone."""
+
+
+class Bridged(Backend):
+    """Creates a bridge of one kind, and connects it to the NIC's uplink."""
+
+    def __init__(self, kind: type[LinuxBridge]) -> None:
+        self._kind = kind
+
+    async def before(self, attempt: Attempt, nic: Nic, former: Uplink | None = None) -> None:
+        if "link" not in nic and not nic["phydev"]:
+            await self._kind(attempt, nic["bridge"], attempt.lock).create(())
+            return
+        async with self._segment(attempt, nic) as segment:
+            await segment.connect(nic.get("link") or uplinks.plain(nic), nic["tap"], former)
+
+    async def after(self, attempt: Attempt, nic: Nic) -> None:
+        if "link" in nic:
+            async with self._segment(attempt, nic) as segment:
+                await segment.configure(nic)
+
+    async def clean(self, attempt: Attempt, nic: Nic) -> None:
+        if "link" in nic:
+            try:
+                async with self._segment(attempt, nic) as segment:
+                    await segment.leave(nic["tap"])
+            except Failed as error:  # A leftover bridge must not keep a VM from stopping.
+                await attempt.say(f"{nic['bridge']} was not cleaned up: {error}")
+
+    @asynccontextmanager
+    async def _segment(self, attempt: Attempt, nic: Nic) -> AsyncIterator[Segment]:
+        """One lock covers all bridges, because an uplink may move between two."""
+        await attempt.system.make_directory(directory(attempt))
+        async with files.locked(attempt.system, f"{directory(attempt)}.lock") as lock:
+            await attempt.check()
+            yield await Segment.load(self._kind(attempt, nic["bridge"], lock))

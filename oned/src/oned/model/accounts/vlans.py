@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 
 from oned.model.pools import xml
 from oned.model.tables.attached import Attached, OfGroup
+from oned.model.tables.entry import Reader
 from oned.model.tables.levels import Level
 from oned.template import Template, Vector, types
 from oned.template.schema import Repeated, Schema
@@ -41,6 +43,36 @@ def written(oid: int, template: Template) -> str:
 def none(oid: int) -> str:
     """What a group without rules shows."""
     return f"<{_ROOT}><ID>{xml.cdata(str(oid))}</ID></{_ROOT}>"
+
+
+def allowed(reader: Reader, groups: Iterable[int], scope: str, template_id: int) -> list[range]:
+    """Return the IDs that these groups may use in a network from a template, or from none (-1)."""
+    bodies = filter(None, (RULES.body(reader, oid) for oid in sorted(groups)))
+    return merged(
+        span
+        for body in bodies
+        for rule in xml.Body(body).repeated("RULE")
+        if rule["SCOPE"] in (scope, "ANY")
+        if rule["VNTEMPLATE"] == _ANY_TEMPLATE
+        or any(template_id in each for each in _spans(rule["VNTEMPLATE"]))
+        for span in _spans(rule["ID"])
+    )
+
+
+def merged(spans: Iterable[range]) -> list[range]:
+    """Sort ranges, and join those that touch."""
+    found: list[range] = []
+    for span in sorted(filter(None, spans), key=lambda each: each.start):
+        if found and span.start <= found[-1].stop:
+            found[-1] = range(found[-1].start, max(found[-1].stop, span.stop))
+        else:
+            found.append(span)
+    return found
+
+
+def _spans(text: str) -> list[range]:
+    bounds = (part.split("-") for part in text.split(","))
+    return [range(int(each[0]), int(each[-1]) + 1) for each in bounds]
 
 
 def _checked(given: Vector) -> Vector:

@@ -12,9 +12,9 @@ from oned.model.calls.failures import internal_error, not_supported
 from oned.model.calls.registry import Parameter, Registry, Type, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, verbs
-from oned.resources.networks import attributes, leases, overlaps, ranges
+from oned.resources.networks import attributes, leases, links, overlaps, ranges
 from oned.resources.networks.lease_rows import LeaseEditor
-from oned.resources.networks.model import SIZE_MAX, Network, check_size
+from oned.resources.networks.model import SIZE_MAX, Network
 from oned.resources.networks.ranges import HELD, Lease, Range
 from oned.template import Attribute, Template, Vector, types
 from oned.template.schema import Schema
@@ -39,7 +39,8 @@ def register(registry: Registry) -> None:
             before = overlaps.extents(network)
             with Draft(call) as draft:
                 handler(draft, draft.update(network), *arguments)
-                check_size(network)
+                if verb.endswith("_ar"):
+                    links.apply(draft, network)
                 overlaps.check(call, network, before)
             return oid
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from ipaddress import IPv4Interface, ip_network
 
 from oned.config import restricted
+from oned.resources.networks import drivers
 from oned.template import types
 from oned.template.schema import Fields, Repeated, Schema
 
@@ -95,13 +96,13 @@ LINK = Schema(
     guarded=(*_GUARDED, *_HINTED),
     rewritten=("VN_MAD", "BRIDGE", "PHYDEV"),
 )
-"""What a network, an address range or a NIC says about the link to the guest."""
+"""The link attributes of a NIC. Networks and address ranges also have those of ``drivers``."""
 
 _INHERITED: Fields = {**LINK.fields, "IPAM_MAD": types.Unsupported("internal")}
 _LATER_IN_RANGE = ("SHARED", "PORT_START", "PORT_SIZE", "GLOBAL_PREFIX", "ULA_PREFIX")
 
 RANGE = Schema(
-    {**_INHERITED, **dict.fromkeys(_LATER_IN_RANGE, types.UNSUPPORTED)},
+    {**_INHERITED, **drivers.IN_RANGE, **dict.fromkeys(_LATER_IN_RANGE, types.UNSUPPORTED)},
     guarded=LINK.guarded,
     rewritten=LINK.rewritten,
 )
@@ -116,7 +117,12 @@ RANGES = Schema(
 )
 """Only the shape of AR attributes: each is read together with the range that it changes."""
 
-NETWORK = Schema(_INHERITED, guarded=_GUARDED, hinted=_HINTED, rewritten=LINK.rewritten)
+NETWORK = Schema(
+    {**_INHERITED, **drivers.IN_NETWORK},
+    guarded=(*_GUARDED, "AUTOMATIC_VLAN_ID"),
+    hinted=_HINTED,
+    rewritten=LINK.rewritten,
+)
 
 _LEASE = Schema(
     {**dict.fromkeys(("IP", "MAC", "VM"), types.TEXT), "AR_ID": RANGE_ID, "IP6": types.UNSUPPORTED},

@@ -6,35 +6,17 @@ from dataclasses import replace
 
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
-from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action_error, internal_error
+from oned.model.calls.draft import UPDATED, Draft
+from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, ownership, sealing, verbs
 from oned.model.common.resource import Resource
 from oned.resources import clusters
-from oned.resources.networks import addresses, attributes, overlaps, views
+from oned.resources.networks import addresses, attributes, links, overlaps, updates, views, vlan_ids
 from oned.resources.networks.lease_rows import LeaseEditor, StoredLeases
-from oned.resources.networks.model import Network, check_size
+from oned.resources.networks.model import Network
 from oned.template import Template
-
-_RECOVERIES = ("failure", "success", "delete", "retry")
-
-
-def _normalize(network: Network) -> None:
-    given = network.template
-    link = attributes.LINK.canonical({key: given.get(key) for key in attributes.LINK.rewritten})
-    network.vn_mad, network.phydev = link["VN_MAD"], link["PHYDEV"]
-    if not network.vn_mad:
-        raise internal_error("No VN_MAD in template for Virtual Network.")
-    bridge = link["BRIDGE"] or network.bridge
-    if not bridge and network.vn_mad == "dummy":
-        raise internal_error("BRIDGE is mandatory for driver dummy")
-    network.bridge = bridge or f"onebr{network.oid}"
-    given.set("BRIDGE", network.bridge)
-    given.set("BRIDGE_TYPE", "linux")
-    given.set("PHYDEV", network.phydev)
-    check_size(network)
 
 
 def _complete(call: Call, network: Network, new: Template) -> None:
@@ -48,8 +30,11 @@ def _complete(call: Call, network: Network, new: Template) -> None:
     verbs.keep_restricted(call, Network.KIND, new, network.template)
 
 
-def _check_bridge(call: Call, network: Network, former: Template) -> None:
-    overlaps.check(call, network, overlaps.extents(replace(network, bridge=former.get("BRIDGE"))))
+@UPDATED.of(Network)
+def _apply_update(draft: Draft, network: Network) -> None:
+    before = overlaps.extents(network)
+    links.apply(draft, network)
+    overlaps.check(draft.call, network, before)
 
 
 def _delete_blocker(call: Call, network: Network) -> str | None:
@@ -59,6 +44,8 @@ def _delete_blocker(call: Call, network: Network) -> str | None:
 
 def _cascade(draft: Draft, network: Network) -> None:
     clusters.leave_all(draft, network)
+    vlan_ids.release(draft, network)
+    updates.forget(draft, network)
     for each in network.ranges:
         LeaseEditor.of(draft, network.oid, each).clear()
 
@@ -70,8 +57,6 @@ RESOURCE: Resource[Network] = Resource(
     cascade=_cascade,
     schema=attributes.NETWORK,
     before_update=_complete,
-    after_update=_check_bridge,
-    normalize_template=_normalize,
     show=views.in_list,
 )
 
@@ -87,10 +72,10 @@ def register(registry: Registry) -> None:
     )
     registry.write(
         "one.vn.recover",
-        _recover,
+        updates.recover,
         *(integer("id"), integer("operation")),
         rights=verbs.needed(Right.MANAGE, Network.KIND),
-        summary="Always refused: a virtual network is READY from the start",
+        summary="Retry (3) or dismiss (1) the failed updates of a virtual network's VMs",
     )
     verbs.register_info(registry, replace(RESOURCE, show=views.with_leases))
     verbs.register_filtered_pool_info(registry, RESOURCE)
@@ -121,16 +106,7 @@ def _allocate(call: Call, given: TemplateArgument, cluster_id: int) -> int:
         clusters.join(draft, network, cluster_id)
         for vector in ranges:
             addresses.add_range(call, network, vector)
-        _normalize(network)
+        links.apply(draft, network)
         overlaps.check(call, network, {})
         sealing.seal(draft, Network.KIND, new, old=Template())
     return network.oid
-
-
-def _recover(call: Call, oid: int, operation: int) -> int:
-    call.load_authorized(Network, oid, Right.MANAGE)
-    if operation not in range(len(_RECOVERIES)):
-        raise action_error("Wrong recovery operation code")
-    raise internal_error(
-        f"Could not perform 'recover {_RECOVERIES[operation]}' on VN {oid}, wrong state READY."
-    )

@@ -16,8 +16,10 @@ from oned.model.pools.elements import (
     TEMPLATE,
     Element,
     constant,
+    flag,
     ids,
     quoted,
+    text,
 )
 from oned.model.pools.objects import Kind
 from oned.model.tables.levels import Level
@@ -26,7 +28,7 @@ from oned.resources.networks.attributes import LINK, NETWORK_ADDRESS
 from oned.resources.networks.ranges import DERIVED, Range
 
 _READY = "1"
-"""The only state: a bridge is created on a host when the first VM needs it there."""
+"""The only stored state: a bridge is created on a host when the first VM needs it there."""
 
 ATTRIBUTES_MAX = 1024
 SIZE_MAX = 64 * 1024
@@ -39,6 +41,11 @@ _RANGES = Element(
 )
 
 
+def _vlan(name: str) -> Element:
+    full = quoted(name)
+    return full._replace(write=lambda value: full.write(value) if value else f"<{full.tag}/>")
+
+
 @dataclass(slots=True, kw_only=True)
 class Network(Member):
     """A virtual network; ``bridge``, ``vn_mad`` and ``phydev`` repeat what its template says."""
@@ -48,11 +55,11 @@ class Network(Member):
         root="VNET",
         elements=(
             *(ID, *OWNER, NAME, LOCK, PERMISSIONS, ids("clusters"), quoted("bridge")),
-            *(constant("BRIDGE_TYPE", "linux"), constant("STATE", _READY)),
+            *(text("bridge_type"), constant("STATE", _READY)),
             *(constant("PREV_STATE", _READY), constant("PARENT_NETWORK_ID")),
             *(constant("TEMPLATE_ID", "-1"), quoted("vn_mad"), quoted("phydev")),
-            *(constant("VLAN_ID"), constant("OUTER_VLAN_ID"), constant("VLAN_ID_AUTOMATIC", "0")),
-            *(constant("OUTER_VLAN_ID_AUTOMATIC", "0"), constant("USED_LEASES")),
+            *(_vlan("vlan_id"), _vlan("outer_vlan_id"), flag("vlan_id_automatic")),
+            *(flag("outer_vlan_id_automatic"), constant("USED_LEASES")),
             *(constant("VROUTERS"), constant("UPDATED_VMS"), constant("OUTDATED_VMS")),
             *(constant("UPDATING_VMS"), constant("ERROR_VMS"), TEMPLATE, _RANGES),
         ),
@@ -67,6 +74,12 @@ class Network(Member):
     bridge: str = ""
     vn_mad: str = ""
     phydev: str = ""
+    bridge_type: str = ""
+    vlan_id: str = ""
+    outer_vlan_id: str = ""
+    vlan_id_automatic: bool = False
+    outer_vlan_id_automatic: bool = False
+    template_id: int = -1
     ranges: list[Range] = field(default_factory=list)
 
     def find_range(self, range_id: int) -> Range | None:
@@ -84,7 +97,7 @@ class Network(Member):
     def _given(self, range_id: int, name: str) -> str:
         found = self.find_range(range_id)
         values = (found.values() if name in DERIVED else found.attributes) if found else {}
-        return values.get(name) or self.template.get(name)
+        return values.get(name) or (self.vlan_id if name == "VLAN_ID" else self.template.get(name))
 
 
 def check_size(network: Network) -> None:

@@ -9,6 +9,7 @@ from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.pools import xml
 from oned.model.pools.objects import MODELS
+from oned.resources.networks import updates
 from oned.resources.networks.lease_rows import StoredLeases
 from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import HELD, Range
@@ -20,7 +21,7 @@ def in_list(call: Call, oid: int, body: str) -> str:
     network = Network.parse(body)
     stored = [StoredLeases(call, oid, each) for each in network.ranges]
     counts = [each.count() for each in stored]
-    return _network(network, "".join(map(_range, stored, counts)), sum(counts), set())
+    return _network(call, network, "".join(map(_range, stored, counts)), sum(counts), set())
 
 
 def with_leases(call: Call, oid: int, body: str) -> str:
@@ -33,7 +34,7 @@ def with_leases(call: Call, oid: int, body: str) -> str:
         _range(each, len(used), _leases(each.range, used, vms))
         for each, used in zip(stored, leases, strict=True)
     ]
-    return _network(network, "".join(ranges), sum(map(len, leases)), vms)
+    return _network(call, network, "".join(ranges), sum(map(len, leases)), vms)
 
 
 def _visible(call: Call, vms: set[int]) -> set[int]:
@@ -66,10 +67,22 @@ def _range(stored: StoredLeases, used: int, leases: str = "") -> str:
     return f"<AR>{items}<USED_LEASES>{used}</USED_LEASES>{leases}</AR>"
 
 
-def _network(network: Network, ranges: str, used: int, vms: set[int]) -> str:
+def _statuses(call: Call, network: Network, vms: set[int]) -> dict[str, str]:
+    """Render the network's state, and its VMs by the progress of its last update."""
+    pending = updates.pending(call, network)
+    state = updates.UPDATE_FAILURE if updates.ERROR in pending.values() else updates.READY
+    shown = vms | _visible(call, set(pending)) if pending else vms
+    lists = {
+        f"{status}_VMS": [vm for vm in shown if pending.get(vm, updates.UPDATED) == status]
+        for status in updates.STATUSES
+    }
+    return {"STATE": f"<STATE>{state}</STATE>"} | {it: xml.ids(it, lists[it]) for it in lists}
+
+
+def _network(call: Call, network: Network, ranges: str, used: int, vms: set[int]) -> str:
     computed = {
         "USED_LEASES": f"<USED_LEASES>{used}</USED_LEASES>",
-        "UPDATED_VMS": xml.ids("UPDATED_VMS", vms),
+        **_statuses(call, network, vms),
         "AR_POOL": f"<AR_POOL>{ranges}</AR_POOL>",
     }
     parts = [

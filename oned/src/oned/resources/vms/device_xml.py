@@ -9,8 +9,9 @@ from lxml import etree
 from lxml.etree import _Element as Node
 
 from oned.agent.protocol import Disk, Machine
+from oned.resources.networks import bandwidth
 from oned.resources.vm_settings import io_limits
-from oned.resources.vms import addresses, bandwidth, disks, hardware, volumes
+from oned.resources.vms import addresses, disks, hardware, nic_links, volumes
 from oned.resources.vms.addresses import Address, Layout
 from oned.resources.vms.model import Vm
 from oned.template.types import Integer
@@ -96,6 +97,10 @@ def build_nic(vm: Vm, nic: Mapping[str, str], layout: Layout) -> Node:
     nic = {**hardware.pinned_defaults(vm, "NIC"), **nic}
     node, model = etree.Element("interface", type="bridge"), nic.get("MODEL", "virtio")
     add(node, "source", bridge=nic["BRIDGE"])
+    if tags := nic_links.tags(nic):
+        add(node, "virtualport", type="openvswitch")
+        if tag := nic_links.first_tag(tags):
+            add(add(node, "vlan"), "tag", id=tag)
     add(node, "mac", address=nic["MAC"])
     add(node, "target", dev=nic["TARGET"])
     add(node, "model", type=model)

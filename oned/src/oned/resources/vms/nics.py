@@ -12,16 +12,18 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error, not_supported
 from oned.model.common import checks, references
-from oned.resources.networks import leases
+from oned.resources.networks import bandwidth, leases
 from oned.resources.networks.model import Network
-from oned.resources.vms import attributes, bandwidth, hardware
-from oned.resources.vms.attributes import OF_HOST
+from oned.resources.vms import attributes, hardware, nic_links
 from oned.resources.vms.dedicated import pci
 from oned.resources.vms.model import Vm
 from oned.template import Vector
 
 _NAMING = ("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME")
-_DERIVED = (*OF_HOST, "ORDER", "PARENT_NETWORK_ID", "ATTACH", "ALIAS_IDS", "ALIAS_ID", "PARENT_ID")
+_DERIVED = (
+    *nic_links.DERIVED,
+    *("ORDER", "PARENT_NETWORK_ID", "ATTACH", "ALIAS_IDS", "ALIAS_ID", "PARENT_ID"),
+)
 _INHERITED = ("MTU", "METRIC", "METHOD", "GATEWAY", "DNS")
 
 _Nics: TypeAlias = Sequence[Mapping[str, str]]
@@ -109,7 +111,7 @@ def _nic(draft: Draft, vm: Vm, number: int, given: dict[str, str]) -> dict[str, 
     name = nic.get("NAME", "")
     nic["NAME"] = f"_{name}" if re.fullmatch(r"NIC[0-9]+", name) else name or f"NIC{number}"
     nic |= {"NIC_ID": str(number), "TARGET": f"one-{vm.oid}-{number}"}
-    return _leased(draft, network, vm, nic)
+    return nic_links.inherited(draft.call, network, _leased(draft, network, vm, nic), given)
 
 
 def release(draft: Draft, vm: Vm) -> None:
@@ -134,7 +136,7 @@ def _network(draft: Draft, vm: Vm, nic: dict[str, str]) -> Network:
 
 def _leased(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dict[str, str]:
     lease = leases.take(draft, network, vm.oid, nic)
-    inherited = {key: network.attribute(lease.range.id, key) for key in (*OF_HOST, *_INHERITED)}
+    inherited = {key: network.attribute(lease.range.id, key) for key in _INHERITED}
     return {
         **checks.given(inherited),
         **nic,

@@ -9,7 +9,8 @@ from oned.agent.protocol import Boot, Bridge, Machine, Nic, Prepare, Save
 from oned.model.calls.call import Call
 from oned.resources import images
 from oned.resources.datastores import Datastore
-from oned.resources.vms import disks, domain, file_images, firmware, hardware, volumes
+from oned.resources.networks import bandwidth
+from oned.resources.vms import disks, domain, file_images, firmware, hardware, nic_links, volumes
 from oned.resources.vms.dedicated import pci
 from oned.resources.vms.device_xml import Drive
 from oned.resources.vms.model import Vm
@@ -34,13 +35,20 @@ def machine(call: Call, vm: Vm) -> Machine:
 
 
 def nic(given: Mapping[str, str]) -> Nic:
-    return Nic(
+    found = Nic(
         backend=given["VN_MAD"],
         bridge=given["BRIDGE"],
         phydev=given.get("PHYDEV", ""),
         tap=given["TARGET"],
         mac=given["MAC"],
     )
+    if link := nic_links.link(given):
+        found["link"] = link
+    if tags := nic_links.tags(given):
+        found["tags"] = tags
+    if nic_links.VERSION in given or nic_links.OWN_LIMITS in given:
+        found["limits"] = bandwidth.limits(given)
+    return found
 
 
 def prepare(call: Call, vm: Vm) -> Prepare:

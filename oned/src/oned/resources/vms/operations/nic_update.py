@@ -14,7 +14,8 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, verbs
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
-from oned.resources.vms import attributes, bandwidth, lifecycle, storing, work
+from oned.resources.networks import bandwidth
+from oned.resources.vms import attributes, lifecycle, nic_links, storing, work
 from oned.resources.vms.hotplug import devices, methods
 from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step
 from oned.resources.vms.model import Vm
@@ -41,8 +42,6 @@ class UpdateNic(Operation):
         if run.began_in is State.RUNNING:
             run.split_record(_HISTORY_ACTION)
             return self.limit
-        if run.began_in is State.SUSPENDED or storing.has_memory(run.vm):
-            run.log("W", "The saved guest keeps its bandwidth limits until it is powered off")
         return COMMIT
 
     @step(State.HOTPLUG_NIC)
@@ -65,7 +64,9 @@ class UpdateNic(Operation):
 
     def commit(self, run: Run) -> State:
         items = dict.fromkeys(BANDWIDTH_LIMITS, "") | self.limits
-        devices.update_nic(run.vm, self.nic_id, items)
+        nic = self._nic(run)
+        changed = [key for key in items if items[key] != nic.get(key, "")]
+        devices.update_nic(run.vm, self.nic_id, items | nic_links.own_limits(nic, changed))
         return run.began_in
 
     def recover(self, run: Run, *, success: bool) -> Next:

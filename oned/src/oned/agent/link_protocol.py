@@ -1,0 +1,42 @@
+"""The parts of an order that say how a NIC is connected."""
+
+from __future__ import annotations
+
+from typing import Literal, TypedDict
+
+ETHERNET_MTU = 1500
+
+
+class Uplink(TypedDict):
+    """The port that leads to other hosts. Without a ``kind`` it is ``phydev`` itself.
+
+    Attributes:
+        options: for ``ip link add``, after the type.
+        is_routed: a VXLAN has the address of ``phydev``, but is not bound to that interface.
+    """
+
+    name: str
+    kind: Literal["", "vlan", "vxlan"]
+    phydev: str
+    options: list[str]
+    is_routed: bool
+
+
+class Link(TypedDict):
+    """The settings that the NICs of a network share on a bridge. A higher ``version`` wins."""
+
+    network: str
+    version: int
+    uplink: Uplink | None
+    mtu: int
+    keeps_bridge: bool
+    bridge_options: list[str]
+
+
+class Tags(TypedDict):
+    """The VLANs of an Open vSwitch port; 0 or empty if it has none. ``inner`` is for QinQ."""
+
+    vlan: int
+    trunks: str
+    inner: str
+    outer_type: str

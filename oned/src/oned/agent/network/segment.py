@@ -1,0 +1,176 @@
+"""A bridge that several VMs share, and the host's record of it.
+
+The record has the latest link of each network on the bridge, so that an order with older settings
+does not undo an update. It also has the taps that libvirt is about to create: a clean-up could not
+see those, and would delete the bridge under a boot or an incoming migration.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable
+from typing import TypedDict
+
+from oned.agent import files
+from oned.agent.attempt import Attempt
+from oned.agent.errors import Failed
+from oned.agent.link_protocol import ETHERNET_MTU, Link, Uplink
+from oned.agent.network import uplinks
+from oned.agent.network.bridge import LinuxBridge
+from oned.agent.protocol import Nic
+
+
+class _Record(TypedDict):
+    history: str
+    links: dict[str, Link]
+    expected: list[str]
+
+
+def directory(attempt: Attempt) -> str:
+    return f"{attempt.system.home}/journal/bridges"
+
+
+class Segment:
+    """The caller holds the lock of all bridges."""
+
+    def __init__(self, bridge: LinuxBridge, path: str, stored: bytes | None) -> None:
+        self._bridge, self._path, self._stored = bridge, path, stored
+        self._history = bridge.attempt.entry["history"]
+        record: _Record = json.loads(stored or '{"history": "", "links": {}, "expected": []}')
+        self._links, self._expected = record["links"], set(record["expected"])
+        if record["history"] != self._history:  # a restored zone counts its versions again
+            for link in self._links.values():
+                link["version"] = -1
+
+    @classmethod
+    async def load(cls, bridge: LinuxBridge) -> Segment:
+        path = f"{directory(bridge.attempt)}/{bridge.name}.json"
+        return cls(bridge, path, await bridge.attempt.system.read(path))
+
+    async def connect(self, link: Link, tap: str, former: Uplink | None) -> None:
+        """Create the bridge and its uplink. A failed check leaves the old uplink in place."""
+        bridge, network = self._bridge, link["network"]
+        if former and network not in self._links:  # booted by release 0.2, or the record is lost
+            self._links[network] = {**link, "uplink": former, "version": -1}
+            await self._save()
+        known = self._links.get(network, link)
+        if known["version"] > link["version"]:
+            link = known
+        if uplink := link["uplink"]:
+            await self._reclaim(uplink)
+            await uplinks.check(bridge, uplink)
+        await uplinks.usable_mtu(bridge, uplink, link["mtu"])
+        await self._replace(link, tap)
+        if network:
+            self._links[network] = link
+        if not link["keeps_bridge"]:
+            self._expected.add(tap)
+        await self._save()
+        await bridge.create(link["bridge_options"])
+        if uplink:
+            await uplinks.attach(bridge, uplink)
+        await self._set_mtu(link, bridge.name)
+
+    async def configure(self, nic: Nic) -> None:
+        """Set the tags and the MTU of a tap that exists."""
+        bridge, link = self._bridge, nic["link"]
+        if "tags" in nic:
+            await bridge.host.tag_port(nic["tap"], nic["tags"], bridge.lock)
+        await self._set_mtu(self._links.setdefault(link["network"], link), nic["tap"])
+        self._expected.discard(nic["tap"])
+        await self._save()
+
+    async def leave(self, tap: str) -> None:
+        """Delete the bridge of a VLAN or VXLAN with its last guest."""
+        self._expected.discard(tap)
+        if (
+            any(it["keeps_bridge"] for it in self._links.values())
+            or not await self.delete_if_idle()
+        ):
+            await self._save()
+
+    async def delete_if_idle(self) -> bool:
+        if not self._links or not await self._is_idle():
+            return False
+        await self._drop(list(self._links))
+        await self._bridge.delete()
+        await self._bridge.attempt.system.remove(self._path)
+        return True
+
+    async def _is_idle(self, but_for: str = "") -> bool:
+        bridge = self._bridge
+        own = {uplink["name"] for uplink in self._uplinks()}
+        if self._expected - {but_for} or set(await bridge.ports()) - own:
+            return False
+        exists = await bridge.host.inspect(bridge.name)
+        return not (exists and await bridge.host.addresses(bridge.name))
+
+    async def _reclaim(self, uplink: Uplink) -> None:
+        """Take a reused ID from a bridge that was left behind, as by a guest that shut down."""
+        bridge = self._bridge
+        found = await bridge.host.inspect(uplink["name"])
+        if uplink["kind"] and found and found.master not in ("", bridge.name):
+            other = await Segment.load(LinuxBridge(bridge.attempt, found.master, bridge.lock))
+            await other.delete_if_idle()
+
+    async def _replace(self, link: Link, tap: str) -> None:
+        """Detach the uplinks that the link supersedes. Two VLANs are never joined."""
+        outdated = []
+        for network, other in self._links.items():
+            if network == link["network"] and other["version"] < link["version"]:
+                if other["uplink"] != link["uplink"]:
+                    await self._release_phydev(other, link)
+                    outdated.append(network)
+            elif _conflict(other["uplink"], link["uplink"]):
+                if not await self._is_idle(but_for=tap):
+                    raise Failed(
+                        f"{self._bridge.name} is in use with another VLAN, by virtual network"
+                        f" {network}. Give each VLAN its own BRIDGE"
+                    )
+                outdated.append(network)
+        await self._drop(outdated)
+
+    async def _release_phydev(self, old: Link, new: Link) -> None:
+        """Two physical ports would be a loop, but the host must keep its own connection."""
+        bridge, uplink = self._bridge, old["uplink"]
+        if not uplink or uplink["name"] not in await bridge.ports():
+            return
+        if await bridge.host.addresses(bridge.name):
+            if new["uplink"]:
+                raise Failed(
+                    f"{bridge.name} has an address of the host, so {uplink['name']} stays in it."
+                    " Replace it in the host's own configuration"
+                )
+            old["uplink"] = None
+        elif new["uplink"] and not uplink["kind"]:
+            await bridge.remove(uplink["name"])
+
+    async def _drop(self, networks: Iterable[str]) -> None:
+        for network in networks:
+            uplink = self._links.pop(network)["uplink"]
+            if uplink and all(it["name"] != uplink["name"] for it in self._uplinks()):
+                await uplinks.detach(self._bridge, uplink)
+
+    def _uplinks(self) -> list[Uplink]:
+        return [link["uplink"] for link in self._links.values() if link["uplink"]]
+
+    async def _set_mtu(self, link: Link, name: str) -> None:
+        """Without a VLAN device, the bridge may be the host's own, so its MTU is only raised."""
+        bridge, uplink = self._bridge, link["uplink"]
+        if uplink and uplink["kind"]:
+            wanted = max(it["mtu"] for it in self._links.values())
+            mtu = await uplinks.usable_mtu(bridge, uplink, wanted)
+            for each in (uplink["name"], name):
+                await bridge.set_mtu(each, mtu, may_lower=True)
+        elif link["mtu"] > ETHERNET_MTU:
+            await bridge.set_mtu(name, link["mtu"], may_lower=False)
+
+    async def _save(self) -> None:
+        record = _Record(history=self._history, links=self._links, expected=sorted(self._expected))
+        if self._links and (content := json.dumps(record).encode()) != self._stored:
+            await files.replace(self._bridge.attempt.system, self._path, content)
+            self._stored = content
+
+
+def _conflict(one: Uplink | None, other: Uplink | None) -> bool:
+    return bool(one and other and (one["kind"] or other["kind"]) and one["name"] != other["name"])

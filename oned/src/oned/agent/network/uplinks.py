@@ -1,0 +1,75 @@
+"""Connects a bridge to other hosts: by PHYDEV itself, or by a VLAN or VXLAN device on it."""
+
+from __future__ import annotations
+
+from oned.agent.errors import Failed
+from oned.agent.link_protocol import ETHERNET_MTU, Link, Uplink
+from oned.agent.network.bridge import LinuxBridge
+from oned.agent.protocol import Nic
+
+_VXLAN_HEADERS = 50
+
+
+def plain(nic: Nic) -> Link:
+    """The link of a NIC in an order of release 0.2, which does not name its network."""
+    name = nic["phydev"]
+    return Link(
+        network="",
+        version=0,
+        uplink=Uplink(name=name, kind="", phydev=name, options=[], is_routed=False),
+        mtu=ETHERNET_MTU,
+        keeps_bridge=True,
+        bridge_options=[],
+    )
+
+
+async def usable_mtu(bridge: LinuxBridge, uplink: Uplink | None, wanted: int) -> int:
+    """Clients send Ethernet's MTU without being asked, so only a larger one has to fit."""
+    if uplink is None or not (phydev := await bridge.host.inspect(uplink["phydev"])):
+        return wanted
+    overhead = _VXLAN_HEADERS if uplink["kind"] == "vxlan" else 0
+    if wanted > max(phydev.mtu - overhead, ETHERNET_MTU):
+        raise Failed(
+            f"MTU {wanted} needs an MTU of {wanted + overhead} on PHYDEV {uplink['phydev']},"
+            f" which has {phydev.mtu}"
+        )
+    return min(wanted, phydev.mtu - overhead)
+
+
+async def check(bridge: LinuxBridge, uplink: Uplink) -> None:
+    """Fail unless the uplink can be attached."""
+    name, advice = uplink["name"], "To see the interfaces, run on the host: ip link"
+    found, is_port = await bridge.host.inspect(name), name in await bridge.ports()
+    if is_port and not uplink["kind"]:
+        return
+    if not await bridge.host.inspect(uplink["phydev"]):
+        raise Failed(f"PHYDEV {uplink['phydev']} is missing. {advice}")
+    if found and uplink["kind"] not in ("", found.kind):
+        raise Failed(f"{name} exists, and is not a {uplink['kind']} device. {advice}")
+    if found and not is_port:
+        if found.master:
+            raise Failed(f"{name} is in another bridge than {bridge.name}. {advice}")
+        if uplink["kind"] and await bridge.host.addresses(name):
+            raise Failed(f"{name} has an address of the host, which a bridge would cut off")
+
+
+async def attach(bridge: LinuxBridge, uplink: Uplink) -> None:
+    name = uplink["name"]
+    if uplink["kind"]:
+        await bridge.bring_up(uplink["phydev"])
+        if not await bridge.host.inspect(name):
+            await bridge.host.create_uplink(uplink, bridge.lock)
+        await bridge.bring_up(name)
+    if name not in await bridge.ports():
+        await bridge.bring_up(name)
+        await bridge.add(name)
+
+
+async def detach(bridge: LinuxBridge, uplink: Uplink) -> None:
+    name = uplink["name"]
+    if name in await bridge.ports():
+        await bridge.remove(name)
+    found = await bridge.host.inspect(name)
+    is_ours = found and uplink["kind"] and found.kind == uplink["kind"] and not found.master
+    if is_ours and not await bridge.host.addresses(name):
+        await bridge.host.delete(name, bridge.lock)

@@ -1,0 +1,152 @@
+"""The network drivers, and the attributes that say how hosts connect a network."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from ipaddress import IPv4Address
+from typing import Any, Literal, NamedTuple
+
+from oned.config.restricted import BANDWIDTH_LIMITS
+from oned.template import types
+
+VLAN_MAX = 4094
+VNI_MAX = 2**24 - 1
+OPEN_VSWITCH = "openvswitch"
+
+
+class Driver(NamedTuple):
+    """A value of VN_MAD.
+
+    Attributes:
+        uplink: the kind of device between PHYDEV and the bridge, if there is one.
+        uplink_id: the attribute with that device's ID.
+        is_filtered: security groups apply.
+    """
+
+    bridge_type: str = "linux"
+    uplink: Literal["", "vlan", "vxlan"] = ""
+    uplink_id: str = ""
+    is_filtered: bool = False
+
+    @property
+    def ids(self) -> dict[str, int]:
+        """The attributes with an ID that it uses, each with its highest value."""
+        found = {"VLAN_ID": VLAN_MAX} if self.bridge_type == OPEN_VSWITCH else {}
+        if self.uplink:
+            found[self.uplink_id] = VNI_MAX if self.uplink == "vxlan" else VLAN_MAX
+        return found
+
+
+DRIVERS = {
+    "dummy": Driver(),
+    "bridge": Driver(),
+    "fw": Driver(is_filtered=True),
+    "802.1Q": Driver(uplink="vlan", uplink_id="VLAN_ID", is_filtered=True),
+    "vxlan": Driver(uplink="vxlan", uplink_id="VLAN_ID", is_filtered=True),
+    "ovswitch": Driver(OPEN_VSWITCH),
+    "ovswitch_vxlan": Driver(OPEN_VSWITCH, "vxlan", "OUTER_VLAN_ID"),
+}
+
+
+class _Optional(types.Integer):
+    """A number that is left out with 0 or NO."""
+
+    def is_empty(self, text: str) -> bool:
+        return types.is_off(text)
+
+
+class _VlanList(types.Type[tuple[range, ...]]):
+    _WORDS = types.ListOf(types.Pattern(r"\d{1,4}(-\d{1,4})?", "an ID or FIRST-LAST"), most=64)
+
+    def parse(self, text: str) -> tuple[range, ...]:
+        bounds = [sorted(map(int, word.split("-"))) for word in self._WORDS.parse(text)]
+        if not bounds or any(each[0] < 1 or each[-1] > VLAN_MAX for each in bounds):
+            raise types.BadValue(f"VLAN IDs from 1 to {VLAN_MAX}, such as 100,110-120")
+        return tuple(range(each[0], each[-1] + 1) for each in bounds)
+
+    def format(self, value: tuple[range, ...]) -> str:
+        return ",".join(f"{it[0]}-{it[-1]}" if len(it) > 1 else str(it[0]) for it in value)
+
+    def is_empty(self, text: str) -> bool:
+        return types.is_off(text)
+
+
+class _Multicast(types.Type[IPv4Address]):
+    def parse(self, text: str) -> IPv4Address:
+        if not (address := IPv4Address(int(types.IP4.parse(text)))).is_multicast:
+            raise types.BadValue("a multicast address such as 239.0.0.0")
+        return address
+
+
+class _Options(types.Type[dict[str, str]]):
+    """``name=value`` pairs, separated by commas. Without ``known``, any name is allowed."""
+
+    _WORDS = types.ListOf(
+        types.Pattern(r"[a-z][\w:-]{0,63}(=(\w[\w.:/-]{0,63})?)?", "name=value"), most=16
+    )
+
+    def __init__(self, **known: types.Type[Any]) -> None:
+        self._known = known
+
+    def parse(self, text: str) -> dict[str, str]:
+        found = {}
+        for word in self._WORDS.parse(re.sub(" ?= ?", "=", text)):
+            name, _, value = word.partition("=")
+            if self._known and name not in self._known:
+                raise types.BadValue(f"a list of the options {', '.join(self._known)}")
+            kind = self._known.get(name, types.TEXT)
+            try:
+                found[name] = kind.format(kind.parse(value))
+            except types.BadValue as error:
+                raise types.BadValue(f"a list in which {name} is {error}") from None
+        return found
+
+    def format(self, value: dict[str, str]) -> str:
+        return ",".join(f"{name}={text}" for name, text in value.items())
+
+    def is_empty(self, text: str) -> bool:
+        return types.is_off(text)
+
+
+ID = _Optional(1, VNI_MAX)
+IDS = ("VLAN_ID", "OUTER_VLAN_ID")
+VLAN_LIST = _VlanList()
+VLAN_LISTS = ("VLAN_TAGGED_ID", "CVLANS")
+OPTIONS = _Options()
+VN_MAD = types.Choice(*DRIVERS, later=("ebtables", "elastic", "nodeport", "vcenter"))
+
+_MTU = _Optional(68, 65535)
+_VXLAN: Mapping[str, types.Type[Any]] = {
+    "VXLAN_MODE": types.Choice("multicast", "evpn"),
+    "VXLAN_TEP": types.Choice("dev", "local_ip"),
+    "VXLAN_MC": _Multicast(),
+}
+
+IN_RANGE: Mapping[str, types.Type[Any]] = {
+    "VN_MAD": VN_MAD,
+    "BRIDGE_TYPE": types.Choice("linux", OPEN_VSWITCH, later=("openvswitch_dpdk", "none")),
+    "MTU": _MTU,
+    **dict.fromkeys(IDS, ID),
+    **dict.fromkeys(VLAN_LISTS, VLAN_LIST),
+    **dict.fromkeys(BANDWIDTH_LIMITS, _Optional(1, 2**32 - 1)),
+    **_VXLAN,
+}
+"""The attributes of a network that an address range may override."""
+
+INHERITED: Mapping[str, types.Type[Any]] = {
+    **IN_RANGE,
+    "QINQ_TYPE": types.Choice("802.1q", "802.1ad"),
+    "IP_LINK_CONF": OPTIONS,
+    "OVS_BRIDGE_CONF": OPTIONS,
+    "CONF": _Options(
+        keep_empty_bridge=types.BOOLEAN,
+        vlan_mtu=_MTU,
+        vxlan_mtu=_MTU,
+        vxlan_ttl=types.Integer(1, 255),
+        **{name.lower(): kind for name, kind in _VXLAN.items()},
+    ),
+}
+"""All that NICs get from their network, besides BRIDGE and PHYDEV."""
+
+IN_NETWORK = {**INHERITED, **{f"AUTOMATIC_{name}": types.BOOLEAN for name in IDS}}

@@ -1,0 +1,188 @@
+"""Checks and completes the attributes that say how hosts connect a network."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from oned.config.restricted import BANDWIDTH_LIMITS
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import internal_error, not_supported
+from oned.model.common import checks
+from oned.model.pools import xml
+from oned.model.tables import rows
+from oned.model.tables.levels import Level
+from oned.resources.networks import attributes, bandwidth, drivers, updates, vlan_ids
+from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH
+from oned.resources.networks.model import Network, check_size
+from oned.template import Template
+from oned.template.schema import InvalidAttribute
+
+Link = Mapping[str, str]
+
+FIXED = ("VN_MAD", "BRIDGE", "BRIDGE_TYPE")
+"""A NIC keeps these when its network changes."""
+LIVE = ("PHYDEV", *(it for it in drivers.INHERITED if it not in (*FIXED, *BANDWIDTH_LIMITS)))
+"""These follow the network, as the bandwidth limits do."""
+
+_WHOLE = -1
+"""Stands for the network itself among the IDs of its address ranges."""
+_ON_BRIDGE = rows.search(
+    Network.KIND.table, "SELECT body FROM network_pool WHERE instr(body, ?) LIMIT 1"
+)
+
+
+def of(network: Network, range_id: int) -> dict[str, str]:
+    """Return the attributes that a NIC gets from an address range, in canonical form."""
+    link, found = _of_network(network), network.find_range(range_id)
+    return _overridden(network, link, range_id, found.attributes) if found else link
+
+
+def _of_network(network: Network) -> dict[str, str]:
+    given = {name: network.template.get(name) for name in drivers.INHERITED}
+    given |= {"VN_MAD": network.vn_mad, "BRIDGE": network.bridge, "PHYDEV": network.phydev}
+    return _canonical(given | {"VLAN_ID": network.vlan_id, "OUTER_VLAN_ID": network.outer_vlan_id})
+
+
+def _overridden(network: Network, whole: Link, range_id: int, given: Link) -> dict[str, str]:
+    own = _canonical({it: given.get(it, "") for it in ("BRIDGE", "PHYDEV", *drivers.IN_RANGE)})
+    link = {**whole, **own}
+    driver = DRIVERS[link["VN_MAD"]]
+    if driver.uplink and "BRIDGE" not in own and _uplink(link) != _uplink(whole):
+        link["BRIDGE"] = f"onebr{network.oid}.{range_id}"  # one bridge would join the two VLANs
+    return link | {"BRIDGE_TYPE": driver.bridge_type}
+
+
+def _canonical(values: Link) -> dict[str, str]:
+    return checks.given(attributes.NETWORK.canonical(checks.given(values)))
+
+
+def _uplink(link: Link) -> tuple[str, ...]:
+    driver = DRIVERS[link["VN_MAD"]]
+    return driver.uplink, link.get("PHYDEV", ""), link.get(driver.uplink_id, "")
+
+
+def _all(network: Network) -> dict[int, dict[str, str]]:
+    whole = _of_network(network)
+    found = {it.id: _overridden(network, whole, it.id, it.attributes) for it in network.ranges}
+    return {_WHOLE: whole, **found}
+
+
+def inherit(reservation: Network, parent: Network) -> None:
+    """Put a reservation on the same link as its parent."""
+    reservation.vn_mad, reservation.bridge = parent.vn_mad, parent.bridge
+    reservation.bridge_type, reservation.phydev = parent.bridge_type, parent.phydev
+    reservation.vlan_id, reservation.outer_vlan_id = parent.vlan_id, parent.outer_vlan_id
+    for name, value in (("VLAN_ID", parent.vlan_id), ("OUTER_VLAN_ID", parent.outer_vlan_id)):
+        if value:
+            reservation.template.set(name, value)
+
+
+def apply(draft: Draft, network: Network, preset: Template | None = None) -> None:
+    """Complete a new or changed network whose attributes are validated, and update its VMs.
+
+    ``preset`` is an administrator's network template. Its VLAN IDs need no rule.
+    """
+    call, given = draft.call, network.template
+    former = Network.load(call.reader, network.oid)
+    _set_driver(network)
+    if call.has(Level.OPERATIONS):
+        vlan_ids.assign(draft, network, former, preset)
+    else:
+        _check_level(call, network)
+    network.bridge = _canonical({"BRIDGE": given.get("BRIDGE")}).get("BRIDGE", network.bridge)
+    network.bridge = network.bridge or _default_bridge(call, network)
+    given.set("BRIDGE", network.bridge)
+    check_size(network)
+    links = _all(network)
+    for link in links.values():
+        _check(link)
+    _warn(given, links)
+    if call.has(Level.OPERATIONS):
+        if former:
+            _update_vms(draft, network, _all(former), links)
+        vlan_ids.claim(draft, network, links.values())
+
+
+def _set_driver(network: Network) -> None:
+    given = network.template
+    link = _canonical({name: given.get(name) for name in ("VN_MAD", "PHYDEV", "BRIDGE_TYPE")})
+    if "VN_MAD" not in link:
+        raise internal_error("No VN_MAD in template for Virtual Network.")
+    wanted = DRIVERS[link["VN_MAD"]].bridge_type
+    if link.get("BRIDGE_TYPE", wanted) not in (wanted, network.bridge_type):
+        raise internal_error(f"BRIDGE_TYPE must be {wanted} for driver {link['VN_MAD']}")
+    network.vn_mad, network.phydev = link["VN_MAD"], link.get("PHYDEV", "")
+    network.bridge_type = wanted
+    given.set("BRIDGE_TYPE", wanted)
+    given.set("PHYDEV", network.phydev)
+
+
+def _check_level(call: Call, network: Network) -> None:
+    """Refuse the values that release 0.2 would ignore."""
+    for values in (network.template, *(each.attributes for each in network.ranges)):
+        try:
+            attributes.LINK.check({name: values.get(name, "") for name in drivers.IN_NETWORK})
+        except InvalidAttribute as error:
+            call.require(Level.OPERATIONS, str(error).removesuffix(" is not supported yet"))
+
+
+def _default_bridge(call: Call, network: Network) -> str:
+    if network.vn_mad == "dummy":
+        raise internal_error("BRIDGE is mandatory for driver dummy")
+    if network.vlan_id and not network.vlan_id_automatic:
+        name = f"onebr.{network.vlan_id}"
+        # A network keeps its bridge when its ID changes, and other drivers have the same IDs.
+        found = call.reader.rows(*_ON_BRIDGE(f"<BRIDGE>{xml.cdata(name)}"))
+        others = [_of_network(Network.parse(str(body))) for (body,) in found]
+        if all(_uplink(other) == _uplink(_of_network(network)) for other in others):
+            return name
+    return f"onebr{network.oid}"
+
+
+def _check(link: Link) -> None:
+    name, driver = link["VN_MAD"], DRIVERS[link["VN_MAD"]]
+    if driver.uplink and "PHYDEV" not in link:
+        raise internal_error(f"PHYDEV is mandatory for driver {name}")
+    if driver.uplink and driver.uplink_id not in link:
+        other = "AUTOMATIC_VLAN_ID" if driver.uplink_id == "VLAN_ID" else "AUTOMATIC"
+        raise internal_error(f"{driver.uplink_id} (or {other}) is mandatory for driver {name}")
+    for key, most in driver.ids.items():
+        if int(link.get(key, 0)) > most:
+            raise internal_error(f"{key} must be an integer from 1 to {most} for driver {name}")
+    for key in drivers.VLAN_LISTS:
+        if key in link and driver.bridge_type != OPEN_VSWITCH and name != "dummy":
+            raise not_supported(f"{key} without Open vSwitch")
+    if "CVLANS" in link and ("VLAN_ID" not in link or "VLAN_TAGGED_ID" in link):
+        raise internal_error("CVLANS needs a VLAN_ID, and cannot be combined with VLAN_TAGGED_ID")
+    bandwidth.check(link)
+
+
+def _warn(template: Template, links: Mapping[int, Link]) -> None:
+    unused = {
+        f"Driver {link['VN_MAD']} does not tag traffic with {key}."
+        for link in links.values()
+        for key in drivers.IDS
+        if key in link and key not in DRIVERS[link["VN_MAD"]].ids
+    }
+    checks.refresh_warnings(attributes.NETWORK, template)
+    for text in sorted(unused):
+        checks.warn(template, text)
+
+
+def _update_vms(
+    draft: Draft, network: Network, before: Mapping[int, Link], after: Mapping[int, Link]
+) -> None:
+    pairs = [(before[key], after[key]) for key in after if key in before]
+    for old, new in pairs:
+        first, second = DRIVERS[old["VN_MAD"]], DRIVERS[new["VN_MAD"]]
+        if first.ids != second.ids or first.bridge_type != second.bridge_type:
+            if updates.vms_of(draft.call, network):
+                raise internal_error(
+                    f"VN_MAD cannot change from {old['VN_MAD']} to {new['VN_MAD']} while VMs use"
+                    " the network"
+                )
+            break
+    keys = (*LIVE, *BANDWIDTH_LIMITS)
+    if any(old.get(key) != new.get(key) for old, new in pairs for key in keys):
+        updates.begin(draft, network)

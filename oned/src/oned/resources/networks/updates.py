@@ -1,0 +1,136 @@
+"""Records which VMs lack the current settings of a network.
+
+A change marks the network's VMs as outdated, one batch in each log entry. The leader then updates
+each marked VM (``oned.resources.vms.operations.network_update``). A VM without a mark is updated.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error, internal_error
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+from oned.resources.networks.lease_rows import StoredLeases
+from oned.resources.networks.model import Network
+
+UPDATED, OUTDATED, UPDATING, ERROR = STATUSES = ("UPDATED", "OUTDATED", "UPDATING", "ERROR")
+READY, UPDATE_FAILURE = 1, 6
+BATCH = 256
+
+_RECOVERIES = ("failure", "success", "delete", "retry")
+
+
+class Version(NamedTuple):
+    """Counts the changes of a network, so that a host can ignore outdated settings."""
+
+    network_id: int
+    number: int
+
+
+class Sweep(NamedTuple):
+    """The VMs from ``next_vm`` on, or only the failed ones, have yet to get ``status``."""
+
+    network_id: int
+    next_vm: int
+    status: str
+    only_failed: int
+
+
+class Mark(NamedTuple):
+    """A VM that is not updated."""
+
+    network_id: int
+    vm_id: int
+    status: str
+
+
+VERSIONS = Table("network_versions", Version, level=Level.OPERATIONS)
+SWEEPS = Table("network_sweeps", Sweep, level=Level.OPERATIONS)
+MARKS = Table("network_updates", Mark, key=2, level=Level.OPERATIONS)
+
+
+def version(call: Call, oid: int) -> int:
+    found = VERSIONS.get(call.reader, oid)
+    return found.number if found else 0
+
+
+def vms_of(call: Call, network: Network) -> set[int]:
+    leases = (StoredLeases(call, network.oid, each).all() for each in network.ranges)
+    return {vm for each in leases for vm in each.values() if vm >= 0}
+
+
+def begin(draft: Draft, network: Network) -> None:
+    """Outdate all VMs of a network."""
+    draft.put(VERSIONS, Version(network.oid, version(draft.call, network.oid) + 1))
+    _mark(draft, network, Sweep(network.oid, 0, OUTDATED, only_failed=0))
+
+
+def advance(call: Call, oid: int) -> None:
+    """Mark the next batch of VMs."""
+    if sweep := SWEEPS.get(call.reader, oid):
+        with Draft(call) as draft:
+            _mark(draft, call.load(Network, oid), sweep)
+
+
+def _mark(draft: Draft, network: Network, sweep: Sweep) -> None:
+    if sweep.only_failed:
+        marks = draft.find(MARKS, network_id=network.oid)
+        vms = {each.vm_id for each in marks if each.status == ERROR}
+    else:
+        vms = vms_of(draft.call, network)
+    remaining = sorted(vm for vm in vms if vm >= sweep.next_vm)
+    for vm in remaining[:BATCH]:
+        set_status(draft, network.oid, vm, sweep.status)
+    if len(remaining) > BATCH:
+        draft.put(SWEEPS, sweep._replace(next_vm=remaining[BATCH]))
+    else:
+        draft.delete(SWEEPS, network.oid)
+
+
+def set_status(draft: Draft, oid: int, vm: int, status: str) -> None:
+    if status == UPDATED:
+        draft.delete(MARKS, oid, vm)
+    else:
+        draft.put(MARKS, Mark(oid, vm, status))
+
+
+def forget(draft: Draft, network: Network) -> None:
+    """Delete the rows of a deleted network. The leader removes any marks one by one."""
+    if draft.get(VERSIONS, network.oid):
+        draft.delete(VERSIONS, network.oid)
+        draft.delete(SWEEPS, network.oid)
+
+
+def pending(call: Call, network: Network) -> dict[int, str]:
+    """Return the status of each VM that is not updated."""
+    if not version(call, network.oid):
+        return {}
+    found = {it.vm_id: it.status for it in MARKS.find(call.reader, network_id=network.oid)}
+    sweep = SWEEPS.get(call.reader, network.oid)
+    vms = vms_of(call, network) if found or sweep else set()
+    for vm in vms:
+        if sweep and vm >= sweep.next_vm and (not sweep.only_failed or found.get(vm) == ERROR):
+            found[vm] = sweep.status
+    return {vm: status for vm, status in found.items() if vm in vms and status != UPDATED}
+
+
+def recover(call: Call, oid: int, operation: int) -> int:
+    """``one.vn.recover``."""
+    network = call.load_authorized(Network, oid, Right.MANAGE)
+    if operation not in range(len(_RECOVERIES)):
+        raise action_error("Wrong recovery operation code")
+    name, has_failed = _RECOVERIES[operation], ERROR in pending(call, network).values()
+    refusal = f"Could not perform 'recover {name}' on VN {oid}"
+    if not has_failed or name not in ("success", "retry"):
+        raise internal_error(
+            f"{refusal}, wrong state {'UPDATE_FAILURE' if has_failed else 'READY'}."
+        )
+    if SWEEPS.get(call.reader, oid):
+        raise internal_error(f"{refusal}, its VMs are still being queued. Try again in a moment")
+    with Draft(call) as draft:
+        _mark(draft, network, Sweep(oid, 0, OUTDATED if name == "retry" else UPDATED, 1))
+    return oid

@@ -1,0 +1,170 @@
+"""Gives networks their VLAN IDs, and keeps tenants to the rules of their groups.
+
+VLANs and VXLANs share one set of numbers, because their devices have the same names on a host.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import chain
+from typing import NamedTuple
+
+from oned.model.accounts import vlans
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Failure, internal_error, unauthorized
+from oned.model.common import checks
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+from oned.resources.networks import drivers, updates
+from oned.resources.networks.drivers import DRIVERS
+from oned.resources.networks.model import Network
+from oned.template import Template
+
+
+class Claim(NamedTuple):
+    """An ID that a network has, or that it had and one of its VMs may still use."""
+
+    network_id: int
+    vlan_id: int
+
+
+CLAIMS = Table("vlan_claims", Claim, key=2, indexes=(("vlan_id",),), level=Level.OPERATIONS)
+CLAIMS_MAX = 1024
+
+_SCOPES = {**{name: name for name in (*drivers.IDS, "VLAN_TAGGED_ID")}, "CVLANS": "CVLAN"}
+
+
+def assign(draft: Draft, network: Network, former: Network | None, preset: Template | None) -> None:
+    """Set the network's IDs from its template, and choose the automatic ones."""
+    call = draft.call
+    if not call.caller.is_admin:
+        _authorize(call, network, former, preset or Template())
+    network.vlan_id, network.vlan_id_automatic = _choose(
+        call, network, "VLAN_ID", network.vlan_id, is_automatic=network.vlan_id_automatic
+    )
+    network.outer_vlan_id, network.outer_vlan_id_automatic = _choose(
+        *(call, network, "OUTER_VLAN_ID", network.outer_vlan_id),
+        is_automatic=network.outer_vlan_id_automatic,
+    )
+    if not call.caller.is_admin and not _is_tagged(network.template, network.vlan_id):
+        # An Open vSwitch port without tags is a trunk of all VLANs.
+        had_tags = former and _is_tagged(former.template, former.vlan_id)
+        if had_tags or (preset and _is_tagged(preset, preset.get("VLAN_ID"))):
+            raise _untagging(call)
+
+
+def _is_tagged(values: checks.Values, vlan_id: str) -> bool:
+    has_trunks = _read("VLAN_TAGGED_ID", values.get("VLAN_TAGGED_ID", ""))
+    is_automatic = checks.is_yes(values, "AUTOMATIC_VLAN_ID")
+    return bool(_read("VLAN_ID", vlan_id) or has_trunks or is_automatic)
+
+
+def _untagging(call: Call) -> Failure:
+    return unauthorized(call.caller.uid, "Only group oneadmin may remove the VLAN_ID")
+
+
+def _choose(
+    call: Call, network: Network, name: str, present: str, *, is_automatic: bool
+) -> tuple[str, bool]:
+    """As in OpenNebula, the template has only an ID that was given."""
+    template, flag = network.template, f"AUTOMATIC_{name}"
+    given = drivers.ID.canonical(template.get(name))
+    wants_automatic = checks.is_yes(template, flag, default=is_automatic)
+    template.remove(flag)
+    if not wants_automatic or (given and not (is_automatic and given == present)):
+        return given, False
+    template.remove(name)
+    if not (most := DRIVERS[network.vn_mad].ids.get(name)):
+        return "", True
+    return present if is_automatic and present else str(_free(call, network, name, most)), True
+
+
+def _free(call: Call, network: Network, name: str, most: int) -> int:
+    """Prefer the ID that OpenNebula would give, so that a freed one is not reused at once."""
+    is_vlan = most == drivers.VLAN_MAX
+    start = (call.config.vlan_ids if is_vlan else call.config.vxlan_ids).start
+    own = [int(it) for it in (network.vlan_id, network.outer_vlan_id) if it]
+    own += [span.start for key, span in _requested(_parts(network)) if key in drivers.IDS]
+    excluded = {*own, *chain.from_iterable(call.config.vlan_ids.reserved if is_vlan else ())}
+    rules = [] if call.caller.is_admin else _allowed(call, network, name)
+    hint = start + network.oid % (most + 1 - start)
+    if not rules and hint not in excluded and not CLAIMS.find(call.reader, vlan_id=hint, limit=1):
+        return hint
+    excluded.update(each.vlan_id for each in CLAIMS.find(call.reader))
+    for span in rules or [range(start, most + 1)]:
+        for number in range(max(span.start, 1), min(span.stop, most + 1)):
+            if number not in excluded:
+                return number
+    where = "the VLAN rules of your groups" if rules else "this zone"
+    raise internal_error(f"Cannot automatically assign {name} to network: none is free in {where}")
+
+
+def _allowed(call: Call, network: Network, name: str) -> list[range]:
+    return vlans.allowed(call.reader, call.caller.groups, _SCOPES[name], network.template_id)
+
+
+def _parts(network: Network) -> list[checks.Values]:
+    return [network.template, *(each.attributes for each in network.ranges)]
+
+
+def _read(name: str, text: str) -> Sequence[range]:
+    if name in drivers.VLAN_LISTS:
+        return drivers.VLAN_LIST.read(text, ())
+    number = drivers.ID.read(text, 0)
+    return [range(number, number + 1)] if number else []
+
+
+def _requested(parts: Iterable[checks.Values]) -> set[tuple[str, range]]:
+    return {(key, span) for it in parts for key in _SCOPES for span in _read(key, it.get(key, ""))}
+
+
+def _authorize(call: Call, network: Network, former: Network | None, preset: Template) -> None:
+    """Check the IDs that a tenant adds."""
+    known: list[checks.Values] = [preset, *preset.vectors("AR")]
+    if former:
+        known += [*_parts(former), {"VLAN_ID": former.vlan_id}]
+        known.append({"OUTER_VLAN_ID": former.outer_vlan_id})
+        for each in network.ranges:
+            old = (former.find_range(each.id) or each).attributes
+            had, has = (_is_tagged(it, it.get("VLAN_ID", "")) for it in (old, each.attributes))
+            if had and not has:
+                raise _untagging(call)
+    added = _requested(_parts(network)) - _requested(known)
+    for name, scope in _SCOPES.items():
+        spans = vlans.merged(span for key, span in added if key == name)
+        if spans and vlans.merged([*spans, *(rules := _allowed(call, network, name))]) != rules:
+            raise unauthorized(
+                call.caller.uid, f"User is not authorized to use the requested {scope}"
+            )
+        if name != "CVLANS":  # these are inside the network's own VLAN
+            for number in chain.from_iterable(spans):
+                _require_own(call, network, name, number)
+
+
+def _require_own(call: Call, network: Network, name: str, number: int) -> None:
+    for each in CLAIMS.find(call.reader, vlan_id=number):
+        if call.view(Network, each.network_id).uid != network.uid:
+            raise unauthorized(
+                call.caller.uid, f"{name} {number} belongs to another user's network"
+            )
+
+
+def claim(draft: Draft, network: Network, links: Iterable[Mapping[str, str]]) -> None:
+    """Record the network's IDs. Former ones stay as long as it has VMs."""
+    wanted = {int(link[name]) for link in links for name in drivers.IDS if name in link}
+    held = {each.vlan_id for each in draft.find(CLAIMS, network_id=network.oid)}
+    if held - wanted and updates.vms_of(draft.call, network):
+        wanted |= held
+    if len(wanted) > CLAIMS_MAX:
+        raise internal_error(f"A virtual network in use can have had {CLAIMS_MAX} VLAN IDs at most")
+    for number in sorted(held - wanted):
+        draft.delete(CLAIMS, network.oid, number)
+    for number in sorted(wanted - held):
+        draft.put(CLAIMS, Claim(network.oid, number))
+
+
+def release(draft: Draft, network: Network) -> None:
+    """Free the IDs of a network that is deleted."""
+    for each in draft.find(CLAIMS, network_id=network.oid):
+        draft.delete(CLAIMS, *each)

@@ -1,0 +1,133 @@
+"""The items that connect a NIC to its network, and their form in an order."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from ipaddress import IPv4Address
+from zlib import crc32
+
+from oned.agent.link_protocol import ETHERNET_MTU, Link, Tags, Uplink
+from oned.config.restricted import BANDWIDTH_LIMITS
+from oned.model.calls.call import Call
+from oned.model.common import checks
+from oned.resources.networks import bandwidth, drivers, links, updates
+from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH, OPTIONS
+from oned.resources.networks.model import Network
+from oned.template import types
+
+Items = Mapping[str, str]
+
+VERSION = "NETWORK_VERSION"
+OWN_LIMITS = "OWN_LIMITS"
+"""The directions in which a NIC has bandwidth limits of its own, which updates leave alone."""
+
+DERIVED = (*links.FIXED, *links.LIVE, VERSION, OWN_LIMITS)
+"""Never taken from a VM's template: the right to use one network opens no other link."""
+
+_NAME_MAX = 15
+_MULTICAST = range(0xE000_0000, 0xF000_0000)
+
+
+def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[str, str]:
+    """Complete a NIC that has its lease. ``given`` is the NIC without NIC_DEFAULT.
+
+    Anybody may set limits in NIC_DEFAULT, so those apply only where the network has none.
+    """
+    own = [key for key in BANDWIDTH_LIMITS if key in given]
+    found = {**nic, **_current(call, network, nic), **{key: given[key] for key in own}}
+    # Release 0.2 stored limits that are off, and knows no OWN_LIMITS.
+    if bandwidth.limits(found) or bandwidth.limits(links.of(network, int(nic["AR_ID"]))):
+        found |= own_limits(nic, own)
+    bandwidth.check(found)
+    return checks.given(found)
+
+
+def own_limits(nic: Items, keys: Collection[str]) -> dict[str, str]:
+    """Return the item that adds the directions of these limits to a NIC's own."""
+    directions = {*nic.get(OWN_LIMITS, "").split(), *map(_direction, keys)}
+    return {OWN_LIMITS: " ".join(sorted(directions))}
+
+
+def _direction(key: str) -> str:
+    return key.partition("_")[0]
+
+
+def _current(call: Call, network: Network, nic: Items) -> dict[str, str]:
+    number = updates.version(call, network.oid)
+    return links.of(network, int(nic["AR_ID"])) | {VERSION: str(number or "")}
+
+
+def updated(call: Call, network: Network, nic: Items, defaults: Items) -> dict[str, str]:
+    """Return a NIC, alias or PCI device with the network's current settings."""
+    if not network.find_range(int(nic["AR_ID"])):
+        return dict(nic)
+    link = _current(call, network, nic)
+    if "PCI_ID" in nic:
+        return checks.given({**nic, "VLAN_ID": link.get("VLAN_ID", "")})
+    found = dict(nic)
+    for key in BANDWIDTH_LIMITS:
+        if _direction(key) not in nic.get(OWN_LIMITS, ""):
+            found[key] = link.get(key) or defaults.get(key, "")
+    if link["BRIDGE"] == nic["BRIDGE"]:
+        found |= {key: link.get(key, "") for key in (*links.LIVE, VERSION)}
+    return checks.given(found)
+
+
+def link(nic: Items) -> Link | None:
+    """None if the NIC needs only its bridge."""
+    driver, conf = DRIVERS[nic["VN_MAD"]], OPTIONS.read(nic.get("CONF", ""), dict[str, str]())
+    mtu = types.Integer().read(nic.get("MTU") or conf.get(f"{driver.uplink}_mtu", ""), 0)
+    version = types.Integer().read(nic.get(VERSION, ""), 0)
+    if not (driver.ids or "PHYDEV" in nic or version or mtu > ETHERNET_MTU):
+        return None
+    options = OPTIONS.read(nic.get("OVS_BRIDGE_CONF", ""), dict[str, str]())
+    return Link(
+        network=nic["NETWORK_ID"],
+        version=version,
+        uplink=uplink(nic),
+        mtu=mtu or ETHERNET_MTU,
+        keeps_bridge=not driver.uplink or checks.is_yes(conf, "keep_empty_bridge"),
+        bridge_options=[f"{name}={value}" for name, value in options.items()],
+    )
+
+
+def uplink(nic: Items) -> Uplink | None:
+    driver, phydev = DRIVERS[nic["VN_MAD"]], nic.get("PHYDEV", "")
+    found = Uplink(name=phydev, kind=driver.uplink, phydev=phydev, options=[], is_routed=False)
+    if not driver.uplink:
+        return found if phydev else None
+    number = nic[driver.uplink_id]
+    found["name"], options = f"{phydev}.{number}", {"id": number}
+    if len(found["name"]) > _NAME_MAX:
+        found["name"] = f"v{crc32(phydev.encode()) >> 12:05x}.{number}"
+    if driver.uplink == "vxlan":
+        conf = OPTIONS.read(nic.get("CONF", ""), dict[str, str]())
+        conf |= {key.lower(): value for key, value in nic.items() if key in links.LIVE}
+        options |= {"ttl": conf.get("vxlan_ttl", "16"), "dstport": "8472"}
+        if conf.get("vxlan_mode") == "evpn":
+            found["is_routed"] = conf.get("vxlan_tep") == "local_ip"
+        else:
+            group = int(IPv4Address(conf.get("vxlan_mc", "239.0.0.0"))) + int(number)
+            options["group"] = str(IPv4Address(_MULTICAST[group % len(_MULTICAST)]))
+    options |= OPTIONS.read(nic.get("IP_LINK_CONF", ""), dict[str, str]())
+    words = [word for pair in options.items() for word in pair if word]
+    found["options"] = [{"true": "on", "false": "off"}.get(word, word) for word in words]
+    return found
+
+
+def tags(nic: Items) -> Tags | None:
+    """None unless the NIC is a port of Open vSwitch."""
+    if nic.get("BRIDGE_TYPE") != OPEN_VSWITCH:
+        return None
+    return Tags(
+        vlan=drivers.ID.read(nic.get("VLAN_ID", ""), 0),
+        trunks=nic.get("VLAN_TAGGED_ID", ""),
+        inner=nic.get("CVLANS", ""),
+        outer_type=nic.get("QINQ_TYPE", "802.1q"),
+    )
+
+
+def first_tag(port: Tags) -> int:
+    """The only VLAN of a port until the agent has set its tags; 0 if it is a trunk of all."""
+    trunks = drivers.VLAN_LIST.read(port["trunks"], ())
+    return port["vlan"] or next((span.start for span in trunks), 0)

@@ -1,0 +1,117 @@
+"""Gives a VM the current settings of one of its networks."""
+
+from __future__ import annotations
+
+from oned.agent.actions.relinking import Relink
+from oned.agent.link_protocol import Uplink
+from oned.agent.protocol import Result, Work
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.vm_states import State
+from oned.resources.networks import Network, bandwidth, updates
+from oned.resources.networks.updates import ERROR, MARKS, UPDATED, UPDATING
+from oned.resources.vms import hardware, lifecycle, nic_links, nics, storing, work
+from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step
+from oned.resources.vms.model import Vm
+from oned.resources.vms.steps.teardown import UNPLACED
+from oned.template import Vector
+
+_HISTORY_ACTION = 51
+
+
+class UpdateNetwork(Operation):
+    """Apply a change of a network to the VM's NICs. Unless the guest runs, this takes no step."""
+
+    KIND = Kind(
+        "network-update",
+        begins_in=(*UNPLACED, *storing.STORED, State.POWEROFF, State.SUSPENDED, State.RUNNING),
+        checks_quota=False,
+    )
+
+    network_id: int
+    former: dict[str, Uplink | None] = {}  # noqa: RUF012 (msgspec copies it)
+
+    def may_begin(self, run: Run) -> bool:
+        if not super().may_begin(run):
+            return False
+        # The tag of a virtual function can change only while the guest is off.
+        has_guest = run.state is State.RUNNING
+        return not has_guest or self._updated(run, "PCI") == run.vm.spec.vectors("PCI")
+
+    def begin(self, run: Run) -> Next:
+        self.former = {nic["TARGET"]: nic_links.uplink(nic) for nic in self._nics(run)}
+        for name in ("NIC", "NIC_ALIAS", "PCI"):
+            devices = self._updated(run, name)
+            run.vm.spec.remove(name)
+            for device in devices:
+                run.vm.spec.add(name, device)
+        updates.set_status(run.draft, self.network_id, run.vm.oid, UPDATING)
+        if run.began_in is not State.RUNNING or not self.former:
+            return COMMIT
+        run.split_record(_HISTORY_ACTION)
+        return self.relink
+
+    @step(State.HOTPLUG_NIC)
+    def relink(self, run: Run) -> Work:
+        """Change uplink, tags, MTU and bandwidth limits on the host."""
+        machine = work.machine(run.call, run.vm)
+        limits = {nic["TARGET"]: bandwidth.limits(nic) for nic in self._nics(run)}
+        changed = [nic for nic in machine["nics"] if nic["tap"] in limits]
+        for nic in changed:
+            nic["limits"] = limits[nic["tap"]]
+        return Relink(action="relink", machine=machine, nics=changed, former=self.former)
+
+    @relink.result
+    def relinked(self, _run: Run, result: Result) -> Next:
+        return COMMIT if result["outcome"] == "done" else ABORT
+
+    def commit(self, run: Run) -> State:
+        return self._end(run, UPDATED)
+
+    def abort(self, run: Run) -> State:
+        return self._end(run, ERROR)
+
+    def recover(self, run: Run, *, success: bool) -> Next:
+        return self.retry(run) if success else super().recover(run, success=False)
+
+    def _end(self, run: Run, status: str) -> State:
+        """A VM stays outdated if its network has changed again meanwhile."""
+        mark = run.draft.get(MARKS, self.network_id, run.vm.oid)
+        if mark and mark.status == UPDATING:
+            updates.set_status(run.draft, self.network_id, run.vm.oid, status)
+        return run.began_in
+
+    def _nics(self, run: Run) -> list[Vector]:
+        return [it for it in run.vm.spec.vectors("NIC") if _is_on(it, self.network_id)]
+
+    def _updated(self, run: Run, name: str) -> list[Vector]:
+        defaults, devices = hardware.section(run.vm, "NIC_DEFAULT"), run.vm.spec.vectors(name)
+        for index, device in enumerate(devices):
+            if _is_on(device, self.network_id):
+                network = run.call.view(Network, self.network_id)
+                devices[index] = Vector(nic_links.updated(run.call, network, device, defaults))
+        return devices
+
+
+def _is_on(device: Vector, network_id: int) -> bool:
+    return "AR_ID" in device and device.get("NETWORK_ID") == str(network_id)
+
+
+def visit(call: Call, network_id: int, oid: int) -> None:
+    """Begin the update of a marked VM if it is idle. A failed one waits until its guest stops."""
+    if (mark := MARKS.get(call.reader, network_id, oid)) is None:
+        return
+    vm, operation = Vm.load(call.reader, oid), UpdateNetwork(network_id)
+    with Draft(call) as draft:
+        if (
+            vm is None
+            or vm.lifecycle_state is State.DONE
+            or all(each.oid != network_id for each in nics.networks(call, vm))
+        ):
+            updates.set_status(draft, network_id, oid, UPDATED)
+        elif mark.status == ERROR and vm.lifecycle_state is State.RUNNING:
+            return
+        elif lifecycle.accepts(draft, vm, operation):
+            cause, resched = f"update of virtual network {network_id}", vm.resched
+            lifecycle.start(draft, draft.update(vm), operation, cause=cause)
+            vm.resched = resched  # only a user's own operation cancels it
