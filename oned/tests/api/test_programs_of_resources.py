@@ -37,6 +37,7 @@ async def test_hosts_move_between_clusters(typed):
         "HOSTS",
         "VNETS",
         "DATASTORES",
+        "HIGH AVAILABILITY",
     ]
     assert "TOTAL CPUs: 0" in shown
 

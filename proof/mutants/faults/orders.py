@@ -23,7 +23,7 @@ MUTANTS = (
         "The result of an order that was replaced changes nothing.",
         (
             Edit(ENGINE, ' if it.order["id"] == sent.order["id"]', ""),
-            Edit(SENDER, '            self._tasks.cancel(("order", name))\n', ""),
+            Edit(SENDER, 'self._tasks.cancel(("order", name))\n            self.', "self."),
             Edit(SENDER, 'start(("order", name)', 'start(("order", row.order["id"])'),
         ),
         runs="recover-delete",
