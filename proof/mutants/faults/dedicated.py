@@ -12,13 +12,13 @@ MUTANTS = (
         "migration-target-not-booked",
         "A migrating VM has its CPUs booked on both hosts.",
         (Edit(_PLACEMENTS, "if each.booking and", "if each.booking and each.role == 'home' and"),),
-        runs="pinned-live-migrate",
+        runs="pinned-live-migrate:shared",
     ),
     Mutant(
         "booking-outlives-placement",
         "A VM that leaves a host frees its devices there.",
         (Edit(_PLACEMENTS, "draft.delete(BOOKINGS, host_id, vm)", "pass"),),
-        runs="pci-undeploy",
+        runs="pci-undeploy:shared",
     ),
     Mutant(
         "checkpoint-on-unbooked-cpus",
