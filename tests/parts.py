@@ -19,6 +19,7 @@ PREPARATIONS = {
     "host lab": "-m lab.hostlab prepare",
     "Debian guest": "-m lab.hostlab prepare-debian",
     "Ceph": "-m lab.hostlab prepare-ceph",
+    "Open vSwitch": "-m lab.hostlab prepare-ovs",
     "UEFI guest": "-m lab.hostlab prepare-uefi",
     "Debian machines": "-m tests.hosts.debian",
     "cluster images": "tools/cluster build",
@@ -146,6 +147,15 @@ SLOW = (
             "tests/cloud/test_storage_contract.py::*[real-ceph",
         ),
         needs=("host lab", "Ceph"),
+        workers_per_cpu=1,
+    ),
+    Part(
+        "networks",
+        (
+            *_files("tests/cloud", "tenant_networks vlan_kernel"),
+            "tests/cloud/test_network_contract.py::*[real-",
+        ),
+        needs=("host lab", "Open vSwitch", "Debian guest"),
         workers_per_cpu=1,
     ),
     Part("bare-metal", ("tests/hosts/",), needs=("network tools", "MariaDB", "Debian machines")),

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 from lab import apt
-from lab.hostlab import bmc, ceph, guests, packages
+from lab.hostlab import bmc, ceph, guests, openvswitch, packages
 from lab.hostlab.lab import DEFAULT_FOLDER, Lab
 from lab.processes import BenchmarkError
 
@@ -17,6 +17,7 @@ VERBS = {
     "prepare-debian": "build the guest with Debian's initramfs and cloud-init",
     "prepare-ceph": "install the packages of Ceph",
     "ceph": "start a Ceph cluster, and print the attributes for its datastores",
+    "prepare-ovs": "install Open vSwitch",
     "prepare-uefi": "install UEFI firmware and swtpm, and build the guest for Secure Boot",
     "up": "start hosts; those that run are kept",
     "status": "list the hosts and their guests",
@@ -51,7 +52,7 @@ def main() -> None:  # noqa: PLR0912 (one for each verb)
     arguments = _arguments()
     lab = Lab(arguments.dir)
     match arguments.verb:
-        case "prepare" | "prepare-debian" | "prepare-uefi" | "prepare-ceph" if (
+        case "prepare" | "prepare-debian" | "prepare-uefi" | "prepare-ceph" | "prepare-ovs" if (
             reason := packages.unsupported()
         ):
             print(f"note: tests with virtual machines will be skipped: {reason}")
@@ -64,6 +65,8 @@ def main() -> None:  # noqa: PLR0912 (one for each verb)
             guests.build(guests.DEBIAN_SOURCE)
         case "prepare-ceph":
             packages.install(*ceph.PACKAGES)
+        case "prepare-ovs":
+            packages.install(*openvswitch.PACKAGES)
         case "ceph":
             if not lab.hosts:
                 sys.exit("error: start the hosts first: python -m lab.hostlab up")

@@ -1,0 +1,207 @@
+"""What every network backend does on a simulated host, and on a real one with its sudo rules."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import AsyncIterator
+from contextlib import closing
+from itertools import count
+from typing import Any
+
+import pytest
+
+from lab.hostlab import openvswitch
+from lab.hostlab.processes import LabError
+from oned.agent.protocol import Order
+from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH
+from oned.resources.vms import nic_links, work
+from proof.orders import Vm
+from tests.cloud.contract_hosts import Host, RealHost, SimulatedHost, do, send
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
+
+BACKENDS = [name for name in DRIVERS if name != "dummy"]
+_numbers = count()
+
+
+def on(*drivers: str) -> pytest.MarkDecorator:
+    """Not all kernels have 802.1Q, so ``test_vlan_kernel`` runs it in a guest."""
+    pairs = [f"{kind}-{driver}" for kind in ("simulated", "real") for driver in drivers]
+    return pytest.mark.parametrize(
+        "net", [it for it in pairs if it != "real-802.1Q"], indirect=True
+    )
+
+
+class Guest(Vm):
+    """A VM with one NIC that has these items."""
+
+    def __init__(self, items: dict[str, str]) -> None:
+        super().__init__()
+        self.tap, mac = f"one-{self.oid}-0", f"02:00:00:00:00:{self.oid % 256:02x}"
+        self.items = items | {"TARGET": self.tap, "MAC": mac}
+
+    def order(self, action: str, seconds: int = 600, **arguments: Any) -> Order:
+        if action == "boot":
+            port = "<virtualport type='openvswitch'/>" if nic_links.tags(self.items) else ""
+            nic = f"""<interface type='bridge'><source bridge='{self.items["BRIDGE"]}'/>{port}
+                <mac address='{self.items["MAC"]}'/><target dev='{self.tap}'/>
+                <model type='virtio'/><rom enabled='no'/></interface></devices>"""
+            arguments["xml"] = arguments["xml"].replace("</devices>", nic)
+        order = super().order(action, seconds, **arguments)
+        order["work"]["machine"]["nics"] = [work.nic(self.items)]
+        return order
+
+    def relink(self, version: int, **changes: str) -> Order:
+        former = {self.tap: nic_links.uplink(self.items)}
+        self.items |= changes | {nic_links.VERSION: str(version)}
+        return self.order("relink", nics=[work.nic(self.items)], former=former)
+
+
+class Net:
+    """A network on a host that has two spare interfaces with an MTU of 9000."""
+
+    def __init__(self, host: Host, driver: str) -> None:
+        self.host, self.driver, number = host, DRIVERS[driver], next(_numbers)
+        self.bridge, self.first, self.second = f"onebr{number}", "eth1", "eth2"
+        self.is_switch = self.driver.bridge_type == OPEN_VSWITCH
+        if isinstance(host, RealHost):
+            self.first, self.second = f"first{number}", f"second{number}"
+            for name in (self.first, self.second):
+                host.node.run("sudo", "ip", "link", "add", name, "mtu", "9000", "type", "veth")
+            if self.is_switch:
+                openvswitch.start(host.node)
+        self.id, self.other_id = str(100 + number), str(200 + number)
+        self.items = {
+            "VN_MAD": driver,
+            "BRIDGE": self.bridge,
+            "BRIDGE_TYPE": self.driver.bridge_type,
+            "NETWORK_ID": "0",
+            "PHYDEV": self.first,
+            "OVS_BRIDGE_CONF": "datapath_type=netdev",
+            **dict.fromkeys(self.driver.ids, self.id),
+        }
+
+    async def connect(self, history: str = "zone") -> None:
+        self.leader = await self.host.connect(history=history)
+
+    async def prepared(self, **changes: str) -> Guest:
+        guest = Guest(self.items | changes)
+        await do(self.leader, guest.prepare(self.host.image))
+        return guest
+
+    async def booted(self, **changes: str) -> Guest:
+        guest = await self.prepared(**changes)
+        await do(self.leader, guest.boot())
+        return guest
+
+    def uplink(self, phydev: str, number: str) -> str:
+        return f"{phydev}.{number}" if self.driver.uplink else phydev
+
+    def links(self) -> dict[str, tuple[str, int]]:
+        """The master and the MTU of each interface."""
+        if isinstance(self.host, SimulatedHost):
+            return {name: (it.master, it.mtu) for name, it in self.host._node.interfaces().items()}
+        found = json.loads(self.host.node.run("ip", "-json", "link"))
+        return {it["ifname"]: (it.get("master", ""), it["mtu"]) for it in found}
+
+    def ports(self) -> set[str]:
+        if self.is_switch and isinstance(self.host, RealHost):
+            return set(
+                self.host.node.run("ovs-vsctl", "list-ports", self.bridge, user="root").split()
+            )
+        return {name for name, (master, _) in self.links().items() if master == self.bridge}
+
+    def port(self, tap: str, *columns: str) -> list[str]:
+        if isinstance(self.host, SimulatedHost):
+            return [str(self.host._node.port_vlans[tap])]
+        query = ("ovs-vsctl", "get", "Port", tap, "tag", *columns)
+        return self.host.node.run(*query, user="root").splitlines()
+
+
+@pytest.fixture
+async def net(request: pytest.FixtureRequest) -> AsyncIterator[Net]:
+    get, (kind, driver) = request.getfixturevalue, request.param.split("-")
+    host = RealHost(get("lab"), get("tiny_image")) if kind == "real" else SimulatedHost()
+    with closing(host):
+        made = Net(host, driver)
+        await made.connect()
+        yield made
+
+
+@on(*BACKENDS)
+async def test_a_network_is_set_up_updated_and_removed(net: Net) -> None:
+    one, old = await net.booted(), net.uplink(net.first, net.id)
+    assert net.ports() == {one.tap, old}
+    assert not net.is_switch or net.port(one.tap) == [net.id]
+
+    assert "none is missing" in (await send(net.leader, one.relink(1, PHYDEV="none")))["message"]
+    too_large = one.relink(2, PHYDEV=net.second, MTU="9001")
+    assert "which has 9000" in (await send(net.leader, too_large))["message"]
+    assert net.ports() == {one.tap, old}
+
+    await do(net.leader, one.relink(3, MTU="4000", **dict.fromkeys(net.driver.ids, net.other_id)))
+    late, new = await net.booted(), net.uplink(net.second, net.other_id)  # with the old settings
+    assert net.ports() == {one.tap, late.tap, new}
+    assert net.links()[one.tap][1] == 4000
+    assert not net.is_switch or net.port(one.tap) == [net.other_id]
+
+    await do(net.leader, one.order("destroy"))
+    assert net.ports() == {late.tap, new}
+    await do(net.leader, late.order("destroy"), late.order("release"))
+    names = {net.bridge, old, new}
+    assert names & net.links().keys() == (set() if net.driver.uplink else names)
+
+
+@on("vxlan")
+async def test_a_bridge_stays_for_a_guest_that_has_no_tap_yet(net: Net) -> None:
+    last, coming = await net.booted(), await net.prepared()
+    await do(net.leader, coming.order("receive", source=None), last.order("destroy"))
+    assert net.ports() == {net.uplink(net.first, net.id)}
+    await do(net.leader, coming.order("release"))
+    assert net.bridge not in net.links()
+
+
+@on("vxlan", "802.1Q")
+async def test_two_vlans_are_never_joined_and_a_leftover_is_reclaimed(net: Net) -> None:
+    one = await net.booted()
+    other = await net.prepared(NETWORK_ID="1", VLAN_ID=net.other_id)
+    assert "in use with another VLAN" in (await send(net.leader, other.boot()))["message"]
+    other.items |= {"BRIDGE": "elsewhere", "VLAN_ID": net.id, "CONF": "keep_empty_bridge=YES"}
+    assert "in another bridge" in (await send(net.leader, other.boot()))["message"]
+    net.host.crash_guest(one)
+    await do(net.leader, other.boot(), other.order("destroy"))
+    assert net.bridge not in net.links()
+    assert net.links()[net.uplink(net.first, net.id)][0] == "elsewhere"
+
+
+@pytest.mark.parametrize("net", ["simulated-vxlan"], indirect=True)
+async def test_a_restored_zone_may_return_to_older_settings(net: Net) -> None:
+    one = await net.booted(NETWORK_VERSION="5", VLAN_ID=net.other_id)
+    await net.connect("restored")
+    assert {one.tap, (await net.booted()).tap, net.uplink(net.first, net.id)} == net.ports()
+
+
+@pytest.mark.parametrize("net", ["real-ovswitch"], indirect=True)
+async def test_trunks_and_qinq(net: Net) -> None:
+    one, columns = await net.booted(VLAN_TAGGED_ID="7,9-10"), ("trunks", "cvlans", "vlan_mode")
+    assert net.port(one.tap, *columns) == [net.id, "[7, 9, 10]", "[]", "native-untagged"]
+    await do(net.leader, one.relink(1, VLAN_TAGGED_ID="", CVLANS="3-4"))
+    assert net.port(one.tap, *columns) == [net.id, "[]", "[3, 4]", "dot1q-tunnel"]
+
+
+@pytest.mark.parametrize("net", ["real-vxlan"], indirect=True)
+async def test_evpn_and_the_hosts_own_address(net: Net) -> None:
+    node = net.host.node
+    options = {"VXLAN_TEP": "local_ip", "IP_LINK_CONF": "nolearning=,dstport=4789"}
+    one = await net.booted(PHYDEV="eth0", VXLAN_MODE="evpn", **options)
+    shown = node.run("ip", "-details", "link", "show", f"eth0.{net.id}")
+    assert all(it in shown for it in (f"local {node.address}", "4789", "nolearning", "mtu 1450"))
+
+    address = ("ip", "address", "add", "192.0.2.1/24", "dev", net.bridge)
+    with pytest.raises(LabError, match="sudo"):
+        node.run("sudo", "-n", *address)
+    node.run(*address, user="root")
+    refused = await send(net.leader, one.relink(1, VLAN_ID=net.other_id))
+    assert "an address of the host" in refused["message"]
+    await do(net.leader, one.order("destroy"))
+    assert net.ports() == {f"eth0.{net.id}"}

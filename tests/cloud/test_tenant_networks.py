@@ -1,0 +1,135 @@
+"""Real guests of two tenants on two hosts. The test reaches each by a NIC on the lab's LAN."""
+
+from __future__ import annotations
+
+from base64 import b64encode
+from dataclasses import dataclass
+
+import pytest
+
+from lab.cloudlab.cloud import MIGRATABLE, Cloud, settle, vm_template
+from lab.cloudlab.gates import Moment
+from lab.cloudlab.guest import Guest
+from lab.cloudlab.servers import Servers
+from lab.hostlab import guests, openvswitch
+from lab.hostlab.lab import Host
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
+
+RUNNER = r"""#!/bin/sh
+cat >/www/cgi-bin/run <<'END'
+#!/bin/sh
+echo "$QUERY_STRING" | base64 -d | sh >/dev/null 2>&1
+printf 'Content-Type: application/json\r\n\r\n{"status": %s}' $?
+END
+chmod +x /www/cgi-bin/run
+"""
+
+
+def encoded(text: str) -> str:
+    return b64encode(text.encode()).decode()
+
+
+def succeeds(guest: Guest, command: str) -> bool:
+    """Run a shell command in a guest."""
+    answer: dict[str, int] = {}
+
+    def problem() -> object:
+        path = f"/cgi-bin/run?{encoded(command)}"
+        answer.update(guests.page(guest.cloud.address(guest.vm), path))
+        return not answer and f"VM {guest.vm} does not answer"
+
+    settle(problem)
+    return answer["status"] == 0
+
+
+def address(guest: Guest, nic: int = 1) -> str:
+    return guest.cloud.info("vm", guest.vm).findtext(f"TEMPLATE/NIC[NIC_ID='{nic}']/IP", "")
+
+
+def reaches(source: Guest, target: Guest, nic: int = 1) -> bool:
+    return succeeds(source, f"ping -c 1 -W 2 {address(target, nic)}")
+
+
+@dataclass
+class Tenant:
+    """A user with a VXLAN network, and a guest on each host. All tenants use the same subnet."""
+
+    network: int
+    first: Guest
+    second: Guest
+
+    @classmethod
+    def create(cls, cloud: Cloud, zone: Servers, name: str, first_ip: str) -> Tenant:
+        user = cloud.call("user.allocate", name, "secret")
+        text = "VN_MAD = vxlan\nPHYDEV = eth0\nAUTOMATIC_VLAN_ID = YES\n"
+        network = cloud.ensure("vn", name, f"{text}AR = [TYPE=IP4, IP={first_ip}, SIZE=9]", -1)
+        cloud.call("vn.chown", network, user, -1)
+        template = vm_template(cloud.import_image("linux", guests.linux()), guests.LINUX_MEMORY_MB)
+        script = f'CONTEXT = [START_SCRIPT_BASE64 = "{encoded(RUNNER)}", '
+        template = template.replace("CONTEXT = [", script)
+        template += f"{MIGRATABLE}NIC = [NETWORK_ID = {network}]\n"
+        vms = [cloud.deploy(template, host) for host in cloud.lab.hosts]
+        for vm in vms:
+            cloud.call("vm.chown", vm, user, -1)
+        return cls(network, *(Guest(cloud, zone, vm) for vm in vms))
+
+
+def check_isolation(own: Tenant, other: Tenant, nic: int = 1) -> None:
+    settle(lambda: not reaches(own.first, own.second, nic) and "a tenant's guests are cut off")
+    assert not reaches(own.first, other.first, nic)
+    assert not reaches(own.first, other.second, nic)
+
+
+def check(alice: Tenant, bob: Tenant) -> None:
+    """What must hold before and after each change."""
+    check_isolation(alice, bob)
+    check_isolation(bob, alice)
+
+
+def tunnels(host: Host) -> set[str]:
+    lines = host.run("ip", "-brief", "link", "show", "type", "vxlan").splitlines()
+    return {line.split()[0] for line in lines}
+
+
+def test_tenants_stay_apart(cloud: Cloud, zone: Servers) -> None:
+    here, there = cloud.lab.hosts
+    alice = Tenant.create(cloud, zone, "alice", "192.0.2.10")
+    bob = Tenant.create(cloud, zone, "bob", "192.0.2.20")
+    check(alice, bob)
+    assert tunnels(here) == tunnels(there) == {"eth0.3", "eth0.4"}
+
+    # Alice's guests swap hosts, so one bridge is deleted and then created again.
+    alice.first.change("migrate", cloud.host_id(there), True)
+    settle(lambda: tunnels(here) - {"eth0.4"})
+    with alice.second.leader_killed("send", Moment.DURING):
+        alice.second.call("migrate", cloud.host_id(here), True)
+    assert f"one-{alice.second.vm}" in here.domains()
+    check(alice, bob)
+
+    with bob.first.leader_killed("relink", Moment.AFTER):
+        cloud.call("vn.update", bob.network, "VLAN_ID = 5000", 1)
+    settle(lambda: len(cloud.info("vn", bob.network).findall("UPDATED_VMS/ID")) != 2)
+    assert tunnels(here) == tunnels(there) == {"eth0.3", "eth0.5000"}
+    check(alice, bob)
+
+    _attach_to_one_switch(cloud, alice, bob)
+    check_isolation(alice, bob, nic=2)
+    check_isolation(bob, alice, nic=2)
+    assert alice.first.page()["boots"] == alice.second.page()["boots"] == 1
+
+    cloud.clear()
+    settle(lambda: tunnels(here) | tunnels(there))
+
+
+def _attach_to_one_switch(cloud: Cloud, *tenants: Tenant) -> None:
+    """Only their VLAN tags keep these NICs apart."""
+    for host in cloud.lab.hosts:
+        openvswitch.start(host)
+    for number, tenant in enumerate(tenants, 1):
+        text = f"""{openvswitch.ATTRIBUTES}
+            VN_MAD = ovswitch_vxlan BRIDGE = switch PHYDEV = eth0 OUTER_VLAN_ID = 6000
+            AUTOMATIC_VLAN_ID = YES AR = [TYPE = IP4, IP = 198.51.100.{number}0, SIZE = 9]"""
+        network = cloud.ensure("vn", f"switch{number}", text, -1)
+        for guest in (tenant.first, tenant.second):
+            guest.change("attachnic", f"NIC = [NETWORK_ID = {network}]")
