@@ -6,6 +6,7 @@ import json
 from xml.etree import ElementTree as ET
 
 from proof.sim.cloud.evidence import Evidence, Findings
+from proof.sim.cloud.tables import Vm
 
 
 def after_entry(evidence: Evidence) -> Findings:
@@ -17,11 +18,19 @@ def after_entry(evidence: Evidence) -> Findings:
         booked[name, oid] |= {it["address"].replace(".", ":") for it in booking["devices"].values()}
         if all(it.host != name or it.is_stored for it in tables.placements[int(oid or 0)]):
             yield "a booking ends with its placement", f"VM {oid!r} has one on {name}"
+    for vm in tables.live_vms:
+        for each in tables.placements[vm.oid] if _is_pinned(vm) else ():
+            if not each.is_stored and (each.host, vm.oid) not in booked:
+                yield "each placement has its booking", f"{vm} has none on {each.host}"
     for vm, host, domain in evidence.domains():
         is_written_off = any(it.host == host.name for it in tables.leftovers[vm.oid])
-        if vm.xml.find("TEMPLATE/NUMA_NODE") is not None and not is_written_off:
+        if _is_pinned(vm) and not is_written_off:
             if extra := _used(domain.xml) - booked.get((host.name, vm.oid), set()):
                 yield "a guest uses only what is booked", f"{vm} has {sorted(extra)} of {host.name}"
+
+
+def _is_pinned(vm: Vm) -> bool:
+    return vm.xml.find("TEMPLATE/NUMA_NODE") is not None
 
 
 def _used(xml: str) -> set[str]:
