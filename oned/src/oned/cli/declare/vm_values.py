@@ -36,6 +36,10 @@ def short_state(vm: _Element) -> str:
         return "fail"
     if state.startswith("PROLOG_MIGRATE"):
         return "migr"
+    if "SNAPSHOT" in state:
+        return "snap"
+    if state.startswith("DISK_RESIZE"):
+        return "drsz"
     return "poff" if state == "POWEROFF" else state[:4].lower()
 
 
