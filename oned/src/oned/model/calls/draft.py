@@ -86,7 +86,11 @@ class Draft:
 
     def __exit__(self, error: type[BaseException] | None, *_: object) -> None:
         if error is None:
-            self.call.change(*self.statements())
+            self.commit()
+
+    def commit(self, *nested: Statement) -> None:
+        """Make this the call's change, followed by the change of a call that it has made."""
+        self.call.change(*self.statements(), *nested)
 
     def changes(self) -> list[Write]:
         """Return the change of each row so far, without the rows that stay as they are."""

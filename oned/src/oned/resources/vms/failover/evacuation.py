@@ -48,7 +48,7 @@ def settle(call: Call, oid: int) -> None:
                 restarts=policy.of(call, vm) != policy.NONE,
             )
         if is_changed:
-            call.change(*draft.statements())
+            draft.commit()
     elif policy.needs_host(run) and policy.obstacle(run) and policy.may_recreate(run):
         with draft:
             lifecycle.start(draft, draft.update(vm), lifecycle.create("rebuild"), cause=cause)

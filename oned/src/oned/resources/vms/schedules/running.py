@@ -59,7 +59,7 @@ def run_due(call: Call, methods: Registry, oid: int) -> None:
             )
             break
     # In this order, because a VM that ends deletes its actions.
-    call.change(*draft.statements(), *started)
+    draft.commit(*started)
 
 
 def _start(call: Call, methods: Registry, vm: Vm, action: ScheduledAction) -> tuple[Statement, ...]:
