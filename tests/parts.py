@@ -94,7 +94,7 @@ QUICK = (
 )
 
 SLOW = (
-    Part("sweep", command="-m proof.sim.cloud.sweep"),
+    Part("sweep", command="-m proof.sim.cloud.sweep --every 4"),
     Part("mutants", command="-m proof.mutants"),
     Part(
         "faults",

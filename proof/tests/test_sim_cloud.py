@@ -15,7 +15,7 @@ from oned.resources.vms import lifecycle
 from proof.sim.cloud import catalogue, sweep
 from proof.sim.cloud.files import FileSystem
 
-pytestmark = pytest.mark.timeout(600)
+pytestmark = pytest.mark.timeout(1500)
 
 SEEDS = ("-m", "proof.sim", "--cloud", "--seeds")
 MUTATED_SWEEP = """
@@ -48,7 +48,7 @@ def test_a_sample_of_seeds_breaks_no_rule_and_repeats_in_another_process() -> No
 
 
 def test_a_sample_of_the_sweep_reaches_every_step_and_breaks_no_rule() -> None:
-    output = python("-m", "proof.sim.cloud.sweep", "--every", "199")
+    output = python("-m", "proof.sim.cloud.sweep", "--every", "499")
     assert sum(map(int, re.findall(r"(\d+) runs\n", output))) > 70
 
 

@@ -79,13 +79,13 @@ def test_attributes_that_oned_only_keeps_pass_through():
 @given(st.lists(st.sampled_from([*"\"\\[],#='$ a\u201d\n", "PORT=1"]), max_size=6).map("".join))
 def test_values_stay_text(value):
     try:
-        text = render({"LOG_CALL_FORMAT": value, "DEFAULT_COST": {"A": value, "B": "b"}})
+        text = render({"LOG_CALL_FORMAT": value, "IPAM_MAD": {"A": value, "B": "b"}})
     except BadConfig:
         assert "\\" in value or "\n" in value
         return
     config = parse_config(text)
     assert config.slips == ()
-    added = [("LOG_CALL_FORMAT", value), ("DEFAULT_COST/A", value), ("DEFAULT_COST/B", "b")]
+    added = [("LOG_CALL_FORMAT", value), ("IPAM_MAD/A", value), ("IPAM_MAD/B", "b")]
     assert sorted(flat(config.attributes)) == sorted([*flat(Template.parse(render({}))), *added])
 
 

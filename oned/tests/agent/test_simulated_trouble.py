@@ -143,7 +143,7 @@ def test_slow_sources_delay_only_their_user_who_is_told_why(bench):
     bench.wait(1)
     assert {call.result()["outcome"] for call in quick} == {"done"}
     bench.wait(58)
-    assert all("Download and decompress" in call.result()["message"] for call in slow[:2])
+    assert all("Download it, and upload" in call.result()["message"] for call in slow[:2])
     assert all("too many calls" in call.result()["message"] for call in slow[2:])
 
 

@@ -38,6 +38,7 @@ async def test_hosts_move_between_clusters(typed):
         "VNETS",
         "DATASTORES",
         "HIGH AVAILABILITY",
+        "HIGH AVAILABILITY",
     ]
     assert "TOTAL CPUs: 0" in shown
 

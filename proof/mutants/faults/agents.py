@@ -120,8 +120,8 @@ MUTANTS = (
         (
             Edit(
                 MACHINES,
-                '    return machine["uuid"] in (',
-                '    with suppress(Unavailable):\n        return machine["uuid"] in (',
+                '    return not machine.get("is_stored")',
+                '    with suppress(Unavailable):\n        return not machine.get("is_stored")',
             ),
         ),
         runs="libvirt-down",

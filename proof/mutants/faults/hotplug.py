@@ -47,7 +47,7 @@ MUTANTS = (
     ),
     Mutant(
         "recover-skips-the-save",
-        "recover --success does not lose a persistent disk's writes.",
+        "Recovering with --success does not lose a persistent disk's writes.",
         (Edit(_DETACH, 'self.save if run.step == "save"', 'self.delete if run.step == "save"'),),
         runs="oned/tests/resources/test_hotplug.py::test_recover_never_skips_a_save",
     ),

@@ -86,8 +86,8 @@ MUTANTS = (
         (
             Edit(
                 "oned.resources.vms.lifecycle.placements",
-                "for each in side}",
-                "for each in side if each.role == Role.HOME}",
+                "in side if not each.is_stored}",
+                "in side if each.role == Role.HOME}",
             ),
         ),
         runs="live-migrate",

@@ -135,7 +135,7 @@ MUTANTS = (
         (
             Edit(MONITORING, "WATCHED = (", "WATCHED = (State.SHUTDOWN, "),
             Edit(MONITORING, "if found.awaited:", "if False:"),
-            Edit(MONITORING, "elif found.state is State.BOOT_FAILURE:", "else:"),
+            Edit(MONITORING, "elif found.state in _NOT_BOOTED:", "else:"),
         ),
         runs="terminate/leader-killed",
     ),

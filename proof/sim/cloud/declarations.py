@@ -7,6 +7,8 @@ from typing import NamedTuple
 
 from proof.sim.cloud.tables import Tables, Vm
 
+BOOT_FAILURES = tuple(f"BOOT{it}_FAILURE" for it in ("", "_MIGRATE", "_UNDEPLOY", "_STOPPED"))
+
 LOCAL, SHARED = STORAGES = ("local", "shared")
 CEPH = "ceph"
 OS_IMAGE, PERSISTENT_IMAGE = 0, 1

@@ -6,6 +6,7 @@ import random
 from collections.abc import Callable
 
 from proof.sim import faults
+from proof.sim.cloud.declarations import BOOT_FAILURES
 from proof.sim.cloud.domain import Domain
 from proof.sim.cloud.hypervisor import HOME, Hypervisor
 from proof.sim.cloud.storage import STORAGE_HOST
@@ -84,7 +85,7 @@ def lose_journal(world: CloudWorld, host: Hypervisor) -> Stop:
     judge.results[host.name].clear()
     _excuse_open(world, host, "import", "end-upload")
     for vm in judge.tables.vms_on(host.name):
-        judge.requests[vm.name].excused.update(("BOOT_FAILURE", "POWEROFF"))
+        judge.requests[vm.name].excused.update((*BOOT_FAILURES, "POWEROFF"))
     return start
 
 

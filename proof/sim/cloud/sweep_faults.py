@@ -48,14 +48,14 @@ def _of_placement(index: int, name: str) -> _Fault:
 
     def begin(trial: CloudTrial) -> None:
         world = trial.world
-        if placements := world.judge.tables.placements[0]:
+        if placements := [each for each in world.judge.tables.placements[0] if each.host]:
             faults.OF_HOSTS[name](world, world.hosts[placements[index].host])
             world.run(OUTAGE_SECONDS)
 
     return begin
 
 
-COMMON = {
+COMMON: dict[str, _Fault] = {
     "leader-killed": _of_leader(lambda trial: trial.leader().crash(power_lost=True)),
     "leader-cut-off": _of_leader(lambda trial: trial.isolate(trial.leader())),
     "leader-paused": _of_leader(lambda trial: trial.leader().pause()),
@@ -64,7 +64,7 @@ COMMON = {
     "journal-lost": _of_hosts(faults.lose_journal),
     "host-fenced": partial(fencing.fence, index=0),
 }
-OPTIONAL = {
+OPTIONAL: dict[str, _Fault] = {
     "target-fenced": partial(fencing.fence, index=-1),
     "source-lost": _of_placement(0, "power-lost"),
     "target-lost": _of_placement(-1, "power-lost"),

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from proof.sim.cloud.declarations import BOOT_FAILURES
 from proof.sim.cloud.evidence import Evidence, Findings
 
-_OFF = ("POWEROFF", "SUSPENDED", "BOOT_FAILURE", "BOOT_MIGRATE_FAILURE")
+_OFF = ("POWEROFF", "SUSPENDED", "STOPPED", "UNDEPLOYED", *BOOT_FAILURES)
 
 
 def after_entry(evidence: Evidence) -> Findings:
