@@ -15,6 +15,7 @@ import commands
 
 from oned.config import guards, kinds, names, settings
 from oned.template import types
+from oned.template.ranks import RANK
 from onezone_operator.models.config_rules import Rule, find_owner
 
 PATH = commands.ROOT / "operator" / "src" / "onezone_operator" / "models" / "config_rules.json"
@@ -38,6 +39,7 @@ _FIXED: dict[kinds.Kind, Rule] = {
     ),
     types.Number(): Rule(expected='a number, such as "0.5"', pattern=r"\d{1,9}(\.\d{1,12})?"),
     kinds.Text(): Rule(),
+    RANK: Rule(),  # no regular expression can check it
     kinds.Text(required=True): Rule(
         expected="a name without surrounding spaces or quotes", pattern=r"[\w/:](.*[^ ])?"
     ),

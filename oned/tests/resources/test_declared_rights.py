@@ -51,6 +51,7 @@ def filled(known):
     known(ONEADMIN, "one.vn.allocate", TemplateArgument.parse("NAME=a\nVN_MAD=bridge"), -1)
     known(ONEADMIN, "one.template.allocate", TemplateArgument.parse("NAME=a\nCPU=1\nMEMORY=1"))
     known(ONEADMIN, "one.vm.allocate", TemplateArgument.parse("CPU=1\nMEMORY=1"), False)
+    known(ONEADMIN, "one.vmgroup.allocate", TemplateArgument.parse("NAME=a ROLE=[NAME=a]"))
     for rule in known.rules.rules:  # by which groups see zones, hosts, networks and datastores
         known(ONEADMIN, "one.acl.delrule", rule.oid)
     return known

@@ -137,7 +137,7 @@ def test_the_cost_of_requirements_is_sliced_and_bounded(known, offers, monkeypat
     oid = create(known, requires('NOTE = "*??b"'))
     screening = scheduling.screen(new_call(known, ONEADMIN), oid, offers)
     assert len(list(screening.slices)) == len(offers.hosts)
-    monkeypatch.setattr("oned.resources.vms.scheduler.screening.STEPS_MAX", 10_000)
+    monkeypatch.setattr("oned.resources.vms.scheduler.scoring.STEPS_MAX", 10_000)
     with pytest.raises(Failure, match="10000 for all"):
         known.decide(scheduling.plan, oid, offers)
 

@@ -106,7 +106,7 @@ def test_templates_store_what_a_vm_cannot_have(inventory, text):
     ("text", "error"),
     [
         ("TM_MAD_SYSTEM=lvm", "TM_MAD_SYSTEM other than"),
-        ("NIC=[NETWORK_ID=0, NETWORK_MODE=auto]", "NETWORK_MODE other than"),
+        ("NIC=[NETWORK_ID=0, NETWORK_MODE=dummy]", "NETWORK_MODE other than"),
         ("NIC=[NETWORK_ID=0] NIC_DEFAULT=[FILTER=clean-traffic]", "FILTER is not supported"),
         ("NIC=[NETWORK_ID=0, DNS=ns] " * 9, "Too many NIC"),
         ("OS=[MACHINE=isapc]", "MACHINE must be"),

@@ -15,9 +15,8 @@ from oned.resources.vms.model import Vm
 from oned.template import Template, Vector
 
 REFUSED = {
-    "SCHED_RANK=FREE_CPU": "SCHED_RANK is not supported yet",
+    "SCHED_RANK=FREE_CPU+": "SCHED_RANK must be arithmetic",
     "SCHED_ACTION=[ACTION=backup]": "is not supported yet",
-    "VMGROUP=[VMGROUP_ID=0, ROLE=db]": "VMGROUP is not supported yet",
     "BACKUP_CONFIG=[KEEP_LAST=3]": "BACKUP_CONFIG: KEEP_LAST is not supported yet",
     "DISK=[IMAGE_ID=0, TM_MAD_SYSTEM=lvm]": "DISK 0: TM_MAD_SYSTEM other than",
     "DISK=[IMAGE_ID=0, SIZ=9000]": "Did you mean SIZE",

@@ -107,9 +107,9 @@ def test_a_wrong_template_is_refused(inventory, text, reason):
 @pytest.mark.parametrize(
     "text",
     [
-        *("PCI=[PROFILE=a]", "SCHED_RANK=FREE_CPU", "AS_UID=2"),
+        *("PCI=[PROFILE=a]", "AS_UID=2"),
         *("OS=[BOOTLOADER=/etc/shadow]", "CONTEXT=[FILES=/etc/shadow]"),
-        *("NIC=[NETWORK_MODE=auto]", "NIC=[BRIDGE=br0]", "NIC=[NETWORK_ID=0, SCRIPT=/bin/sh]"),
+        *("NIC=[NETWORK_MODE=dummy]", "NIC=[BRIDGE=br0]", "NIC=[NETWORK_ID=0, SCRIPT=/bin/sh]"),
         *("NUMA_NODE=[DISTANCE=1:20]", "DISK=[IMAGE_ID=0, SHAREABLE=YES]"),
     ],
 )

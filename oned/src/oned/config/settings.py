@@ -15,6 +15,7 @@ from typing import Any, Literal
 from oned.config import kinds, restricted
 from oned.constants import ADMIN_PORT, PEER_PORT, RPC_PORT
 from oned.template import Template, Vector, types
+from oned.template.ranks import RANK
 
 METADATA = "oned.conf"
 
@@ -375,6 +376,41 @@ class MigrationSettings:
 
 
 @dataclass(frozen=True, slots=True)
+class HostPolicy:
+    """DEFAULT_SCHED.
+
+    Attributes:
+        policy: 0 packing, 1 striping, 2 load-aware, 3 by RANK, 4 by PRIORITY.
+        rank: the expression for policy 3.
+    """
+
+    policy: int = _lenient("POLICY", types.Integer(0, 4), 1)
+    rank: str = _lenient("RANK", RANK, "")
+
+
+@dataclass(frozen=True, slots=True)
+class ResourcePolicy:
+    """DEFAULT_DS_SCHED and DEFAULT_NIC_SCHED.
+
+    Attributes:
+        policy: 0 packing, 1 striping, 2 by RANK, 3 by PRIORITY.
+        rank: the expression for policy 2.
+    """
+
+    policy: int = _lenient("POLICY", types.Integer(0, 3), 1)
+    rank: str = _lenient("RANK", RANK, "")
+
+
+@dataclass(frozen=True, slots=True)
+class SchedulerSettings:
+    """Automatic NICs, and cluster plans."""
+
+    different_networks: bool = _lenient("DIFFERENT_VNETS", types.BOOLEAN, True)
+    max_per_cluster: int = _lenient("MAX_ACTIONS_PER_CLUSTER", types.Integer(1), 10)
+    drs_interval_seconds: int = _lenient("DRS_INTERVAL", types.Integer(-1), 600)
+
+
+@dataclass(frozen=True, slots=True)
 class HaSettings:
     """The zone's policy for the VMs of a failed host, and the wait before it is fenced."""
 
@@ -462,6 +498,10 @@ class Config:
     context_allow_eth_updates: bool = _single("CONTEXT_ALLOW_ETH_UPDATES", types.BOOLEAN, False)
     vm_submit_on_hold: bool = _single("VM_SUBMIT_ON_HOLD", types.BOOLEAN, False)
     migration: MigrationSettings = _group(MigrationSettings)
+    scheduler: SchedulerSettings = _group(SchedulerSettings)
+    host_policy: HostPolicy = _section("DEFAULT_SCHED", HostPolicy)
+    datastore_policy: ResourcePolicy = _section("DEFAULT_DS_SCHED", ResourcePolicy)
+    network_policy: ResourcePolicy = _section("DEFAULT_NIC_SCHED", ResourcePolicy)
     ha: HaSettings = _group(HaSettings)
     usage: UsageSettings = _group(UsageSettings)
     vm_operations: VmOperationSettings = _group(VmOperationSettings)

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Mapping, Sequence
 
 from oned.agent.protocol import Query, Result, Token
-from oned.controller import network_updater
+from oned.controller import network_updater, planner
 from oned.controller.drivers.interface import Driver
 from oned.controller.fencer import Fencer, Summary
 from oned.controller.guest_commands import GuestCommands
@@ -51,6 +51,7 @@ FOLLOWED = frozenset(
         _VMS,
         PROGRESS.name,
         MARKS.name,
+        planner.TABLE,
         FENCES.name,
         RUNNING.name,
         SCHEDULES.name,
@@ -69,6 +70,7 @@ class _Leadership:
         self._offers = Offers()
         self._scheduler = Scheduler(changes, self._offers)
         self._rescheduler = Rescheduler(changes, self._offers)
+        self._planner = planner.Planner(changes, self._offers, tasks)
         self.fencer = Fencer(changes, self._offers, tasks)
         self._monitor = Monitor(changes, links, tasks, self.fencer)
         self._migrator = Migrator(changes, tasks)
@@ -97,9 +99,10 @@ class _Leadership:
         self._tasks.start("scheduled actions", self._timetable.run)
         self._tasks.start("network updates", self._networks.run)
         self._commands.load()
+        self._planner.load()
         self._migrator.resume()
 
-    def changed(self, change: RowChange) -> None:
+    def changed(self, change: RowChange) -> None:  # noqa: PLR0912  # one for each table
         after = change.after or {}
         if change.table == _VMS:
             self._networks.vm_changed(int(change.key or 0))
@@ -116,6 +119,8 @@ class _Leadership:
         elif change.table == FENCES.name:
             if fence := after or change.before:
                 self._follow_fence(str(fence["body"]), exists=bool(after))
+        elif change.table == planner.TABLE:
+            self._planner.follow(int(change.key or 0))
         elif change.table == MARKS.name:
             self._rescheduler.marks_changed()
         elif change.table == PROGRESS.name:

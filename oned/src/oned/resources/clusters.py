@@ -18,7 +18,7 @@ from oned.model.pools.elements import ID, NAME, TEMPLATE, references
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables.levels import Level
-from oned.resources import dedication_settings, ha_settings, host_settings
+from oned.resources import cluster_plans, dedication_settings, ha_settings, host_settings
 from oned.resources.vm_settings import defaults
 from oned.template import Template
 
@@ -98,6 +98,8 @@ RESOURCE: Resource[Cluster] = Resource(
     schema=host_settings.CLUSTER,
     before_update=_check_update,
     after_update=defaults.check_delegated,
+    show=cluster_plans.show,
+    cascade=lambda draft, cluster: cluster_plans.delete(draft, cluster.oid),
     delete_right=Right.ADMIN,
     delete_blocker=_delete_blocker,
 )

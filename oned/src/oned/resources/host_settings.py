@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import NamedTuple
 
-from oned.resources import dedication_settings, ha_settings
+from oned.resources import cluster_plans, dedication_settings, ha_settings
 from oned.template import types
 from oned.template.schema import Schema
 
@@ -56,7 +56,7 @@ CLUSTER = Schema(
         **RESERVED,
         **ha_settings.POLICY,
         **dedication_settings.FIELDS,
+        "ONE_DRS": cluster_plans.ONE_DRS,
     },
     guarded=(*RESERVED, *ha_settings.POLICY, "ISOLCPUS", "PCI_FILTER", "PCI_SHORT_ADDRESS"),
-    ignored={"ONE_DRS": types.UNSUPPORTED},
 )

@@ -14,9 +14,10 @@ from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Code, Failure, action_error, internal_error, unauthorized
-from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
+from oned.model.calls.registry import Parameter, Registry, Type, Where, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, footprint, ownership, sealing, verbs
+from oned.model.common.lists import Stream
 from oned.model.common.resource import Resource
 from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
@@ -24,7 +25,9 @@ from oned.model.tables.levels import Level
 from oned.resources import images
 from oned.resources.images import Image
 from oned.resources.vms import allocation, attributes, disks, file_images, leniency, spec
+from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
+from oned.resources.vms.scheduler import explanation
 from oned.template import Template, Vector
 
 KIND = Kind(
@@ -39,6 +42,9 @@ KIND = Kind(
     configured_as="VM",
     level=Level.VMS,
 )
+
+DRY_RUN_EXTRA_MAX = 64 * 1024
+"""A call that only reads parses its template without a pause."""
 
 _NAMING_IMAGE = ("IMAGE", "IMAGE_UNAME", "IMAGE_UID", "OPENNEBULA_MANAGED")
 
@@ -115,6 +121,15 @@ def register(registry: Registry) -> None:
         *(integer("id"), string("name"), _flag("hold"), extra, _flag("persistent")),
         rights=use,
         summary="Create a VM from a template, or from a persistent copy of it and its images",
+    )
+    registry.read(
+        "one.template.dryrun",
+        _dry_run,
+        *(integer("id"), string("name"), Parameter("extra", Type.STRING, default="", secret=True)),
+        _flag("persistent"),
+        where=Where.LEADER,
+        rights=use,
+        summary="Fail like instantiate, or say where the VM would go, as XML (not in OpenNebula)",
     )
     registry.write(
         "one.template.clone",
@@ -204,6 +219,20 @@ def _clone_images(draft: Draft, made: VmTemplate, uid: int, *, persistent: bool)
 def _instantiate(  # noqa: PLR0917  # the parameters of the API
     call: Call, oid: int, name: str, hold: bool, given: TemplateArgument, persistent: bool
 ) -> int:
+    return _create_vm(call, oid, name, given, hold=hold, persistent=persistent).oid
+
+
+def _dry_run(call: Call, oid: int, name: str, extra: str, persistent: bool) -> Stream:
+    if len(extra) > DRY_RUN_EXTRA_MAX:
+        raise action_error(f"The extra template has {DRY_RUN_EXTRA_MAX >> 10} KiB at most")
+    discarded, given = call.again(), TemplateArgument.parse(extra)
+    vm = _create_vm(discarded, oid, name, given, hold=False, persistent=persistent)
+    return explanation.explain(call, vm)
+
+
+def _create_vm(
+    call: Call, oid: int, name: str, given: TemplateArgument, *, hold: bool, persistent: bool
+) -> Vm:
     source = call.load_authorized(VmTemplate, oid, Right.USE)
     new, extra = source.template, given.accept()
     origin = Origin(Template.stored(new), is_trusted=source.uid == ONEADMIN)
@@ -224,7 +253,7 @@ def _instantiate(  # noqa: PLR0917  # the parameters of the API
         new.set("TEMPLATE_NAME", source.name)
         new.set("TEMPLATE_ID", str(source.oid))
         try:
-            return allocation.allocate(draft, new, hold=hold, origin=origin).oid
+            return allocation.allocate(draft, new, hold=hold, origin=origin)
         except Failure as failure:
             if failure.code is not Code.INTERNAL:
                 raise

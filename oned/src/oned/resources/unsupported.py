@@ -8,18 +8,17 @@ from __future__ import annotations
 from oned.model.calls.registry import Registry
 
 RESOURCES = (
-    *("backupjob", "hook", "hooklog", "market", "marketapp", "secgroup", "vdc", "vmgroup"),
+    *("backupjob", "hook", "hooklog", "market", "marketapp", "secgroup", "vdc"),
     *("vntemplate", "vrouter"),
 )
 
 METHODS = {
-    "cluster": "optimize plandelete planexecute",
     "image": "restore",
     "system": "sql sqlquery",
     "vm": """
         attachsg backup backupcancel detachsg
         resize restore
-        updateconf updatenic vmgroupadd vmgroupdel""",
+        updateconf updatenic""",
     "vn": "reserve",
 }
 

@@ -27,6 +27,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "image_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "template_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "datastore_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
+    "vmgroup_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "acl": ("oid", "userset", "resource", "rights", "zone"),
     "group_quotas": ("group_oid", "body"),
     "user_quotas": ("user_oid", "body"),
@@ -34,6 +35,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "open_orders": ("name", "body"),
     "vm_history": ("oid", "body"),
     "vm_log": ("oid", "body"),
+    "cluster_plans": ("cluster_id", "state"),
     "data_migrations": ("name", "last_key", "done", "total"),
     "guest_commands": ("vm", "token", "pid"),
     "host_addresses": ("host_id", "body"),
@@ -83,6 +85,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
         "directory",
         "booking",
     ),
+    "plan_actions": ("cluster_id", "id", "vm", "source_id", "host_id", "ds_id", "state", "started"),
     "quota_usage": ("holder", "owner_id", "item", "item_id", "amount"),
     "resched_marks": ("vm", "host_id"),
     "scheduled_actions": (
@@ -119,6 +122,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     ),
     "vm_short_forms": ("oid", "body"),
     "vm_spellings": ("oid", "stored_xml", "shown_xml"),
+    "vmgroup_members": ("group_id", "vm", "role", "host_id", "target_id"),
     "pool_control": ("tablename", "last_oid"),
     "db_versioning": ("oid", "version", "timestamp", "comment"),
     "system_attributes": ("name", "body"),
@@ -133,10 +137,12 @@ LEVELS: dict[str, int] = {
     "image_pool": 3,
     "template_pool": 3,
     "datastore_pool": 3,
+    "vmgroup_pool": 4,
     "group_vlans": 2,
     "open_orders": 3,
     "vm_history": 3,
     "vm_log": 3,
+    "cluster_plans": 4,
     "data_migrations": 4,
     "guest_commands": 4,
     "host_addresses": 4,
@@ -155,6 +161,7 @@ LEVELS: dict[str, int] = {
     "object_references": 4,
     "operations": 4,
     "placements": 4,
+    "plan_actions": 4,
     "quota_usage": 4,
     "resched_marks": 4,
     "scheduled_actions": 4,
@@ -163,6 +170,7 @@ LEVELS: dict[str, int] = {
     "vm_accounting": 4,
     "vm_short_forms": 4,
     "vm_spellings": 4,
+    "vmgroup_members": 4,
 }
 """From which level on a zone has a table, if that is not the first one."""
 
@@ -175,9 +183,11 @@ KEY_WIDTHS: dict[str, int] = {
     "network_updates": 2,
     "object_references": 3,
     "placements": 2,
+    "plan_actions": 2,
     "quota_usage": 4,
     "scheduled_actions": 2,
     "vlan_claims": 2,
+    "vmgroup_members": 2,
 }
 """The number of leading columns in each primary key that has more than one."""
 
@@ -190,6 +200,11 @@ CREATE: tuple[str, ...] = (
     zone INTEGER NOT NULL,
     PRIMARY KEY (oid),
     CONSTRAINT acl_rule UNIQUE (userset, resource, rights, zone)
+)""",
+    """CREATE TABLE IF NOT EXISTS cluster_plans (
+    cluster_id INTEGER NOT NULL,
+    state INTEGER NOT NULL,
+    PRIMARY KEY (cluster_id)
 )""",
     """CREATE TABLE IF NOT EXISTS cluster_pool (
     oid INTEGER NOT NULL,
@@ -464,6 +479,18 @@ CREATE: tuple[str, ...] = (
     PRIMARY KEY (vm, epoch)
 )
  WITHOUT ROWID""",
+    """CREATE TABLE IF NOT EXISTS plan_actions (
+    cluster_id INTEGER NOT NULL,
+    id INTEGER NOT NULL,
+    vm INTEGER NOT NULL,
+    source_id INTEGER NOT NULL,
+    host_id INTEGER NOT NULL,
+    ds_id INTEGER NOT NULL,
+    state INTEGER NOT NULL,
+    started INTEGER NOT NULL,
+    PRIMARY KEY (cluster_id, id)
+)
+ WITHOUT ROWID""",
     """CREATE TABLE IF NOT EXISTS pool_control (
     tablename VARCHAR(32) NOT NULL,
     last_oid BIGINT NOT NULL,
@@ -618,6 +645,31 @@ CREATE: tuple[str, ...] = (
     shown_xml TEXT NOT NULL,
     PRIMARY KEY (oid)
 )""",
+    """CREATE TABLE IF NOT EXISTS vmgroup_members (
+    group_id INTEGER NOT NULL,
+    vm INTEGER NOT NULL,
+    role TEXT NOT NULL,
+    host_id INTEGER NOT NULL,
+    target_id INTEGER NOT NULL,
+    PRIMARY KEY (group_id, vm)
+)
+ WITHOUT ROWID""",
+    """CREATE TABLE IF NOT EXISTS vmgroup_pool (
+    oid INTEGER NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body TEXT NOT NULL,
+    uid INTEGER NOT NULL,
+    gid INTEGER NOT NULL,
+    owner_u INTEGER NOT NULL,
+    group_u INTEGER NOT NULL,
+    other_u INTEGER NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT vm_group_name UNIQUE (name, uid)
+)""",
+    """CREATE INDEX IF NOT EXISTS vmgroup_pool_access
+    ON vmgroup_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
+    """CREATE INDEX IF NOT EXISTS vmgroup_pool_size
+    ON vmgroup_pool (uid, length(CAST(body AS BLOB)))""",
     """CREATE TABLE IF NOT EXISTS zone_pool (
     oid INTEGER NOT NULL,
     name VARCHAR(128) NOT NULL,
@@ -769,6 +821,18 @@ MYSQL: tuple[str, ...] = (
     PRIMARY KEY (oid),
     CONSTRAINT datastore_name UNIQUE (name)
 )""",
+    """CREATE TABLE IF NOT EXISTS vmgroup_pool (
+    oid BIGINT NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body LONGTEXT NOT NULL,
+    uid BIGINT NOT NULL,
+    gid BIGINT NOT NULL,
+    owner_u BIGINT NOT NULL,
+    group_u BIGINT NOT NULL,
+    other_u BIGINT NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT vm_group_name UNIQUE (name, uid)
+)""",
     """CREATE TABLE IF NOT EXISTS acl (
     oid BIGINT NOT NULL,
     userset BIGINT NOT NULL,
@@ -807,6 +871,11 @@ MYSQL: tuple[str, ...] = (
     oid BIGINT NOT NULL,
     body LONGTEXT NOT NULL,
     PRIMARY KEY (oid)
+)""",
+    """CREATE TABLE IF NOT EXISTS cluster_plans (
+    cluster_id BIGINT NOT NULL,
+    state BIGINT NOT NULL,
+    PRIMARY KEY (cluster_id)
 )""",
     """CREATE TABLE IF NOT EXISTS data_migrations (
     name VARCHAR(128) NOT NULL,
@@ -938,6 +1007,17 @@ MYSQL: tuple[str, ...] = (
     booking LONGTEXT NOT NULL,
     PRIMARY KEY (vm, epoch)
 )""",
+    """CREATE TABLE IF NOT EXISTS plan_actions (
+    cluster_id BIGINT NOT NULL,
+    id BIGINT NOT NULL,
+    vm BIGINT NOT NULL,
+    source_id BIGINT NOT NULL,
+    host_id BIGINT NOT NULL,
+    ds_id BIGINT NOT NULL,
+    state BIGINT NOT NULL,
+    started BIGINT NOT NULL,
+    PRIMARY KEY (cluster_id, id)
+)""",
     """CREATE TABLE IF NOT EXISTS quota_usage (
     holder VARCHAR(128) NOT NULL,
     owner_id BIGINT NOT NULL,
@@ -1007,6 +1087,14 @@ MYSQL: tuple[str, ...] = (
     stored_xml LONGTEXT NOT NULL,
     shown_xml LONGTEXT NOT NULL,
     PRIMARY KEY (oid)
+)""",
+    """CREATE TABLE IF NOT EXISTS vmgroup_members (
+    group_id BIGINT NOT NULL,
+    vm BIGINT NOT NULL,
+    `role` LONGTEXT NOT NULL,
+    host_id BIGINT NOT NULL,
+    target_id BIGINT NOT NULL,
+    PRIMARY KEY (group_id, vm)
 )""",
     """CREATE TABLE IF NOT EXISTS pool_control (
     tablename VARCHAR(32) NOT NULL,

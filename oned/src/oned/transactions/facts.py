@@ -45,7 +45,7 @@ class Current:
         return self._services.vault.cipher()
 
     def ask(self, _target: Target, _query: Query) -> Result:
-        raise AssertionError("only a call that writes may ask a host")
+        return {"outcome": "failed", "message": "a dry run does not contact hosts"}
 
     def last_id(self, _table: str) -> int | None:
         return None

@@ -10,7 +10,7 @@ from glob import glob
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.inventory import DEVICES_MAX
-from oned.agent.linux import bridges, files, libvirt, programs, sysfs
+from oned.agent.linux import bridges, files, guest_support, libvirt, programs, sysfs
 from oned.agent.linux.meter import Meter
 from oned.agent.protocol import Report, Space
 from oned.agent.system import Storage
@@ -42,6 +42,7 @@ class Probes:
                 "ARCH": machine.machine,
                 "BRIDGES": " ".join(bridges.existing()),
                 **_cgroups(),
+                **guest_support.attributes(),
                 "HOSTNAME": machine.nodename,
                 "HYPERVISOR": hypervisor,
                 "MODELNAME": cpu.get("model name", machine.machine),

@@ -20,13 +20,22 @@ from oned.cli.declare.program import (
     identity,
     name,
 )
-from oned.cli.declare.values import count, number, text
+from oned.cli.declare.values import count, local_time, number, numbered, text
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
 
 _MEMBERS = (("HOSTS", "hosts"), ("VNETS", "networks"), ("DATASTORES", "datastores"))
 _CORE, _GIB = 100, 2**20
+_PLAN_STATE = numbered("STATE", "READY APPLYING DONE ERROR")
+_ACTION = (
+    Column("VM", "", 6, text("VM_ID")),
+    Column("ACTION", "", 10, text("OPERATION"), left=True),
+    Column("HOST", "", 6, text("HOST_ID")),
+    Column("DS", "", 6, text("DS_ID")),
+    Column("STATE", "", 8, _PLAN_STATE),
+    Column("START_TIME", "", 16, local_time("TIMESTAMP")),
+)
 
 
 def _sum(show: Callable[[int, int], int], kind: str, unit: int) -> Callable[[_Element], str | None]:
@@ -90,6 +99,7 @@ PROGRAM = Program(
         ),
         Section("CLUSTER TEMPLATE", template="TEMPLATE"),
         *(id_list(tag, f"{tag}/ID") for tag, _ in _MEMBERS),
+        Section("PLAN", (("STATE", _PLAN_STATE),), 18, rows="ACTION", columns=_ACTION, each="PLAN"),
         Section(
             "HIGH AVAILABILITY",
             (
@@ -115,6 +125,15 @@ PROGRAM = Program(
         _membership("del", "datastore", "Remove a datastore from a cluster."),
         _membership("add", "vnet", "Add a virtual network to a cluster."),
         _membership("del", "vnet", "Remove a virtual network from a cluster."),
+        Command(
+            "optimize",
+            "Plan live migrations that balance or pack a cluster.\n\n"
+            "'onecluster show' lists the plan. There is none if no migration would help.",
+            "optimizing",
+            On.ONE,
+        ),
+        Command("planexecute", "Start the migrations of a cluster's plan.", "applying", On.ONE),
+        Command("plandelete", "Delete a cluster's plan.", "plan deleted", On.ONE),
     ),
-    later=("optimize", "planexecute", "plandelete"),
+    lists=("PLAN/ACTION",),
 )

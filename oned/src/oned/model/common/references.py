@@ -12,7 +12,11 @@ from oned.model.pools.names import NAME_LENGTH_MAX
 from oned.model.pools.objects import Kind
 
 _ID_DIGITS_MAX = 10
-_NAMING = {"IMAGE": ("IMAGE", "an image", "DISK"), "VNET": ("NETWORK", "a network", "NIC")}
+_NAMING = {
+    "IMAGE": ("IMAGE", "an image", "DISK"),
+    "VNET": ("NETWORK", "a network", "NIC"),
+    "VM_GROUP": ("VMGROUP", "a VM group", "VMGROUP"),
+}
 
 
 def find_id(call: Call, kind: Kind, device: Mapping[str, str], uid: int) -> int:

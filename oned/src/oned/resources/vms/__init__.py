@@ -12,6 +12,7 @@ dedicated    pinned CPUs, huge pages and PCI devices, which placements book
 holdings     quota usage; ``transitions`` writes history and log
 work         what orders tell hosts; ``domain`` is the XML for libvirt
 scheduler    where a pending VM goes; ``deployment`` puts it there
+membership   its VM group, which ``group_methods`` changes; ``affinity`` applies the rules
 schedules    scheduled actions; ``guest_commands`` follows ``exec``; ``tunnels`` admits consoles
 monitoring   what the reports of hosts lead to
 actions      the methods that change a VM; ``views`` and ``progress`` are those that read
@@ -23,12 +24,14 @@ from pkgutil import iter_modules
 from oned.model.calls.registry import Registry
 from oned.resources.vms import (
     actions,
+    group_methods,
     migration_methods,
     operations,
     progress,
     schedule_methods,
     views,
 )
+from oned.resources.vms.scheduler import explanation, plans
 
 _OPERATIONS = [
     import_module(each.name)
@@ -38,6 +41,15 @@ _OPERATIONS = [
 
 def register(registry: Registry) -> None:
     """Declare the methods of VMs."""
-    for module in (actions, views, progress, migration_methods, schedule_methods, *_OPERATIONS):
+    placement = (group_methods, explanation, plans)
+    for module in (
+        *placement,
+        actions,
+        views,
+        progress,
+        migration_methods,
+        schedule_methods,
+        *_OPERATIONS,
+    ):
         if hasattr(module, "register"):
             module.register(registry)

@@ -6,7 +6,7 @@ from oned.model.access.permissions import Right
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action_error, not_supported
+from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import ownership, sealing, verbs
@@ -18,6 +18,7 @@ from oned.resources.vms.allocation import RESOURCE
 from oned.resources.vms.lifecycle import engine, store
 from oned.resources.vms.lifecycle.declaration import is_idle
 from oned.resources.vms.model import Vm
+from oned.resources.vms.scheduler import networks
 from oned.resources.vms.steps.power import UP
 from oned.template import Template
 
@@ -151,8 +152,7 @@ def _deploy(call: Call, oid: int, host_id: int, enforce: bool, ds_id: int, extra
             needs(lifecycle.right(call, "deploy"), vm, Vm.KIND),
             needs(Right.MANAGE, host, Host.KIND),
         )
-        if extra.strip():
-            raise not_supported("A template for NICs with NETWORK_MODE = auto")
+        networks.complete(draft, vm, host.cluster_id, networks.read_connections(extra))
         if ds_id < 0:
             datastore = deployment.default_datastore(call, vm, host)
         else:

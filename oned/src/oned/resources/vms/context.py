@@ -164,6 +164,8 @@ def _as_items(nics: dict[str, dict[str, str]]) -> dict[str, str]:
 
 
 def _settings(draft: Draft, nic: Mapping[str, str]) -> dict[str, str]:
+    if "NETWORK_ID" not in nic:  # until the scheduler has chosen one
+        return dict.fromkeys((*_OF_NIC, *_OF_NETWORK), "")
     network, range_id = draft.edit(Network, int(nic["NETWORK_ID"])), int(nic["AR_ID"])
     return {key: nic.get(key, "") for key in _OF_NIC} | {
         key: nic.get(name) or network.attribute(range_id, name) for key, name in _OF_NETWORK.items()

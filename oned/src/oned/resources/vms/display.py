@@ -56,7 +56,16 @@ _SPEC = {
 }
 """In the order of OpenNebula's schema, which is not alphabetical here."""
 _TEMPLATE = dict.fromkeys(
-    ("ERROR", "LABELS", "SCHED_DS_REQUIREMENTS", "SCHED_MESSAGE", "SCHED_REQUIREMENTS"), ()
+    (
+        "ERROR",
+        "LABELS",
+        "SCHED_DS_RANK",
+        "SCHED_DS_REQUIREMENTS",
+        "SCHED_MESSAGE",
+        "SCHED_RANK",
+        "SCHED_REQUIREMENTS",
+    ),
+    (),
 )
 _RECORD = ("oid", "seq", "hostname", "hid", "cid", "ds_id", "vm_mad", "tm_mad", "action")
 

@@ -10,11 +10,11 @@ from oned.model.access.permissions import Right
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import internal_error, not_supported
+from oned.model.calls.failures import action_error, internal_error, not_supported
 from oned.model.common import checks, references
 from oned.resources.networks import bandwidth, leases
 from oned.resources.networks.model import Network
-from oned.resources.vms import attributes, hardware, nic_links
+from oned.resources.vms import attributes, hardware, nic_links, requirements
 from oned.resources.vms.dedicated import pci
 from oned.resources.vms.model import Vm
 from oned.template import Vector
@@ -37,7 +37,9 @@ def resolve(draft: Draft, vm: Vm) -> dict[str, list[dict[str, str]]]:
             raise internal_error(f"Attribute {key} is not allowed inside NIC_DEFAULT.")
     if defaults:
         vm.spec.set("NIC_DEFAULT", Vector(defaults))
-    found = [_nic(draft, vm, number, nic) for number, nic in enumerate(attributes.take(vm, "NIC"))]
+    found = [
+        _first(draft, vm, number, nic) for number, nic in enumerate(attributes.take(vm, "NIC"))
+    ]
     devices: list[dict[str, str]] = []
     for given in attributes.take(vm, "PCI"):
         devices.append(_pci(draft, vm, given, found, devices))
@@ -62,7 +64,27 @@ def resolve_another(draft: Draft, vm: Vm, name: str, written: Mapping[str, str])
 
 def with_aliases(vm: Vm) -> list[Vector]:
     """All that have a lease, including PCI devices with TYPE=NIC."""
-    return vm.spec.vectors("NIC") + vm.spec.vectors("NIC_ALIAS") + pci.nics(vm)
+    connected = [nic for nic in vm.spec.vectors("NIC") if "NETWORK_ID" in nic]
+    return connected + vm.spec.vectors("NIC_ALIAS") + pci.nics(vm)
+
+
+def unconnected(vm: Vm) -> list[Vector]:
+    """The NICs with NETWORK_MODE = auto that have no network yet."""
+    return [nic for nic in vm.spec.vectors("NIC") if "NETWORK_ID" not in nic]
+
+
+def connect(draft: Draft, vm: Vm, number: int, network_id: int) -> Vector:
+    """Give an unconnected NIC its network and lease, and return it."""
+    old = next((nic for nic in unconnected(vm) if nic["NIC_ID"] == str(number)), None)
+    if old is None:
+        raise action_error(f"NIC {number} does not wait for a network (NETWORK_MODE = auto)")
+    kept = {key: old[key] for key in ("NAME", "ORDER", "ALIAS_IDS") if key in old}
+    new = Vector(_nic(draft, vm, number, {**old, "NETWORK_ID": str(network_id)}) | kept)
+    found = vm.spec.vectors("NIC")
+    vm.spec.remove("NIC")
+    for nic in found:
+        vm.spec.add("NIC", new if nic == old else nic)
+    return new
 
 
 def alias_ids(nic_id: str, aliases: _Nics) -> dict[str, str]:
@@ -103,13 +125,30 @@ def _alias(  # noqa: PLR0917
     return alias | {"PARENT_ID": parent, "ALIAS_ID": str(_next_id(siblings, "ALIAS_ID"))}
 
 
+def _first(draft: Draft, vm: Vm, number: int, given: dict[str, str]) -> dict[str, str]:
+    """Resolve a NIC of a new VM, unless the scheduler is to choose its network."""
+    nic = {**hardware.section(vm, "NIC_DEFAULT"), **given}
+    if nic.get("NETWORK_MODE") != "auto" or nic.get("NETWORK") or nic.get("NETWORK_ID"):
+        return _nic(draft, vm, number, given)
+    with checks.within(f"NIC {number}"):
+        bandwidth.check(nic)
+        requirements.check_nic(nic)
+    choice = {key: nic.get(key, "") for key in ("NETWORK_MODE", "SCHED_REQUIREMENTS", "SCHED_RANK")}
+    own = checks.given(given | choice, without=_DERIVED)
+    return own | {"NIC_ID": str(number), "NAME": _name(nic, number)}
+
+
+def _name(nic: Mapping[str, str], number: int) -> str:
+    name = nic.get("NAME", "")
+    return f"_{name}" if re.fullmatch(r"NIC[0-9]+", name) else name or f"NIC{number}"
+
+
 def _nic(draft: Draft, vm: Vm, number: int, given: dict[str, str]) -> dict[str, str]:
     nic = checks.given({**hardware.section(vm, "NIC_DEFAULT"), **given}, without=_DERIVED)
     with checks.within(f"NIC {number}"):
         bandwidth.check(nic)
         network = _network(draft, vm, nic)
-    name = nic.get("NAME", "")
-    nic["NAME"] = f"_{name}" if re.fullmatch(r"NIC[0-9]+", name) else name or f"NIC{number}"
+    nic["NAME"] = _name(nic, number)
     nic |= {"NIC_ID": str(number), "TARGET": f"one-{vm.oid}-{number}"}
     return nic_links.inherited(draft.call, network, _leased(draft, network, vm, nic), given)
 
@@ -128,6 +167,8 @@ def networks(call: Call, vm: Vm) -> list[Network]:
 
 def _network(draft: Draft, vm: Vm, nic: dict[str, str]) -> Network:
     if "NETWORK" not in nic and "NETWORK_ID" not in nic:
+        if nic.get("NETWORK_MODE") == "auto":
+            raise action_error("NETWORK_MODE = auto is only for a new VM's NIC. Name a network")
         raise not_supported("A NIC without NETWORK or NETWORK_ID")
     network = draft.edit(Network, references.find_id(draft.call, Network.KIND, nic, vm.uid))
     draft.call.authorize(needs(Right.USE, network, Network.KIND))

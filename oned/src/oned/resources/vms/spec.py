@@ -20,6 +20,7 @@ from oned.resources.vms import (
     file_images,
     hardware,
     leniency,
+    membership,
     nics,
     requirements,
     volumes,
@@ -72,6 +73,7 @@ def updated(call: Call, vm: Vm, old: Template) -> None:
     )
     attributes.validate(replace(vm, template=checked), old)
     schedules.check_update(vm, old)
+    membership.check_update(vm, old)
     ha_settings.check_level(call, vm.template, old)
     requirements.resolve(vm.template, old)
 
@@ -96,6 +98,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
     file_images.resolve_boot(draft, vm, origin)
 
     schedules.take(draft, vm)
+    membership.resolve(draft, vm)
     wanted_context = context.take(vm)
     devices = {
         **nics.resolve(draft, vm),
@@ -125,6 +128,7 @@ def release(draft: Draft, vm: Vm, *, damaged: bool) -> None:
     """Give images and leases back; ``damaged`` when persistent disks were not saved."""
     schedules.delete(draft, vm, *vm.sched_actions)
     nics.release(draft, vm)
+    membership.release(draft, vm)
     for oid in {*_ids(vm, "IMAGE_ID"), *file_images.image_ids(vm)}:
         images.release(draft, oid, vm.oid, damaged=damaged)
 
@@ -186,7 +190,9 @@ def _common_clusters(vm: Vm) -> list[int]:
         for number, device in enumerate(vm.spec.vectors(name)):
             if name == "DISK" and "IMAGE_ID" not in device:
                 continue
-            if name == "PCI" and not pci.is_nic(device):
+            if (name == "PCI" and not pci.is_nic(device)) or (
+                name == "NIC" and "NETWORK_ID" not in device
+            ):
                 continue
             own = {int(oid) for oid in device.get("CLUSTER_ID", "").split(",") if oid}
             subject = f"{holder} for {name} {number}"

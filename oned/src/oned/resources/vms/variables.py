@@ -151,7 +151,7 @@ class Variables:
 
     def _through(self, vector: Vector, name: str, key: str) -> str:
         if name == "NETWORK":
-            if self._is_secret(Network.KIND, key, f"AR/{key}"):
+            if "NETWORK_ID" not in vector or self._is_secret(Network.KIND, key, f"AR/{key}"):
                 return ""
             network = self._draft.edit(Network, int(vector["NETWORK_ID"]))
             return network.attribute(int(vector["AR_ID"]), key)

@@ -14,6 +14,7 @@ from oned.cli.terminal import echo
 from oned.cli.toolkit import inputs
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.placement import print_placement
 from oned.cli.toolkit.resource import CommandError, Resource
 
 if TYPE_CHECKING:
@@ -30,6 +31,7 @@ _OPTIONS = (
     _FIRST,
     vm_options.HOLD,
     Flag("", "--persistent", "Give the VM its own copy of the template and its images"),
+    Flag("", "--dry-run", "Create nothing; show where the VM would go, or what stops it"),
 )
 
 onetemplate = build(PROGRAM)
@@ -45,7 +47,9 @@ def instantiate(session: Session, templateid: str, multiple: int, typed: inputs.
 
     Attributes from a file, a pipe or the options replace those of the template.
     """
-    name, first, hold, persistent = inputs.values(session, _OPTIONS, typed)
+    name, first, hold, persistent, dry_run = inputs.values(session, _OPTIONS, typed)
+    if dry_run and multiple > 1:
+        raise CommandError("--dry-run checks a single VM. Leave out --multiple.")
     if persistent and multiple > 1 and _INDEX not in str(name):
         if not name:
             raise CommandError("Several persistent VMs need a --name, such as web-%i.")
@@ -54,6 +58,12 @@ def instantiate(session: Session, templateid: str, multiple: int, typed: inputs.
     extra = _extra_attributes(session, oid, typed)
     digits = len(typed.get(_FIRST.name, ""))
     indexes = (str(int(first) + at).zfill(digits) for at in range(multiple))
+    if dry_run:
+        called = str(name).replace(_INDEX, next(indexes))
+        found = session.document("one.template.dryrun", oid, called, extra, persistent)
+        if not print_placement(found):
+            raise CommandError("No host fits, so the VM would stay pending.")
+        return
 
     def create(template: int) -> None:
         called = str(name).replace(_INDEX, next(indexes))

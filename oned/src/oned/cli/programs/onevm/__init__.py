@@ -74,6 +74,5 @@ PROGRAM = Program(
     later=(
         *("sg-attach", "sg-detach"),
         *("backup", "backup-cancel", "backupmode", "restore"),
-        *("vmgroup-add", "vmgroup-del"),
     ),
 )

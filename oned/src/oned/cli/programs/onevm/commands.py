@@ -1,4 +1,4 @@
-"""``onevm log``; the rest is declared."""
+"""``onevm log`` and ``why``; the rest is declared."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ from oned.cli.programs.onevm import (
 from oned.cli.terminal import echo
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.placement import print_placement
 from oned.cli.toolkit.resource import Resource, document_options
 
 if TYPE_CHECKING:
@@ -51,3 +52,18 @@ def log(session: Session, vmid: str, form: str | None) -> None:
     for entry in entries:
         message = (entry.findtext("MESSAGE") or "").rstrip().replace("\n", "\n    ")
         echo(f"{time.ctime(number(entry, 'TIME'))} [{entry.findtext('SEVERITY')}]: {message}")
+
+
+@onevm.command("why")
+@argument("vmid")
+@document_options
+@connected
+def why(session: Session, vmid: str, form: str | None) -> None:
+    """Show where the scheduler would put a VM, and what excludes each other host."""
+    from oned.cli.toolkit.documents import print_document  # noqa: PLC0415
+
+    found = session.document("one.vm.why", session.identify(Resource("vm"), vmid))
+    if form:
+        print_document(found, form, lists=["HOST", "NIC", "NOTE"])
+    else:
+        print_placement(found)

@@ -1,4 +1,4 @@
-"""The commands that move VMs."""
+"""The commands that move VMs, or constrain their hosts."""
 
 from __future__ import annotations
 
@@ -27,4 +27,12 @@ COMMANDS = (
     ),
     action("resched", "Let the scheduler move VMs to other hosts.", "setting resched flag"),
     action("unresched", "Withdraw a resched that has not begun.", "clearing resched flag"),
+    Command(
+        "vmgroup-add",
+        "Give VMs a role in a VM group.",
+        "added to the VM group",
+        method="vmgroupadd",
+        parameters=(Argument("vmgroupid", of="vmgroup"), Argument("role")),
+    ),
+    Command("vmgroup-del", "Remove VMs from their VM group.", "removed", method="vmgroupdel"),
 )

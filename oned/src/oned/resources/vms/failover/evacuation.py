@@ -8,7 +8,7 @@ from oned.model.calls.failures import action_error
 from oned.model.pools import xml
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import MONITORED, Host
-from oned.resources.vms import holdings, lifecycle, transitions
+from oned.resources.vms import affinity, holdings, lifecycle, transitions
 from oned.resources.vms.failover import policy
 from oned.resources.vms.lifecycle import Role, Run, engine, store, takeover
 from oned.resources.vms.lifecycle.declaration import is_idle
@@ -72,6 +72,7 @@ def carry_out(call: Call, oid: int, host_id: int) -> None:
     """Move a VM as planned, if its policy still asks for that."""
     host = call.load(Host, host_id)
     if is_due(call, oid) and host.state == MONITORED:
+        affinity.check(call, call.load(Vm, oid), host_id, moves=True)
         with Draft(call) as draft:
             move(draft, draft.edit(Vm, oid), host, enforce=True, by="HA_POLICY")
 

@@ -15,7 +15,8 @@ from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import fences
 from oned.resources.hosts.model import MONITORED, Capacity, Host
-from oned.resources.vms import holdings, storing, transitions, vnc_ports, volumes, work
+from oned.resources.vmgroups.model import NOWHERE
+from oned.resources.vms import holdings, membership, storing, transitions, vnc_ports, volumes, work
 from oned.resources.vms.dedicated import booking
 from oned.resources.vms.lifecycle.placements import (
     PLACEMENTS,
@@ -296,10 +297,17 @@ class Run:
         """Replace all placements, and book the difference on their hosts."""
         rebook(self.draft, self.vm.oid, self.placements, placements)
         self.placements = placements
+        self.update_group()
         if booking.is_needed(self.vm):
             booking.show(
                 self.vm, next((it.booking for it in self.active if it.role == Role.HOME), "")
             )
+
+    def update_group(self) -> None:
+        """Record the VM's hosts in its VM group."""
+        hosts = {each.role: each.host_id for each in self.active}
+        home, target = hosts.get(Role.HOME, NOWHERE), hosts.get(Role.TARGET, NOWHERE)
+        membership.locate(self.draft, self.vm, home, target)
 
     def move_in(self) -> None:
         """Show a new home in the VM's history and GRAPHICS."""

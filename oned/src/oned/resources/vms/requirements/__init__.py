@@ -2,26 +2,38 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 
 from oned.model.calls.failures import internal_error
+from oned.model.common import checks
 from oned.resources.vms.requirements.expressions import ExpressionError, parse
 from oned.template import Template
+from oned.template.ranks import RANK
 
 _OF_HOST = "SCHED_REQUIREMENTS"
-_FORMER_NAME = "REQUIREMENTS"
+_FORMER_NAMES = {_OF_HOST: "REQUIREMENTS", "SCHED_RANK": "RANK"}
 
 
 def resolve(new: Template, old: Template, expand: Callable[[str], str] = str) -> None:
     """Expand the expressions of ``new`` that differ from ``old``, and refuse malformed ones."""
-    former = new.get(_FORMER_NAME)
-    if former and former != old.get(_FORMER_NAME) and not new.get(_OF_HOST):
-        new.set(_OF_HOST, former)
-        new.remove(_FORMER_NAME)
+    for name, former in _FORMER_NAMES.items():
+        if new.get(former) not in {"", old.get(former)} and not new.get(name):
+            new.set(name, new.get(former))
+            new.remove(former)
     for name in (_OF_HOST, "SCHED_DS_REQUIREMENTS"):
         if new.get(name) not in {"", old.get(name)}:
             new.set(name, expand(new.get(name)))
-            try:
-                parse(new.get(name))
-            except ExpressionError as error:
-                raise internal_error(f"Error in {name}: {error}") from None
+            _check(name, new.get(name))
+
+
+def check_nic(nic: Mapping[str, str]) -> None:
+    """Refuse malformed expressions in a NIC with NETWORK_MODE = auto."""
+    _check(_OF_HOST, nic.get(_OF_HOST, ""))
+    checks.optional(nic, "SCHED_RANK", RANK, "")
+
+
+def _check(name: str, text: str) -> None:
+    try:
+        parse(text)
+    except ExpressionError as error:
+        raise internal_error(f"Error in {name}: {error}") from None

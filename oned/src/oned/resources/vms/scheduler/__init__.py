@@ -1,5 +1,11 @@
-"""Places pending VMs.
+"""Chooses hosts, datastores and networks for VMs.
 
-``offers`` keeps the hosts in order of preference, ``screening`` evaluates requirements, ``choice``
-picks a host and a datastore, and ``scheduling`` plans and deploys a batch of VMs.
+offers        the hosts in order of preference
+screening     evaluates requirements and ranks, with ``scoring``; ``networks`` does so for NICs
+demands       describes a VM's needs, with ``owners`` and ``software``
+choice        picks a host and a datastore, or gives the reasons against them
+scheduling    deploys pending VMs in batches, in the order of the ``backlog``
+rescheduling  finds another host for a VM
+optimizer     balances or packs; ``planning`` feeds it a cluster, and ``plans`` applies the result
+explanation   ``onevm why`` and dry runs
 """

@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import NamedTuple, TypeVar
+from functools import partial
+from typing import NamedTuple, TypeAlias, TypeVar
 
 from oned.resources.hosts.model import Capacity
 
 T = TypeVar("T")
+
+Connections: TypeAlias = tuple[tuple[int, int], ...]
+"""Pairs of a NIC_ID and a network."""
 
 _IDS_SHOWN = 10
 
@@ -32,6 +36,7 @@ class DatastoreOffer(NamedTuple):
         refusal: why it cannot take the VM; empty if it can.
         is_native: it has the backend of the VM's images, and is preferred.
         is_shared: the disks need no space on the host.
+        score: its rank; the highest wins.
     """
 
     oid: int
@@ -40,21 +45,25 @@ class DatastoreOffer(NamedTuple):
     refusal: str = ""
     is_native: bool = True
     is_shared: bool = False
+    score: float = 0
 
-    def rank(self) -> tuple[bool, int]:
-        return not self.is_native, self.oid
+    def rank(self) -> tuple[bool, float, int]:
+        return not self.is_native, -self.score, self.oid
 
     def on_host(self, needs: Capacity) -> Capacity:
         return needs._replace(disk_mb=0) if self.is_shared else needs
 
 
 class Request(NamedTuple):
-    """A pending VM.
+    """A VM that needs a host.
 
     Attributes:
         clusters: those that have all of its images and networks; None if it has neither.
         uncleared_hosts: those that have yet to remove an earlier copy of it.
         hardware_refusal: why a host's PIN_POLICY, NUMA nodes or PCI devices do not suit it.
+        refusal: why a host's software, the VM's group or a cluster quota excludes a host.
+        group_needs: its needs plus those of the affined VMs that must follow it.
+        networks: chooses networks in a cluster, or raises ``NoPlacement``.
     """
 
     needs: Capacity
@@ -67,15 +76,66 @@ class Request(NamedTuple):
     has_architecture: Callable[[int], bool] = lambda _: True
     can_resume_on: Callable[[int], bool] = lambda _host: True
     hardware_refusal: Callable[[int], str] = lambda _host: ""
+    refusal: Callable[[int], str] = lambda _host: ""
+    group_needs: Capacity | None = None
+    networks: Callable[[int], Connections] = lambda _cluster: ()
 
 
 class Placement(NamedTuple):
     host: int
     datastore: int
+    networks: Connections = ()
 
 
 class NoPlacement(Exception):
     """The text is the reason, for the VM's SCHED_MESSAGE."""
+
+
+class _Condition(NamedTuple):
+    """A test of a host, with the reasons to give if all hosts fail it, and if one does."""
+
+    holds: Callable[[Request, HostOffer], bool]
+    for_all: str
+    for_one: str
+
+
+_CONDITIONS = (
+    _Condition(
+        lambda vm, host: vm.may_use_host(host.oid),
+        "User is not authorized to use any host",
+        "The VM's owner is not authorized to use it",
+    ),
+    _Condition(
+        lambda vm, host: vm.clusters is None or host.cluster in vm.clusters,
+        "No host is in a cluster that has the VM's images and networks",
+        "Its cluster lacks an image or network of the VM",
+    ),
+    _Condition(
+        lambda vm, host: vm.has_architecture(host.oid),
+        "No host can run the VM's architecture",
+        "It cannot run the VM's architecture",
+    ),
+    _Condition(
+        lambda vm, host: vm.accepts_host(host.oid),
+        "No host meets SCHED_REQUIREMENTS",
+        "It does not meet SCHED_REQUIREMENTS",
+    ),
+    _Condition(
+        lambda vm, host: host.oid not in vm.uncleared_hosts,
+        "The suitable hosts have not yet removed an earlier copy of the VM",
+        "It has not yet removed an earlier copy of the VM",
+    ),
+    _Condition(
+        lambda vm, host: vm.can_resume_on(host.oid),
+        "No suitable host has the VM_MAD with which the VM last ran",
+        "It lacks the VM_MAD with which the VM last ran",
+    ),
+    _Condition(
+        lambda vm, host: vm.has_port_on(host.oid),
+        "Requested VNC port already assigned to a VM",
+        "The requested VNC port is taken",
+    ),
+)
 
 
 def choose(
@@ -86,59 +146,56 @@ def choose(
     Raises:
         NoPlacement: none fits.
     """
+    hosts = _some(hosts, "No hosts enabled to run VMs")
+    for condition in _CONDITIONS:
+        hosts = _some(filter(partial(condition.holds, request), hosts), condition.for_all)
     stores: list[DatastoreOffer] = []
     lacking: dict[str, list[HostOffer]] = {}
-    for host in _suitable_hosts(request, hosts):
-        stores = stores or sorted(
-            _suitable_datastores(request, datastores), key=DatastoreOffer.rank
-        )
-        for store in stores:
-            if host.cluster in store.clusters:
-                lack = _lack(store.on_host(request.needs), host.free)
-                if not (lack := lack or request.hardware_refusal(host.oid)):
-                    return Placement(host.oid, store.oid)
-                lacking.setdefault(lack, []).append(host)
-    reasons = [f"{what} on hosts: {_ids(lacking[what])}" for what in sorted(lacking)]
+    for host in hosts:
+        stores = stores or _suitable_datastores(request, datastores)
+        if isinstance(result := _fit(request, host, stores), Placement):
+            return result
+        if result:
+            lacking.setdefault(result, []).append(host)
+    reasons = [f"{what} on hosts: {_ids(lacking[what])}" for what in sorted(lacking)[:_IDS_SHOWN]]
     raise NoPlacement(
         "; ".join(reasons) or "No system datastore is in the cluster of a suitable host"
     )
 
 
-def _suitable_hosts(request: Request, hosts: Iterable[HostOffer]) -> Iterator[HostOffer]:
-    hosts = _some(hosts, "No hosts enabled to run VMs")
-    hosts = _some(
-        (host for host in hosts if request.may_use_host(host.oid)),
-        "User is not authorized to use any host",
-    )
-    hosts = _some(
-        (host for host in hosts if request.clusters is None or host.cluster in request.clusters),
-        "No host is in a cluster that has the VM's images and networks",
-    )
-    hosts = _some(
-        (host for host in hosts if request.has_architecture(host.oid)),
-        "No host can run the VM's architecture",
-    )
-    hosts = _some(
-        (host for host in hosts if request.accepts_host(host.oid)),
-        "No host meets SCHED_REQUIREMENTS",
-    )
-    hosts = _some(
-        (host for host in hosts if host.oid not in request.uncleared_hosts),
-        "The suitable hosts have not yet removed an earlier copy of the VM",
-    )
-    hosts = _some(
-        (host for host in hosts if request.can_resume_on(host.oid)),
-        "No suitable host has the VM_MAD with which the VM last ran",
-    )
-    return _some(
-        (host for host in hosts if request.has_port_on(host.oid)),
-        "Requested VNC port already assigned to a VM",
-    )
+def examine(request: Request, host: HostOffer, datastores: Sequence[DatastoreOffer]) -> Placement:
+    """Like ``choose`` for a single host, with a reason that is about this host."""
+    for condition in _CONDITIONS:
+        if not condition.holds(request, host):
+            raise NoPlacement(condition.for_one)
+    result = _fit(request, host, _suitable_datastores(request, datastores))
+    if isinstance(result, Placement):
+        return result
+    raise NoPlacement(result or "Its cluster has no suitable system datastore")
 
 
-def _suitable_datastores(
-    request: Request, found: Iterable[DatastoreOffer]
-) -> Iterator[DatastoreOffer]:
+def _fit(request: Request, host: HostOffer, stores: list[DatastoreOffer]) -> Placement | str:
+    """Return the placement, or else a reason, which is empty if the host has no datastore."""
+    lack = ""
+    for store in stores:
+        if host.cluster in store.clusters and not (lack := _lack_of_room(request, host, store)):
+            reason = request.refusal(host.oid) or request.hardware_refusal(host.oid)
+            try:
+                return reason or Placement(host.oid, store.oid, request.networks(host.cluster))
+            except NoPlacement as no_network:
+                return str(no_network)
+    return lack
+
+
+def _lack_of_room(request: Request, host: HostOffer, store: DatastoreOffer) -> str:
+    lack = _lack(store.on_host(request.needs), host.free)
+    if lack or not request.group_needs:
+        return lack
+    lack = _lack(store.on_host(request.group_needs), host.free)
+    return lack and f"{lack} for all affined VMs"
+
+
+def _suitable_datastores(request: Request, found: Iterable[DatastoreOffer]) -> list[DatastoreOffer]:
     found = _some(found, "No system datastores found to run VMs")
     found = _some(
         (each for each in found if request.may_use_datastore(each.oid)),
@@ -146,10 +203,11 @@ def _suitable_datastores(
     )
     matching = (each for each in found if each.meets_requirements)
     found = sorted(_some(matching, "No system datastore meets SCHED_DS_REQUIREMENTS"))
-    return _some(
+    usable = _some(
         (each for each in found if not each.refusal),
         "; ".join(each.refusal for each in found[:_IDS_SHOWN]),
     )
+    return sorted(usable, key=DatastoreOffer.rank)
 
 
 def _some(candidates: Iterable[T], otherwise: str) -> Iterator[T]:

@@ -5,7 +5,10 @@ from __future__ import annotations
 from bisect import bisect_left, insort
 from collections.abc import Iterator
 
+from oned.model.calls.call import Call
 from oned.model.pools import xml
+from oned.model.pools.objects import Kind
+from oned.model.tables import rows
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import MONITORED, Capacity, Host
 from oned.resources.vms.scheduler.choice import HostOffer
@@ -69,3 +72,9 @@ class Offers:
             host = self.hosts[oid]
             self._attributes[oid] = xml.leaves(host.body()) | {"CURRENT_VMS": [*map(str, host.vms)]}
         return self._attributes[oid]
+
+
+def stored_ids(call: Call, kind: Kind) -> list[int]:
+    """List the ids of all objects of a kind, without waiting for changes in flight."""
+    query = rows.loose(kind.table, f"SELECT oid FROM {kind.table} ORDER BY oid")  # noqa: S608
+    return [int(oid or 0) for (oid,) in call.reader.rows(query.sql)]

@@ -10,17 +10,16 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.pools import xml
 from oned.model.vm_states import State
-from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import MONITORED, Host
-from oned.resources.vms import lifecycle, migration_methods, transitions
+from oned.resources.vms import affinity, lifecycle, migration_methods, transitions
 from oned.resources.vms.failover import evacuation
 from oned.resources.vms.migration.tables import MARKS, ROUTES
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations.migrate import SAVE
-from oned.resources.vms.scheduler import scheduling
-from oned.resources.vms.scheduler.choice import DatastoreOffer, NoPlacement, choose
+from oned.resources.vms.scheduler import demands
+from oned.resources.vms.scheduler.choice import NoPlacement, choose
 from oned.resources.vms.scheduler.offers import Offers
-from oned.resources.vms.scheduler.screening import Screening, requirements
+from oned.resources.vms.scheduler.screening import Screening
 
 
 def busy_hosts(call: Call) -> set[int]:
@@ -30,8 +29,17 @@ def busy_hosts(call: Call) -> set[int]:
 
 
 def screen(call: Call, oid: int, offers: Offers) -> Screening:
-    vm = call.load(Vm, oid)
-    return Screening(call, requirements(vm), offers)
+    return Screening(call, call.load(Vm, oid), offers)
+
+
+def keeps_memory(call: Call, vm: Vm) -> bool:
+    """Whether the scheduler would move the VM's guest without a reboot."""
+    settings = call.config.migration
+    return (
+        vm.lifecycle_state is State.RUNNING
+        and bool(settings.live_rescheds or settings.cold_mode == SAVE)
+        and not evacuation.has_fenced_home(call, vm)
+    )
 
 
 def plan(call: Call, oid: int, offers: Offers, screening: Screening) -> int | None:
@@ -56,21 +64,13 @@ def choose_host(
     """Choose another host for a VM, a busy one only if no other fits; or raise ``Failure``."""
     vm = call.load(Vm, oid)
     home = vm.current_history
-    store = call.load(Datastore, home.ds_id)
-    stores = [DatastoreOffer(store.oid, store.cluster_ids, True, is_shared=store.backend.is_shared)]
-    settings = call.config.migration
-    keeps_memory = (
-        vm.lifecycle_state is State.RUNNING
-        and bool(settings.live_rescheds or settings.cold_mode == SAVE)
-        and not evacuation.has_fenced_home(call, vm)
+    stores = [demands.own_datastore(call, vm)]
+    request = demands.build_request(
+        call, vm, offers, screening, keeps_memory=keeps_memory(call, vm)
     )
-    # The VM keeps its datastore, and gets another port if its own is taken.
-    request = scheduling.build_request(
-        call, vm, offers, screening, keeps_memory=keeps_memory
-    )._replace(has_port_on=lambda _host: True, may_use_datastore=lambda _datastore: True)
     others = [
         it
-        for it in offers.ranking
+        for it in screening.ordered(offers.ranking)
         if oid not in (host := offers.hosts[it.oid]).vms and host.vm_mad == home.vm_mad
     ]
     if not others:
@@ -88,6 +88,7 @@ def carry_out(call: Call, oid: int, host_id: int | None) -> None:
         if not vm.resched:
             draft.delete(MARKS, oid)
         elif host_id is not None and not vm.lock and call.load(Host, host_id).state == MONITORED:
+            affinity.check(call, vm, host_id, moves=True)
             if evacuation.has_fenced_home(call, vm):
                 host = call.load(Host, host_id)
                 evacuation.move(draft, draft.update(vm), host, enforce=True, by="the scheduler")

@@ -6,45 +6,37 @@ chosen hosts and checks them again, so it does not wait for changes to the other
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from copy import copy
 
-from oned.model.access.callers import Caller
-from oned.model.access.permissions import Right
-from oned.model.accounts.users import User
-from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.pools import objects, xml
-from oned.model.pools.objects import PoolObject
 from oned.model.tables.entry import Reader
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import MONITORED, Host
 from oned.resources.vms import (
+    affinity,
     allocation,
-    architectures,
     deployment,
-    holdings,
-    spec,
-    storing,
+    membership,
+    nics,
     transitions,
     vnc_ports,
     volumes,
 )
 from oned.resources.vms.dedicated import booking
-from oned.resources.vms.lifecycle.placements import PLACEMENTS, Role, last_booking
 from oned.resources.vms.model import Vm
+from oned.resources.vms.scheduler import demands, networks
 from oned.resources.vms.scheduler.choice import (
-    DatastoreOffer,
     NoPlacement,
     Placement,
-    Request,
     choose,
 )
 from oned.resources.vms.scheduler.offers import Offers
-from oned.resources.vms.scheduler.screening import DATASTORES, HOSTS, Screening, requirements
+from oned.resources.vms.scheduler.screening import Screening, requirements
 
 WAITING = (State.PENDING.value[0], State.CLONING.value[0])
 """The values of STATE in which the scheduler looks at a VM."""
@@ -79,6 +71,7 @@ class Batch:
         self._ranking = offers.ranking.copy()
         self._stores = {oid: copy(it) for oid, it in offers.datastores.items()}
         self._used: set[int] = set()
+        self._groups: set[int] = set()
         self._characters = 0
 
     @property
@@ -93,12 +86,16 @@ class Batch:
         """
         vm, placement = call.load(Vm, oid), None
         if _is_placeable(vm):
-            if requirements(vm) != self._screening.wanted:
+            if not self._admits(vm):
                 return False
-            request = build_request(call, vm, self._offers, self._screening)
-            stores = self._datastores(vm)
+            screening = self._screening
+            # The deployment checks cluster quotas anyway. Only a VM that has failed looks ahead.
+            request = demands.build_request(
+                call, vm, self._offers, screening, checks_quota="SCHED_MESSAGE" in vm.template
+            )
+            stores = {it.oid: it for it in demands.datastores(vm, screening, self._stores.values())}
             try:
-                placement = choose(request, self._ranking, list(stores.values()))
+                placement = choose(request, screening.ordered(self._ranking), list(stores.values()))
             except NoPlacement as reason:
                 if self.placements:
                     return False
@@ -109,6 +106,8 @@ class Batch:
             ):
                 return False
             self._used.add(placement.host)
+            if member := membership.of(vm):
+                self._groups.add(member.group_id)
             self._ranking.book(placement.host, stores[placement.datastore].on_host(request.needs))
             self._stores[placement.datastore].debit(volumes.system_mb(vm.spec.vectors("DISK")))
         self.placements[oid] = placement
@@ -116,47 +115,20 @@ class Batch:
         self._characters += len(stored[1]) if stored else 0
         return True
 
-    def _datastores(self, vm: Vm) -> dict[int, DatastoreOffer]:
-        return {
-            oid: DatastoreOffer(
-                oid,
-                it.cluster_ids,
-                self._screening.accepts(DATASTORES, oid),
-                volumes.refusal(vm, it),
-                oid == vm.current_history.ds_id
-                if storing.is_stored(vm)
-                else volumes.is_native(vm, it),
-                it.has_own_space and not volumes.host_mb(vm.spec.vectors("DISK"), it),
-            )
-            for oid, it in self._stores.items()
-        }
-
-
-def build_request(
-    call: Call, vm: Vm, offers: Offers, screening: Screening, *, keeps_memory: bool = False
-) -> Request:
-    """Describe what a VM needs of a host, and what its owner may use."""
-    may, port = _rights_of_owner(call, vm), vnc_ports.port_of(vm)
-    placed = PLACEMENTS.find(call.reader, vm=vm.oid) if vm.record else ()
-    refusal = booking.refusals(call, vm, last_booking(placed), keeps_memory=keeps_memory)
-    return Request(
-        holdings.capacity(vm),
-        spec.clusters(call, vm),
-        accepts_host=lambda host: screening.accepts(HOSTS, host),
-        has_port_on=lambda host: port is None or vnc_ports.is_free(call, host, port),
-        may_use_host=lambda host: may(Right.MANAGE, offers.hosts[host]),
-        may_use_datastore=lambda datastore: may(Right.USE, offers.datastores[datastore]),
-        has_architecture=lambda host: architectures.runs_on(vm, offers.hosts[host]),
-        uncleared_hosts=frozenset(it.host_id for it in placed if it.role == Role.RETIRED),
-        can_resume_on=lambda host: not storing.host_refusal(vm, offers.hosts[host]),
-        hardware_refusal=lambda host: refusal(offers.hosts[host]),
-    )
+    def _admits(self, vm: Vm) -> bool:
+        """Whether the screening and the stored groups still hold for a VM."""
+        if requirements(vm) != self._screening.wanted:
+            return False
+        if self.placements and (self._screening.is_single_use or nics.unconnected(vm)):
+            return False
+        member = membership.of(vm)
+        return member is None or member.group_id not in self._groups
 
 
 def screen(call: Call, oid: int, offers: Offers) -> Screening:
     """Begin to evaluate the requirements of a VM."""
     vm = call.load(Vm, oid)
-    return Screening(call, requirements(vm) if _is_placeable(vm) else {}, offers)
+    return Screening(call, vm if _is_placeable(vm) else None, offers)
 
 
 def plan(call: Call, oid: int, offers: Offers) -> Placement | None:
@@ -189,7 +161,9 @@ def _carry_out(draft: Draft, oid: int, placement: Placement | None) -> None:
         host, store = draft.edit(Host, placement.host), call.view(Datastore, placement.datastore)
         if host.state == MONITORED and store.is_enabled and not volumes.refusal(vm, store):
             deployment.check_capacity(vm, host)
-            deployment.deploy(draft, draft.update(vm), host, store, by="the scheduler")
+            affinity.check(call, vm, host.oid, moves=False)
+            networks.complete(draft, draft.update(vm), host.cluster_id, placement.networks)
+            deployment.deploy(draft, vm, host, store, by="the scheduler")
 
 
 def explain(call: Call, oid: int, reason: str) -> None:
@@ -204,10 +178,3 @@ def explain(call: Call, oid: int, reason: str) -> None:
 
 def _is_placeable(vm: Vm) -> bool:
     return vm.lifecycle_state is State.PENDING and vm.lock is None
-
-
-def _rights_of_owner(call: Call, vm: Vm) -> Callable[[Right, PoolObject], bool]:
-    user, rules = User.load(call.reader, vm.uid), call.rules
-    groups = frozenset(user.groups if user else ())
-    owner = Caller(vm.uid, vm.gid, vm.uname, vm.gname, groups, umask=0)
-    return lambda right, it: not access.refusal(owner, access.needs(right, it, it.KIND), rules)

@@ -1,4 +1,4 @@
-"""Evaluates requirements in slices, since a VM's owner decides how much they cost."""
+"""Evaluates a VM's requirements and ranks, or the zone's policies in place of its ranks."""
 
 from __future__ import annotations
 
@@ -7,93 +7,105 @@ from collections import ChainMap
 from collections.abc import Iterable, Iterator
 
 from oned.model.calls.call import Call
-from oned.model.calls.failures import action_error
 from oned.model.pools import xml
 from oned.resources.clusters import Cluster
+from oned.resources.datastores import Datastore
 from oned.resources.hosts import inventory_xml, reports
+from oned.resources.vms import nics
 from oned.resources.vms.model import Vm
-from oned.resources.vms.requirements import expressions
 from oned.resources.vms.requirements.expressions import Attributes
-from oned.resources.vms.requirements.patterns import Budget, TooExpensive
+from oned.resources.vms.scheduler import scoring
+from oned.resources.vms.scheduler.choice import HostOffer
+from oned.resources.vms.scheduler.networks import Candidates
 from oned.resources.vms.scheduler.offers import Offers
 
-STEPS_EACH = 50_000
-STEPS_MAX = 2_000_000
-"""What an expression may cost on one host or datastore, and on all of them."""
-
-SLICE_STEPS = 4000
-"""Steps between two pauses: a few milliseconds."""
-
-_LOOKUP_STEPS = 100
-"""What gathering the attributes of one host costs."""
-
 HOSTS, DATASTORES = "SCHED_REQUIREMENTS", "SCHED_DS_REQUIREMENTS"
+RANKS = {HOSTS: "SCHED_RANK", DATASTORES: "SCHED_DS_RANK"}
+
+_PACKING = 0
+_OF_SAMPLE = re.compile("MONITORING|TIMESTAMP|(FREE|USED)_(CPU|MEMORY)|NET[RT]X", re.IGNORECASE)
+_OF_INVENTORY = re.compile("PCI/|NODE/", re.IGNORECASE)
 
 _Attributes = dict[str, list[str]]
 
 
 def requirements(vm: Vm) -> dict[str, str]:
     """Return the VM's expressions, by attribute."""
-    return {name: text for name in (HOSTS, DATASTORES) if (text := vm.template.get(name))}
+    return {name: text for name in (*RANKS, *RANKS.values()) if (text := vm.template.get(name))}
 
 
 class Screening:
-    """Finds the hosts and datastores that meet a set of ``requirements``.
+    """Finds and ranks the hosts, datastores and networks for a VM, or for no VM at all.
 
     Attributes:
-        slices: each step of it does a bounded part of the work. It raises a ``Failure`` for an
-            expression that is malformed or too expensive.
+        wanted: its ``requirements``. Hosts and datastores suit all VMs that have the same.
+        networks: None unless it has NICs without a network.
+        slices: each step of it does a bounded part of the work, and may raise a ``Failure``.
     """
 
-    def __init__(self, call: Call, wanted: dict[str, str], offers: Offers) -> None:
-        self.wanted = wanted
-        self.slices = self._screen(call, offers)
-        self._accepted: dict[str, set[int]] = {}
+    def __init__(self, call: Call, vm: Vm | None, offers: Offers) -> None:
+        self.wanted = requirements(vm) if vm else {}
+        self.networks = Candidates(call, vm) if vm and nics.unconnected(vm) else None
+        self.slices = self._screen(call, offers) if vm else iter(())
+        self._config = call.config
+        hosts, stores = self._config.host_policy, self._config.datastore_policy
+        # Packing and striping need no expression, which keeps them fast.
+        defaults = {
+            HOSTS: ("", "", "FREE_CPU", hosts.rank, "PRIORITY")[hosts.policy],
+            DATASTORES: ("", "", stores.rank, "PRIORITY")[stores.policy],
+        }
+        self._ranks = {name: self.wanted.get(RANKS[name], defaults[name]) for name in RANKS}
+        self._has_no_vm = vm is None
+        self._scores: dict[str, dict[int, float]] = {}
+
+    @property
+    def is_single_use(self) -> bool:
+        """Whether the next VM needs a new screening, even with the same requirements."""
+        ranks_vary = any(it not in ("", "PRIORITY") for it in self._ranks.values())
+        return ranks_vary or self._has_no_vm or self.networks is not None
 
     def accepts(self, requirement: str, oid: int) -> bool:
-        return requirement not in self._accepted or oid in self._accepted[requirement]
+        return requirement not in self._scores or oid in self._scores[requirement]
+
+    def ordered(self, striped: Iterable[HostOffer]) -> Iterable[HostOffer]:
+        """Sort the best host first. Hosts of equal rank keep their order."""
+        if self._ranks[HOSTS]:
+            scores = self._scores.get(HOSTS, {})
+            return sorted(striped, key=lambda host: -scores.get(host.oid, 0))
+        if self._config.host_policy.policy == _PACKING:
+            return sorted(striped, key=lambda host: -host.vms)
+        return striped
+
+    def score(self, store: Datastore) -> float:
+        if self._ranks[DATASTORES]:
+            return self._scores.get(DATASTORES, {}).get(store.oid, 0)
+        return -store.free_mb if self._config.datastore_policy.policy == _PACKING else store.free_mb
 
     def _screen(self, call: Call, offers: Offers) -> Iterator[None]:
         stores = ((it.oid, xml.leaves(it.body())) for it in list(offers.datastores.values()))
-        names_inventory = re.search("PCI/|NODE/", self.wanted.get(HOSTS, ""), re.IGNORECASE)
-        hosts = _host_attributes(call, offers, with_inventory=bool(names_inventory))
+        hosts = _host_attributes(call, offers, f"{self.wanted.get(HOSTS)} {self._ranks[HOSTS]}")
         for name, candidates in ((HOSTS, hosts), (DATASTORES, stores)):
-            try:
-                if name in self.wanted:
-                    yield from self._evaluate(name, candidates)
-            except expressions.ExpressionError as error:
-                raise action_error(f"Error in {name}: {error}") from None
-            except TooExpensive:
-                raise action_error(
-                    f"Error in {name}: it takes more than {STEPS_EACH} steps for one candidate or"
-                    f" {STEPS_MAX} for all. Use fewer comparisons or simpler patterns"
-                ) from None
-
-    def _evaluate(self, name: str, candidates: Iterable[tuple[int, Attributes]]) -> Iterator[None]:
-        requirement = expressions.parse(self.wanted[name])
-        accepted = self._accepted[name] = set()
-        total, unpaused = Budget(STEPS_MAX), 0
-        for oid, attributes in candidates:
-            if requirement(attributes, budget := Budget(STEPS_EACH)):
-                accepted.add(oid)
-            total.spend(budget.spent)
-            unpaused += budget.spent + _LOOKUP_STEPS
-            if unpaused >= SLICE_STEPS:
-                unpaused = 0
-                yield
+            requirement, rank = self.wanted.get(name, ""), self._ranks[name]
+            if requirement or rank:
+                self._scores[name] = yield from scoring.score(name, requirement, rank, candidates)
+        if self.networks:
+            yield from self.networks.search()
 
 
-def _host_attributes(
-    call: Call, offers: Offers, *, with_inventory: bool
-) -> Iterator[tuple[int, Attributes]]:
-    """Yield each host's attributes: its own, then its last report's, then its cluster's."""
+def _host_attributes(call: Call, offers: Offers, named: str) -> Iterator[tuple[int, Attributes]]:
+    """Yield each host's attributes: its own, then its last report's, then its cluster's.
+
+    Those that are costly to gather are left out unless they occur in ``named``.
+    """
     inherited: dict[int, _Attributes] = {}
+    with_sample, with_inventory = _OF_SAMPLE.search(named), _OF_INVENTORY.search(named)
     for host in filter(None, map(offers.hosts.get, list(offers.hosts))):  # may change in a pause
         if host.cluster_id not in inherited:
             template = call.load(Cluster, host.cluster_id).template.to_xml("CLUSTER_TEMPLATE")
             inherited[host.cluster_id] = xml.leaves(f"<HOST>{template}</HOST>")
-        sample = xml.leaves(reports.with_sample(call, host.oid, "<HOST><MONITORING/></HOST>"))
-        own = offers.attributes(host.oid)
+        own, sample = offers.attributes(host.oid), {}
+        if with_sample:
+            sample = xml.leaves(reports.with_sample(call, host.oid, "<HOST><MONITORING/></HOST>"))
         if with_inventory:
             own = xml.leaves(inventory_xml.fill(call, host.oid, host.body())) | own
         yield host.oid, ChainMap[str, list[str]](own, sample, inherited[host.cluster_id])

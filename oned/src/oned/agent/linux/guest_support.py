@@ -1,0 +1,49 @@
+"""Finds the optional programs and firmware that some guests need."""
+
+from __future__ import annotations
+
+import json
+import os
+from contextlib import suppress
+from glob import glob
+
+from oned.agent.errors import Failed
+from oned.agent.linux import programs
+
+_DESCRIPTORS = ("usr/share/qemu/firmware", "etc/qemu/firmware")
+_LOADERS = ("usr/share/*VMF/*_CODE*.fd", "usr/share/edk2/*/*_CODE*.fd")
+
+
+def attributes(root: str = "/") -> dict[str, str]:
+    """Return them as host attributes. None is empty, since a missing one means unknown."""
+    emulated = {it for it in ("aarch64", "x86_64") if _is_installed(f"qemu-system-{it}")}
+    loaders = [path for pattern in _LOADERS for path in glob(os.path.join(root, pattern))]
+    return {
+        "GUEST_ARCHS": " ".join(sorted({os.uname().machine, *emulated})),
+        "SWTPM": "YES" if _is_installed("swtpm") else "NO",
+        "UEFI_FIRMWARE": " ".join(sorted(_described(root)) + sorted(loaders)) or "NONE",
+    }
+
+
+def _described(root: str) -> set[str]:
+    """List the firmware that libvirt can select by itself, such as x86_64 and x86_64-secure."""
+    paths = {
+        os.path.basename(path): path  # a later directory overrides
+        for directory in _DESCRIPTORS
+        for path in glob(os.path.join(root, directory, "*.json"))
+    }
+    found: set[str] = set()
+    for path in paths.values():
+        with suppress(OSError, ValueError, LookupError, TypeError), open(path) as file:
+            descriptor = json.load(file)
+            if "uefi" in descriptor["interface-types"]:
+                suffix = "-secure" if "enrolled-keys" in descriptor["features"] else ""
+                found.update(it["architecture"] + suffix for it in descriptor["targets"])
+    return found
+
+
+def _is_installed(program: str) -> bool:
+    try:
+        return bool(programs.find(program))
+    except Failed:
+        return False

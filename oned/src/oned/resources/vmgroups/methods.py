@@ -1,0 +1,198 @@
+"""``one.vmgroup.*``."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+
+from oned.model.access.permissions import Right
+from oned.model.calls.access import create
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft, save
+from oned.model.calls.failures import internal_error
+from oned.model.calls.registry import Registry, integer, template
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import checks, footprint, ownership, verbs
+from oned.model.common.resource import Resource
+from oned.model.pools.objects import NO_OID
+from oned.resources.vmgroups import rules
+from oned.resources.vmgroups.model import MEMBERS, Role, VmGroup
+from oned.template import Template, Vector
+
+SIZE_MAX = 64 * 1024
+
+_KIND = VmGroup.KIND
+
+
+def _with_members(call: Call, oid: int, body: str) -> str:
+    if not (members := MEMBERS.find(call.reader, group_id=oid)):
+        return body
+    group = VmGroup.parse(body)
+    for role in group.roles:
+        if vms := [str(it.vm) for it in members if it.role == role["NAME"]]:
+            role["VMS"] = ",".join(vms)
+    return group.body()
+
+
+def _updated(call: Call, group: VmGroup, old: Template) -> None:
+    count = MEMBERS.count(call.reader, group.oid)
+    if count and any(group.template.values(kind) != old.values(kind) for kind in rules.KINDS):
+        raise internal_error(f"Cannot update template. VM Group has {count} VMs")
+    for given in _take_roles(group.template):
+        if role := group.find_role("NAME", _items(given).get("NAME", "")):
+            role.update(_items(given))
+        else:
+            _add(group, given)
+
+
+def _validator(call: Call, uid: int, oid: int) -> Callable[[VmGroup], None]:
+    check_quota = footprint.limit(_KIND, call, uid, oid)
+
+    def check(group: VmGroup) -> None:
+        if len(group.body()) > SIZE_MAX:
+            raise internal_error(f"A VM group has {SIZE_MAX >> 10} KiB at most")
+        rules.Rules(group)
+        check_quota(group)
+
+    return check
+
+
+def _delete_members(draft: Draft, group: VmGroup) -> None:
+    for member in draft.find(MEMBERS, group_id=group.oid):
+        draft.delete(MEMBERS, group.oid, member.vm)
+
+
+RESOURCE: Resource[VmGroup] = Resource(
+    noun="vmgroup",
+    model=VmGroup,
+    schema=rules.GROUP,
+    after_update=_updated,
+    quota=_validator,
+    cascade=_delete_members,
+    show=_with_members,
+)
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods of VM groups."""
+    text, role = template("template"), integer("role_id")
+    registry.write(
+        "one.vmgroup.allocate",
+        _allocate,
+        text,
+        rights=verbs.needed(Right.CREATE, _KIND),
+        summary="Create a VM group",
+    )
+    for verb, handler, parameters, summary in (
+        ("add", _add_role, [text], "Add a role to a VM group"),
+        ("update", _update_role, [role, text], "Change the given attributes of a role"),
+        ("delete", _delete_role, [role], "Delete a role that has no VMs"),
+    ):
+        registry.write(
+            f"one.vmgroup.role{verb}",
+            handler,
+            *(integer("id"), *parameters),
+            rights=verbs.needed(Right.MANAGE, _KIND),
+            summary=summary,
+        )
+    verbs.register_info(registry, RESOURCE)
+    verbs.register_filtered_pool_info(registry, RESOURCE)
+    verbs.register_update(registry, RESOURCE)
+    verbs.register_rename(registry, RESOURCE)
+    verbs.register_delete(registry, RESOURCE)
+    ownership.register_chmod(registry, RESOURCE)
+    ownership.register_chown(registry, RESOURCE)
+    ownership.register_lock(registry, RESOURCE)
+
+
+def _allocate(call: Call, given: TemplateArgument) -> int:
+    new = given.accept()
+    call.authorize(create(_KIND))
+    if not (name := new.get("NAME")):
+        raise internal_error("No NAME in template for VM group.")
+    verbs.check_free_name(call, RESOURCE, name)
+    checks.validate(rules.GROUP, new)
+    new.remove("NAME")
+    group = call.own(VmGroup(name=name, template=new))
+    for role in _take_roles(new):
+        _add(group, role)
+    _validator(call, group.uid, NO_OID)(group)
+    with Draft(call) as draft:
+        return draft.insert(group).oid
+
+
+@contextmanager
+def _editing(call: Call, oid: int) -> Iterator[VmGroup]:
+    group = call.load_authorized(VmGroup, oid, Right.MANAGE)
+    yield group
+    _validator(call, group.uid, oid)(group)
+    save(call, group)
+
+
+def _add_role(call: Call, oid: int, given: TemplateArgument) -> int:
+    with _editing(call, oid) as group:
+        _add(group, _single_role(given))
+    return oid
+
+
+def _update_role(call: Call, oid: int, role_id: int, given: TemplateArgument) -> int:
+    with _editing(call, oid) as group:
+        role, items = _role(group, role_id, "update"), _items(_single_role(given))
+        if (name := items.get("NAME", role["NAME"])) != role["NAME"]:
+            _check_name(group, name)
+            _check_unused(call, group, role, "rename")
+        role.update(items)
+    return oid
+
+
+def _delete_role(call: Call, oid: int, role_id: int) -> int:
+    with _editing(call, oid) as group:
+        role = _role(group, role_id, "delete")
+        _check_unused(call, group, role, "delete")
+        group.roles.remove(role)
+    return oid
+
+
+def _role(group: VmGroup, role_id: int, verb: str) -> Role:
+    if role := group.find_role("ID", str(role_id)):
+        return role
+    raise internal_error(f"Unable to {verb} role {role_id}, the role doesn't exist")
+
+
+def _check_unused(call: Call, group: VmGroup, role: Role, verb: str) -> None:
+    if any(it.role == role["NAME"] for it in MEMBERS.find(call.reader, group_id=group.oid)):
+        raise internal_error(f"Unable to {verb} role {role['ID']}, the role has assigned VMs")
+
+
+def _check_name(group: VmGroup, name: str) -> None:
+    if not name:
+        raise internal_error("Missing NAME in VM group role")
+    if group.find_role("NAME", name):
+        raise internal_error(f"Role already exists: {name}")
+
+
+def _take_roles(given: Template) -> list[Vector]:
+    found = given.vectors("ROLE")
+    given.remove("ROLE")
+    return found
+
+
+def _single_role(given: TemplateArgument) -> Vector:
+    new = given.accept()
+    if (role := new.vector("ROLE")) is None or len(new) != 1:
+        raise internal_error("Give one ROLE = [ ... ] and nothing else")
+    checks.validate(rules.ROLE, role)
+    return role
+
+
+def _items(given: Mapping[str, str]) -> Role:
+    return {key: value.strip() for key, value in given.items() if key not in ("ID", "VMS")}
+
+
+def _add(group: VmGroup, given: Vector) -> None:
+    role = _items(given)
+    _check_name(group, role.get("NAME", ""))
+    if len(group.roles) >= rules.ROLES_MAX:
+        raise internal_error(f"Maximum number of roles in a VM Group reached ({rules.ROLES_MAX})")
+    role["ID"] = str(max((int(it["ID"]) for it in group.roles), default=-1) + 1)
+    group.roles.append(role)

@@ -1,0 +1,65 @@
+"""A VM group as it is stored. Its members are rows of their own."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import ClassVar, NamedTuple, TypeAlias
+
+from oned.model.access.acl import ObjectType
+from oned.model.pools import xml
+from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, Element
+from oned.model.pools.objects import Kind, PoolObject
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+
+Role: TypeAlias = dict[str, str]
+
+NOWHERE = -1
+
+
+def _write_roles(roles: list[Role]) -> str:
+    inner = [xml.record("ROLE", dict(sorted(role.items()))) for role in roles]
+    return f"<ROLES>{''.join(inner)}</ROLES>"
+
+
+@dataclass(slots=True, kw_only=True)
+class VmGroup(PoolObject):
+    """A VM group. The rules between its roles are in its template."""
+
+    KIND: ClassVar[Kind] = Kind(
+        type=ObjectType.VMGROUP,
+        root="VM_GROUP",
+        elements=(
+            *(ID, *OWNER, NAME, PERMISSIONS, LOCK),
+            Element("roles", "ROLES", _write_roles, lambda body: body.nested("ROLES")),
+            TEMPLATE,
+        ),
+        taken_by="VMGroup",
+        per_owner=True,
+        called="vm group",
+        stored_in="vmgroup_pool",
+        has_sizes=True,
+        level=Level.OPERATIONS,
+    )
+
+    roles: list[Role] = field(default_factory=list)
+
+    def find_role(self, key: str, value: str) -> Role | None:
+        return next((role for role in self.roles if role[key] == value), None)
+
+
+class Member(NamedTuple):
+    """A VM in a role, with its host and the target of its open migration."""
+
+    group_id: int
+    vm: int
+    role: str
+    host_id: int = NOWHERE
+    target_id: int = NOWHERE
+
+    @property
+    def destination(self) -> int:
+        return self.host_id if self.target_id == NOWHERE else self.target_id
+
+
+MEMBERS = Table("vmgroup_members", Member, key=2, level=Level.OPERATIONS)

@@ -1,0 +1,28 @@
+"""Ranks, VM groups, and NICs whose network the scheduler chooses."""
+
+from __future__ import annotations
+
+from oned.resources.vms.attributes.topic import Topic
+from oned.template.ranks import RANK
+from oned.template.types import TEXT, Choice, Integer, is_off
+
+RANKS = ("SCHED_RANK", "SCHED_DS_RANK", "RANK")
+
+
+class _NetworkMode(Choice):
+    """Release 0.2 also accepted NO for manual."""
+
+    def parse(self, text: str) -> str:
+        return "NO" if is_off(text) else super().parse(text)
+
+
+TOPIC = Topic(
+    devices={
+        "NIC": {"NETWORK_MODE": _NetworkMode("manual", "auto", later=("dummy",))},
+        "VMGROUP": {
+            **dict.fromkeys(("VMGROUP_ID", "VMGROUP_UID"), Integer(0)),
+            **dict.fromkeys(("VMGROUP_NAME", "VMGROUP_UNAME", "ROLE"), TEXT),
+        },
+    },
+    others=dict.fromkeys(RANKS, RANK),
+)

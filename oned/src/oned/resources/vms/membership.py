@@ -1,0 +1,61 @@
+"""Keeps a VM's VMGROUP and its row in that group in step."""
+
+from __future__ import annotations
+
+from oned.model.access.permissions import Right
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error, internal_error
+from oned.model.common import references
+from oned.resources.vmgroups.model import MEMBERS, Member, VmGroup
+from oned.resources.vms import attributes
+from oned.resources.vms.model import Vm
+from oned.template import Template, Vector
+
+MEMBERS_MAX = 4096
+
+
+def of(vm: Vm) -> Member | None:
+    """Return the VM's group and role, without hosts. The group may have been deleted."""
+    named = vm.spec.vector("VMGROUP")
+    return Member(int(named["VMGROUP_ID"]), vm.oid, named["ROLE"]) if named else None
+
+
+def resolve(draft: Draft, vm: Vm) -> None:
+    """Add a new VM to the group that its template names."""
+    for given in attributes.take(vm, "VMGROUP"):
+        if "ROLE" not in given:
+            raise internal_error("Missing role name in VM Group definition")
+        given["VMGROUP"] = given.get("VMGROUP_NAME", "")
+        join(draft, vm, references.find_id(draft.call, VmGroup.KIND, given, vm.uid), given["ROLE"])
+
+
+def check_update(vm: Vm, old: Template) -> None:
+    """Refuse a new VMGROUP in USER_TEMPLATE, where it would have no effect."""
+    known = [
+        attributes.items("VMGROUP", it) for each in (old, vm.spec) for it in each.vectors("VMGROUP")
+    ]
+    if any(
+        attributes.items("VMGROUP", it) not in ({}, *known) for it in vm.template.vectors("VMGROUP")
+    ):
+        raise action_error("An update cannot change VMGROUP. Use: onevm vmgroup-add")
+
+
+def join(draft: Draft, vm: Vm, group_id: int, role: str) -> None:
+    group = draft.call.load_authorized(VmGroup, group_id, Right.USE)
+    if not group.find_role("NAME", role):
+        raise action_error(f"Role does not exist in VM Group {group_id}: {role[:128]}")
+    if MEMBERS.count(draft.call.reader, group_id) >= MEMBERS_MAX:
+        raise action_error(f"A VM group has {MEMBERS_MAX} VMs at most")
+    vm.spec.set("VMGROUP", Vector({"VMGROUP_ID": str(group_id), "ROLE": role}))
+    draft.put(MEMBERS, Member(group_id, vm.oid, role))
+
+
+def release(draft: Draft, vm: Vm) -> None:
+    if member := of(vm):
+        draft.delete(MEMBERS, member.group_id, vm.oid)
+
+
+def locate(draft: Draft, vm: Vm, home: int, target: int) -> None:
+    """Record the hosts of a VM, if it is in a group."""
+    if (member := of(vm)) and draft.get(MEMBERS, member.group_id, vm.oid):
+        draft.put(MEMBERS, member._replace(host_id=home, target_id=target))

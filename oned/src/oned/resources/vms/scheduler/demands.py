@@ -1,0 +1,119 @@
+"""Describes what a VM needs of hosts and datastores, in the terms of ``choice``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from functools import cache, partial
+
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Failure
+from oned.model.common import usage
+from oned.resources.datastores import Datastore
+from oned.resources.hosts.model import Capacity
+from oned.resources.vms import affinity, architectures, holdings, spec, storing, vnc_ports, volumes
+from oned.resources.vms.dedicated import booking
+from oned.resources.vms.failover import evacuation
+from oned.resources.vms.lifecycle.placements import PLACEMENTS, Role, last_booking
+from oned.resources.vms.model import Vm
+from oned.resources.vms.scheduler import owners, software
+from oned.resources.vms.scheduler.choice import DatastoreOffer, Request
+from oned.resources.vms.scheduler.offers import Offers
+from oned.resources.vms.scheduler.screening import DATASTORES, HOSTS, RANKS, Screening
+
+
+def build_request(
+    call: Call,
+    vm: Vm,
+    offers: Offers,
+    screening: Screening,
+    *,
+    keeps_memory: bool = False,
+    checks_quota: bool = True,
+    planned: Mapping[int, int] | None = None,
+) -> Request:
+    """Describe what a VM needs of its first or next host, and what its owner may use.
+
+    A VM that moves keeps its datastore, and gets another port if its own is taken. ``planned`` has
+    the targets of other VMs whose migrations have not begun.
+    """
+    moves, may = vm.lifecycle_state.is_on_host, owners.rights(call, owners.of(call, vm))
+    port = None if moves else vnc_ports.port_of(vm)
+    placed = PLACEMENTS.find(call.reader, vm=vm.oid) if vm.record else ()
+    hardware = booking.refusals(call, vm, last_booking(placed), keeps_memory=keeps_memory)
+    missing, group = software.refusals(vm), affinity.load(call, vm, moves=moves, planned=planned)
+    quota = cache(partial(_quota_refusal, call, vm)) if checks_quota else None
+    # After a host failure, restarting some of the affined VMs is better than restarting none.
+    followers = group.followers if group and not evacuation.has_fenced_home(call, vm) else []
+    own = holdings.capacity(vm)
+
+    def refusal(oid: int) -> str:
+        host = offers.hosts[oid]
+        return (
+            missing(host)
+            or (group and group.refusal(oid))
+            or (quota and quota(host.cluster_id))
+            or ""
+        )
+
+    return Request(
+        own,
+        spec.clusters(call, vm),
+        accepts_host=lambda host: screening.accepts(HOSTS, host),
+        has_port_on=lambda host: port is None or vnc_ports.is_free(call, host, port),
+        may_use_host=lambda host: may(Right.MANAGE, offers.hosts[host]),
+        may_use_datastore=lambda store: moves or may(Right.USE, offers.datastores[store]),
+        has_architecture=lambda host: architectures.runs_on(vm, offers.hosts[host]),
+        uncleared_hosts=frozenset(it.host_id for it in placed if it.role == Role.RETIRED),
+        can_resume_on=lambda host: (
+            offers.hosts[host].vm_mad == vm.current_history.vm_mad
+            if moves
+            else not storing.host_refusal(vm, offers.hosts[host])
+        ),
+        refusal=refusal,
+        hardware_refusal=lambda host: hardware(offers.hosts[host]),
+        group_needs=_total(own, *map(holdings.capacity, followers)) if followers else None,
+        networks=cache(screening.networks.choose) if screening.networks else lambda _cluster: (),
+    )
+
+
+def _total(*needs: Capacity) -> Capacity:
+    return Capacity(*map(sum, zip(*needs, strict=True)))
+
+
+def _quota_refusal(call: Call, vm: Vm, cluster: int) -> str:
+    if vm.lifecycle_state.is_on_host and vm.current_history.cid == cluster:
+        return ""
+    amounts = holdings.usage(vm).items()
+    added = {("VM", str(cluster), key[2]): it for key, it in amounts if key[:2] == ("VM", "")}
+    try:
+        usage.charge(Draft(call), vm.uid, vm.gid, added)
+    except Failure as failure:
+        return failure.text.rstrip(".")
+    return ""
+
+
+def datastores(vm: Vm, screening: Screening, found: Iterable[Datastore]) -> list[DatastoreOffer]:
+    """Describe system datastores for a VM that has no host."""
+    has_own_rank = RANKS[DATASTORES] in screening.wanted
+    return [
+        DatastoreOffer(
+            it.oid,
+            it.cluster_ids,
+            screening.accepts(DATASTORES, it.oid),
+            volumes.refusal(vm, it),
+            it.oid == vm.current_history.ds_id
+            if storing.is_stored(vm)
+            else has_own_rank or volumes.is_native(vm, it),
+            it.has_own_space and not volumes.host_mb(vm.spec.vectors("DISK"), it),
+            screening.score(it),
+        )
+        for it in found
+    ]
+
+
+def own_datastore(call: Call, vm: Vm) -> DatastoreOffer:
+    """Describe the system datastore of a VM that moves."""
+    store = call.view(Datastore, vm.current_history.ds_id)
+    return DatastoreOffer(store.oid, store.cluster_ids, True, is_shared=store.backend.is_shared)

@@ -1,0 +1,140 @@
+"""Chooses networks for the NICs with NETWORK_MODE = auto, at a VM's first deployment."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Failure, action_error
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import checks
+from oned.model.pools import xml
+from oned.resources.networks import views
+from oned.resources.networks.model import Network
+from oned.resources.vms import context, holdings, nics, spec
+from oned.resources.vms.model import Vm
+from oned.resources.vms.requirements.expressions import Attributes
+from oned.resources.vms.scheduler import owners, scoring
+from oned.resources.vms.scheduler.choice import Connections, NoPlacement
+from oned.resources.vms.scheduler.offers import stored_ids
+from oned.template import types
+
+EXTRA_MAX = 16 * 1024
+
+
+class Candidates:
+    """The best networks in each cluster for the NICs of one VM."""
+
+    def __init__(self, call: Call, vm: Vm) -> None:
+        self._call, self._vm = call, vm
+        self._nics = {int(nic["NIC_ID"]): nic for nic in nics.unconnected(vm)}
+        self._best: defaultdict[tuple[int, int], list[int]] = defaultdict(list)  # by NIC, cluster
+        self._reasons: dict[int, str] = {}
+        self._clusters: dict[int, frozenset[int]] = {}
+
+    def search(self) -> Iterator[None]:
+        """Find them, in slices."""
+        call, usable = self._call, dict[int, Attributes]()
+        may = owners.rights(call, owners.of(call, self._vm))
+        for oid in stored_ids(call, Network.KIND):
+            if (network := Network.load(call.reader, oid)) and may(Right.USE, network):
+                usable[oid] = xml.leaves(views.in_list(call, oid, network.body()))
+                self._clusters[oid] = network.cluster_ids
+            yield
+        settings = call.config.network_policy
+        default = ("USED_LEASES", "-USED_LEASES", settings.rank, "PRIORITY")[settings.policy]
+        for number, nic in self._nics.items():
+            name, rank = "SCHED_REQUIREMENTS", nic.get("SCHED_RANK", default)
+            scores = yield from scoring.score(
+                f"NIC/{name}", nic.get(name, ""), rank, usable.items()
+            )
+            self._reasons[number] = (
+                f"No virtual network meets {name} for NIC {number}"
+                if usable
+                else f"User is not authorized to use any virtual network for NIC {number}"
+            )
+            for oid in sorted(scores, key=scores.__getitem__, reverse=True):
+                # With as many networks as there are NICs, the others cannot take them all.
+                if any(len(self._best[number, it]) < len(self._nics) for it in self._clusters[oid]):
+                    self._try(number, oid)
+                    yield
+
+    def _try(self, number: int, oid: int) -> None:
+        """Keep a network if a lease and the quota for it are available."""
+        copy = replace(self._vm, spec=self._vm.spec.copy())
+        try:
+            connect(Draft(self._call.again()), copy, ((number, oid),))
+        except Failure as failure:
+            self._reasons[number] = f"No network for NIC {number} ({failure.text.rstrip('.')})"
+        else:
+            for cluster in self._clusters[oid]:
+                self._best[number, cluster].append(oid)
+
+    def choose(self, cluster: int) -> Connections:
+        """Give each NIC a network of a cluster, or raise ``NoPlacement``."""
+        options = {number: self._best[number, cluster] for number in self._nics}
+        for number, found in options.items():
+            if not found:
+                raise NoPlacement(self._reasons[number])
+        if not self._call.config.scheduler.different_networks:
+            return tuple((number, found[0]) for number, found in options.items())
+        holders: dict[int, int] = {}
+        if not all(_match(number, options, holders, set()) for number in options):
+            raise NoPlacement("Too few virtual networks to give each NIC a different one")
+        return tuple(sorted((number, oid) for oid, number in holders.items()))
+
+
+def _match(
+    nic: int, options: Mapping[int, list[int]], holders: dict[int, int], seen: set[int]
+) -> bool:
+    """Give a NIC its best free network, or one whose holder can take another."""
+    for oid in sorted(options[nic], key=holders.__contains__):
+        if oid not in seen:
+            seen.add(oid)
+            if oid not in holders or _match(holders[oid], options, holders, seen):
+                holders[oid] = nic
+                return True
+    return False
+
+
+def connect(draft: Draft, vm: Vm, connections: Connections) -> None:
+    """Take the leases with the rights and quotas of the VM's owner, and complete its context."""
+    with owners.acting_for(draft.call, vm), holdings.recounted(draft, vm, check=True):
+        for number, network_id in connections:
+            context.add_nic(draft, vm, nics.connect(draft, vm, number, network_id))
+
+
+def complete(draft: Draft, vm: Vm, cluster: int, connections: Connections) -> None:
+    """Connect NICs for a deployment, and choose networks for those that are not named."""
+    if not connections and not nics.unconnected(vm):
+        return
+    for _, oid in connections:
+        if cluster not in draft.call.view(Network, oid).clusters:
+            raise action_error(f"Virtual network [{oid}] is not in the host's cluster [{cluster}]")
+    connect(draft, vm, connections)
+    if nics.unconnected(vm):
+        candidates = Candidates(draft.call, vm)
+        list(candidates.search())
+        try:
+            connect(draft, vm, candidates.choose(cluster))
+        except NoPlacement as reason:
+            raise action_error(str(reason)) from None
+    spec.set_automatic_requirements(vm, sorted(spec.clusters(draft.call, vm) or ()))
+    spec.check_size(vm)
+
+
+def read_connections(extra: str) -> Connections:
+    """Read the template that ``one.vm.deploy`` takes."""
+    if len(extra) > EXTRA_MAX:
+        raise action_error(f"The template has {EXTRA_MAX >> 10} KiB at most")
+    given, kind = TemplateArgument.parse(extra).accept(), types.Integer(0)
+    if len(given) != len(given.vectors("NIC")):
+        raise action_error("The template may only have NIC = [ NIC_ID = ..., NETWORK_ID = ... ]")
+    return tuple(
+        (checks.required(nic, "NIC_ID", kind), checks.required(nic, "NETWORK_ID", kind))
+        for nic in given.vectors("NIC")
+    )

@@ -1,0 +1,121 @@
+"""Greedy heuristics that balance or pack hosts.
+
+A VM moves at most once, and no move relies on room that another one frees. So the moves may run in
+any order, and any of them may fail.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import takewhile
+from typing import NamedTuple, TypeAlias
+
+from oned.resources.hosts.model import Capacity
+from oned.resources.vms.scheduler.scoring import Sliced
+
+SEARCHES_MAX = 4096
+"""How often one plan looks for a target."""
+
+MARGIN = 1.25
+"""A target must stay below its source even if the VM were this much larger, to avoid churn."""
+
+
+class Guest(NamedTuple):
+    """A VM. ``amounts`` are its booked CPU, booked memory and used CPU."""
+
+    oid: int
+    host_id: int
+    ds_id: int
+    needs: Capacity
+    amounts: tuple[float, ...]
+
+
+@dataclass(eq=False)
+class Bin:
+    """A host. ``scales`` turn the amounts of a guest into a part of its load."""
+
+    oid: int
+    free: Capacity
+    scales: tuple[float, ...]
+    guests: list[Guest]
+
+    def __post_init__(self) -> None:
+        self.load: float = sum(map(self.share, self.guests))
+
+    def share(self, guest: Guest) -> float:
+        return sum(it * scale for it, scale in zip(guest.amounts, self.scales, strict=True))
+
+    def has_room(self, guest: Guest) -> bool:
+        return guest.needs.cpu <= self.free.cpu and guest.needs.memory_kb <= self.free.memory_kb
+
+    def book(self, guest: Guest, sign: int) -> None:
+        self.load += sign * self.share(guest)
+        self.free = Capacity(*(a - sign * b for a, b in zip(self.free, guest.needs, strict=True)))
+
+
+Search: TypeAlias = Callable[[Guest, Sequence[Bin], Mapping[int, int]], Sliced[Bin | None]]
+"""Finds the first of the hosts that a VM may move to, given the targets of other VMs."""
+
+
+class Optimizer:
+    """Computes ``moves``: the target of each guest that should migrate."""
+
+    def __init__(self, hosts: list[Bin], search: Search, most_moves: int) -> None:
+        self.moves: dict[Guest, Bin] = {}
+        self._hosts, self._search, self._most = hosts, search, most_moves
+        self._searches = 0
+
+    def balance(self) -> Sliced[None]:
+        """Move VMs from the most loaded host to less loaded ones, while that evens them out."""
+        sources = self._hosts.copy()
+        while sources and self._may_add(1):
+            source = max(sources, key=lambda it: it.load)
+            if not (yield from self._relieve(source)):
+                sources.remove(source)
+            yield
+
+    def _relieve(self, source: Bin) -> Sliced[bool]:
+        ascending = sorted(self._hosts, key=lambda it: it.load)
+        ideal = (source.load - ascending[0].load) / 2
+        roomiest = min(ascending, key=lambda it: sum(it.scales))
+        for guest in sorted(source.guests, key=lambda it: abs(source.share(it) - ideal)):
+            source.guests.remove(guest)  # if it finds no target now, it finds none later
+            highest = source.load - MARGIN * roomiest.share(guest)
+            lighter = takewhile(lambda it: it.load < highest, ascending)  # noqa: B023
+            targets = (it for it in lighter if it.load + MARGIN * it.share(guest) < source.load)
+            if source.share(guest) and (yield from self._move(guest, targets)):
+                source.load -= source.share(guest)
+                return True
+        return False
+
+    def pack(self) -> Sliced[None]:
+        """Empty the least loaded hosts into the fullest. A host is emptied fully or not at all."""
+        used = [host for host in self._hosts if host.guests]
+        for source in sorted(used, key=lambda it: it.load):
+            if source not in self.moves.values() and self._may_add(len(source.guests)):
+                others = [host for host in used if host is not source]
+                if (yield from self._empty(source, others)):
+                    used = others
+
+    def _empty(self, source: Bin, others: list[Bin]) -> Sliced[bool]:
+        for guest in sorted(source.guests, key=source.share, reverse=True):
+            if not (yield from self._move(guest, sorted(others, key=lambda it: -it.load))):
+                for moved in filter(self.moves.__contains__, source.guests):
+                    self.moves.pop(moved).book(moved, -1)
+                return False
+        return True
+
+    def _may_add(self, count: int) -> bool:
+        return len(self.moves) + count <= self._most and self._searches < SEARCHES_MAX
+
+    def _move(self, guest: Guest, targets: Iterable[Bin]) -> Sliced[bool]:
+        yield
+        if not (roomy := [host for host in targets if host.has_room(guest)]):
+            return False
+        self._searches += 1
+        planned = {moved.oid: host.oid for moved, host in self.moves.items()}
+        if target := (yield from self._search(guest, roomy, planned)):
+            self.moves[guest] = target
+            target.book(guest, 1)
+        return target is not None

@@ -1,0 +1,190 @@
+"""Requests, stores and applies cluster plans.
+
+An action changes its state in the log entry that begins its migration, so a new leader neither
+skips nor repeats it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error
+from oned.model.calls.registry import Registry, integer
+from oned.model.pools import xml
+from oned.model.vm_states import State
+from oned.resources import cluster_plans
+from oned.resources.cluster_plans import (
+    ACTIONS,
+    APPLYING,
+    DONE,
+    ERROR,
+    PLANS,
+    READY,
+    REQUESTED,
+    Action,
+    Plan,
+)
+from oned.resources.clusters import Cluster
+from oned.resources.hosts.model import MONITORED, Host
+from oned.resources.vms import affinity, lifecycle, transitions
+from oned.resources.vms.dedicated import booking
+from oned.resources.vms.migration.tables import ROUTES
+from oned.resources.vms.model import Vm
+from oned.resources.vms.operations.live_migrate import LiveMigrate
+from oned.resources.vms.scheduler import rescheduling
+from oned.resources.vms.scheduler.offers import stored_ids
+
+_NOT_READY = {
+    None: "Plan is not ready: there is none. Optimizing creates one if a migration would help",
+    REQUESTED: "Plan is not ready: it is still being computed",
+    APPLYING: "Plan is already applying",
+    DONE: "Plan is already done",
+    ERROR: "Plan is in error state",
+}
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods."""
+    with registry.since(PLANS.level):
+        for verb, handler, summary in (
+            ("optimize", _optimize, "Request a plan that balances or packs a cluster's VMs"),
+            ("planexecute", _execute, "Start the live migrations of a cluster's plan"),
+            ("plandelete", _delete, "Delete a cluster's plan; open migrations continue"),
+        ):
+            name = f"one.cluster.{verb}"
+            registry.write(name, handler, integer("id"), rights=("ADMIN CLUSTER",), summary=summary)
+
+
+def _state(call: Call, oid: int) -> int | None:
+    plan = PLANS.get(call.reader, oid)
+    return plan.state if plan else None
+
+
+def _optimize(call: Call, oid: int) -> int:
+    call.load_authorized(Cluster, oid, Right.ADMIN)
+    if _state(call, oid) == APPLYING:
+        raise action_error("Can't optimize cluster. A previous plan is currently being applied.")
+    request(call, oid)
+    return oid
+
+
+def _execute(call: Call, oid: int) -> int:
+    call.load_authorized(Cluster, oid, Right.ADMIN)
+    if (state := _state(call, oid)) != READY:
+        raise action_error(_NOT_READY[state])
+    with Draft(call) as draft:
+        draft.put(PLANS, Plan(oid, APPLYING))
+    return oid
+
+
+def _delete(call: Call, oid: int) -> int:
+    call.load_authorized(Cluster, oid, Right.ADMIN)
+    if _state(call, oid) is None:
+        raise action_error(f"Plan for cluster {oid} does not exist")
+    with Draft(call) as draft:
+        cluster_plans.delete(draft, oid)
+    return oid
+
+
+def automated(call: Call) -> list[int]:
+    """List the clusters that are optimized periodically."""
+    ids = stored_ids(call, Cluster.KIND) if call.has(PLANS.level) else []
+    found = Cluster.load_all(call.reader, ids)
+    return [it.oid for it in found if cluster_plans.settings(it.template).automation != "manual"]
+
+
+def request(call: Call, oid: int) -> None:
+    """Ask for a new plan, unless one is being applied."""
+    if _state(call, oid) != APPLYING:
+        with Draft(call) as draft:
+            cluster_plans.delete(draft, oid)
+            if len(draft.edit(Cluster, oid).hosts) > 1:
+                draft.put(PLANS, Plan(oid, REQUESTED))
+
+
+def store(call: Call, oid: int, actions: Sequence[Action]) -> None:
+    """Store a computed plan if it is still wanted. Without actions there is no plan."""
+    if _state(call, oid) == REQUESTED:
+        automation = cluster_plans.settings(call.load(Cluster, oid).template).automation
+        with Draft(call) as draft:
+            for action in actions:
+                draft.put(ACTIONS, action)
+            if actions:
+                draft.put(PLANS, Plan(oid, APPLYING if automation == "full" else READY))
+            else:
+                draft.delete(PLANS, oid)
+
+
+def next_action(call: Call, oid: int) -> Action | None:
+    """Return an action that may start now, within the limits for its hosts and its cluster."""
+    actions, busy = ACTIONS.find(call.reader, cluster_id=oid), rescheduling.busy_hosts(call)
+    running = sum(it.state == APPLYING for it in actions)
+    if _state(call, oid) != APPLYING or running >= call.config.scheduler.max_per_cluster:
+        return None
+    waiting = (it for it in actions if it.state == READY)
+    return next((it for it in waiting if busy.isdisjoint((it.source_id, it.host_id))), None)
+
+
+def load_movable(call: Call, oid: int, host_id: int) -> Vm:
+    """Load a VM that a plan may take from this host, or raise a ``Failure``."""
+    vm = call.load(Vm, oid)
+    if vm.lifecycle_state is not State.RUNNING or vm.current_history.hid != host_id:
+        raise action_error(f"The VM is no longer RUNNING on host {host_id}")
+    if vm.lock or vm.resched or booking.is_needed(vm):
+        raise action_error("The VM is locked, is being rescheduled, or has dedicated hardware")
+    return vm
+
+
+def target(call: Call, action: Action) -> Host:
+    host = call.load(Host, action.host_id)
+    if (host.state, host.cluster_id) != (MONITORED, action.cluster_id):
+        raise action_error("The host is no longer monitored, or has left the cluster")
+    return host
+
+
+def migrate(draft: Draft, oid: int, host_id: int) -> None:
+    move = LiveMigrate(host_id=host_id, enforce=True)
+    lifecycle.start(draft, draft.edit(Vm, oid), move, cause="migrate by the cluster's plan")
+
+
+def _is_due(call: Call, action: Action) -> bool:
+    stored = ACTIONS.get(call.reader, action.cluster_id, action.id)
+    return stored == action and _state(call, action.cluster_id) == APPLYING
+
+
+def start(call: Call, action: Action) -> None:
+    """Begin an action's migration, or raise a ``Failure``."""
+    if _is_due(call, action):
+        vm = load_movable(call, action.vm, action.source_id)
+        affinity.check(call, vm, target(call, action).oid, moves=True)
+        with Draft(call) as draft:
+            migrate(draft, vm.oid, action.host_id)
+            draft.put(ACTIONS, action._replace(state=APPLYING, started=call.now))
+
+
+def skip(call: Call, action: Action, reason: str) -> None:
+    """Mark an action as failed, and give the reason in its VM's log."""
+    if _is_due(call, action):
+        with Draft(call) as draft:
+            draft.put(ACTIONS, action._replace(state=ERROR, started=call.now))
+            if vm := Vm.load(call.reader, action.vm):
+                message = f"Planned migration to host {action.host_id} skipped: {reason}"
+                transitions.log(draft, draft.update(vm), "W", xml.printable(message))
+
+
+def settle(call: Call, oid: int) -> None:
+    """Record the migrations that have ended, and end the plan after the last one."""
+    if _state(call, oid) != APPLYING:
+        return
+    with Draft(call) as draft:
+        for action in draft.find(ACTIONS, cluster_id=oid):
+            if action.state == APPLYING and not ROUTES.get(call.reader, action.vm):
+                vm = Vm.load(call.reader, action.vm)
+                has_moved = vm and vm.record and vm.record.hid == action.host_id
+                draft.put(ACTIONS, action._replace(state=DONE if has_moved else ERROR))
+        states = {it.state for it in draft.find(ACTIONS, cluster_id=oid)}
+        if states <= {DONE, ERROR}:
+            draft.put(PLANS, Plan(oid, ERROR if ERROR in states else DONE))

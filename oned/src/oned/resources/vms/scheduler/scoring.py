@@ -1,0 +1,59 @@
+"""Filters and ranks candidates in slices, since a VM's owner decides how much that costs."""
+
+from __future__ import annotations
+
+from collections.abc import Generator, Iterable
+from typing import TypeAlias, TypeVar
+
+from oned.model.calls.failures import action_error
+from oned.resources.vms.requirements import expressions
+from oned.resources.vms.requirements.expressions import Attributes
+from oned.resources.vms.requirements.patterns import Budget, TooExpensive
+from oned.template import ranks
+from oned.template.types import BadValue
+
+T = TypeVar("T")
+
+Sliced: TypeAlias = Generator[None, None, T]
+"""A computation that yields after every few milliseconds, and returns its result."""
+
+STEPS_EACH = 50_000
+STEPS_MAX = 2_000_000
+"""The limits of a requirement's cost, for one candidate and for all of them."""
+
+SLICE_STEPS = 4000
+"""Steps between two pauses: a few milliseconds."""
+
+_LOOKUP_STEPS = 100
+"""The cost of gathering the attributes of one candidate."""
+
+
+def score(
+    name: str, requirement: str, rank: str, candidates: Iterable[tuple[int, Attributes]]
+) -> Sliced[dict[int, float]]:
+    """Return the ranks of the candidates that meet the requirement called ``name``, by id.
+
+    Raises:
+        Failure: an expression is malformed or too expensive.
+    """
+    scores, total, unpaused = {}, Budget(STEPS_MAX), 0
+    try:
+        accepts, value = expressions.parse(requirement), ranks.parse(rank)
+        for oid, attributes in candidates:
+            if accepts(attributes, budget := Budget(STEPS_EACH)):
+                scores[oid] = value(attributes)
+            total.spend(budget.spent)
+            unpaused += budget.spent + _LOOKUP_STEPS + len(rank)
+            if unpaused >= SLICE_STEPS:
+                unpaused = 0
+                yield
+    except expressions.ExpressionError as error:
+        raise action_error(f"Error in {name}: {error}") from None
+    except BadValue as error:  # release 0.2 did not check ranks in updates
+        raise action_error(f"{name.replace('REQUIREMENTS', 'RANK')} must be {error}") from None
+    except TooExpensive:
+        raise action_error(
+            f"Error in {name}: it takes more than {STEPS_EACH} steps for one candidate or"
+            f" {STEPS_MAX} for all. Use fewer comparisons or simpler patterns"
+        ) from None
+    return scores

@@ -1,0 +1,88 @@
+"""Rank expressions, such as ``FREE_CPU - 50 * RUNNING_VMS``.
+
+A missing attribute, one that is not a number, and a division by zero all count as 0.
+"""
+
+from __future__ import annotations
+
+import operator
+import re
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from math import isfinite
+from typing import TypeAlias
+
+from oned.template.types import BadValue, Type
+
+Rank: TypeAlias = Callable[[Mapping[str, Sequence[str]]], float]
+
+LENGTH_MAX = 1024
+TOKENS_MAX = 128
+
+_TOKEN = re.compile(r'"[^"]*"|[\w.]+|\S')
+_NAME = re.compile(r'"[^"]+"|[A-Za-z_]\w*')
+_NUMBER = re.compile(r"-?([0-9]{1,20}(\.[0-9]{0,20})?|\.[0-9]{1,20})")
+_BY_PRECEDENCE: tuple[dict[str, Callable[[float, float], float]], ...] = (
+    {"+": operator.add, "-": operator.sub},
+    {"*": operator.mul, "/": lambda left, right: left / right if right else 0},
+)
+
+
+class Expression(Type[str]):
+    """The text of a valid expression, or nothing."""
+
+    def parse(self, text: str) -> str:
+        parse(text)
+        return text
+
+
+RANK = Expression()
+
+
+def parse(text: str) -> Rank:
+    """Compile an expression, or raise ``BadValue``. An empty one ranks everything equally."""
+    tokens = deque(_TOKEN.findall(text[:LENGTH_MAX]) or ["0"])
+    if len(text) > LENGTH_MAX or len(tokens) > TOKENS_MAX:
+        raise BadValue(f"an expression of at most {LENGTH_MAX} characters and {TOKENS_MAX} words")
+    rank = _chain(tokens)
+    if tokens:
+        raise _unexpected(tokens[0])
+    return lambda attributes: value if isfinite(value := rank(attributes)) else 0
+
+
+def _chain(tokens: deque[str], level: int = 0) -> Rank:
+    if level == len(_BY_PRECEDENCE):
+        return _factor(tokens)
+    left, operators = _chain(tokens, level + 1), _BY_PRECEDENCE[level]
+    while tokens and tokens[0] in operators:
+        left = _combine(operators[tokens.popleft()], left, _chain(tokens, level + 1))
+    return left
+
+
+def _combine(function: Callable[[float, float], float], left: Rank, right: Rank) -> Rank:
+    return lambda attributes: function(left(attributes), right(attributes))
+
+
+def _factor(tokens: deque[str]) -> Rank:
+    token = tokens.popleft() if tokens else ""
+    if token == "-":  # noqa: S105
+        return _combine(operator.sub, lambda _: 0, _factor(tokens))
+    if token == "(":  # noqa: S105
+        inner = _chain(tokens)
+        if (last := tokens.popleft() if tokens else "") != ")":
+            raise _unexpected(last)
+        return inner
+    if _NUMBER.fullmatch(token):
+        return lambda _: float(token)
+    if not _NAME.fullmatch(token):
+        raise _unexpected(token)
+    name = token.strip('"').upper()
+    return lambda attributes: _number(attributes.get(name))
+
+
+def _number(values: Sequence[str] | None) -> float:
+    return float(values[0]) if values and _NUMBER.fullmatch(values[0]) else 0
+
+
+def _unexpected(token: str) -> BadValue:
+    return BadValue(f"arithmetic such as FREE_CPU - RUNNING_VMS (unexpected {token[:20] or 'end'})")
