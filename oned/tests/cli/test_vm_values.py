@@ -17,6 +17,6 @@ def test_every_state_has_a_short_name():
 
 
 def test_every_action_of_a_history_record_has_a_name():
-    records = (etree.XML(f"<HISTORY><ACTION>{it}</ACTION></HISTORY>") for it in range(50))
+    records = (etree.XML(f"<HISTORY><ACTION>{it}</ACTION></HISTORY>") for it in range(66))
     actions = {name for each in KINDS.values() for name in each.KIND.actions}
     assert {"suspend"} <= actions <= set(map(vm_values.ACTION, records))

@@ -23,7 +23,7 @@ MUTANTS = (
     Mutant(
         "scheduled-action-not-marked",
         "The entry that starts a scheduled action marks it as done.",
-        (Edit(_RUNNING, "*draft.statements(), *started", "*started"),),
+        (Edit(_RUNNING, "draft.commit(*started)", "call.change(*started)"),),
         runs="schedule-reboot",
     ),
     Mutant(

@@ -25,7 +25,9 @@ ACTION = numbered(
     disk-snapshot-delete terminate terminate-hard disk-resize deploy chown chmod updateconf rename
     resize update snapshot-create snapshot-delete snapshot-revert disk-saveas disk-snapshot-revert
     recover retry monitor disk-snapshot-rename alias-attach alias-detach poweroff-migrate
-    poweroff-hard-migrate""",
+    poweroff-hard-migrate backup nic-update backup-cancel sched-add sched-update sched-delete
+    sg-attach sg-detach pci-attach pci-detach restore exec exec-retry exec-cancel vmgroup-add
+    vmgroup-del""",
 )
 
 
