@@ -36,6 +36,8 @@ allowed:
   images: []
   # allowed.secrets: Secrets of the zone's namespace, for certificates, passwords, spec.config, S3 and SSH keys and pulling images.
   secrets: ["onezone-*"]
+  # allowed.configMaps: ConfigMaps of the zone's namespace with hook scripts, which run in the servers' pods.
+  configMaps: ["onezone-*"]
   # allowed.persistentVolumeClaims: PVCs of the zone's namespace that store backups.
   persistentVolumeClaims: ["onezone-*"]
   # allowed.buckets: S3 buckets that store backups, which hold all password hashes of a zone: <URL of the store>/<bucket>.

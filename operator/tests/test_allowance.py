@@ -27,6 +27,7 @@ NAMED = {
     "images": {"image": "example.org/other:1"},
     "secrets": {"tls": {"enabled": True, "secretRef": {"name": "payments-db-password"}}},
     "persistentVolumeClaims": {"backup": {"storage": {"volume": {"claimName": "payments"}}}},
+    "configMaps": {"hooks": {"configMapRef": {"name": "scripts"}}},
     "buckets": {"backup": {"storage": {"s3": S3}}},
     "issuers": {"tls": {"enabled": True, "issuerRef": {"kind": "ClusterIssuer", "name": "public"}}},
     "certificateNames": {
@@ -126,6 +127,7 @@ def test_no_field_that_names_something_is_forgotten():
         "spec.image",
         "spec.imagePullSecrets",
         "spec.credentialsSecretRef",
+        "spec.hooks.configMapRef",
         "spec.tls.secretRef",
         "spec.tls.issuerRef",
         "spec.scheduling.priorityClassName",

@@ -17,6 +17,9 @@ compares the two. spec.config is left out: a zone whose configuration is refused
 {{- range concat ($spec.imagePullSecrets | default list) (list $spec.credentialsSecretRef ($spec.tls).secretRef) | compact }}
 - [secrets, {{ toJson .name }}]
 {{- end }}
+{{- with ($spec.hooks).configMapRef }}
+- [configMaps, {{ toJson .name }}]
+{{- end }}
 {{- with ($spec.tls).issuerRef }}
 - [issuers, {{ printf "%s/%s" .kind .name | toJson }}]
 {{- range concat ($spec.tls.dnsNames | default list) ($spec.tls.ipAddresses | default list) }}

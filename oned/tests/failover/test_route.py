@@ -88,6 +88,13 @@ def test_fields_added_by_others_are_no_difference():
     assert decide(body, term=3, me=me()) == Keep()
 
 
+def test_a_new_leader_keeps_the_operators_other_ports():
+    body = written(3)
+    body["ports"].append({"name": "events", "port": 2101, "protocol": "TCP"})
+    assert decide(body, term=3, me=me()) == Keep()
+    assert decide(body, term=4, me=me(1)).slice["ports"] == body["ports"]
+
+
 def test_other_annotations_stay():
     decision = decide(empty(note="mine"), term=3, me=me())
     assert decision.slice["metadata"]["annotations"] == {"note": "mine"} | fence(3, "zone-0")

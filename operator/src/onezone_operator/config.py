@@ -37,6 +37,9 @@ class Allowed(BaseModel):
     secrets: Patterns = ("onezone-*",)
     """Secrets of the same namespace, for certificates, passwords, S3 keys and pulling images."""
 
+    config_maps: Patterns = ("onezone-*",)
+    """ConfigMaps of the same namespace with hook scripts, which run in the servers' pods."""
+
     persistent_volume_claims: Patterns = ("onezone-*",)
     """PVCs of the same namespace that store backups."""
 

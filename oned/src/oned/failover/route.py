@@ -70,7 +70,7 @@ class Me:
         return endpoint
 
     def ports(self) -> list[dict[str, Any]]:
-        """The one port of the slice."""
+        """The API's port. The slice's other named ports belong to the operator."""
         return [{"name": "api", "port": self.port, "protocol": "TCP"}]
 
 
@@ -130,10 +130,11 @@ def decide(observed: Slice, *, term: int, me: Me) -> Decision:
             f"and this pod's address is {me.address}"
         )
     fence = {TERM_ANNOTATION: str(term), LEADER_ANNOTATION: me.name}
+    others = [it for it in observed.get("ports") or () if it.get("name") not in (None, "", "api")]
     wanted = {
         "metadata": {"annotations": fence},
         "endpoints": [me.endpoint()],
-        "ports": me.ports(),
+        "ports": [*me.ports(), *others],
     }
     if _contains(observed, wanted):
         return Keep()

@@ -24,6 +24,7 @@ _OWNED = {
     "API_TLS": "use spec.tls",
     "DB/BACKEND": "use spec.database.backend",
     "FEDERATION": "it identifies the zone and its servers",
+    "HM_MAD": "use spec.events",
     "LOG/DEBUG_LEVEL": "use spec.logLevel",
     "LOG/SYSTEM": "pods log to standard error",
     "RAFT/BROADCAST_TIMEOUT_MS": "use spec.raft.heartbeatMs",

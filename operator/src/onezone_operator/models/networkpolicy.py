@@ -18,6 +18,7 @@ _Value = Annotated[
     str, Field(max_length=63, pattern="^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$")
 ]
 _Key = Annotated[str, Field(min_length=1, max_length=317)]
+_Port = Annotated[int, Field(ge=1, le=65535)]
 _Network = Annotated[str, Field(max_length=43, json_schema_extra={"format": "cidr"})]
 
 
@@ -113,6 +114,16 @@ class NetworkPolicy(Model):
         Field(default_factory=list)
     )
     """Who may read metrics and status beside the operator: Prometheus. Empty: nobody."""
+
+    events_from: Annotated[list[NetworkPeer], Field(max_length=32, json_schema_extra=_ATOMIC)] = (
+        Field(default_factory=list)
+    )
+    """Who may subscribe to events, if spec.events is enabled. Empty: nobody."""
+
+    hook_ports: Annotated[list[_Port], Field(max_length=32, json_schema_extra=_ATOMIC)] = Field(
+        default_factory=list
+    )
+    """TCP ports that the scripts of spec.hooks may connect to, at any address."""
 
     operator_namespace: Annotated[str, Field(max_length=63)] | None = None
     """Namespace of the operator's pods. Absent: the one that the operator runs in."""

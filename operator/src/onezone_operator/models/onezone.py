@@ -12,6 +12,7 @@ from pydantic import ConfigDict, Field, WithJsonSchema
 
 from onezone_operator.models.backups import BackupSchedule, Bootstrap
 from onezone_operator.models.base import Model, Name, map_list, rules, unchanged
+from onezone_operator.models.hooks import Events, Hooks
 from onezone_operator.models.networkpolicy import NetworkPolicy
 from onezone_operator.models.quantity import Quantity
 from onezone_operator.models.status import OneZoneStatus
@@ -389,6 +390,12 @@ class OneZoneSpec(Model):
 
     tls: Tls = Field(default_factory=Tls)
     """HTTPS for clients."""
+
+    hooks: Hooks = Field(default_factory=Hooks)
+    """Scripts for hooks."""
+
+    events: Events = Field(default_factory=Events)
+    """The ZeroMQ port of events."""
 
     network_policy: NetworkPolicy = Field(default_factory=NetworkPolicy)
     """Who may reach the servers."""

@@ -69,6 +69,7 @@ def render_oned_conf(
 
 def _own_attributes(zone: OneZone, shared: Mapping[str, str]) -> str:
     address = naming.ANY_ADDRESS[zone.address_type]
+    events = f'HM_MAD = [ ARGUMENTS = "-p {naming.EVENTS_PORT} -b {address}" ]\n'
     raft = zone.spec.raft
     route = naming.leader_slice_name(zone.name)
     return f"""\
@@ -89,6 +90,7 @@ RAFT = [
 PEER = [ LISTEN_ADDRESS = "{address}", PORT = {naming.PEER_PORT}, DIRECTORY = "/etc/one/peers" ]
 ADMIN = [ LISTEN_ADDRESS = "{address}", PORT = {naming.ADMIN_PORT} ]
 {_api_tls(zone)}\
+{events if zone.spec.events.enabled else ""}\
 RAFT_LEADER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "leader {route} {naming.API_PORT}" ]
 RAFT_FOLLOWER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "follower {route} {naming.API_PORT}" ]
 """

@@ -96,6 +96,7 @@ def _spread(zone: OneZone) -> dict[str, Any]:
 
 
 def _container(zone: OneZone) -> dict[str, Any]:
+    events = {"name": "events", "containerPort": naming.EVENTS_PORT, "protocol": "TCP"}
     return {
         "name": naming.CONTAINER,
         "image": zone.spec.image,
@@ -106,6 +107,7 @@ def _container(zone: OneZone) -> dict[str, Any]:
             {"name": "api", "containerPort": naming.API_PORT, "protocol": "TCP"},
             {"name": "peer", "containerPort": naming.PEER_PORT, "protocol": "TCP"},
             {"name": "admin", "containerPort": naming.ADMIN_PORT, "protocol": "TCP"},
+            *([events] if zone.spec.events.enabled else []),
         ],
         # Five minutes to start: a server may have a long log to apply first.
         "startupProbe": _probe("/livez", period=2, timeout=2, failures=150),
@@ -116,6 +118,7 @@ def _container(zone: OneZone) -> dict[str, Any]:
         "volumeMounts": [
             *_mounts(),
             *_tls_mounts(zone),
+            *_hook_mounts(zone),
             {"name": "ssh", "mountPath": naming.SSH_DIRECTORY, "readOnly": True},
             {
                 "name": "token",
@@ -227,6 +230,7 @@ def _volumes(zone: OneZone) -> list[dict[str, Any]]:
             "secret": {"secretName": naming.peers_secret_name(zone.name), "defaultMode": 0o440},
         },
         *_tls_volumes(zone),
+        *_hook_volumes(zone),
         # Optional: a server that cannot reach hosts still has to vote and answer.
         {"name": "ssh", "secret": {"secretName": ssh, "defaultMode": 0o440, "optional": True}},
         {"name": "token", "projected": {"defaultMode": 0o440, "sources": _token_sources()}},
@@ -260,6 +264,19 @@ def _tls_volumes(zone: OneZone) -> list[dict[str, Any]]:
         # A user's Secret may hold anything: the servers get what is theirs.
         secret["items"] = [{"key": key, "path": key} for key in naming.TLS_KEYS]
     return [{"name": "tls", "secret": secret}] if zone.spec.tls.enabled else []
+
+
+def _hook_mounts(zone: OneZone) -> list[dict[str, Any]]:
+    mount = {"name": "hooks", "mountPath": "/var/lib/one/remotes/hooks", "readOnly": True}
+    return [mount] if zone.spec.hooks.config_map_ref else []
+
+
+def _hook_volumes(zone: OneZone) -> list[dict[str, Any]]:
+    if (reference := zone.spec.hooks.config_map_ref) is None:
+        return []
+    # Optional: a missing script fails its hook, and must not keep the zone from starting.
+    scripts = {"name": reference.name, "defaultMode": 0o555, "optional": True}
+    return [{"name": "hooks", "configMap": scripts}]
 
 
 def _token_sources() -> list[dict[str, Any]]:

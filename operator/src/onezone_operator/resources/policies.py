@@ -71,6 +71,7 @@ def build_policies(
             # Hosts are registered in the zone: the operator does not know their addresses.
             _rule((_SSH_PORT,)),
             *_to_stores(restored_from),
+            *_from_hooks(zone),
         ],
     }
     backups = {
@@ -105,12 +106,19 @@ def _into_servers(zone: OneZone) -> list[dict[str, Any]]:
     if clients:
         backups = {"podSelector": {"matchLabels": _backup_labels(zone)}}
         clients = [_servers(zone), backups, operator, *clients]
+    subscribers = [_peer(each) for each in policy.events_from if zone.spec.events.enabled]
     watchers = [operator, *(_peer(each) for each in policy.metrics_from)]
     return [
         _rule((naming.PEER_PORT,), origin=[_servers(zone)]),
         _rule((naming.API_PORT,), origin=clients),
         _rule((naming.ADMIN_PORT,), origin=watchers),
+        *([_rule((naming.EVENTS_PORT,), origin=subscribers)] if subscribers else []),
     ]
+
+
+def _from_hooks(zone: OneZone) -> list[dict[str, Any]]:
+    ports = tuple(zone.spec.network_policy.hook_ports)
+    return [_rule(ports)] if ports and zone.spec.hooks.config_map_ref else []
 
 
 def _policy(zone: OneZone, name: str, spec: dict[str, Any]) -> Manifest:

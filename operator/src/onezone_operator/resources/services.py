@@ -45,7 +45,7 @@ def build_leader_service(zone: OneZone) -> Manifest:
         "metadata": build_metadata(
             zone, naming.leader_service_name(zone.name), annotations=annotations
         ),
-        "spec": {**spec, "ports": [port]},
+        "spec": {**spec, "ports": [port, *_leader_events(zone, targetPort=naming.EVENTS_PORT)]},
     }
 
 
@@ -59,7 +59,7 @@ def build_any_service(zone: OneZone) -> Manifest:
             "type": "ClusterIP",
             **_family(zone),
             "selector": naming.selector_labels(zone.name),
-            "ports": [_port("api", naming.API_PORT)],
+            "ports": [_port("api", naming.API_PORT), *_events(zone)],
         },
     }
 
@@ -83,6 +83,7 @@ def build_servers_service(zone: OneZone) -> Manifest:
                 _port("api", naming.API_PORT),
                 _port("peer", naming.PEER_PORT),
                 _port("admin", naming.ADMIN_PORT),
+                *_events(zone),
             ],
         },
     }
@@ -102,7 +103,10 @@ def build_leader_slice(zone: OneZone) -> Manifest:
         "kind": "EndpointSlice",
         "metadata": metadata,
         "addressType": zone.address_type,
-        "ports": [{"name": "api", "port": naming.API_PORT, "protocol": "TCP"}],
+        "ports": [
+            {"name": "api", "port": naming.API_PORT, "protocol": "TCP"},
+            *_leader_events(zone),
+        ],
     }
 
 
@@ -141,6 +145,17 @@ def build_access(zone: OneZone) -> tuple[Manifest, Manifest, Manifest]:
         "subjects": [{"kind": "ServiceAccount", "name": name, "namespace": zone.namespace}],
     }
     return account, role, binding
+
+
+def _events(zone: OneZone) -> list[dict[str, Any]]:
+    return [_port("events", naming.EVENTS_PORT)] if zone.spec.events.enabled else []
+
+
+def _leader_events(zone: OneZone, **fields: int) -> list[dict[str, Any]]:
+    """FireEdge expects events at the zone's endpoint. They must not leave the cluster."""
+    if not zone.spec.events.enabled or zone.spec.endpoint.type != "ClusterIP":
+        return []
+    return [{"name": "events", "port": naming.EVENTS_PORT, "protocol": "TCP", **fields}]
 
 
 def _family(zone: OneZone) -> dict[str, Any]:

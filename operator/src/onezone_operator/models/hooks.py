@@ -1,0 +1,23 @@
+"""Hook scripts and the event port: parts of a OneZone's spec."""
+
+from __future__ import annotations
+
+from onezone_operator.models.backups import NameReference
+from onezone_operator.models.base import Model
+
+__all__ = ["Events", "Hooks"]
+
+
+class Hooks(Model):
+    """The scripts that hooks may run in the servers' pods."""
+
+    config_map_ref: NameReference | None = None
+    """A ConfigMap with one script for each key. The chart's allowed.configMaps must list it."""
+
+
+class Events(Model):
+    """OpenNebula's ZeroMQ events, for FireEdge and OneFlow."""
+
+    enabled: bool = False
+    """Publish them on port 2101, inside the cluster only. The port has no login and shows every
+    user's VMs: restrict it with networkPolicy.eventsFrom."""
