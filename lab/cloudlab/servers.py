@@ -44,6 +44,9 @@ class Servers:
     def __init__(self, zone: Zone, loop: asyncio.AbstractEventLoop) -> None:
         self._zone, self._loop = zone, loop
 
+    def state_directories(self) -> list[Path]:
+        return [self._zone.database(name).parent for name in self._zone.names]
+
     def leader(self) -> tuple[str, int]:
         """Name and term."""
         name, status = self._zone.local.wait_for_leader()

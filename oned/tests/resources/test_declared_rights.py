@@ -52,6 +52,8 @@ def filled(known):
     known(ONEADMIN, "one.template.allocate", TemplateArgument.parse("NAME=a\nCPU=1\nMEMORY=1"))
     known(ONEADMIN, "one.vm.allocate", TemplateArgument.parse("CPU=1\nMEMORY=1"), False)
     known(ONEADMIN, "one.vmgroup.allocate", TemplateArgument.parse("NAME=a ROLE=[NAME=a]"))
+    hook = "NAME=a\nTYPE=api\nCALL=one.vm.action\nCOMMAND=a"
+    known(ONEADMIN, "one.hook.allocate", TemplateArgument.parse(hook))
     for rule in known.rules.rules:  # by which groups see zones, hosts, networks and datastores
         known(ONEADMIN, "one.acl.delrule", rule.oid)
     return known

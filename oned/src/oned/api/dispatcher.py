@@ -44,6 +44,7 @@ from oned.model.calls.registry import INTROSPECTION, Method, Registry, Where
 from oned.model.calls.values import Fault, FaultCode
 from oned.model.common.lists import Listing, Stream
 from oned.raft.types import NO_SERVER, RaftStatus, Role
+from oned.resources.hooks.call_events import CallEvent, Request
 from oned.transactions.changes import Changes
 from oned.transactions.effects import PassToNewLeader
 from oned.transactions.facts import Current
@@ -65,6 +66,7 @@ The limit on connections does not bound them, since a call goes on when its clie
 """
 
 _POLL_SECONDS = 0.02
+_REPORT_SECONDS = 1.0
 _DEBUG_LEVEL = 3
 
 _log = structlog.get_logger()
@@ -340,10 +342,30 @@ class Dispatcher:
             is_list = isinstance(answer, (Listing, Stream))
             return listings.read(answer, services.database.reader) if is_list else answer
 
-        answer = read()
+        outbox = self.changes.outbox
+        request = Request(method, arguments, arguments) if outbox.wants(method.name) else None
+        try:
+            answer = read()
+        except Failure as failure:
+            if request:
+                await self._report(request.failed(call, failure), method, envelope, caller)
+            raise
+        if request:
+            await self._report(request.succeeded(call, answer), method, envelope, caller)
         if is_short(answer):
             return write_success(answer)
         return await self._long_answers.take(caller.uid, answer, read)
+
+    async def _report(
+        self, event: CallEvent, method: Method, envelope: Envelope, caller: Caller
+    ) -> None:
+        """Report a read. Only the leader can queue its hooks, so a follower repeats it there."""
+        is_follower = not self._services.database.leads()
+        with suppress(Failure, TimeoutError):  # reads work without a leader
+            async with asyncio.timeout(_REPORT_SECONDS):
+                await self.changes.report(event, caller)
+                if is_follower and method.name in self.changes.outbox.hooks.value:
+                    await self._forward(method, envelope, wait=0)
 
     async def _forward(self, method: Method, envelope: Envelope, *, wait: float) -> bytes:
         """Forward the call, and return the leader's answer unchanged.

@@ -12,7 +12,7 @@ from decimal import Decimal
 from pathlib import Path
 from typing import Any, Literal
 
-from oned.config import kinds, restricted
+from oned.config import kinds, publisher, restricted
 from oned.constants import ADMIN_PORT, PEER_PORT, RPC_PORT
 from oned.template import Template, Vector, types
 from oned.template.ranks import RANK
@@ -178,6 +178,21 @@ class HookSettings:
 
     command: str = _single("COMMAND", kinds.Text(required=True), "")
     arguments: str = _single("ARGUMENTS", kinds.Text(), "")
+
+
+@dataclass(frozen=True, slots=True)
+class EventSettings:
+    """HM_MAD: the ZeroMQ port of events. ``executable`` has no effect."""
+
+    executable: str = _lenient("EXECUTABLE", kinds.Text(), "one_hm")
+    options: publisher.Options = _lenient("ARGUMENTS", publisher.Arguments(), publisher.Options())
+
+
+@dataclass(frozen=True, slots=True)
+class HookLogSettings:
+    """HOOK_LOG_CONF: the number of executions that are kept for each hook."""
+
+    retention: int = _lenient("LOG_RETENTION", types.Integer(1, 1000), 20)
 
 
 @dataclass(frozen=True, slots=True)
@@ -514,6 +529,8 @@ class Config:
     raft: RaftSettings = _section("RAFT", RaftSettings)
     leader_hook: HookSettings | None = _hook("RAFT_LEADER_HOOK")
     follower_hook: HookSettings | None = _hook("RAFT_FOLLOWER_HOOK")
+    events: EventSettings = _section("HM_MAD", EventSettings)
+    hook_log: HookLogSettings = _section("HOOK_LOG_CONF", HookLogSettings)
     peer: PeerSettings = _section("PEER", PeerSettings)
     admin: AdminSettings = _section("ADMIN", AdminSettings)
     xmlrpc: XmlRpcSettings = _group(XmlRpcSettings)

@@ -10,6 +10,7 @@ from oned.controller import network_updater, planner
 from oned.controller.drivers.interface import Driver
 from oned.controller.fencer import Fencer, Summary
 from oned.controller.guest_commands import GuestCommands
+from oned.controller.hook_runner import Execute, HookRunner, no_commands
 from oned.controller.links import Links
 from oned.controller.migrator import Migrator
 from oned.controller.monitor import Monitor
@@ -27,6 +28,7 @@ from oned.model.tables.orders import OpenOrder, Target
 from oned.model.tables.row_changes import RowChange
 from oned.raft.types import Term
 from oned.resources.datastores import Datastore
+from oned.resources.hooks.queue import QUEUE
 from oned.resources.hosts import fences
 from oned.resources.hosts.fences import FENCES
 from oned.resources.hosts.model import Host
@@ -55,6 +57,7 @@ FOLLOWED = frozenset(
         FENCES.name,
         RUNNING.name,
         SCHEDULES.name,
+        QUEUE.name,
         *network_updater.TABLES,
     }
 )
@@ -64,7 +67,7 @@ FOLLOWED = frozenset(
 class _Leadership:
     """The work of one term."""
 
-    def __init__(self, changes: Changes, links: Links, tasks: Tasks) -> None:
+    def __init__(self, changes: Changes, links: Links, tasks: Tasks, execute: Execute) -> None:
         self._database = changes.services.database
         self._tasks = tasks
         self._offers = Offers()
@@ -77,6 +80,7 @@ class _Leadership:
         self._timetable = Timetable(changes)
         self._commands = GuestCommands(changes, links, tasks)
         self._networks = network_updater.NetworkUpdater(changes)
+        self._hooks = HookRunner(changes, tasks, execute)
         self.links = links
         self.sender = Sender(changes, links, tasks, self._monitor.order_closed)
         for fence in FENCES.find(self._database.reader):  # before any order is sent
@@ -99,6 +103,7 @@ class _Leadership:
         self._tasks.start("scheduled actions", self._timetable.run)
         self._tasks.start("network updates", self._networks.run)
         self._commands.load()
+        self._hooks.load()
         self._planner.load()
         self._migrator.resume()
 
@@ -114,6 +119,8 @@ class _Leadership:
             self._timetable.actions_changed(int((change.before or after).get("vm") or 0))
         elif change.table in network_updater.TABLES:
             self._networks.row_changed(change)
+        elif change.table == QUEUE.name:
+            self._hooks.row_changed(change)
         elif change.table == RUNNING.name:
             self._commands.follow(int(change.key or 0))
         elif change.table == FENCES.name:
@@ -155,10 +162,13 @@ class _Leadership:
 class Controller:
     """One for each server; its node calls ``leading``, ``following`` and ``changed``."""
 
-    def __init__(self, changes: Changes, drivers: Mapping[str, Driver]) -> None:
+    def __init__(
+        self, changes: Changes, drivers: Mapping[str, Driver], execute: Execute = no_commands
+    ) -> None:
         self._changes = changes
         self._services = changes.services
         self._drivers = drivers
+        self._execute = execute
         self._tasks = Tasks(changes.services.sources.now)
         self._term: Term | None = None
         self._leadership: _Leadership | None = None
@@ -209,7 +219,7 @@ class Controller:
             return
         token = Token(history=zone_history.read(reader), term=self._term)
         links = Links(self._drivers, token, self._tasks)
-        self._leadership = _Leadership(self._changes, links, self._tasks)
+        self._leadership = _Leadership(self._changes, links, self._tasks, self._execute)
         self._tasks.start("load", self._leadership.load)
 
     def _end(self) -> None:
@@ -217,6 +227,7 @@ class Controller:
             self._leadership.links.close()
         self._tasks.cancel_all()
         self._term = self._leadership = None
+        self._changes.outbox.backlog.clear()
         self._services.observed.orders.clear()
         self._services.observed.hosts.clear()
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from oned.model.calls.registry import Registry
 
 RESOURCES = (
-    *("backupjob", "hook", "hooklog", "market", "marketapp", "secgroup", "vdc"),
+    *("backupjob", "market", "marketapp", "secgroup", "vdc"),
     *("vntemplate", "vrouter"),
 )
 

@@ -18,10 +18,12 @@ import uvloop
 
 from oned import controller, private
 from oned.api.metrics import Metrics as ApiMetrics
+from oned.api.publisher import Publisher
 from oned.api.server import ApiServer
 from oned.config import Config, Environment
 from oned.controller import Controller
 from oned.controller.drivers.builtin import drivers
+from oned.controller.drivers.hook_executor import HookExecutor
 from oned.controller.drivers.ssh.driver import SshDriver
 from oned.controller.sample_relay import SampleRelay
 from oned.errors import (
@@ -55,6 +57,7 @@ from oned.storage.store import Store
 from oned.telemetry import destinations, logs, systemd
 from oned.telemetry import metrics as telemetry
 from oned.telemetry.admin import AdminServer
+from oned.transactions.feed import Feed
 
 SEED = ServerId(0)
 """Id of the server that makes the zone."""
@@ -263,6 +266,7 @@ class _Parts:
     hooks: HookRunner
     cloud: Controller
     samples: SampleRelay
+    events: Publisher
 
 
 def _settings(config: Config, environment: Environment) -> Settings:
@@ -310,7 +314,6 @@ def _build(config: Config, environment: Environment, store: Store) -> _Parts:
     observers = Observers(
         leading=leading,
         following=following,
-        followed=controller.FOLLOWED,
         troubles=floating.troubles,
         membership=lambda: node.spawn(api.follow_membership()),
         installed=lambda: node.spawn(
@@ -373,13 +376,18 @@ def _build(config: Config, environment: Environment, store: Store) -> _Parts:
         config.peer.directory,
     )
     api.changes.services.streams = SshDriver(environment.ssh_directory)
-    cloud = Controller(api.changes, drivers(environment.ssh_directory, own_files))
+    commands = HookExecutor(environment.var / "remotes" / "hooks", api.changes.services.streams)
+    cloud = Controller(api.changes, drivers(environment.ssh_directory, own_files), commands.execute)
     controller.Metrics(metrics.registry, cloud.ages, cloud.fencing)
-    observers.changed = cloud.changed
+    feed = Feed(lambda tables: setattr(store, "followed", tables))
+    feed.subscribe(cloud.changed, controller.FOLLOWED)
+    observers.changed = feed.applied
     sample_file = SampleFile(environment.var / "monitoring.db")
     samples = SampleRelay(api.changes.services, node.samples, sample_file)
     node.samples.deliver = samples.received
-    return _Parts(store, node, peers, api, admin, hooks, cloud, samples)
+    return _Parts(
+        store, node, peers, api, admin, hooks, cloud, samples, Publisher(api.changes, feed)
+    )
 
 
 def _is_confirmed(node: Node) -> bool:
@@ -447,6 +455,7 @@ async def _take_part(config: Config, environment: Environment, ends: _Ends) -> i
         await parts.node.start(parts.peers)
         parts.node.observers.installed()
         parts.samples.start()
+        parts.events.start()
         _settle_memory()
         systemd.notify("READY=1")
         _log.info("serving", port=config.port)
@@ -545,6 +554,7 @@ async def _stop(parts: _Parts) -> None:
     await parts.node.hand_over()
     await parts.hooks.close()
     await parts.api.stop()
+    await parts.events.stop()
     await parts.samples.close()
     await parts.node.stop()
     await parts.cloud.close()

@@ -28,6 +28,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "template_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "datastore_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "vmgroup_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
+    "hook_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "acl": ("oid", "userset", "resource", "rights", "zone"),
     "group_quotas": ("group_oid", "body"),
     "user_quotas": ("user_oid", "body"),
@@ -38,6 +39,8 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "cluster_plans": ("cluster_id", "state"),
     "data_migrations": ("name", "last_key", "done", "total"),
     "guest_commands": ("vm", "token", "pid"),
+    "hook_log": ("hook", "execution", "time", "code", "job", "body"),
+    "hook_queue": ("oid", "hook", "size", "body"),
     "host_addresses": ("host_id", "body"),
     "host_bookings": ("host_id", "vm", "body"),
     "host_boots": ("host_id", "boot_id"),
@@ -138,6 +141,7 @@ LEVELS: dict[str, int] = {
     "template_pool": 3,
     "datastore_pool": 3,
     "vmgroup_pool": 4,
+    "hook_pool": 4,
     "group_vlans": 2,
     "open_orders": 3,
     "vm_history": 3,
@@ -145,6 +149,8 @@ LEVELS: dict[str, int] = {
     "cluster_plans": 4,
     "data_migrations": 4,
     "guest_commands": 4,
+    "hook_log": 4,
+    "hook_queue": 4,
     "host_addresses": 4,
     "host_bookings": 4,
     "host_boots": 4,
@@ -175,6 +181,7 @@ LEVELS: dict[str, int] = {
 """From which level on a zone has a table, if that is not the first one."""
 
 KEY_WIDTHS: dict[str, int] = {
+    "hook_log": 2,
     "host_bookings": 2,
     "host_leftovers": 2,
     "lease_cursors": 2,
@@ -294,6 +301,39 @@ CREATE: tuple[str, ...] = (
     pid INTEGER NOT NULL,
     PRIMARY KEY (vm)
 )""",
+    """CREATE TABLE IF NOT EXISTS hook_log (
+    hook INTEGER NOT NULL,
+    execution INTEGER NOT NULL,
+    time INTEGER NOT NULL,
+    code INTEGER NOT NULL,
+    job TEXT NOT NULL,
+    body TEXT NOT NULL,
+    PRIMARY KEY (hook, execution)
+)
+ WITHOUT ROWID""",
+    """CREATE TABLE IF NOT EXISTS hook_pool (
+    oid INTEGER NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body TEXT NOT NULL,
+    uid INTEGER NOT NULL,
+    gid INTEGER NOT NULL,
+    owner_u INTEGER NOT NULL,
+    group_u INTEGER NOT NULL,
+    other_u INTEGER NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT hook_name UNIQUE (name)
+)""",
+    """CREATE INDEX IF NOT EXISTS hook_pool_access
+    ON hook_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
+    """CREATE TABLE IF NOT EXISTS hook_queue (
+    oid INTEGER NOT NULL,
+    hook INTEGER NOT NULL,
+    size INTEGER NOT NULL,
+    body TEXT NOT NULL,
+    PRIMARY KEY (oid)
+)""",
+    """CREATE INDEX IF NOT EXISTS hook_queue_hook
+    ON hook_queue (hook)""",
     """CREATE TABLE IF NOT EXISTS host_addresses (
     host_id INTEGER NOT NULL,
     body TEXT NOT NULL,
@@ -833,6 +873,18 @@ MYSQL: tuple[str, ...] = (
     PRIMARY KEY (oid),
     CONSTRAINT vm_group_name UNIQUE (name, uid)
 )""",
+    """CREATE TABLE IF NOT EXISTS hook_pool (
+    oid BIGINT NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body LONGTEXT NOT NULL,
+    uid BIGINT NOT NULL,
+    gid BIGINT NOT NULL,
+    owner_u BIGINT NOT NULL,
+    group_u BIGINT NOT NULL,
+    other_u BIGINT NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT hook_name UNIQUE (name)
+)""",
     """CREATE TABLE IF NOT EXISTS acl (
     oid BIGINT NOT NULL,
     userset BIGINT NOT NULL,
@@ -889,6 +941,22 @@ MYSQL: tuple[str, ...] = (
     token LONGTEXT NOT NULL,
     pid BIGINT NOT NULL,
     PRIMARY KEY (vm)
+)""",
+    """CREATE TABLE IF NOT EXISTS hook_log (
+    hook BIGINT NOT NULL,
+    execution BIGINT NOT NULL,
+    time BIGINT NOT NULL,
+    code BIGINT NOT NULL,
+    job LONGTEXT NOT NULL,
+    body LONGTEXT NOT NULL,
+    PRIMARY KEY (hook, execution)
+)""",
+    """CREATE TABLE IF NOT EXISTS hook_queue (
+    oid BIGINT NOT NULL,
+    hook BIGINT NOT NULL,
+    size BIGINT NOT NULL,
+    body LONGTEXT NOT NULL,
+    PRIMARY KEY (oid)
 )""",
     """CREATE TABLE IF NOT EXISTS host_addresses (
     host_id BIGINT NOT NULL,

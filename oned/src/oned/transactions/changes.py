@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Hashable
+from contextlib import suppress
 from functools import partial
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
@@ -27,10 +28,12 @@ from oned.model.tables.entry import Change
 from oned.model.tables.orders import Target
 from oned.model.tables.rows import Key
 from oned.raft.types import Term
+from oned.resources.hooks.call_events import CallEvent, Request
 from oned.transactions import templates
 from oned.transactions.effects import Effects
 from oned.transactions.facts import Bulky, Contended, Current, NeedsHostQuery, TrackedReader
 from oned.transactions.holds import CHANGE_MAX, Hold, WriteBudget, change_limit
+from oned.transactions.outbox import Outbox
 from oned.transactions.pending import NO_TICKET, Pending
 from oned.transactions.services import TransactionServices
 from oned.transactions.throttle import BULK, Throttle, characters
@@ -49,6 +52,7 @@ class Decision(Struct, frozen=True):
         term: the Raft term of its reads.
         size: characters of its change.
         error: raised to the caller instead of the answer.
+        event: describes the call, if a hook or subscriber wants it.
     """
 
     call: Call
@@ -56,6 +60,7 @@ class Decision(Struct, frozen=True):
     answer: bytes = b""
     size: int = 0
     error: Exception | None = None
+    event: CallEvent | None = None
 
 
 async def _no_hosts(target: Target, _query: Query, _uid: int) -> Result:
@@ -72,6 +77,7 @@ class Changes:
     def __init__(self, services: TransactionServices) -> None:
         self.services = services
         self.ask: Callable[[Target, Query, int], Awaitable[Result]] = _no_hosts
+        self.outbox = Outbox(services)
         self._effects = Effects(services.database, services.sources.now)
         self._pending = Pending()
         self._zone = Key(zones.KIND.table, "oid", services.config.federation.zone_id)
@@ -117,6 +123,41 @@ class Changes:
         Raises:
             Failure, TemplateError, ProposalError: nothing was changed, unless they say otherwise.
         """
+        request = None
+        if self.outbox.wants(method.name):
+            request = Request(method, tuple(arguments), arguments)
+        try:
+            decision = await self._commit(method, arguments, caller, authenticate, request)
+            if decision.event and decision.call.changes:  # its entry has the hooks' jobs
+                self.outbox.publish(decision.event)
+                request = None
+            effect = decision.call.effect
+            answer = None if effect is None else await self._effects.carry_out(effect)
+        except (Failure, TemplateError) as error:
+            if request:
+                await self.report(request.failed(self.outbox.view(), error), caller)
+            raise
+        if request and decision.event:
+            await self.report(decision.event, caller)
+        return decision.answer if answer is None else self.services.encode(answer)
+
+    async def report(self, event: CallEvent, caller: Caller) -> None:
+        """Publish a call that changed nothing. The leader queues its hooks in a separate entry."""
+        self.outbox.publish(event)
+        if event.name in self.outbox.hooks.value:
+            method = Method.internal("report", partial(self.outbox.add, event=event))
+            with suppress(Failure, ProposalError):  # the caller is owed its own answer
+                await self.carry_out(method, [], caller, lambda: caller)
+
+    async def _commit(
+        self,
+        method: Method,
+        arguments: list[Any],
+        caller: Caller,
+        authenticate: Callable[[], Caller],
+        request: Request | None,
+    ) -> Decision:
+        """Decide until nothing conflicts, and wait until the change is applied."""
         replies: dict[str, Result] = {}
         with Hold(self._pending, self._room, self._throttle, caller) as hold:
             if hold.is_throttled and (size := characters(arguments)) > BULK:
@@ -127,7 +168,9 @@ class Changes:
                 caller = authenticate()
             for _ in range(ROUNDS_MAX):
                 hot_row = self._hot_row(method, arguments, caller, hold)
-                decision = hot_row or self._decide(method, arguments, caller, hold, replies)
+                decision = hot_row or self._decide(
+                    method, arguments, caller, hold, replies, request=request
+                )
                 if isinstance(decision, Key):
                     self._pending.note_conflict(_kind(method, arguments, caller), decision)
                     await hold.wait_for(decision)
@@ -151,10 +194,7 @@ class Changes:
                 hold.keep_room(change)
         if change is not None:
             await _outcome(change)
-        if decision.call.effect is not None:
-            answer = await self._effects.carry_out(decision.call.effect)
-            return decision.answer if answer is None else self.services.encode(answer)
-        return decision.answer
+        return decision
 
     def _hot_row(
         self, method: Method, arguments: list[Any], caller: Caller, hold: Hold
@@ -171,6 +211,8 @@ class Changes:
         caller: Caller,
         hold: Hold,
         replies: dict[str, Result],
+        *,
+        request: Request | None,
     ) -> Decision | Key | NeedsHostQuery | Bulky:
         """Run the handler once. Return its decision, or the reason to wait and retry."""
         services = self.services
@@ -192,13 +234,17 @@ class Changes:
             facts.rest_on(Key(users.KIND.table, "oid", caller.uid), zone)
             if services.zone_disabled and not method.when_disabled:
                 raise internal_error(ZONE_DISABLED)
-            answer = services.encode(method.handler(call, *arguments))
+            result = method.handler(call, *arguments)
+            answer = services.encode(result)
             size = sum([characters(each.parameters) for each in call.changes])
             if size > CHANGE_MAX and size > (limit := change_limit(facts.sizes())):
                 raise internal_error(
                     f"Nothing was changed: a change has {limit >> 20} MiB at most. Replace the"
                     " object's template with a shorter one"
                 )
+            event = request.succeeded(self.outbox.view(), result, call.changes) if request else None
+            if call.changes and self.outbox.hooks.value:
+                size += self.outbox.add(call, event)
         except Contended as contended:
             return contended.key
         except NeedsHostQuery as needed:
@@ -209,7 +255,7 @@ class Changes:
             return Decision(call.again(), term, error=error)
         if hold.is_throttled and size > BULK:
             return Bulky(size)
-        return Decision(call, term, answer, size)
+        return Decision(call, term, answer, size, event=event)
 
     def _propose(self, decision: Decision) -> asyncio.Future[None] | None:
         """Queue the change of a decision, if it has one.

@@ -77,6 +77,15 @@ class Layout:
     def delete(self, key: Row) -> Statement:
         return Statement(self._deletes[len(key)].sql, key)
 
+    def body_in(self, statement: Statement) -> str:
+        """Return the body that one of this table's statements writes; empty for a DELETE."""
+        at = {
+            self._insert.sql: self._body_at,
+            self._update.sql: self._body_at - len(self.key),
+            self._update_body.sql: 0,
+        }.get(statement.sql)
+        return "" if at is None else str(statement.parameters[at])
+
 
 UNREAD: Row = ()
 """``Write.before`` of a row that the decision did not read, so as not to wait for it."""

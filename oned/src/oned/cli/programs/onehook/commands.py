@@ -1,0 +1,115 @@
+"""``onehook show`` and ``onehook log``."""
+
+# ruff: noqa: PLC0415  # --help needs no XML parser
+
+from __future__ import annotations
+
+from base64 import b64decode
+from datetime import datetime
+from typing import TYPE_CHECKING
+
+import click
+
+from oned.cli.command import argument
+from oned.cli.declare import ownership
+from oned.cli.declare.program import Column, Section
+from oned.cli.declare.values import local_time, text, word
+from oned.cli.programs.onehook import PROGRAM
+from oned.cli.terminal import echo
+from oned.cli.toolkit import reports
+from oned.cli.toolkit.builder import build
+from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.resource import CommandError, Resource, document_options
+from oned.cli.toolkit.tables import Table
+
+if TYPE_CHECKING:
+    from oned.cli.toolkit.session import Session
+
+_HOOK = Resource("hook")
+_RECORDS, _CODE = "HOOKLOG/HOOK_EXECUTION_RECORD", "EXECUTION_RESULT/CODE"
+_TIME = click.DateTime(["%m/%d/%y", *reports.TIME.formats])
+_COLUMNS = (
+    Column("HOOK", "ID of the hook", 4, text("HOOK_ID"), adjusts=True),
+    Column("ID", "ID of the execution", 4, text("EXECUTION_ID"), adjusts=True),
+    Column("TIMESTAMP", "When it ended", 15, local_time("TIMESTAMP")),
+    Column("RC", "Exit code", 3, text(_CODE)),
+    Column("EXECUTION", "Result", 9, word(_CODE, {"0": "SUCCESS"}, other="ERROR")),
+)
+_INFORMATION = Section(
+    "HOOK {ID} INFORMATION",
+    (*[(name, text(name)) for name in ("ID", "NAME", "TYPE")], ownership.LOCK_FACT),
+    18,
+)
+_DETAILS = (
+    Section("HOOK TEMPLATE", template="TEMPLATE"),
+    Section("EXECUTION LOG", rows=_RECORDS, columns=_COLUMNS[1:], optional=True),
+)
+_EXECUTION = Section(
+    "HOOK EXECUTION RECORD",
+    (
+        ("EXECUTION ID", text("EXECUTION_ID")),
+        ("TIMESTAMP", local_time("TIMESTAMP")),
+        ("COMMAND", text("EXECUTION_RESULT/COMMAND")),
+        ("ARGUMENTS", text("ARGUMENTS")),
+        ("REMOTE HOST", lambda record: record.findtext("REMOTE_HOST")),
+        ("EXIT CODE", text(_CODE)),
+    ),
+    18,
+)
+
+onehook = build(PROGRAM)
+
+
+@onehook.command("show")
+@argument("hookid")
+@click.option("-e", "--execution", type=int, metavar="id", help="Show this execution's output")
+@document_options
+@connected
+def show(session: Session, hookid: str, execution: int | None, form: str | None) -> None:
+    """Show a hook and its executions."""
+    from oned.cli.toolkit.documents import print_document
+    from oned.cli.toolkit.sections import print_sections
+
+    hook = session.document("one.hook.info", session.identify(_HOOK, hookid))
+    path = "." if execution is None else f"{_RECORDS}[EXECUTION_ID='{execution}']"
+    if (found := hook.find(path)) is None:
+        raise CommandError(f"Cannot find execution record {execution}")
+    if form:
+        print_document(hook, form, lists=PROGRAM.lists)
+    elif execution is None:
+        print_sections(session, hook, (_INFORMATION, *_DETAILS))
+    else:
+        print_sections(session, hook, (_INFORMATION, _EXECUTION._replace(each=path)))
+        for name in ("STDOUT", "STDERR"):
+            output = b64decode(found.findtext(f"EXECUTION_RESULT/{name}") or "")
+            echo(f"\nEXECUTION {name}\n{output.decode(errors='replace').rstrip()}")
+
+
+@onehook.command("log")
+@click.option("--since", type=_TIME, metavar="date", help="Only executions from this time on")
+@click.option("--until", type=_TIME, metavar="date", help="Only executions up to this time")
+@click.option("--hook-id", "hook", metavar="id|name", help="Only executions of this hook")
+@click.option("--error", is_flag=True, help="Only failed executions")
+@click.option("--success", is_flag=True, help="Only successful executions")
+@document_options
+@connected
+def log(
+    session: Session,
+    *,
+    hook: str | None,
+    error: bool,
+    success: bool,
+    form: str | None,
+    **period: datetime | None,
+) -> None:
+    """List the executions of hooks."""
+    from oned.cli.toolkit.documents import print_document
+
+    ends = (period["since"], period["until"])
+    times = [int(each.timestamp()) if each else reports.NO_LIMIT for each in ends]
+    oid = reports.NO_LIMIT if hook is None else session.identify(_HOOK, hook)
+    found = session.document("one.hooklog.info", *times, oid, success - error)
+    if form:
+        print_document(found, form, lists=PROGRAM.lists)
+    elif len(found):
+        echo(Table(_COLUMNS).render(list(found)))

@@ -1,0 +1,94 @@
+"""Runs the queued jobs of each hook in order. A job stays queued until its result is in the log."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from functools import partial
+from typing import TypeAlias
+
+import structlog
+
+from oned.agent.hook_commands import Invocation, Outcome, not_run
+from oned.controller.tasks import Tasks
+from oned.model.calls.failures import Failure
+from oned.model.tables.orders import Target
+from oned.model.tables.row_changes import RowChange
+from oned.resources.hooks import invocation, log, queue
+from oned.resources.hooks.model import Hook
+from oned.resources.hooks.queue import QUEUE, Job, Queued
+from oned.transactions.changes import Changes
+
+Execute: TypeAlias = Callable[[Invocation, Target | None], Awaitable[Outcome]]
+
+HEAD_START_SECONDS = 0.1
+"""An idle hook waits so long, so that the caller gets its answer first, as in OpenNebula."""
+
+_BACKLOGS = "SELECT hook, SUM(size) FROM hook_queue GROUP BY hook"
+_BATCH = "SELECT oid FROM hook_queue WHERE hook = ? LIMIT 64"
+_log = structlog.get_logger()
+
+
+async def no_commands(command: Invocation, _target: Target | None) -> Outcome:
+    return not_run(command.program, "This server runs no commands")
+
+
+class HookRunner:
+    """The hooks' work in one term."""
+
+    def __init__(self, changes: Changes, tasks: Tasks, execute: Execute) -> None:
+        self._changes, self._tasks, self._execute = changes, tasks, execute
+        self._database = changes.services.database
+        self._backlog = changes.outbox.backlog
+        self._busy: set[int] = set()
+        self._unrecorded: dict[int, Outcome] = {}
+
+    def load(self) -> None:
+        for hook, size in self._database.reader.rows(_BACKLOGS):
+            self._backlog[int(hook or 0)] = int(size or 0)
+            self._wake(int(hook or 0))
+
+    def row_changed(self, change: RowChange) -> None:
+        if row := change.after or change.before:
+            hook, size = int(row["hook"] or 0), int(row["size"] or 0)
+            if change.after:
+                self._wake(hook)
+            if hook in self._busy:
+                self._backlog[hook] += size if change.after else -size
+
+    def _wake(self, hook: int) -> None:
+        if hook not in self._busy:
+            self._busy.add(hook)
+            self._tasks.start(("hook", hook), partial(self._drain, hook))
+
+    async def _drain(self, oid: int) -> None:
+        await asyncio.sleep(HEAD_START_SECONDS)
+        while found := QUEUE.find(self._database.reader, limit=1, hook=oid):
+            if hook := Hook.load(self._database.reader, oid):
+                await self._finish(hook, found[0])
+            else:
+                batch = [int(key or 0) for (key,) in self._database.reader.rows(_BATCH, (oid,))]
+                await self._changes.decide(queue.discard, batch)
+        self._busy.remove(oid)
+        del self._backlog[oid]
+
+    async def _finish(self, hook: Hook, queued: Queued) -> None:
+        if queued.oid not in self._unrecorded:  # A refused write must not repeat the command.
+            self._unrecorded[queued.oid] = await self._run(hook, queued)
+        await self._changes.decide(log.record, queued, self._unrecorded[queued.oid])
+        if code := self._unrecorded.pop(queued.oid).code:
+            _log.warning("a hook's command failed: see 'onehook log'", hook=hook.oid, code=code)
+
+    async def _run(self, hook: Hook, queued: Queued) -> Outcome:
+        job, refuse = Job.parse(queued.body), partial(not_run, hook.template.get("COMMAND"))
+        if job.is_oversized:
+            return refuse("The event is too large to pass to a hook")
+        if hook.is_remote and not job.host:
+            return refuse("The hook is REMOTE, but the event has no host")
+        try:
+            command = invocation.build(hook, job.arguments, self._changes.services.config)
+        except Failure as failure:
+            return refuse(failure.text)
+        command.environment["ONE_EVENT_ID"] = str(queued.oid)
+        target = Target(job.driver, job.host) if hook.is_remote else None
+        return await self._execute(command, target)

@@ -1,0 +1,69 @@
+"""Renders the objects in events. Subscribers do not log in, so secrets are encrypted or removed."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+
+from oned.model.access.callers import SERVER
+from oned.model.accounts.users import User
+from oned.model.calls.call import Call
+from oned.model.common import joins, sealing
+from oned.model.pools.objects import NO_OID, PoolObject
+from oned.model.tables.entry import Statement
+from oned.model.tables.row_changes import subject
+from oned.model.tables.table import Layout
+from oned.resources.hosts.methods import RESOURCE as HOSTS
+from oned.resources.images.model import RESOURCE as IMAGES
+from oned.resources.networks.methods import RESOURCE as NETWORKS
+from oned.resources.vms import display
+from oned.resources.vms.model import Vm
+from oned.resources.vms.schedules import model as schedules
+
+SUBSCRIBER = replace(SERVER, uid=NO_OID)
+"""The caller for whom events are rendered: it sees every object, and owns none."""
+
+_CREDENTIALS = re.compile(
+    r"<(PASSWORD|TOKEN|TOKEN_PASSWORD)>(?:(?:<!\[CDATA\[.*?\]\]>)++|[^<]*+)</\1>|<!\[CDATA\[.*?\]\]>",
+    re.DOTALL,
+)
+
+
+def _vm(call: Call, oid: int, body: str) -> str:
+    return schedules.join(call.reader, oid, display.full(call, oid, body))
+
+
+def _user(_call: Call, _oid: int, body: str) -> str:
+    return _CREDENTIALS.sub(lambda found: f"<{found[1]}/>" if found[1] else found[0], body)
+
+
+_VIEWS: dict[type[PoolObject], Callable[[Call, int, str], str]] = {
+    Vm: _vm,
+    User: _user,
+    HOSTS.model: HOSTS.show,
+    IMAGES.model: IMAGES.show,
+    NETWORKS.model: NETWORKS.show,
+}
+
+
+def render(view: Call, model: type[PoolObject], oid: int, body: str) -> str:
+    """Return the XML of a stored body. ``view`` is a read-only call by ``SUBSCRIBER``."""
+    body = sealing.shown(view, model, body)
+    if model in _VIEWS:
+        body = _VIEWS[model](view, oid, body)
+    return joins.joined(view.reader, model.KIND, oid, body)
+
+
+def written(table: Layout, entry: Sequence[Statement]) -> Iterator[tuple[int, str]]:
+    """Yield the id and new body of each row that an entry changes; empty if it is deleted."""
+    for statement in entry:
+        if (row := subject(statement.sql)) and row.table == table.name:
+            yield int(statement.parameters[row.parameter] or 0), table.body_in(statement)
+
+
+def stored(view: Call, model: type[PoolObject], oid: int) -> str:
+    """Return an object's stored body; empty if it does not exist."""
+    table = model.KIND.rows
+    row = table.read(view.reader, (oid,))
+    return str(row[table.columns.index("body")]) if row else ""

@@ -1,0 +1,145 @@
+"""Builds OpenNebula's message about an API call, without the secrets that the call carried."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from itertools import chain
+from typing import Any, NamedTuple
+
+from oned.errors import TemplateError
+from oned.model.calls.call import Call
+from oned.model.calls.failures import Failure, internal_error
+from oned.model.calls.registry import Method, Parameter
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.pools import encryption, xml
+from oned.model.pools.objects import MODELS
+from oned.model.tables.entry import Statement
+from oned.resources.hooks import bodies
+from oned.resources.vms.model import Vm
+
+HIDDEN = "****"
+
+_ROOTS = {
+    "vn": "VNET",
+    "template": "VMTEMPLATE",
+    "secgroup": "SECURITY_GROUP",
+    "vmgroup": "VM_GROUP",
+}
+_URL = re.compile(r"://(?:[^/\s\"<]*@)?([^?#;\s\"<]*)(?:[?#;][^\s\"<\]]*)?")
+_READY = "<READY><![CDATA[YES]]></READY>"
+
+
+class CallEvent(NamedTuple):
+    """A finished call. ``info`` is its CALL_INFO element."""
+
+    name: str
+    succeeded: bool
+    info: str
+
+    def topics(self) -> list[str]:
+        return [topic(self.name, succeeded=self.succeeded)]
+
+    def message(self, _view: Call) -> str:
+        head = f"<HOOK_TYPE>API</HOOK_TYPE><CALL>{self.name}</CALL>"
+        return f"<HOOK_MESSAGE>{head}{self.info}</HOOK_MESSAGE>"
+
+
+class Request(NamedTuple):
+    """A call with its arguments: as they were sent, and with the templates parsed."""
+
+    method: Method
+    sent: Sequence[Any]
+    parsed: Sequence[Any]
+
+    def succeeded(self, view: Call, answer: object, entry: Sequence[Statement] = ()) -> CallEvent:
+        """Describe a success whose ``entry`` is not applied yet. Text answers may be secret."""
+        outputs = ("true", answer if isinstance(answer, int) else HIDDEN, 0)
+        name, extra = self.method.name, self._extra(view, answer, entry)
+        return _event(name, self._inputs(view), outputs, extra, succeeded=True)
+
+    def failed(self, view: Call, error: Failure | TemplateError) -> CallEvent:
+        """Describe a failure. Its text is hidden if it could quote a secret."""
+        failure = error if isinstance(error, Failure) else internal_error(str(error))
+        name, inputs = self.method.name, self._inputs(view)
+        text = f"[{name}] {failure.text if inputs == list(self.sent) else HIDDEN}"
+        outputs = ("false", text, int(failure.code), failure.object_id)
+        return _event(name, inputs, outputs, "", succeeded=False)
+
+    def _inputs(self, view: Call) -> list[Any]:
+        given = zip(self.method.parameters, self.sent, self.parsed, strict=False)
+        shown = [_shown(view, *each) for each in given]
+        if self.method.name == "one.image.allocate":
+            shown[0] = _URL.sub(r"://\1", shown[0])
+        return shown
+
+    def _extra(self, view: Call, oid: object, entry: Sequence[Statement]) -> str:
+        """Return the object that the call creates or deletes."""
+        noun, _, verb = self.method.name.removeprefix("one.").partition(".")
+        root = _ROOTS.get(noun, noun.upper())
+        model = next((each for each in MODELS.values() if each.KIND.root == root), None)
+        if model is None or verb not in {"allocate", "delete"} or not isinstance(oid, int):
+            return ""
+        new = dict(bodies.written(model.KIND.rows, entry))
+        body = bodies.stored(view, model, oid) or new.get(oid, "")
+        return body and bodies.render(view, model, oid, body)
+
+
+def has_event(name: str) -> bool:
+    """Whether calls of this method are reported."""
+    return name.startswith("one.") and not name.endswith((".info", ".infoextended"))
+
+
+def topic(name: str, *, succeeded: bool) -> str:
+    return f"EVENT API {name} {int(succeeded)}"
+
+
+def ready_report(oid: int, before: str, after: str) -> CallEvent | None:
+    """Reconstruct the call by which a guest reported READY from two bodies of its VM.
+
+    OneFlow waits for this call, which only the leader sees.
+    """
+    if not before or _READY not in after or _READY in before:
+        return None
+    if Vm.parse(after).template.get("READY") != "YES":
+        return None
+    return _event("one.vm.update", (oid, "READY=YES", 1), ("true", oid, 0), "", succeeded=True)
+
+
+def _shown(view: Call, parameter: Parameter, sent: Any, parsed: Any) -> Any:
+    if not isinstance(parsed, TemplateArgument):
+        return HIDDEN if parameter.secret else sent
+    # Those of all resources: one.template.instantiate, for example, carries a VM's attributes.
+    paths = {"TOKEN_PASSWORD", *chain(*view.config.encrypted_attributes.values())}
+    text = sent.upper()
+    if not any(path.rpartition("/")[2] in text for path in paths):
+        return sent
+    try:
+        template = parsed.read()
+        if (cipher := view.reader.cipher) is None:
+            return HIDDEN
+        return template.to_text() if encryption.seal(template, paths, cipher) else sent
+    except TemplateError:
+        return HIDDEN
+
+
+def _event(
+    name: str, inputs: Sequence[object], outputs: Sequence[object], extra: str, *, succeeded: bool
+) -> CallEvent:
+    parameters = "".join(
+        xml.record("PARAMETER", {"position": position, "type": direction, "value": _text(value)})
+        for direction, values in (("IN", (HIDDEN, *inputs)), ("OUT", outputs))
+        for position, value in enumerate(values, 1)
+    )
+    return CallEvent(
+        name,
+        succeeded,
+        f"<CALL_INFO><RESULT>{int(succeeded)}</RESULT><PARAMETERS>{parameters}</PARAMETERS>"
+        f"<EXTRA>{extra}</EXTRA></CALL_INFO>",
+    )
+
+
+def _text(value: object) -> str:
+    if isinstance(value, tuple):
+        return ",".join(map(str, value))
+    return str(int(value) if isinstance(value, int) else value)

@@ -1,0 +1,57 @@
+"""Decides how a hook's command is started."""
+
+from __future__ import annotations
+
+import re
+import shlex
+
+from oned.agent.hook_commands import Invocation
+from oned.config import Config
+from oned.model.calls.failures import internal_error
+from oned.model.common import checks
+from oned.resources.hooks.model import Hook
+from oned.template import types
+
+TIMEOUT = types.Integer(1, 86400)
+DEFAULT_TIMEOUT_SECONDS = 3600
+
+_SCRIPT = re.compile(r"(\./)?\w[\w.+@-]*(/\w[\w.+@-]*)*")
+
+
+def build(hook: Hook, arguments: str, config: Config) -> Invocation:
+    """Combine the hook's command with the arguments of one event.
+
+    Raises:
+        Failure: this zone does not run such a command.
+    """
+    template = hook.template
+    program, *rest = template.get("COMMAND").split(maxsplit=1)
+    uses_stdin = checks.is_yes(template, "ARGUMENTS_STDIN")
+    words = " ".join(rest if uses_stdin else [*rest, arguments]).strip()
+    is_script = _SCRIPT.fullmatch(program) is not None
+    if _is_in_pod(config) and not hook.is_remote:
+        if not is_script:
+            raise internal_error(
+                "On Kubernetes, COMMAND must name a script in the ConfigMap of"
+                " spec.hooks.configMapRef"
+            )
+        try:
+            words = shlex.join(
+                shlex.split(words) if re.search(r"['\"\\]", words) else words.split()
+            )
+        except ValueError as error:
+            raise internal_error(f"Cannot split the hook's arguments: {error}") from None
+    elif not is_script and not program.startswith("/"):
+        raise internal_error("COMMAND must be an absolute path, or a script in remotes/hooks")
+    return Invocation(
+        program=program,
+        words=words,
+        stdin=arguments if uses_stdin else "",
+        timeout_seconds=TIMEOUT.read(template.get("TIMEOUT"), DEFAULT_TIMEOUT_SECONDS),
+        environment={"ONE_HOOK_ID": str(hook.oid)},
+    )
+
+
+def _is_in_pod(config: Config) -> bool:
+    """In a pod, the operator's administrator decides what may run, and not the zone's."""
+    return config.leader_hook is not None and config.leader_hook.command == "kubernetes"

@@ -1,0 +1,41 @@
+"""The stored form of a hook."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import ClassVar
+
+from oned.model.access.acl import ObjectType
+from oned.model.common import checks
+from oned.model.pools.elements import ID, LOCK, NAME, TEMPLATE, text
+from oned.model.pools.objects import Kind, PoolObject
+from oned.model.tables.levels import Level
+
+API, STATE = "api", "state"
+
+
+@dataclass(slots=True, kw_only=True)
+class Hook(PoolObject):
+    """A command that runs after an API call or a change of state. It belongs to oneadmin."""
+
+    KIND: ClassVar[Kind] = Kind(
+        type=ObjectType.HOOK,
+        root="HOOK",
+        elements=(ID, NAME, text("type"), LOCK, TEMPLATE),
+        taken_by="Hook",
+        level=Level.OPERATIONS,
+    )
+
+    type: str
+
+    @property
+    def trigger(self) -> str:
+        """A method's name, or ``RESOURCE/STATE/LCM_STATE``."""
+        get = self.template.get
+        if self.type == API:
+            return get("CALL")
+        return f"{get('RESOURCE')}/{get('STATE')}/{get('LCM_STATE')}"
+
+    @property
+    def is_remote(self) -> bool:
+        return checks.is_yes(self.template, "REMOTE")

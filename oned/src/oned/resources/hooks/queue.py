@@ -1,0 +1,110 @@
+"""The outbox: a hook's event is stored in the same log entry as the change that caused it."""
+
+from __future__ import annotations
+
+import json
+from base64 import b64encode
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple, Self, TypeAlias
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.tables.entry import Reader, Statement
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+from oned.resources.hooks import bodies, state_events
+from oned.resources.hooks.call_events import CallEvent
+from oned.resources.hooks.model import API, Hook
+
+ARGUMENTS_MAX = 2**20
+"""Characters in the arguments of one event."""
+ENTRY_MAX = 4 * 2**20
+"""The same for all events of one log entry."""
+
+_LOCAL = ("", "")
+
+Subscriptions: TypeAlias = Mapping[str, Sequence[Hook]]
+"""Hooks by their trigger."""
+
+
+class Job(NamedTuple):
+    """The part of a hook's run that depends on the event.
+
+    Attributes:
+        driver: reaches ``host``, for a remote hook.
+        is_oversized: the arguments were too long to store, so the run fails.
+    """
+
+    arguments: str
+    driver: str = ""
+    host: str = ""
+    is_retry: bool = False
+    is_oversized: bool = False
+
+    @classmethod
+    def parse(cls, text: str) -> Self:
+        return cls(**json.loads(text))
+
+
+class Queued(NamedTuple):
+    """A job that has no result yet. ``size`` is the length of ``body``."""
+
+    oid: int
+    hook: int
+    size: int
+    body: str
+
+
+QUEUE = Table("hook_queue", Queued, level=Level.OPERATIONS, indexes=(("hook",),), has_counter=True)
+
+
+def subscriptions(reader: Reader) -> Subscriptions:
+    found: dict[str, list[Hook]] = {}
+    for (body,) in reader.rows(f"SELECT body FROM {Hook.KIND.table} ORDER BY oid"):  # noqa: S608
+        hook = Hook.parse(str(body))
+        found.setdefault(hook.trigger, []).append(hook)
+    return found
+
+
+def triggered(
+    view: Call, hooks: Subscriptions, entry: Sequence[Statement], call: CallEvent | None
+) -> Iterator[tuple[int, Job]]:
+    """Yield the hooks that an entry and its API call trigger, each with its job."""
+    room = ENTRY_MAX
+    for hook, document, target in _matches(view, hooks, entry, call):
+        value = b64encode(document.encode()).decode()
+        variables = {"$API": "", "$TEMPLATE": ""}
+        variables["$API" if hook.type == API else "$TEMPLATE"] = value
+        words = [variables.get(word, word) for word in hook.template.get("ARGUMENTS").split()]
+        if (size := sum(map(len, words))) > min(room, ARGUMENTS_MAX):
+            yield hook.oid, Job("", is_oversized=True)
+        else:
+            room -= size
+            yield hook.oid, Job(" ".join(filter(None, words)), *target)
+
+
+def _matches(
+    view: Call, hooks: Subscriptions, entry: Sequence[Statement], call: CallEvent | None
+) -> Iterator[tuple[Hook, str, tuple[str, str]]]:
+    for source in state_events.SOURCES.values():
+        for oid, body in dict(bodies.written(source.model.KIND.rows, entry)).items():
+            event = state_events.detect(source, oid, bodies.stored(view, source.model, oid), body)
+            if event is not None and event.trigger in hooks:
+                document = event.render(view, entry)
+                for hook in hooks[event.trigger]:
+                    yield hook, document, (event.target if hook.is_remote else None) or _LOCAL
+    if call is not None:
+        for hook in hooks.get(call.name, ()):
+            yield hook, call.info, _LOCAL
+
+
+def add(draft: Draft, hook: int, job: Job) -> None:
+    body = json.dumps(job._asdict(), separators=(",", ":"))
+    draft.put(QUEUE, Queued(draft.new_id(QUEUE.name), hook, len(body), body), is_new=True)
+
+
+def discard(call: Call, oids: Sequence[int]) -> None:
+    """Delete jobs of a hook that no longer exists."""
+    with Draft(call) as draft:
+        for oid in oids:
+            draft.clear(QUEUE, oid)

@@ -1,0 +1,183 @@
+"""Detects that an object's state has changed, and builds OpenNebula's message about it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import NamedTuple, TypeAlias
+
+from oned.model import vm_states
+from oned.model.calls.call import Call
+from oned.model.pools import xml
+from oned.model.pools.objects import PoolObject
+from oned.model.tables import series
+from oned.model.tables.entry import Statement
+from oned.model.tables.orders import Target
+from oned.resources.hooks import bodies
+from oned.resources.hosts import model as hosts
+from oned.resources.images import model as images
+from oned.resources.networks.model import Network
+from oned.resources.vms.model import Vm
+
+Numbers: TypeAlias = tuple[int, int]
+"""STATE and LCM_STATE; the latter is 0 unless the object is a VM."""
+
+HISTORY_MAX = 32
+"""The former history records in a VM's event."""
+
+_RECORDS = "<HISTORY_RECORDS>"
+_FORMER_RECORDS = f"SELECT oid, body FROM {series.HISTORY.table} WHERE oid >= ? AND oid < ?"  # noqa: S608
+# Users' text in CDATA may look like these elements.
+_STATES = re.compile(
+    r"<!\[CDATA\[.*?\]\]>|<STATE>(\d+)</STATE>(?:<LCM_STATE>(\d+)</LCM_STATE>)?"
+    r"<PREV_STATE>\d+</PREV_STATE>(?:<PREV_LCM_STATE>\d+</PREV_LCM_STATE>)?",
+    re.DOTALL,
+)
+
+
+class Source(NamedTuple):
+    """A resource that has states.
+
+    Attributes:
+        name: in a hook's RESOURCE, and in topics.
+        states: the names of STATE and LCM_STATE, for each state that occurs.
+        deleted: the state that is reported when an object is deleted.
+    """
+
+    name: str
+    model: type[PoolObject]
+    states: Mapping[Numbers, tuple[str, str]]
+    deleted: Numbers | None = None
+
+
+def _named(**numbers: int) -> dict[Numbers, tuple[str, str]]:
+    return {(int(number), 0): (name, "") for name, number in numbers.items()}
+
+
+VM = Source(
+    "VM",
+    Vm,
+    {
+        it.value: ("ACTIVE", it.name) if it.value[0] == vm_states.ACTIVE else (it.name, "LCM_INIT")
+        for it in vm_states.State
+    },
+)
+_HOST_STATES = _named(
+    INIT=hosts.INIT,
+    MONITORED=hosts.MONITORED,
+    ERROR=hosts.ERROR,
+    DISABLED=hosts.DISABLED,
+    OFFLINE=hosts.OFFLINE,
+)
+SOURCES = {
+    each.model.KIND.table: each
+    for each in (
+        VM,
+        Source("HOST", hosts.Host, _HOST_STATES),
+        Source("IMAGE", images.Image, _named(**images.State.__members__), (images.State.DELETE, 0)),
+        Source("NET", Network, _named(READY=1, DONE=4), (4, 0)),
+    )
+}
+"""By table."""
+
+
+@dataclass(frozen=True)
+class StateEvent:
+    """An object has entered a state. Its body is parsed only on demand."""
+
+    source: Source
+    oid: int
+    body: str
+    state: Numbers
+    previous: Numbers
+
+    @property
+    def trigger(self) -> str:
+        """See ``Hook.trigger``."""
+        return "/".join((self.source.name, *self.source.states[self.state]))
+
+    @cached_property
+    def _subject(self) -> PoolObject:
+        return self.source.model.parse(self.body)
+
+    @property
+    def target(self) -> Target | None:
+        """The host on which a remote hook runs."""
+        found = self._subject
+        if isinstance(found, Vm) and found.record:
+            return Target(hosts.DRIVERS[found.record.vm_mad], found.record.hostname)
+        return found.target if isinstance(found, hosts.Host) else None
+
+    @property
+    def _service(self) -> str:
+        if self.source is not VM or "<SERVICE_ID>" not in self.body:
+            return ""
+        given = self._subject.template.get("SERVICE_ID")
+        return given if re.fullmatch(r"[0-9]{1,10}", given) else ""
+
+    def topics(self) -> list[str]:
+        state, lcm_state = self.source.states[self.state]
+        return [
+            f"EVENT {self.source.name} {self.oid}/{state}/{lcm_state} ",
+            f"EVENT STATE {self.trigger}/{self.oid} ",
+            *([f"EVENT SERVICE {self._service} "] if self._service else []),
+        ]
+
+    def message(self, view: Call) -> str:
+        """Build the HOOK_MESSAGE of an event that has been applied."""
+        state, lcm_state = self.source.states[self.state]
+        fields = {
+            "HOOK_TYPE": "STATE",
+            "HOOK_OBJECT": self.source.name,
+            "STATE": state,
+            "LCM_STATE": lcm_state,
+            "RESOURCE_ID": str(self.oid),
+            "SERVICE_ID": self._service,
+        }
+        head = "".join(f"<{name}>{value}</{name}>" for name, value in fields.items() if value)
+        if (target := self.target) or self.source is VM:
+            head += f"<REMOTE_HOST>{xml.escape(target.host) if target else ''}</REMOTE_HOST>"
+        return f"<HOOK_MESSAGE>{head}{self.render(view)}</HOOK_MESSAGE>"
+
+    def render(self, view: Call, entry: Sequence[Statement] = ()) -> str:
+        """Return the object's XML. ``entry`` is the event's log entry, if it is not applied yet."""
+        body = bodies.render(view, self.source.model, self.oid, self.body)
+        found, names = _find_states(body), ("STATE", "LCM_STATE")[: 1 + (self.source is VM)]
+        states = "".join(
+            f"<{prefix}{name}>{number}</{prefix}{name}>"
+            for prefix, numbers in (("", self.state), ("PREV_", self.previous))
+            for name, number in zip(names, numbers, strict=False)
+        )
+        body = body[: found.start()] + states + body[found.end() :]
+        if isinstance(vm := self._subject, Vm) and vm.record and vm.record.seq:
+            former = _former_records(view, self.oid, vm.record.seq, entry)
+            return (_RECORDS + former).join(body.rsplit(_RECORDS, 1))
+        return body
+
+
+def detect(source: Source, oid: int, before: str, after: str) -> StateEvent | None:
+    """Compare two stored bodies. An empty one means that the object does not exist."""
+    previous = _numbers(before) if before else None
+    state = _numbers(after) if after else source.deleted
+    if state is None or state == previous or state not in source.states or not (before or after):
+        return None
+    return StateEvent(source, oid, after or before, state, previous or (0, 0))
+
+
+def _find_states(body: str) -> re.Match[str]:
+    return next(found for found in _STATES.finditer(body) if found[1])
+
+
+def _numbers(body: str) -> Numbers:
+    found = _find_states(body)
+    return int(found[1]), int(found[2] or 0)
+
+
+def _former_records(view: Call, oid: int, seq: int, entry: Sequence[Statement]) -> str:
+    keys = range(series.key(oid, max(seq - HISTORY_MAX, 0)), series.key(oid, seq))
+    found = view.reader.rows(_FORMER_RECORDS, (keys.start, keys.stop))
+    records = {int(key or 0): str(body) for key, body in found}
+    records.update(bodies.written(series.HISTORY.rows, entry))
+    return "".join(records.get(key, "") for key in keys)

@@ -1,0 +1,68 @@
+"""Adds the jobs of hooks to a decision's log entry, and reports API calls to a listener."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Protocol
+
+import structlog
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.resources.hooks import bodies, queue
+from oned.resources.hooks.call_events import CallEvent
+from oned.resources.hooks.model import Hook
+from oned.transactions.facts import Current
+from oned.transactions.services import Followed, TransactionServices
+from oned.transactions.throttle import characters
+
+BACKLOG_MAX = 256 * 2**20
+"""Characters that may wait for one hook. A hook that hangs must not fill the servers' disks."""
+
+_log = structlog.get_logger()
+
+
+class CallListener(Protocol):
+    def wants(self, method: str) -> bool: ...
+
+    def called(self, event: CallEvent) -> None: ...
+
+
+class Outbox:
+    """One for each server.
+
+    Attributes:
+        hooks: by trigger. Decisions do not wait for a change of a hook that is still in flight.
+        backlog: the size of each hook's waiting jobs, which the leader's controller keeps.
+        listener: set while somebody subscribes to events.
+    """
+
+    def __init__(self, services: TransactionServices) -> None:
+        self._services = services
+        self.hooks = Followed(services.database, Hook.KIND.table, queue.subscriptions)
+        self.backlog: Counter[int] = Counter()
+        self.listener: CallListener | None = None
+
+    def wants(self, method: str) -> bool:
+        """Whether a hook or the listener needs the event of a call."""
+        return method in self.hooks.value or bool(self.listener and self.listener.wants(method))
+
+    def view(self) -> Call:
+        """Return a call for rendering events. Its reads make no decision wait."""
+        return self._services.call("event", bodies.SUBSCRIBER, Current(self._services))
+
+    def add(self, call: Call, event: CallEvent | None) -> int:
+        """Extend a call's change by the jobs that it triggers. Return their size."""
+        draft = Draft(call)
+        for hook, job in queue.triggered(self.view(), self.hooks.value, call.changes, event):
+            if self.backlog[hook] < BACKLOG_MAX:
+                queue.add(draft, hook, job)
+            else:
+                _log.error("an event is dropped because the hook's queue is full", hook=hook)
+        added = draft.statements()
+        call.changes += added
+        return sum(characters(each.parameters) for each in added)
+
+    def publish(self, event: CallEvent) -> None:
+        if self.listener is not None:
+            self.listener.called(event)
