@@ -57,7 +57,7 @@ async def perform(trial: CloudTrial, script: str) -> None:
             await _call(trial, word)
 
 
-async def _call(trial: CloudTrial, word: str) -> None:
+async def _call(trial: CloudTrial, word: str) -> None:  # noqa: PLR0912  # one for each word
     users = trial.users
     match word:
         case "create" | "create-on-hold":
@@ -70,6 +70,10 @@ async def _call(trial: CloudTrial, word: str) -> None:
             await users.create(cpu=3, as_admin=True)
         case "create-pinned" | "create-with-pci":
             await users.create_pinned("PCI = [ CLASS = 0200 ]\n" if "pci" in word else "")
+        case "add-group":
+            await users.administer("one.vmgroup.allocate", "NAME = app ROLE = [ NAME = web ]")
+        case "pack":
+            await users.pack()
         case "create-with-tpm":
             await users.create(extra="TPM = [ MODEL = tpm-crb ]\n")
         case "create-persistent":

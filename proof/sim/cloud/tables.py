@@ -124,6 +124,10 @@ class Tables:
         self.networks = read("network_pool")
         self.leases = reference.rows("SELECT network_id, vm_id FROM leases")
         self.bookings = reference.rows("SELECT host_id, vm, body FROM host_bookings")
+        self.members = reference.rows(
+            "SELECT vm, host_id, target_id FROM vmgroup_members ORDER BY vm"
+        )
+        self.plans = reference.rows("SELECT cluster_id, state FROM cluster_plans")
         self.schedules = reference.rows("SELECT vm, done, message FROM scheduled_actions")
         self.image_users = reference.rows(
             "SELECT owner_id, member_id FROM object_references WHERE relation = 'IMAGE/VMS'"

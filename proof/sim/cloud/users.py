@@ -148,6 +148,12 @@ class Users:
         extra += "TOPOLOGY = [ PIN_POLICY = CORE, HUGEPAGE_SIZE = 2 ]\n"
         await self.create(as_admin=True, resize_mode="", extra=extra)
 
+    async def pack(self) -> None:
+        """Ask for a plan that empties a host, and is applied at once."""
+        settings = "ONE_DRS = [ POLICY = pack, AUTOMATION = full ]"
+        await self.administer("one.cluster.update", 0, settings, 1)
+        await self._call("optimize", self._admin, "one.cluster.optimize", 0)
+
     async def add_files(self) -> None:
         """Import a kernel and a context file, each named after its type."""
         files = 2

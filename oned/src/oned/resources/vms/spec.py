@@ -26,6 +26,7 @@ from oned.resources.vms import (
     volumes,
     written,
 )
+from oned.resources.vms.attributes.placement import RANKS
 from oned.resources.vms.dedicated import numa, pci
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
@@ -74,6 +75,7 @@ def updated(call: Call, vm: Vm, old: Template) -> None:
     attributes.validate(replace(vm, template=checked), old)
     schedules.check_update(vm, old)
     membership.check_update(vm, old)
+    attributes.check_level(call, Template.stored(it for it in checked if it.name in RANKS), old)
     ha_settings.check_level(call, vm.template, old)
     requirements.resolve(vm.template, old)
 

@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
+from oned.model.access.callers import SERVER
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -30,7 +31,8 @@ class Candidates:
     """The best networks in each cluster for the NICs of one VM."""
 
     def __init__(self, call: Call, vm: Vm) -> None:
-        self._call, self._vm = call, vm
+        self._call, self._vm = call.again(), vm
+        self._call.caller = SERVER  # the result must not depend on who asks
         self._nics = {int(nic["NIC_ID"]): nic for nic in nics.unconnected(vm)}
         self._best: defaultdict[tuple[int, int], list[int]] = defaultdict(list)  # by NIC, cluster
         self._reasons: dict[int, str] = {}

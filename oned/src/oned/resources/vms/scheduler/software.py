@@ -24,7 +24,7 @@ def refusals(vm: Vm) -> Callable[[Host], str]:
         if loader != "BIOS":
             wanted = loader
             if loader == "UEFI":
-                wanted = named or host.template.get("ARCH")
+                wanted = named or host.template.get("ARCH", "x86_64")
                 wanted += "-secure" if hardware.has_secure_boot(vm) else ""
             if _lacks(host, "UEFI_FIRMWARE", wanted):
                 return f"No UEFI firmware ({wanted})"
