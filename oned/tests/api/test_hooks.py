@@ -13,6 +13,7 @@ from oned.config.settings import HookSettings
 from oned.controller import hook_runner
 from oned.controller.drivers.hook_executor import HookExecutor
 from oned.controller.tasks import Tasks
+from oned.model.access.acl import ALL, ObjectType
 from oned.resources.hooks import queue
 from oned.resources.hooks.queue import QUEUE, Job
 from oned.transactions import outbox
@@ -198,15 +199,24 @@ async def test_bad_hooks_are_refused(one, database, text, message):
     assert database.applied == 0
 
 
-async def test_an_update_changes_the_trigger(one, database, as_user):
+async def test_an_update_changes_the_trigger(one, database):
     await on_state(one, "RESOURCE=VM ON=RUNNING")
     await one("hook.update", 0, "ON=DONE", 1)
     with pytest.raises(pyone.OneException, match="cannot change"):
         await one("hook.update", 0, ON_VERSION, 1)
     await one("vm.action", "terminate", await one("vm.allocate", VM, True))
     assert len(queued(database)) == 1
+
+
+async def test_no_rule_opens_hooks_to_a_user(one, as_user):
+    await on_state(one, "RESOURCE=VM ON=RUNNING")
     await one("user.allocate", "alice", "secret", "core", [])
-    assert not (await as_user("alice:secret")("hookpool.info")).HOOK
+    with pytest.raises(pyone.OneException, match=r"wrong \[resource\] type"):
+        await one("acl.addrule", f"{ALL:x}", f"{int(ObjectType.HOOK | ObjectType.VM) | ALL:x}", "f")
+    alice = as_user("alice:secret")
+    assert not (await alice("hookpool.info")).HOOK
+    with pytest.raises(pyone.OneAuthorizationException):
+        await on_call(alice, "one.vm.action")
 
 
 async def test_a_pod_runs_only_scripts(one, server, run, tmp_path):

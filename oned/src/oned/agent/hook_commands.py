@@ -13,38 +13,14 @@ import time
 from base64 import b64encode
 from collections.abc import Callable
 from contextlib import suppress
-from typing import NamedTuple
+
+from oned.agent.hook_protocol import NOT_RUN, Invocation, Outcome, not_run
 
 OUTPUT_BYTES = 16 * 1024
 """The end of each output stream that is kept."""
-NOT_RUN = 255
-"""The exit code of a command that could not be started, or was stopped."""
 
 _POLL_SECONDS = 0.05
 _PIPE_BYTES = 64 * 1024
-
-
-class Invocation(NamedTuple):
-    """A command. ``words`` follow the program on a shell's command line."""
-
-    program: str
-    words: str
-    stdin: str
-    timeout_seconds: int
-    environment: dict[str, str]
-
-
-class Outcome(NamedTuple):
-    """The fields of an EXECUTION_RESULT. Both outputs are in base64."""
-
-    command: str
-    stdout: str
-    stderr: str
-    code: int
-
-
-def not_run(command: str, reason: str) -> Outcome:
-    return Outcome(command, "", b64encode(reason.encode()).decode(), NOT_RUN)
 
 
 def run(invocation: Invocation, directory: str, is_cancelled: Callable[[], bool]) -> Outcome:

@@ -14,6 +14,7 @@ import structlog
 import zmq
 import zmq.asyncio
 
+from oned.config.publisher import Options
 from oned.model.tables.row_changes import RowChange
 from oned.resources.hooks import call_events, state_events
 from oned.resources.hooks.call_events import CallEvent
@@ -86,7 +87,8 @@ class Publisher:
             port.setsockopt(zmq.MAXMSGSIZE, _SUBSCRIPTION_BYTES_MAX)
             port.setsockopt(zmq.TCP_KEEPALIVE, 1)
             if error := await self._bind(port):
-                _log.info("waiting for the event port", port=self._options.port, reason=error)
+                log = _log.info if self._options == Options() else _log.warning
+                log("waiting for the event port", port=self._options.port, reason=error)
                 while await self._bind(port):  # noqa: ASYNC110
                     await asyncio.sleep(REBIND_SECONDS)
             async with asyncio.TaskGroup() as tasks:

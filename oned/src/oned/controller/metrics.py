@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 
 from prometheus_client import CollectorRegistry, Gauge
@@ -19,7 +19,13 @@ class Metrics:
         registry: CollectorRegistry,
         ages: Callable[[], Sequence[int]] = tuple,
         fencing: Callable[[], Summary] = Summary,
+        hook_backlogs: Callable[[], Iterable[int]] = tuple,
     ) -> None:
+        Gauge(
+            "oned_hook_queue_bytes",
+            "Size of the longest queue of a hook, which drops events at 256 MiB; 0 on a follower.",
+            registry=registry,
+        ).set_function(lambda: max(hook_backlogs(), default=0))
         Gauge(
             "oned_orders_open",
             "Orders that wait for the result from their host; 0 on a follower.",

@@ -378,7 +378,9 @@ def _build(config: Config, environment: Environment, store: Store) -> _Parts:
     api.changes.services.streams = SshDriver(environment.ssh_directory)
     commands = HookExecutor(environment.var / "remotes" / "hooks", api.changes.services.streams)
     cloud = Controller(api.changes, drivers(environment.ssh_directory, own_files), commands.execute)
-    controller.Metrics(metrics.registry, cloud.ages, cloud.fencing)
+    controller.Metrics(
+        metrics.registry, cloud.ages, cloud.fencing, api.changes.outbox.backlog.values
+    )
     feed = Feed(lambda tables: setattr(store, "followed", tables))
     feed.subscribe(cloud.changed, controller.FOLLOWED)
     observers.changed = feed.applied

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from typing import Any, TypedDict
 
 from oned.agent import hook_commands
+from oned.agent.hook_protocol import Invocation
 
 
 class Request(TypedDict):
@@ -22,7 +23,7 @@ class Request(TypedDict):
 
 
 def serve(request: Request, ready: Callable[[], None]) -> None:
-    invocation = hook_commands.Invocation(*request["invocation"])
+    invocation = Invocation(*request["invocation"])
     with tempfile.TemporaryDirectory(prefix="one-hook-") as directory:
         if not os.path.isabs(invocation.program):
             path = os.path.join(directory, invocation.program)

@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 
 from oned.agent import hook_commands
-from oned.agent.hook_commands import Invocation, Outcome, not_run
+from oned.agent.hook_protocol import NOT_RUN, Invocation, Outcome, not_run
 from oned.model.tables.orders import Target
 from oned.transactions.streams import StreamError, Streams
 
@@ -60,7 +60,7 @@ class HookExecutor:
         outcome = msgspec.json.decode(reply, type=Outcome)
         for output in (outcome.stdout, outcome.stderr):
             b64decode(output, validate=True)
-        if not 0 <= outcome.code <= hook_commands.NOT_RUN:
+        if not 0 <= outcome.code <= NOT_RUN:
             raise StreamError(f"{target.host} reports an invalid exit code")
         return outcome
 
