@@ -22,7 +22,7 @@ async def test_a_taken_port_is_bound_later_and_follows_subscriptions(server, one
         services.config = replace(services.config, events=EventSettings(options=options))
         events = publisher.Publisher(server.changes, Feed(followed.put_nowait))
         events.start()
-        while not logs:  # noqa: ASYNC110
+        while not logs:
             await asyncio.sleep(0.01)
         assert "already in use" in logs[0]["reason"]
     try:
