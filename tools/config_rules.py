@@ -39,7 +39,12 @@ _FIXED: dict[kinds.Kind, Rule] = {
     ),
     types.Number(): Rule(expected='a number, such as "0.5"', pattern=r"\d{1,9}(\.\d{1,12})?"),
     kinds.Text(): Rule(),
-    RANK: Rule(),  # no regular expression can check it
+    RANK: Rule(  # A pattern cannot check that the parentheses match.
+        expected="arithmetic such as FREE_CPU - RUNNING_VMS",
+        pattern=r"\s*|{0}([-+*/]{0})*".format(
+            r'[-(\s]*("[^"]+"|[A-Za-z_]\w*|[0-9]{1,20}(\.[0-9]{0,20})?|\.[0-9]{1,20})[)\s]*'
+        ),
+    ),
     kinds.Text(required=True): Rule(
         expected="a name without surrounding spaces or quotes", pattern=r"[\w/:](.*[^ ])?"
     ),

@@ -141,6 +141,17 @@ def test_automatic_nics_skip_networks_without_a_lease_or_quota(zone):
     assert zone.shown("user", 2, "//LEASES_USED[. != 0]") == []
 
 
+def test_a_vm_can_be_changed_before_its_nic_has_a_network(zone):
+    add_networks(zone, 9)
+    vm = zone.create(f"{AUTO} NIC_ALIAS=[PARENT=NIC0, NETWORK_ID=0] CONTEXT=[NETWORK=YES]")
+    zone.call("vm.updatenic", vm, 0, parse("NIC=[INBOUND_AVG_BW=100]"), 1)
+    zone.call("vm.updateconf", vm, parse("CONTEXT=[A=b]"), 1)
+    zone.call("vm.resize", vm, parse("MEMORY=128"), False)
+    zone.set("vn", 0, "MTU=1400")
+    zone.call("vm.deploy", vm, 0, False, -1, "")
+    assert zone.shown("vm", vm, "//ETH0_IP | //INBOUND_AVG_BW") == ["10.0.0.2", "100"]
+
+
 def test_each_automatic_nic_gets_a_different_network(zone):
     add_networks(zone, 9, 9)
     zone.place(f'{AUTO} NIC=[NETWORK_MODE=auto, SCHED_REQUIREMENTS="NAME = n0"]')

@@ -249,6 +249,8 @@ def test_the_guards_of_a_datastore_work_as_meant(inventory):
         ("host", "DISK=[DRIVER=raw]"),
         ("host", "RAW=[DATA=x]"),
         ("cluster", "FEATURES=[RAS=yes]"),
+        ("cluster", "ONE_DRS=[PREDICTIVE=0.2]"),
+        ("host", "ONE_DRS=[POLICY=pack]"),
         ("vn", "GATEWAYS=two"),
     ],
 )

@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
+from oned.model.common import checks
 from oned.model.pools import xml
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
@@ -22,14 +23,14 @@ _AUTOMATION = types.Choice("manual", "partial", "full")
 _LIMIT, _WEIGHT = types.Integer(-1), types.Number()
 _LIMITS = ("MIGRATION_THRESHOLD", "HOST_MIGRATION_THRESHOLD")
 _WEIGHTS = ("CPU_WEIGHT", "MEMORY_WEIGHT", "CPU_USAGE_WEIGHT")
+_UNUSED = ("NET_WEIGHT", "DISK_WEIGHT", "PREDICTIVE")
 
 ONE_DRS = Schema(
     {
         "POLICY": _POLICY,
         "AUTOMATION": _AUTOMATION,
         **dict.fromkeys((*_LIMITS, "DS_MIGRATION_THRESHOLD"), _LIMIT),
-        **dict.fromkeys(_WEIGHTS, _WEIGHT),
-        **dict.fromkeys(("NET_WEIGHT", "DISK_WEIGHT", "PREDICTIVE"), types.Unsupported("0", "0.0")),
+        **dict.fromkeys((*_WEIGHTS, *_UNUSED), _WEIGHT),
     },
     guarded=("POLICY", "AUTOMATION", *_LIMITS, *_WEIGHTS),
 )
@@ -55,6 +56,12 @@ def settings(template: Template) -> Settings:
         min(it for it in (ACTIONS_MAX, *limits) if it >= 0),
         weights if any(weights) else (1, 1, 0),
     )
+
+
+def warn_of_unused(template: Template) -> None:
+    given = template.vector("ONE_DRS") or Vector()
+    if names := [name for name in _UNUSED if _WEIGHT.read(given.get(name, ""), 0)]:
+        checks.warn(template, f"ONE_DRS has no effect with {', '.join(names)}.")
 
 
 class Plan(NamedTuple):

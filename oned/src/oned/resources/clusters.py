@@ -92,12 +92,17 @@ def _check_update(call: Call, cluster: Cluster, new: Template) -> None:
     dedication_settings.check_level(call, new, cluster.template)
 
 
+def _updated(call: Call, cluster: Cluster, old: Template) -> None:
+    defaults.check_delegated(call, cluster, old)
+    cluster_plans.warn_of_unused(cluster.template)
+
+
 RESOURCE: Resource[Cluster] = Resource(
     noun="cluster",
     model=Cluster,
     schema=host_settings.CLUSTER,
     before_update=_check_update,
-    after_update=defaults.check_delegated,
+    after_update=_updated,
     show=cluster_plans.show,
     cascade=lambda draft, cluster: cluster_plans.delete(draft, cluster.oid),
     delete_right=Right.ADMIN,

@@ -59,4 +59,7 @@ CLUSTER = Schema(
         "ONE_DRS": cluster_plans.ONE_DRS,
     },
     guarded=(*RESERVED, *ha_settings.POLICY, "ISOLCPUS", "PCI_FILTER", "PCI_SHORT_ADDRESS"),
+    hinted=("ONE_DRS",),
 )
+
+ONLY_FOR_CLUSTERS = {"ONE_DRS": types.UNSUPPORTED}

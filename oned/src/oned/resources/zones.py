@@ -22,7 +22,7 @@ from oned.model.tables import counters, recognition
 from oned.model.tables.attributes import ROWS
 from oned.model.zones import Zone
 from oned.raft.types import Configuration, Role, ServerId
-from oned.resources.host_settings import CLUSTER
+from oned.resources.host_settings import ONLY_FOR_CLUSTERS
 from oned.resources.vm_settings import defaults
 from oned.template import Template, types
 from oned.template.schema import Schema
@@ -46,7 +46,7 @@ def _check_servers(_call: Call, zone: Zone, new: Template) -> None:
 RESOURCE: Resource[Zone] = Resource(
     noun="zone",
     model=Zone,
-    schema=Schema({"ENDPOINT": types.Pattern(r"\S+", "a URL")}, ignored=CLUSTER.ignored),
+    schema=Schema({"ENDPOINT": types.Pattern(r"\S+", "a URL")}, ignored=ONLY_FOR_CLUSTERS),
     before_update=_check_servers,
     after_update=defaults.check_delegated,
     delete_right=Right.ADMIN,

@@ -25,6 +25,7 @@ _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,61}[A-Za-z0-9]")
 _DRIVER = types.Pattern(r"[\w.-]{1,128}", "the name of a driver, such as kvm")
 _SCHEMA = replace(
     host_settings.CLUSTER,
+    ignored=host_settings.ONLY_FOR_CLUSTERS,
     guarded=(*host_settings.CLUSTER.guarded, "FENCE_AGENT", "FENCE_PASSWORD"),
     fields={
         **host_settings.CLUSTER.fields,
