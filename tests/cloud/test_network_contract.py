@@ -142,7 +142,9 @@ async def test_a_network_is_set_up_updated_and_removed(net: Net) -> None:
     await do(net.leader, one.relink(3, MTU="4000", **dict.fromkeys(net.driver.ids, net.other_id)))
     late, new = await net.booted(), net.uplink(net.second, net.other_id)  # with the old settings
     assert net.ports() == {one.tap, late.tap, new}
-    assert net.links()[one.tap][1] == 4000
+    assert net.links()[one.tap][1] in (
+        (4000,) if net.driver.uplink else (4000, 9000)
+    )  # only raised
     assert not net.is_switch or net.port(one.tap) == [net.other_id]
 
     await do(net.leader, one.order("destroy"))
@@ -177,7 +179,7 @@ async def test_two_vlans_are_never_joined_and_a_leftover_is_reclaimed(net: Net) 
 @pytest.mark.parametrize("net", ["simulated-vxlan"], indirect=True)
 async def test_a_restored_zone_may_return_to_older_settings(net: Net) -> None:
     one = await net.booted(NETWORK_VERSION="5", VLAN_ID=net.other_id)
-    await net.connect("restored")
+    await net.connect("zone.restored")
     assert {one.tap, (await net.booted()).tap, net.uplink(net.first, net.id)} == net.ports()
 
 

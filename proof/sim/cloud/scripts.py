@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable
 
 from proof.sim.cloud import faults, fencing
 from proof.sim.cloud.declarations import OS_IMAGE, PERSISTENT_IMAGE
+from proof.sim.cloud.operations.networks import UPDATES
 from proof.sim.cloud.system import STEP_SECONDS
 from proof.sim.cloud.trial import CloudTrial
 from proof.sim.cloud.users import until
@@ -48,6 +49,8 @@ async def perform(trial: CloudTrial, script: str) -> None:
             await asyncio.sleep(float(word[:-1]))
         elif word == "heal":
             trial.heal_hosts()
+        elif word in UPDATES:
+            await trial.users.administer("one.vn.update", 0, UPDATES[word], 1)
         elif word in fencing.WORDS:
             await fencing.WORDS[word](trial)
         elif word in faults.IN_SCRIPTS:

@@ -128,6 +128,7 @@ class Tables:
             "SELECT vm, host_id, target_id FROM vmgroup_members ORDER BY vm"
         )
         self.plans = reference.rows("SELECT cluster_id, state FROM cluster_plans")
+        self.network_updates = reference.rows("SELECT vm_id, status FROM network_updates")
         self.schedules = reference.rows("SELECT vm, done, message FROM scheduled_actions")
         self.image_users = reference.rows(
             "SELECT owner_id, member_id FROM object_references WHERE relation = 'IMAGE/VMS'"

@@ -84,7 +84,7 @@ async def _restore(attempt: Attempt, machine: Machine, path: str) -> None:
 
 async def _continue(attempt: Attempt, machine: Machine, path: str) -> None:
     await network.after(attempt, machine.get("nics", ()))
-    await network.limit(attempt, machine, machine.get("nics", ()))
+    await network.restore_limits(attempt, machine)
     await disks.delete(attempt, path)
     await attempt.check()
     try:

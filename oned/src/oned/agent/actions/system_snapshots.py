@@ -68,7 +68,7 @@ async def revert(attempt: Attempt, work: SystemSnapshot) -> Result:
         await system.facet(SNAPSHOTS).revert(machine["uuid"], name, xml, attempt.lock)
         await attempt.note("complete", True)
     await network.after(attempt, machine.get("nics", ()))
-    await network.limit(attempt, machine, machine.get("nics", ()))
+    await network.restore_limits(attempt, machine)
     return {"outcome": "done"}
 
 

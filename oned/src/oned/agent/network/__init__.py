@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from oned.agent.attempt import Attempt
-from oned.agent.errors import AgentError
+from oned.agent.errors import AgentError, Failed
 from oned.agent.facets.tuning import TUNING
 from oned.agent.link_protocol import Uplink
 from oned.agent.network.backend import Backend, Bridged
@@ -51,6 +51,14 @@ async def limit(attempt: Attempt, machine: Machine, nics: Iterable[Nic]) -> None
         if "limits" in nic:
             await attempt.check()
             await tuning.set_bandwidth(machine["uuid"], nic["mac"], nic["limits"], attempt.lock)
+
+
+async def restore_limits(attempt: Attempt, machine: Machine) -> None:
+    """For a guest that was loaded from a file. It must not stay paused for the sake of a limit."""
+    try:
+        await limit(attempt, machine, machine.get("nics", ()))
+    except Failed as error:
+        await attempt.say(f"{machine['domain']} keeps its former bandwidth limits: {error}")
 
 
 def _backend(nic: Nic) -> Backend:

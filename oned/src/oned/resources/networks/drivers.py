@@ -52,6 +52,9 @@ DRIVERS = {
 class _Optional(types.Integer):
     """A number that is left out with 0 or NO."""
 
+    def parse(self, text: str) -> int:
+        return 0 if self.is_empty(text) else super().parse(text)
+
     def is_empty(self, text: str) -> bool:
         return types.is_off(text)
 
@@ -60,6 +63,8 @@ class _VlanList(types.Type[tuple[range, ...]]):
     _WORDS = types.ListOf(types.Pattern(r"\d{1,4}(-\d{1,4})?", "an ID or FIRST-LAST"), most=64)
 
     def parse(self, text: str) -> tuple[range, ...]:
+        if self.is_empty(text):
+            return ()
         bounds = [sorted(map(int, word.split("-"))) for word in self._WORDS.parse(text)]
         if not bounds or any(each[0] < 1 or each[-1] > VLAN_MAX for each in bounds):
             raise types.BadValue(f"VLAN IDs from 1 to {VLAN_MAX}, such as 100,110-120")
@@ -90,6 +95,8 @@ class _Options(types.Type[dict[str, str]]):
         self._known = known
 
     def parse(self, text: str) -> dict[str, str]:
+        if self.is_empty(text):
+            return {}
         found = {}
         for word in self._WORDS.parse(re.sub(" ?= ?", "=", text)):
             name, _, value = word.partition("=")
