@@ -49,6 +49,7 @@ def filled(known):
     known(ONEADMIN, "one.datastore.update", 1, TemplateArgument.parse("DS_MAD=dummy"), 1)
     known(ONEADMIN, "one.image.allocate", TemplateArgument.parse("NAME=a\nSIZE=1"), 1, False)
     known(ONEADMIN, "one.vn.allocate", TemplateArgument.parse("NAME=a\nVN_MAD=bridge"), -1)
+    known(ONEADMIN, "one.vntemplate.allocate", TemplateArgument.parse("NAME=a\nVN_MAD=bridge"))
     known(ONEADMIN, "one.template.allocate", TemplateArgument.parse("NAME=a\nCPU=1\nMEMORY=1"))
     known(ONEADMIN, "one.vm.allocate", TemplateArgument.parse("CPU=1\nMEMORY=1"), False)
     known(ONEADMIN, "one.vmgroup.allocate", TemplateArgument.parse("NAME=a ROLE=[NAME=a]"))

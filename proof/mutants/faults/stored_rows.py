@@ -71,7 +71,7 @@ MUTANTS = (
         (
             Edit(
                 "oned.resources.networks.leases",
-                "editor.holder(index) == vm_id",
+                "editor.holder(index) == holder",
                 "editor.holder(index) is not None",
             ),
         ),

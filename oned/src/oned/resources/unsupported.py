@@ -7,10 +7,7 @@ from __future__ import annotations
 
 from oned.model.calls.registry import Registry
 
-RESOURCES = (
-    *("backupjob", "market", "marketapp", "secgroup", "vdc"),
-    *("vntemplate", "vrouter"),
-)
+RESOURCES = ("backupjob", "market", "marketapp", "secgroup", "vdc", "vrouter")
 
 METHODS = {
     "image": "restore",
@@ -19,7 +16,6 @@ METHODS = {
         attachsg backup backupcancel detachsg
         resize restore
         updateconf updatenic""",
-    "vn": "reserve",
 }
 
 

@@ -28,6 +28,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "template_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "datastore_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "vmgroup_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
+    "vn_template_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "hook_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "acl": ("oid", "userset", "resource", "rights", "zone"),
     "group_quotas": ("group_oid", "body"),
@@ -91,6 +92,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "plan_actions": ("cluster_id", "id", "vm", "source_id", "host_id", "ds_id", "state", "started"),
     "quota_usage": ("holder", "owner_id", "item", "item_id", "amount"),
     "resched_marks": ("vm", "host_id"),
+    "reservations": ("oid", "parent_id"),
     "scheduled_actions": (
         "vm",
         "id",
@@ -107,6 +109,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
         "uid",
         "egid",
     ),
+    "shared_leases": ("network_id", "range_id", "address_index", "holder", "nics"),
     "showback_months": ("oid", "cutoff", "cpu_cost", "memory_cost", "disk_cost", "only_running"),
     "vlan_claims": ("network_id", "vlan_id"),
     "vm_accounting": (
@@ -141,6 +144,7 @@ LEVELS: dict[str, int] = {
     "template_pool": 3,
     "datastore_pool": 3,
     "vmgroup_pool": 4,
+    "vn_template_pool": 4,
     "hook_pool": 4,
     "group_vlans": 2,
     "open_orders": 3,
@@ -170,7 +174,9 @@ LEVELS: dict[str, int] = {
     "plan_actions": 4,
     "quota_usage": 4,
     "resched_marks": 4,
+    "reservations": 4,
     "scheduled_actions": 4,
+    "shared_leases": 4,
     "showback_months": 4,
     "vlan_claims": 4,
     "vm_accounting": 4,
@@ -193,6 +199,7 @@ KEY_WIDTHS: dict[str, int] = {
     "plan_actions": 2,
     "quota_usage": 4,
     "scheduled_actions": 2,
+    "shared_leases": 4,
     "vlan_claims": 2,
     "vmgroup_members": 2,
 }
@@ -555,6 +562,13 @@ CREATE: tuple[str, ...] = (
     host_id INTEGER NOT NULL,
     PRIMARY KEY (vm)
 )""",
+    """CREATE TABLE IF NOT EXISTS reservations (
+    oid INTEGER NOT NULL,
+    parent_id INTEGER NOT NULL,
+    PRIMARY KEY (oid)
+)""",
+    """CREATE INDEX IF NOT EXISTS reservations_parent_id
+    ON reservations (parent_id)""",
     """CREATE TABLE IF NOT EXISTS scheduled_actions (
     vm INTEGER NOT NULL,
     id INTEGER NOT NULL,
@@ -571,6 +585,15 @@ CREATE: tuple[str, ...] = (
     uid INTEGER NOT NULL,
     egid INTEGER NOT NULL,
     PRIMARY KEY (vm, id)
+)
+ WITHOUT ROWID""",
+    """CREATE TABLE IF NOT EXISTS shared_leases (
+    network_id INTEGER NOT NULL,
+    range_id INTEGER NOT NULL,
+    address_index INTEGER NOT NULL,
+    holder INTEGER NOT NULL,
+    nics INTEGER NOT NULL,
+    PRIMARY KEY (network_id, range_id, address_index, holder)
 )
  WITHOUT ROWID""",
     """CREATE TABLE IF NOT EXISTS showback_months (
@@ -710,6 +733,20 @@ CREATE: tuple[str, ...] = (
     ON vmgroup_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
     """CREATE INDEX IF NOT EXISTS vmgroup_pool_size
     ON vmgroup_pool (uid, length(CAST(body AS BLOB)))""",
+    """CREATE TABLE IF NOT EXISTS vn_template_pool (
+    oid INTEGER NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body TEXT NOT NULL,
+    uid INTEGER NOT NULL,
+    gid INTEGER NOT NULL,
+    owner_u INTEGER NOT NULL,
+    group_u INTEGER NOT NULL,
+    other_u INTEGER NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT vntemplate_name UNIQUE (name, uid)
+)""",
+    """CREATE INDEX IF NOT EXISTS vn_template_pool_access
+    ON vn_template_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
     """CREATE TABLE IF NOT EXISTS zone_pool (
     oid INTEGER NOT NULL,
     name VARCHAR(128) NOT NULL,
@@ -872,6 +909,18 @@ MYSQL: tuple[str, ...] = (
     other_u BIGINT NOT NULL,
     PRIMARY KEY (oid),
     CONSTRAINT vm_group_name UNIQUE (name, uid)
+)""",
+    """CREATE TABLE IF NOT EXISTS vn_template_pool (
+    oid BIGINT NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body LONGTEXT NOT NULL,
+    uid BIGINT NOT NULL,
+    gid BIGINT NOT NULL,
+    owner_u BIGINT NOT NULL,
+    group_u BIGINT NOT NULL,
+    other_u BIGINT NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT vntemplate_name UNIQUE (name, uid)
 )""",
     """CREATE TABLE IF NOT EXISTS hook_pool (
     oid BIGINT NOT NULL,
@@ -1099,6 +1148,11 @@ MYSQL: tuple[str, ...] = (
     host_id BIGINT NOT NULL,
     PRIMARY KEY (vm)
 )""",
+    """CREATE TABLE IF NOT EXISTS reservations (
+    oid BIGINT NOT NULL,
+    parent_id BIGINT NOT NULL,
+    PRIMARY KEY (oid)
+)""",
     """CREATE TABLE IF NOT EXISTS scheduled_actions (
     vm BIGINT NOT NULL,
     id BIGINT NOT NULL,
@@ -1115,6 +1169,14 @@ MYSQL: tuple[str, ...] = (
     uid BIGINT NOT NULL,
     egid BIGINT NOT NULL,
     PRIMARY KEY (vm, id)
+)""",
+    """CREATE TABLE IF NOT EXISTS shared_leases (
+    network_id BIGINT NOT NULL,
+    range_id BIGINT NOT NULL,
+    address_index BIGINT NOT NULL,
+    holder BIGINT NOT NULL,
+    nics BIGINT NOT NULL,
+    PRIMARY KEY (network_id, range_id, address_index, holder)
 )""",
     """CREATE TABLE IF NOT EXISTS showback_months (
     oid BIGINT NOT NULL,

@@ -84,10 +84,13 @@ class Rules:
         oid: int = -1,
         gid: int = -1,
         *,
-        clusters: Iterable[int] = (),
+        clusters: Iterable[int] | None = (),
     ) -> bool:
-        """Whether a rule gives ``right``; without an id, on the whole type."""
-        targets = {ALL, *(CLUSTER | cluster for cluster in clusters)}
+        """Whether a rule gives ``right``; without an id, on the whole type.
+
+        ``clusters`` is None for a private object, which only rules on its id or group reach.
+        """
+        targets = set() if clusters is None else {ALL, *(CLUSTER | each for each in clusters)}
         if oid >= 0:
             targets.add(INDIVIDUAL | oid)
         if gid >= 0:
@@ -101,15 +104,13 @@ class Rules:
 
     def visible(self, caller: Caller, kind: ObjectType) -> Visible:
         """What of ``kind`` rules let the caller use."""
-        ids: dict[int, set[int]] = {INDIVIDUAL: set(), GROUP: set(), CLUSTER: set()}
+        ids: dict[int, set[int]] = {each: set() for each in (INDIVIDUAL, GROUP, CLUSTER, ALL)}
         for rule in self._of(caller):
             if not (rule.rights & Right.USE and rule.resource & kind):
                 continue
-            if rule.resource & ALL:
-                return Visible(everything=True)
             ids[rule.resource & KINDS].add(rule.resource & ID)
         return Visible(
-            everything=False,
+            everything=bool(ids[ALL]),
             oids=frozenset(ids[INDIVIDUAL]),
             gids=frozenset(ids[GROUP]),
             clusters=frozenset(ids[CLUSTER]),

@@ -87,7 +87,8 @@ def _permitted(caller: Caller, check: AccessCheck, rules: Rules) -> bool:
             return True
         if permissions.other(check.right):
             return True
-    clusters = check.target.cluster_ids if check.target else ()
+    target = check.target
+    clusters = () if target is None else None if target.is_private else target.cluster_ids
     return rules.allow(caller, check.right, check.type, check.oid, check.gid, clusters=clusters)
 
 
@@ -110,11 +111,16 @@ def visible(
     if only_own:
         return Condition(mine, (caller.uid,))
     ruled = rules.visible(caller, kind.type)
-    if ruled.everything:
+    if ruled.everything and not kind.private_in:
         return Condition()
     texts = [mine, "other_u = 1", f"group_u = 1 AND gid IN ({numbers(caller.groups)})"]
-    if oids := ruled.oids.union(*(_members(reader, kind, oid) for oid in ruled.clusters)):
-        texts.append(f"oid IN ({numbers(oids)})")
+    public = f"oid NOT IN (SELECT oid FROM {kind.private_in})" if kind.private_in else "1"  # noqa: S608
+    if ruled.everything:
+        texts.append(public)
+    elif members := frozenset[int]().union(*(_members(reader, kind, it) for it in ruled.clusters)):
+        texts.append(f"oid IN ({numbers(members)}) AND {public}")
+    if ruled.oids:
+        texts.append(f"oid IN ({numbers(ruled.oids)})")
     if ruled.gids:
         texts.append(f"gid IN ({numbers(ruled.gids)})")
     return Condition(" OR ".join(texts), (caller.uid,))

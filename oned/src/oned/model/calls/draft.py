@@ -47,6 +47,9 @@ UPDATED = Reactions()
 RENAMED = Reactions()
 """An object got a new name."""
 
+DELETED = Reactions()
+"""An object is being deleted."""
+
 WRITTEN = Reactions()
 """An object is about to be stored. A reaction may run twice, and edits no other object."""
 

@@ -16,7 +16,7 @@ from oned.model.access.acl import IN_CLUSTERS
 from oned.model.access.permissions import Right
 from oned.model.calls.access import AccessCheck, needs
 from oned.model.calls.call import Call
-from oned.model.calls.draft import RENAMED, UPDATED, Draft
+from oned.model.calls.draft import DELETED, RENAMED, UPDATED, Draft
 from oned.model.calls.failures import (
     Code,
     Failure,
@@ -85,7 +85,8 @@ def register_info(
             raise not_found(resource.kind.word, oid)
         header, body = found
         if resource.kind.type in IN_CLUSTERS and not call.caller.is_admin:
-            header.cluster_ids = resource.model.parse(body).cluster_ids
+            whole = resource.model.parse(body)
+            header.cluster_ids, header.is_private = whole.cluster_ids, whole.is_private
         call.authorize(needs(Right.USE, header, resource.kind, lock=False))
         body = resource.show(call, oid, sealing.shown(call, resource.model, body, clear=decrypt))
         body = joins.joined(call.reader, resource.kind, oid, body)
@@ -324,4 +325,5 @@ def remove(draft: Draft, resource: Resource[T], found: T) -> None:
     if resource.side_table:
         resource.side_table.cascade(draft, found.oid)
     resource.cascade(draft, found)
+    DELETED.run(draft, found)
     draft.remove(found)

@@ -53,6 +53,7 @@ class Kind:
         is_read_mostly: many calls load the same body, so it is cached in parsed form.
         called: how messages name it, unless that is its root.
         stored_in: its table, unless that is named after its root.
+        private_in: the table whose column ``oid`` lists its private objects, if it has any.
         configured_as: what its settings in oned.conf begin with, unless that is its root.
     """
 
@@ -69,6 +70,7 @@ class Kind:
     is_read_mostly: bool = False
     called: str = ""
     stored_in: str = ""
+    private_in: str = ""
     configured_as: str = ""
 
     @property
@@ -124,6 +126,7 @@ class Header:
     permissions: Permissions
     lock: Lock | None = None
     cluster_ids: frozenset[int] = frozenset()
+    is_private: bool = False
 
 
 @dataclass(slots=True, kw_only=True)
@@ -160,6 +163,11 @@ class PoolObject:
     def cluster_ids(self) -> frozenset[int]:
         """The clusters that it is in, for access rules."""
         return frozenset()
+
+    @property
+    def is_private(self) -> bool:
+        """Whether access rules on all objects, or on those of a cluster, leave it out."""
+        return False
 
     @classmethod
     def first(cls) -> tuple[Self, ...]:

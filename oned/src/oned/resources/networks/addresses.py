@@ -2,28 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from hashlib import sha256
+from collections.abc import Callable
 
 from oned.model.access.permissions import Right
+from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import internal_error, not_supported
+from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, verbs
-from oned.resources.networks import attributes, leases, links, overlaps, ranges
+from oned.resources.networks import (
+    attributes,
+    definitions,
+    leases,
+    links,
+    overlaps,
+    ranges,
+    reservations,
+)
+from oned.resources.networks.holders import HELD
 from oned.resources.networks.lease_rows import LeaseEditor
-from oned.resources.networks.model import SIZE_MAX, Network
-from oned.resources.networks.ranges import HELD, Lease, Range
-from oned.template import Attribute, Template, Vector, types
-from oned.template.schema import Schema
-
-RANGES_MAX = 256
-
-_MULTICAST = 1 << 40
-_FIXED = Schema({"TYPE": attributes.RANGE_TYPE, "IP": types.IP4, "MAC": types.MAC})
-_DEFINITION = Schema({**attributes.RANGE.fields, **_FIXED.fields, "SIZE": types.Integer()})
+from oned.resources.networks.model import Network
+from oned.resources.networks.ranges import Lease, Range
+from oned.template import Vector, types
 
 
 def register(registry: Registry) -> None:
@@ -35,12 +37,16 @@ def register(registry: Registry) -> None:
         verb: str, handler: Callable[..., None], right: Right, summary: str, *more: Parameter
     ) -> None:
         def change(call: Call, oid: int, *arguments: object) -> int:
-            network = call.load_authorized(Network, oid, right)
+            network = call.load(Network, oid)
+            is_forced = verb == "rm_ar" and arguments[-1]
+            is_delegated = network.template_id >= 0 and not is_forced
+            call.authorize(needs(Right.MANAGE if is_delegated else right, network, Network.KIND))
             before = overlaps.extents(network)
             with Draft(call) as draft:
                 handler(draft, draft.update(network), *arguments)
                 if verb.endswith("_ar"):
                     links.apply(draft, network)
+                    reservations.check_link(call, network)
                 overlaps.check(call, network, before)
             return oid
 
@@ -59,94 +65,9 @@ def register(registry: Registry) -> None:
     declare("release", _release, Right.MANAGE, "Free an address that is on hold", text)
 
 
-def add_range(call: Call, network: Network, vector: Vector) -> None:
-    """Add the range that an AR attribute describes."""
-    if len(network.ranges) >= RANGES_MAX:
-        raise internal_error(f"A virtual network has {RANGES_MAX} address ranges at most")
-    kind = types.bare(vector.get("TYPE", "")).upper()
-    if kind in attributes.RANGE_TYPE.later:
-        raise not_supported(f"An address range of TYPE {kind}")
-    if kind not in attributes.RANGE_TYPE.words:
-        raise internal_error("Unknown or missing address range TYPE.")
-    if kind == "ETHER" and vector.get("IP"):
-        raise internal_error(
-            "An address range of TYPE ETHER has no IP. Remove it, or set TYPE = IP4"
-        )
-    range_id = network.ranges[-1].id + 1 if network.ranges else 0
-    ip = ranges.parse_ip(vector.get("IP", "")) if kind == "IP4" else None
-    if vector.get("MAC"):
-        mac = ranges.parse_mac(vector["MAC"])
-    else:
-        chance = int.from_bytes(sha256(f"{call.fresh} {range_id}".encode()).digest()[:4])
-        mac = ranges.parse_mac(f"{call.config.mac_prefix}:00:00:00:00")
-        mac += chance if ip is None else ip
-    added = Range(id=range_id, mac=mac, ip=ip, size=0, attributes=_attributes(vector, {}))
-    _resize(added, vector, highest_lease=-1)
-    network.ranges.append(added)
-
-
-def check_repeated(network: Network, template: Template) -> None:
-    """Accept the AR attributes of an update only if they describe ranges that the network has.
-
-    Ansible sends the text that created a network again on every run.
-    """
-    if "AR" not in template:
-        return
-    vectors = vectors_of(template)
-    present = [_DEFINITION.canonical(each.values()) for each in network.ranges]
-    for number, vector in enumerate(vectors):
-        given = checks.given(vector, without=("NEXT_INDEX", "ALLOCATED", *ranges.COMPUTED))
-        wanted = _DEFINITION.canonical(given).items()
-        if not any(wanted <= each.items() for each in present):
-            raise internal_error(
-                f"AR {number} differs from the ranges of this network. Change address ranges with"
-                " onevnet addar, updatear and rmar"
-            )
-
-
-def vectors_of(template: Template) -> list[Vector]:
-    """The AR attributes that are not empty, within the limits of a network."""
-    vectors = [vector for vector in template.vectors("AR") if any(vector.values())]
-    if len(vectors) > RANGES_MAX:
-        raise internal_error(f"A virtual network has {RANGES_MAX} address ranges at most")
-    # Before any address is parsed, which bounds that work.
-    if sum(len(text) for vector in vectors for text in vector.values()) > 2 * SIZE_MAX:
-        raise internal_error(
-            f"The attributes of a virtual network have {SIZE_MAX >> 10} KiB at most"
-        )
-    checks.validate(attributes.RANGES, template)
-    return vectors
-
-
-def _attributes(vector: Mapping[str, str], stored: Mapping[str, str]) -> dict[str, str]:
-    schema = attributes.RANGE
-    values = {
-        key: text if text == stored.get(key) else schema.tidied(key, text)
-        for key, text in vector.items()
-        if key not in (*ranges.DERIVED, *ranges.COMPUTED) and (text or key not in schema.fields)
-    }
-    checks.validate(schema, values, stored)
-    return values
-
-
-def _resize(changed: Range, vector: Vector, *, highest_lease: int) -> None:
-    with checks.within("Wrong SIZE for address range"):
-        most = min(types.INT_MAX, 2**32 - (changed.ip or 0))
-        size = checks.required(vector, "SIZE", types.Integer(1, most))
-    if size <= highest_lease:
-        raise internal_error(
-            "New SIZE cannot be applied. There are used leases that would fall outside the range."
-        )
-    if (changed.mac | changed.mac + size - 1) & _MULTICAST:
-        raise internal_error(
-            "The range has multicast MAC addresses: the first byte of MAC must be even"
-        )
-    changed.size = size
-
-
 def _vectors(network: Network, given: TemplateArgument) -> list[Vector]:
     text = given.accept()
-    vectors = vectors_of(text)
+    vectors = definitions.vectors_of(text)
     if not vectors:
         raise internal_error("Wrong AR definition. AR vector attribute is missing.")
     for name in text.names():
@@ -164,14 +85,14 @@ def _find(network: Network, range_id: int) -> Range:
     return found
 
 
-def _as_template(values: Mapping[str, str]) -> Template:
-    return Template([Attribute("AR", Vector(values))])
-
-
 def _add(draft: Draft, network: Network, given: TemplateArgument) -> None:
+    if network.is_reservation:
+        raise internal_error(
+            "A reservation gets its addresses from its parent. Use onevnet reserve"
+        )
     for vector in _vectors(network, given):
-        verbs.check_restricted_over(draft.call, Network.KIND, _as_template(vector), Template())
-        add_range(draft.call, network, vector)
+        definitions.check_restricted(draft.call, vector, {})
+        definitions.add(draft.call, network, vector)
 
 
 def _update(draft: Draft, network: Network, given: TemplateArgument) -> None:
@@ -181,25 +102,16 @@ def _update(draft: Draft, network: Network, given: TemplateArgument) -> None:
         if found.id in changed:
             raise internal_error(f"Address range {found.id} is given twice")
         changed.add(found.id)
-        _update_range(draft.call, found, vector)
-        if vector.get("SIZE"):
-            editor = LeaseEditor.of(draft, network.oid, found)
-            _resize(found, vector, highest_lease=editor.highest())
-            if editor.cursor() >= found.size:
-                editor.move_cursor(0)
-
-
-def _update_range(call: Call, found: Range, vector: Vector) -> None:
-    wanted, present = _FIXED.canonical(vector), found.values()
-    for key in _FIXED.fields:
-        if wanted.get(key) and wanted[key] != present.get(key):
+        kept = reservations.link_attributes(found.attributes) if network.is_reservation else {}
+        definitions.update(draft.call, network, found, Vector({**kept, **vector}))
+        editor = LeaseEditor.of(draft, network.oid, found)
+        if found.size <= editor.highest():
             raise internal_error(
-                f"{key} of an address range cannot change. Use onevnet rmar and addar"
+                "New SIZE cannot be applied. There are used leases that would fall outside the"
+                " range."
             )
-    old, new = found.attributes, _attributes(vector, found.attributes)
-    verbs.check_restricted_over(call, Network.KIND, _as_template(new), _as_template(old))
-    restricted = verbs.restricted(call, Network.KIND)
-    found.attributes = new | {key: old[key] for key in old if f"AR/{key}" in restricted}
+        if editor.cursor() >= found.size:
+            editor.move_cursor(0)
 
 
 def _remove(draft: Draft, network: Network, range_id: int, force: bool = False) -> None:
@@ -208,6 +120,7 @@ def _remove(draft: Draft, network: Network, range_id: int, force: bool = False) 
     if not force and editor.highest() >= 0:
         raise internal_error("Address Range has leases in use")
     editor.clear()
+    reservations.give_back(draft, network, found)
     network.ranges.remove(found)
 
 
@@ -218,7 +131,11 @@ def _named(network: Network, given: TemplateArgument) -> list[Lease]:
     if not wanted:
         raise internal_error("Empty lease description.")
     checks.validate(attributes.LEASES, text)
-    if "IP" not in wanted and "MAC" not in wanted:
+    if attributes.IP6.is_empty(wanted.get("IP6", "")):
+        wanted.pop("IP6", None)
+        if types.IP6.read(wanted.get("IP", ""), None):  # Terraform sends either version as IP
+            wanted["IP6"] = wanted.pop("IP")
+    if not ranges.names_address(wanted):
         raise internal_error("Missing MAC, IP or IP6.")
     if "AR_ID" in wanted:
         found = _find(network, checks.required(wanted, "AR_ID", attributes.RANGE_ID))

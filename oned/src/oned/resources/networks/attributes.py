@@ -5,7 +5,7 @@ from __future__ import annotations
 from ipaddress import IPv4Interface, ip_network
 
 from oned.config import restricted
-from oned.resources.networks import drivers
+from oned.resources.networks import drivers, ipv6, ranges
 from oned.template import types
 from oned.template.schema import Fields, Repeated, Schema
 
@@ -21,6 +21,20 @@ class _NetworkAddress(types.Type[IPv4Interface]):
 
     def format(self, value: IPv4Interface) -> str:
         return str(value.ip)
+
+
+class _Port(types.Integer):
+    """Release 0.2 accepted NO and 0 for none."""
+
+    def is_empty(self, text: str) -> bool:
+        return types.is_off(text)
+
+
+class _Ip6(types.Ip):
+    """Release 0.2 accepted NO and 0 for none."""
+
+    def is_empty(self, text: str) -> bool:
+        return types.is_off(text)
 
 
 class _Routes(types.Type[str]):
@@ -50,8 +64,10 @@ class _Routes(types.Type[str]):
 
 
 NETWORK_ADDRESS = _NetworkAddress()
+IP6 = _Ip6(6)
 RANGE_ID = types.Integer()
-RANGE_TYPE = types.Choice("IP4", "ETHER", later=("IP6", "IP6_STATIC", "IP4_6", "IP4_6_STATIC"))
+RANGE_TYPE = types.Choice(*ranges.TYPES)
+PORT_MAX = 65535
 
 _INTERFACE = types.Pattern(r"\w[\w.-]{0,14}", "an interface name of up to 15 characters")
 _GUARDED = (
@@ -99,10 +115,17 @@ LINK = Schema(
 """The link attributes of a NIC. Networks and address ranges also have those of ``drivers``."""
 
 _INHERITED: Fields = {**LINK.fields, "IPAM_MAD": types.Unsupported("internal")}
-_LATER_IN_RANGE = ("SHARED", "PORT_START", "PORT_SIZE", "GLOBAL_PREFIX", "ULA_PREFIX")
+
+ADDRESSING: Fields = {
+    "IP6": IP6,
+    "SHARED": types.BOOLEAN,
+    **dict.fromkeys(("GLOBAL_PREFIX", "ULA_PREFIX"), ipv6.PREFIX),
+    **dict.fromkeys(("PORT_START", "PORT_SIZE"), _Port(1, PORT_MAX)),
+}
+"""The attributes that decide what a range leases, besides TYPE, IP, MAC and SIZE."""
 
 RANGE = Schema(
-    {**_INHERITED, **drivers.IN_RANGE, **dict.fromkeys(_LATER_IN_RANGE, types.UNSUPPORTED)},
+    {**_INHERITED, **drivers.IN_RANGE, **ADDRESSING},
     guarded=LINK.guarded,
     rewritten=LINK.rewritten,
 )
@@ -125,7 +148,7 @@ NETWORK = Schema(
 )
 
 _LEASE = Schema(
-    {**dict.fromkeys(("IP", "MAC", "VM"), types.TEXT), "AR_ID": RANGE_ID, "IP6": types.UNSUPPORTED},
+    {**dict.fromkeys((*ranges.ADDRESSES, "VM"), types.TEXT), "AR_ID": RANGE_ID, "IP6": IP6},
     closed=True,
 )
 LEASES = Schema({"LEASES": _LEASE}, closed=True)

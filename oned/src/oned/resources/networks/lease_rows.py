@@ -13,11 +13,12 @@ from oned.model.calls.draft import Draft
 from oned.model.tables import rows
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
+from oned.resources.networks import shared_leases
 from oned.resources.networks.ranges import Range
 
 
 class LeaseRow(NamedTuple):
-    """An address in use, by its index in the range. ``vm_id`` is -1 while it is on hold."""
+    """An address in use, by its index in the range. ``vm_id`` is any of the ``holders``."""
 
     network_id: int
     range_id: int
@@ -51,6 +52,9 @@ _HIGHEST = LEASES.query(f"SELECT max(address_index) FROM leases {_IN_RANGE}", pr
 _NEXT_GAP = GAPS.query(
     f"SELECT min(address_index) FROM lease_gaps {_IN_RANGE} AND address_index > ?", prefix=2
 )
+_NEXT_USED = LEASES.query(
+    f"SELECT min(address_index) FROM leases {_IN_RANGE} AND address_index >= ?", prefix=2
+)
 _CURSOR = rows.loose(CURSORS.name, f"SELECT next_index FROM lease_cursors {_IN_RANGE}")
 
 
@@ -62,19 +66,31 @@ class StoredLeases:
         self._call = call
         self._key = network_id, of.id
 
-    def all(self) -> dict[int, int]:
-        """Return the VM of each index that is in use."""
-        found = LEASES.find(self._call.reader, network_id=self._key[0], range_id=self._key[1])
-        return self.range.inline | {each.address_index: each.vm_id for each in found}
+    def all(self) -> list[tuple[int, int]]:
+        """Return the index and holder of each lease, in that order."""
+        table = shared_leases.ROWS if self.range.is_shared else LEASES
+        found = table.find(self._call.reader, network_id=self._key[0], range_id=self._key[1])
+        leases = [(each[2], each[3]) for each in found]
+        return sorted((self.range.inline | dict(leases)).items() if self.range.inline else leases)
 
     def count(self) -> int:
+        if self.range.is_shared:
+            return shared_leases.ROWS.count(self._call.reader, *self._key)
         # A list may have read the body before a batch of the migration, so both may have a lease.
         return len(self.all()) if self.range.inline else LEASES.count(self._call.reader, *self._key)
 
     def highest(self) -> int:
         """Return the highest index in use, or -1."""
+        if self.range.is_shared:
+            return max((index for index, _ in self.all()), default=-1)
         ((index,),) = self._call.reader.rows(*_HIGHEST(*self._key))
         return max([-1 if index is None else int(index), *self.range.inline])
+
+    def next_used(self, start: int) -> int | None:
+        """Return the first index in use from ``start`` on."""
+        ((index,),) = self._call.reader.rows(*_NEXT_USED(*self._key, start))
+        inline = [at for at in self.range.inline if at >= start]
+        return min(inline if index is None else [int(index), *inline], default=None)
 
     def next_index(self) -> int:
         found = self._call.reader.rows(*_CURSOR(*self._key))
@@ -97,7 +113,7 @@ class LeaseEditor(StoredLeases):
         return draft.row((cls, network_id, of.id), lambda: cls(draft, network_id, of), cls._write)
 
     def holder(self, index: int) -> int | None:
-        """Return the VM that has an index; None if it is free."""
+        """Return the holder of an index; None if it is free."""
         return self.range.inline[index] if index in self.range.inline else self._in_rows(index)
 
     def skip_run(self, index: int) -> int:
@@ -108,11 +124,11 @@ class LeaseEditor(StoredLeases):
         if index > start or self._in_rows(index) is None:
             return index
         ((gap,),) = self._call.reader.rows(*_NEXT_GAP(*self._key, index))
-        freed = [at for at, vm_id in self._changed.items() if vm_id is None and at > index]
+        freed = [at for at, holder in self._changed.items() if holder is None and at > index]
         return min([int(gap or index + 1), *freed])
 
-    def take(self, index: int, vm_id: int) -> None:
-        (self._changed if self._has_rows else self.range.inline)[index] = vm_id
+    def take(self, index: int, holder: int) -> None:
+        (self._changed if self._has_rows else self.range.inline)[index] = holder
 
     def free(self, index: int) -> None:
         if self.range.inline.pop(index, None) is None:
@@ -140,7 +156,7 @@ class LeaseEditor(StoredLeases):
         """Delete all rows of a range that is removed. The next range may get its id."""
         if self._has_rows:
             self._call.ids[self._counter] = 0
-            for table in (LEASES, GAPS, CURSORS):
+            for table in (LEASES, GAPS, CURSORS, shared_leases.ROWS):
                 self._draft.clear(table, *self._key)
 
     def _stored(self, index: int) -> int | None:
@@ -151,11 +167,11 @@ class LeaseEditor(StoredLeases):
         return self._changed[index] if index in self._changed else self._stored(index)
 
     def _write(self) -> None:
-        for index, vm_id in self._changed.items():
-            if vm_id is None:
+        for index, holder in self._changed.items():
+            if holder is None:
                 self._draft.delete(LEASES, *self._key, index)
             else:
-                self._draft.put(LEASES, LeaseRow(*self._key, index, vm_id))
+                self._draft.put(LEASES, LeaseRow(*self._key, index, holder))
         for index in sorted({at + step for at in self._changed for step in (0, 1)}):
             self._write_gap(index)
 

@@ -62,7 +62,8 @@ def _uplink(link: Link) -> tuple[str, ...]:
     return driver.uplink, link.get("PHYDEV", ""), link.get(driver.uplink_id, "")
 
 
-def _all(network: Network) -> dict[int, dict[str, str]]:
+def by_range(network: Network) -> dict[int, dict[str, str]]:
+    """Return the link of each address range, and that of the network itself."""
     whole = _of_network(network)
     found = {it.id: _overridden(network, whole, it.id, it.attributes) for it in network.ranges}
     return {_WHOLE: whole, **found}
@@ -94,13 +95,13 @@ def apply(draft: Draft, network: Network, preset: Template | None = None) -> Non
     network.bridge = network.bridge or _default_bridge(call, network)
     given.set("BRIDGE", network.bridge)
     check_size(network)
-    links = _all(network)
+    links = by_range(network)
     for link in links.values():
         _check(link)
     _warn(given, links)
     if call.has(Level.OPERATIONS):
         if former:
-            _update_vms(draft, network, _all(former), links)
+            _update_vms(draft, network, by_range(former), links)
         vlan_ids.claim(draft, network, links.values())
 
 

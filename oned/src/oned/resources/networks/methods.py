@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import replace
+from functools import partial
 
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
@@ -13,20 +15,34 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, ownership, sealing, verbs
 from oned.model.common.resource import Resource
 from oned.resources import clusters
-from oned.resources.networks import addresses, attributes, links, overlaps, updates, views, vlan_ids
+from oned.resources.networks import (
+    addresses,
+    attributes,
+    definitions,
+    links,
+    overlaps,
+    reservations,
+    updates,
+    views,
+    vlan_ids,
+)
 from oned.resources.networks.lease_rows import LeaseEditor, StoredLeases
-from oned.resources.networks.model import Network
+from oned.resources.networks.model import RESERVATIONS, Network
 from oned.template import Template
 
 
 def _complete(call: Call, network: Network, new: Template) -> None:
     """Make an update with the text that created the network change nothing."""
-    addresses.check_repeated(network, new)
+    definitions.check_repeated(network, new)
     new.remove("AR")
     if new.values("NAME") == [network.name] and "NAME" not in network.template:
         new.remove("NAME")
     if "SECURITY_GROUPS" not in new and (groups := network.template.get("SECURITY_GROUPS")):
         new.set("SECURITY_GROUPS", groups)
+    if network.is_reservation:
+        for name, value in reservations.link_attributes(network.template).items():
+            if name not in new:
+                new.set(name, value)
     verbs.keep_restricted(call, Network.KIND, new, network.template)
 
 
@@ -34,6 +50,7 @@ def _complete(call: Call, network: Network, new: Template) -> None:
 def _apply_update(draft: Draft, network: Network) -> None:
     before = overlaps.extents(network)
     links.apply(draft, network)
+    reservations.check_link(draft.call, network)
     overlaps.check(draft.call, network, before)
 
 
@@ -48,6 +65,9 @@ def _cascade(draft: Draft, network: Network) -> None:
     updates.forget(draft, network)
     for each in network.ranges:
         LeaseEditor.of(draft, network.oid, each).clear()
+        reservations.give_back(draft, network, each)
+    if network.is_reservation:
+        draft.delete(RESERVATIONS, network.oid)
 
 
 RESOURCE: Resource[Network] = Resource(
@@ -57,6 +77,7 @@ RESOURCE: Resource[Network] = Resource(
     cascade=_cascade,
     schema=attributes.NETWORK,
     before_update=_complete,
+    usage=reservations.quota_usage,
     show=views.in_list,
 )
 
@@ -77,6 +98,14 @@ def register(registry: Registry) -> None:
         rights=verbs.needed(Right.MANAGE, Network.KIND),
         summary="Retry (3) or dismiss (1) the failed updates of a virtual network's VMs",
     )
+    with registry.since(RESERVATIONS.level):
+        registry.write(
+            "one.vn.reserve",
+            partial(reservations.reserve, RESOURCE),
+            *(integer("id"), template("template")),
+            rights=verbs.needed(Right.USE, Network.KIND),
+            summary="Reserve addresses of a virtual network, as a network of the caller",
+        )
     verbs.register_info(registry, replace(RESOURCE, show=views.with_leases))
     verbs.register_filtered_pool_info(registry, RESOURCE)
     verbs.register_update(registry, RESOURCE)
@@ -93,20 +122,29 @@ def _allocate(call: Call, given: TemplateArgument, cluster_id: int) -> int:
     new = given.accept()
     cluster_id = clusters.authorize_creation(call, Network.KIND, cluster_id)
     verbs.check_restricted(call, RESOURCE, new)
-    name, ranges = new.get("NAME"), addresses.vectors_of(new)
-    if not name:
+    if not (name := new.get("NAME")):
         raise internal_error("No NAME in template for Virtual Network.")
-    verbs.check_free_name(call, RESOURCE, name)
+    with Draft(call) as draft:
+        network = draft.insert(call.own(Network(name=name, template=new)))
+        set_up(draft, network, [cluster_id])
+    return network.oid
+
+
+def set_up(
+    draft: Draft, network: Network, cluster_ids: Iterable[int], preset: Template | None = None
+) -> None:
+    """Validate and complete a new network of the draft. ``preset`` is as in ``links.apply``."""
+    call, new = draft.call, network.template
+    ranges = definitions.vectors_of(new)
+    verbs.check_free_name(call, RESOURCE, network.name)
     new.remove("NAME")
     new.remove("AR")
     checks.accept(attributes.NETWORK, new)
     new.set("SECURITY_GROUPS", new.get("SECURITY_GROUPS") or "0")
-    with Draft(call) as draft:
-        network = draft.insert(call.own(Network(name=name, template=new)))
+    for cluster_id in cluster_ids:
         clusters.join(draft, network, cluster_id)
-        for vector in ranges:
-            addresses.add_range(call, network, vector)
-        links.apply(draft, network)
-        overlaps.check(call, network, {})
-        sealing.seal(draft, Network.KIND, new, old=Template())
-    return network.oid
+    for vector in ranges:
+        definitions.add(call, network, vector)
+    links.apply(draft, network, preset)
+    overlaps.check(call, network, {})
+    sealing.seal(draft, Network.KIND, new, old=Template())

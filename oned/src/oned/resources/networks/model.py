@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import ClassVar
+from typing import ClassVar, NamedTuple
 
 from oned.model.access.acl import ObjectType
 from oned.model.calls.failures import internal_error
@@ -18,11 +18,13 @@ from oned.model.pools.elements import (
     constant,
     flag,
     ids,
+    number,
     quoted,
     text,
 )
 from oned.model.pools.objects import Kind
 from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
 from oned.resources.clusters import Member
 from oned.resources.networks.attributes import LINK, NETWORK_ADDRESS
 from oned.resources.networks.ranges import DERIVED, Range
@@ -39,6 +41,24 @@ _RANGES = Element(
     lambda ranges: f"<AR_POOL>{''.join([each.stored() for each in ranges])}</AR_POOL>",
     lambda body: [Range.read(each) for each in body.nested("AR_POOL")],
 )
+_PARENT = Element(
+    "parent_id",
+    "PARENT_NETWORK_ID",
+    lambda oid: (
+        f"<PARENT_NETWORK_ID>{oid}</PARENT_NETWORK_ID>" if oid >= 0 else "<PARENT_NETWORK_ID/>"
+    ),
+    lambda body: body.integer("PARENT_NETWORK_ID", -1),
+)
+
+
+class Reservation(NamedTuple):
+    """A network whose addresses are leased from another."""
+
+    oid: int
+    parent_id: int
+
+
+RESERVATIONS = Table("reservations", Reservation, indexes=(("parent_id",),), level=Level.OPERATIONS)
 
 
 def _vlan(name: str) -> Element:
@@ -56,8 +76,8 @@ class Network(Member):
         elements=(
             *(ID, *OWNER, NAME, LOCK, PERMISSIONS, ids("clusters"), quoted("bridge")),
             *(text("bridge_type"), constant("STATE", _READY)),
-            *(constant("PREV_STATE", _READY), constant("PARENT_NETWORK_ID")),
-            *(constant("TEMPLATE_ID", "-1"), quoted("vn_mad"), quoted("phydev")),
+            *(constant("PREV_STATE", _READY), _PARENT),
+            *(number("template_id"), quoted("vn_mad"), quoted("phydev")),
             *(_vlan("vlan_id"), _vlan("outer_vlan_id"), flag("vlan_id_automatic")),
             *(flag("outer_vlan_id_automatic"), constant("USED_LEASES")),
             *(constant("VROUTERS"), constant("UPDATED_VMS"), constant("OUTDATED_VMS")),
@@ -67,6 +87,7 @@ class Network(Member):
         taken_by="NET",
         per_owner=True,
         called="virtual network",
+        private_in=RESERVATIONS.name,
         stored_in="network_pool",
         level=Level.VMS,
     )
@@ -80,7 +101,16 @@ class Network(Member):
     vlan_id_automatic: bool = False
     outer_vlan_id_automatic: bool = False
     template_id: int = -1
+    parent_id: int = -1
     ranges: list[Range] = field(default_factory=list)
+
+    @property
+    def is_reservation(self) -> bool:
+        return self.parent_id >= 0
+
+    @property
+    def is_private(self) -> bool:
+        return self.is_reservation
 
     def find_range(self, range_id: int) -> Range | None:
         return next((each for each in self.ranges if each.id == range_id), None)

@@ -10,12 +10,13 @@ import re
 from bisect import bisect_left
 from collections.abc import Iterable, Mapping
 from itertools import accumulate
-from operator import attrgetter
 
 from oned.model.calls.call import Call
 from oned.model.calls.failures import unauthorized
 from oned.model.pools import xml
 from oned.model.tables import rows
+from oned.resources.networks import links
+from oned.resources.networks.drivers import OPEN_VSWITCH
 from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import Range
 
@@ -46,18 +47,32 @@ def check(call: Call, network: Network, before: Extents) -> None:
         bridge = _bridge(network, each)
         start = before.get((each.id, bridge), 0)
         if each.size > start:
-            ip = None if each.ip is None else each.ip + start
-            part = Range(id=each.id, mac=each.mac + start, ip=ip, size=each.size - start)
+            part = each.part(start, each.size - start)
             gained.setdefault(bridge, []).append(part)
     for bridge, body in _neighbours(call, network, gained):
         other = Network.parse(body)
         taken = [each for each in other.ranges if _bridge(other, each) == bridge]
-        if shared := _overlapping(gained[bridge], taken):
+        shared = _overlapping(gained[bridge], taken)
+        if shared and not _are_apart(_tags(network, gained[bridge]), _tags(other, taken)):
             raise unauthorized(
                 call.caller.uid,
                 f"Address range {shared.id} would overlap virtual network {other.oid} on"
                 f" bridge {bridge}. Only group oneadmin may do that",
             )
+
+
+def _tags(network: Network, among: list[Range]) -> set[str]:
+    """Return the VLAN of each range on Open vSwitch, or an empty text if it is not in just one."""
+    return {
+        link.get("VLAN_ID", "")
+        if link["BRIDGE_TYPE"] == OPEN_VSWITCH and "VLAN_TAGGED_ID" not in link
+        else ""
+        for link in (links.of(network, each.id) for each in among)
+    }
+
+
+def _are_apart(tags: set[str], others: set[str]) -> bool:
+    return all(tags | others) and tags.isdisjoint(others)
 
 
 def _neighbours(call: Call, network: Network, bridges: Iterable[str]) -> list[tuple[str, str]]:
@@ -81,12 +96,13 @@ def _neighbours(call: Call, network: Network, bridges: Iterable[str]) -> list[tu
 
 def _overlapping(parts: list[Range], taken: list[Range]) -> Range | None:
     """Return a part that shares an address with ``taken``, without comparing every pair."""
-    for first in (attrgetter("mac"), attrgetter("ip")):
-        spans = sorted((first(it), first(it) + it.size) for it in taken if first(it) is not None)
+    firsts = [(each.firsts(), each.capacity) for each in taken]
+    for key in ("MAC", "IP", "IP6"):
+        spans = sorted((it[key], it[key] + size) for it, size in firsts if key in it)
         ends = [0, *accumulate((end for _, end in spans), max)]
         for part in parts:
-            start = first(part)
-            if start is not None and ends[bisect_left(spans, (start + part.size, 0))] > start:
+            start = part.firsts().get(key)
+            if start is not None and ends[bisect_left(spans, (start + part.capacity, 0))] > start:
                 return part
     return None
 

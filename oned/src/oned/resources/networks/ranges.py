@@ -3,18 +3,35 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from ipaddress import IPv6Address
 from typing import NamedTuple, Self
 
 from oned.model.calls.failures import internal_error
+from oned.resources.networks import ipv6
 from oned.template import Vector, types
 from oned.template.xml import element
 
-HELD = -1
-"""Stands for the VM of a lease that is on hold."""
+TYPES = {
+    "ETHER": (),
+    "IP4": ("IP",),
+    "IP6": ("GLOBAL_PREFIX", "ULA_PREFIX"),
+    "IP6_STATIC": ("IP6",),
+    "IP4_6": ("IP", "GLOBAL_PREFIX", "ULA_PREFIX"),
+    "IP4_6_STATIC": ("IP", "IP6"),
+}
+"""The attributes that define the IP addresses of each type of range."""
+
+CAPACITY_MAX = 2**32
+"""Each lease needs its own MAC address, so only this many addresses of a range are leased."""
+
+PARENT = "PARENT_NETWORK_AR_ID"
+SLAAC = ("IP6_GLOBAL", "IP6_ULA", "IP6_LINK")
+ADDRESSES = ("IP", "IP6", "MAC", *SLAAC)
+PORTS = ("EXTERNAL_PORT_RANGE", "INTERNAL_PORT_RANGE")
 
 DERIVED = ("AR_ID", "TYPE", "IP", "MAC", "SIZE", "NEXT_INDEX", "ALLOCATED")
-COMPUTED = ("MAC_END", "IP_END", "USED_LEASES", "LEASES")
+COMPUTED = (*(f"{key}_END" for key in ADDRESSES), *SLAAC, "USED_LEASES", "LEASES")
 
 
 def parse_ip(text: str) -> int:
@@ -23,6 +40,15 @@ def parse_ip(text: str) -> int:
     except ValueError:
         raise internal_error(
             "Wrong or empty IP attribute, it must look like 192.168.0.10"
+        ) from None
+
+
+def parse_ip6(text: str) -> int:
+    try:
+        return int(types.IP6.parse(text))
+    except ValueError:
+        raise internal_error(
+            "Wrong or empty IP6 attribute, it must look like 2001:db8::10"
         ) from None
 
 
@@ -44,7 +70,9 @@ class Range:
     """Consecutive addresses; an index counts from the first.
 
     Attributes:
-        ip: the first one; None in a range of type ETHER.
+        ip: the first IPv4 address, if its type has them.
+        ip6: the first static IPv6 address. ``attributes`` has it as written, which clients compare.
+        has_slaac: its IPv6 addresses are derived from the MAC addresses.
         next_index: where the search for a free address begins, so that a freed one is used last.
         inline: the VM of each index whose lease is in the body: see ``lease_rows``.
         attributes: those that override the network's.
@@ -54,23 +82,89 @@ class Range:
     mac: int
     ip: int | None
     size: int
+    ip6: int | None = None
+    has_slaac: bool = False
     next_index: int = 0
     inline: dict[int, int] = field(default_factory=dict)
     attributes: dict[str, str] = field(default_factory=dict)
 
+    @property
+    def type(self) -> str:
+        if self.ip6 is None and not self.has_slaac:
+            return "ETHER" if self.ip is None else "IP4"
+        return ("IP6" if self.ip is None else "IP4_6") + ("" if self.has_slaac else "_STATIC")
+
+    @property
+    def capacity(self) -> int:
+        return min(self.size, CAPACITY_MAX)
+
+    @property
+    def is_shared(self) -> bool:
+        """Whether several NICs may have the same IP address. Such a range has no MAC addresses."""
+        return "SHARED" in self.attributes and types.BOOLEAN.read(self.attributes["SHARED"], False)
+
+    def firsts(self) -> dict[str, int]:
+        """Return the first MAC, IP and IP6, as far as the range has them."""
+        found = {"MAC": None if self.is_shared else self.mac, "IP": self.ip, "IP6": self.ip6}
+        return {key: first for key, first in found.items() if first is not None}
+
+    def prefixes(self) -> dict[str, int]:
+        """Return the prefix of each address that is derived from the MAC address."""
+        if not self.has_slaac:
+            return {}
+        given = {
+            f"IP6_{scope}": ipv6.PREFIX.read(self.attributes.get(f"{scope}_PREFIX", ""), 0)
+            for scope in ("GLOBAL", "ULA")
+        }
+        return {key: it for key, it in given.items() if it} | {"IP6_LINK": ipv6.LINK_LOCAL}
+
+    def ports(self, index: int) -> range:
+        """Return the external ports that belong to an address."""
+        if "PORT_START" not in self.attributes:
+            return range(0)
+        start, size = (
+            types.Integer().read(self.attributes.get(key, ""), 0)
+            for key in ("PORT_START", "PORT_SIZE")
+        )
+        return range(start + index * size + 1, start + (index + 1) * size + 1)
+
     def address(self, index: int) -> dict[str, str]:
-        """IP, if the range has one, and MAC."""
-        mac = {"MAC": (self.mac + index).to_bytes(6).hex(":")}
-        return mac if self.ip is None else {"IP": _dotted(self.ip + index), **mac}
+        """Return the addresses and ports of a lease, as items of a NIC."""
+        mac = self.mac + min(index, CAPACITY_MAX - 1)
+        found = {} if self.ip is None else {"IP": _dotted(self.ip + index)}
+        if self.ip6 is not None:
+            found["IP6"] = str(IPv6Address(self.ip6 + index))
+        for key, prefix in self.prefixes().items():
+            found[key] = str(IPv6Address(ipv6.from_mac(prefix, mac)))
+        if not self.is_shared:
+            found["MAC"] = types.MAC.format(mac)
+        if ports := self.ports(index):
+            found["EXTERNAL_PORT_RANGE"] = f"{ports[0]}:{ports[-1]}"
+            found["INTERNAL_PORT_RANGE"] = f"1-{len(ports)}/{ports[0]}"
+        return found
+
+    def part(self, start: int, size: int) -> Self:
+        """Return some of its addresses as a range without leases."""
+        part = replace(self, mac=self.mac + start, size=size, next_index=0, inline={})
+        part.attributes = dict(self.attributes)
+        if self.ip is not None:
+            part.ip = self.ip + start
+        if self.ip6 is not None:
+            part.ip6 = self.ip6 + start
+            part.attributes["IP6"] = str(IPv6Address(part.ip6))
+        if ports := self.ports(start):
+            part.attributes["PORT_START"] = str(ports[0] - 1)
+        return part
 
     def values(self) -> dict[str, str]:
         return {
             **self.attributes,
-            **self.address(0),
+            **({} if self.ip is None else {"IP": _dotted(self.ip)}),
+            "MAC": types.MAC.format(self.mac),
             "AR_ID": str(self.id),
             "NEXT_INDEX": str(self.next_index),
             "SIZE": str(self.size),
-            "TYPE": "ETHER" if self.ip is None else "IP4",
+            "TYPE": self.type,
         }
 
     def stored(self) -> str:
@@ -80,10 +174,13 @@ class Range:
     @classmethod
     def read(cls, stored: Mapping[str, str]) -> Self:
         numbers = map(int, stored["ALLOCATED"].split())
+        defined_by = TYPES[stored["TYPE"]]
         return cls(
             id=int(stored["AR_ID"]),
             mac=int(stored["MAC"].replace(":", ""), 16),
             ip=int.from_bytes(map(int, stored["IP"].split("."))) if "IP" in stored else None,
+            ip6=parse_ip6(stored["IP6"]) if "IP6" in defined_by else None,
+            has_slaac="GLOBAL_PREFIX" in defined_by,
             size=int(stored["SIZE"]),
             next_index=int(stored["NEXT_INDEX"]),
             inline=dict(zip(numbers, numbers, strict=True)),
@@ -96,27 +193,42 @@ class Lease(NamedTuple):
     offset: int
 
 
+def names_address(wanted: Mapping[str, str]) -> bool:
+    return not wanted.keys().isdisjoint(ADDRESSES)
+
+
 def matching(ranges: Iterable[Range], wanted: Mapping[str, str]) -> list[Lease]:
-    """Where the IP or the MAC in ``wanted`` is, whether it is free or not."""
-    by_ip = "IP" in wanted
-    if by_ip and "MAC" in wanted:
+    """Find the address that ``wanted`` names, whether it is free or not."""
+    key, *others = [key for key in ADDRESSES if key in wanted]
+    if any(other not in SLAAC for other in others):
         raise internal_error("Only one attribute MAC, IP or IP6 can be set.")
-    address = parse_ip(wanted["IP"]) if by_ip else parse_mac(wanted["MAC"])
+    address = {"IP": parse_ip, "MAC": parse_mac}.get(key, parse_ip6)(wanted[key])
     return [
-        Lease(each, address - first)
+        Lease(each, index)
         for each in ranges
-        if (first := each.ip if by_ip else each.mac) is not None
-        and 0 <= address - first < each.size
+        if 0 <= (index := _index(each, key, address)) < each.capacity
+        and all(_index(each, other, parse_ip6(wanted[other])) == index for other in others)
     ]
 
 
-def sharing(ranges: Iterable[Range], address: Lease) -> Iterator[Lease]:
-    """Yield each place in the ranges that has the IP or the MAC of an address, itself included."""
-    own, index = address
+def _index(within: Range, key: str, address: int) -> int:
+    """Return the distance from the range's first address; -1 if it has none of this kind."""
+    if (first := within.firsts().get(key)) is not None:
+        return address - first
+    mac = ipv6.to_mac(address)
+    for name, prefix in within.prefixes().items():
+        if key in ("IP6", name) and ipv6.from_mac(prefix, mac) == address:
+            return mac - within.mac
+    return -1
+
+
+def overlapping(ranges: Iterable[Range], own: Range) -> Iterator[tuple[Range, int]]:
+    """Yield the ranges that share addresses with ``own``, itself included.
+
+    Each comes with the number to add to an index of ``own`` to get its own index of that address.
+    """
+    firsts = own.firsts()
     for each in ranges:
-        shifts = {own.mac - each.mac}
-        if own.ip is not None and each.ip is not None:
-            shifts.add(own.ip - each.ip)
-        for shift in shifts:
-            if 0 <= index + shift < each.size:
-                yield Lease(each, index + shift)
+        for shift in {firsts[key] - it for key, it in each.firsts().items() if key in firsts}:
+            if -own.capacity < shift < each.capacity:
+                yield each, shift

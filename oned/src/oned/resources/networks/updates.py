@@ -60,7 +60,7 @@ def version(call: Call, oid: int) -> int:
 
 def vms_of(call: Call, network: Network) -> set[int]:
     leases = (StoredLeases(call, network.oid, each).all() for each in network.ranges)
-    return {vm for each in leases for vm in each.values() if vm >= 0}
+    return {vm for each in leases for _, vm in each if vm >= 0}
 
 
 def begin(draft: Draft, network: Network) -> None:

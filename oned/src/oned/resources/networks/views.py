@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator
 
 from oned.model.access.acl import ObjectType
 from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.pools import xml
 from oned.model.pools.objects import MODELS
-from oned.resources.networks import updates
+from oned.resources.networks import holders, updates
+from oned.resources.networks.holders import HELD
 from oned.resources.networks.lease_rows import StoredLeases
 from oned.resources.networks.model import Network
-from oned.resources.networks.ranges import HELD, Range
+from oned.resources.networks.ranges import SLAAC, Range
 from oned.template.xml import element
 
 
@@ -25,46 +26,68 @@ def in_list(call: Call, oid: int, body: str) -> str:
 
 
 def with_leases(call: Call, oid: int, body: str) -> str:
-    """Render a network with the addresses on hold, and the leases of VMs the caller may see."""
+    """Render a network with its holds, and the leases of the holders that the caller may see."""
     network = Network.parse(body)
     stored = [StoredLeases(call, oid, each) for each in network.ranges]
     leases = [each.all() for each in stored]
-    vms = _visible(call, {vm for each in leases for vm in each.values()} - {HELD})
+    shown = _visible_holders(call, {holder for each in leases for _, holder in each})
+    vms = {holder for holder in shown if holder > HELD}
     ranges = [
-        _range(each, len(used), _leases(each.range, used, vms))
+        _range(each, len(used), _leases(each.range, used, shown))
         for each, used in zip(stored, leases, strict=True)
     ]
     return _network(call, network, "".join(ranges), sum(map(len, leases)), vms)
 
 
-def _visible(call: Call, vms: set[int]) -> set[int]:
-    kind = MODELS[ObjectType.VM].KIND
+def _visible_holders(call: Call, among: set[int]) -> set[int]:
+    by_type: dict[ObjectType, set[int]] = {}
+    for kind, oid in map(holders.split, among - {HELD}):
+        by_type.setdefault(kind, set()).add(oid)
+    return {HELD} | {
+        holders.of(kind, oid)
+        for kind, oids in by_type.items()
+        for oid in _visible(call, oids, kind)
+    }
+
+
+def _visible(call: Call, oids: set[int], of: ObjectType = ObjectType.VM) -> set[int]:
+    kind = MODELS[of].KIND
     may_see = access.visible(call.caller, kind, call.rules, call.reader)
     if not may_see.sql:
-        return vms
+        return oids
     sql = (
         f"SELECT oid FROM {kind.table} INDEXED BY {kind.table}_access"  # noqa: S608  # constants
         f" WHERE oid IN (SELECT value FROM json_each(?)) AND ({may_see.sql})"
     )
-    return {int(oid or 0) for (oid,) in call.reader.rows(sql, (str([*vms]), *may_see.parameters))}
+    return {int(oid or 0) for (oid,) in call.reader.rows(sql, (str([*oids]), *may_see.parameters))}
 
 
-def _leases(of: Range, used: Mapping[int, int], vms: set[int]) -> str:
+def _leases(of: Range, used: list[tuple[int, int]], shown: set[int]) -> str:
     parts = []
-    for index, vm in sorted(used.items()):
-        if vm == HELD or vm in vms:
-            address = of.address(index)
-            ip = f"<IP>{address['IP']}</IP>" if "IP" in address else ""
-            parts.append(f"<LEASE>{ip}<MAC>{address['MAC']}</MAC><VM>{vm}</VM></LEASE>")
+    for index, holder in used:
+        if holder in shown:
+            kind, oid = holders.split(holder)
+            items = [*sorted(of.address(index).items()), (holders.TAGS[kind], oid)]
+            parts.append(f"<LEASE>{''.join([f'<{tag}>{it}</{tag}>' for tag, it in items])}</LEASE>")
     return f"<LEASES>{''.join(parts)}</LEASES>"
 
 
 def _range(stored: StoredLeases, used: int, leases: str = "") -> str:
     of = stored.range
     values = of.values() | {"NEXT_INDEX": str(stored.next_index())}
-    ends = [(f"{key}_END", it) for key, it in reversed(of.address(of.size - 1).items())]
-    items = "".join([element(*item) for item in (*sorted(values.items()), *ends)])
+    values["SHARED"] = "YES" if of.is_shared else "NO"
+    items = "".join([element(*item) for item in (*sorted(values.items()), *_ends(of))])
     return f"<AR>{items}<USED_LEASES>{used}</USED_LEASES>{leases}</AR>"
+
+
+def _ends(of: Range) -> Iterator[tuple[str, str]]:
+    """Yield the last addresses, and the first derived ones, in the order of OpenNebula's schema."""
+    last = {"MAC": "00:00:00:00:00:00"} | of.address(of.size - 1)
+    for key in ("MAC", "IP", "IP6_ULA", "IP6_GLOBAL", "IP6"):
+        if key in last:
+            if key in SLAAC:
+                yield key, of.address(0)[key]
+            yield f"{key}_END", last[key]
 
 
 def _statuses(call: Call, network: Network, vms: set[int]) -> dict[str, str]:

@@ -142,6 +142,13 @@ def _authorize(call: Call, network: Network, former: Network | None, preset: Tem
                 _require_own(call, network, name, number)
 
 
+def tagging(template: Template) -> tuple[object, ...]:
+    """Return all that a network template says about VLAN IDs, for comparison."""
+    parts: list[checks.Values] = [template, *template.vectors("AR")]
+    automatic = [checks.is_yes(template, f"AUTOMATIC_{name}") for name in drivers.IDS]
+    return _requested([template]), _requested(parts), automatic
+
+
 def _require_own(call: Call, network: Network, name: str, number: int) -> None:
     for each in CLAIMS.find(call.reader, vlan_id=number):
         if call.view(Network, each.network_id).uid != network.uid:

@@ -167,6 +167,8 @@ def _settings(draft: Draft, nic: Mapping[str, str]) -> dict[str, str]:
     if "NETWORK_ID" not in nic:  # until the scheduler has chosen one
         return dict.fromkeys((*_OF_NIC, *_OF_NETWORK), "")
     network, range_id = draft.edit(Network, int(nic["NETWORK_ID"])), int(nic["AR_ID"])
-    return {key: nic.get(key, "") for key in _OF_NIC} | {
+    own = {key: nic.get(key, "") for key in _OF_NIC}
+    own["IP6"] = nic.get("IP6_GLOBAL", own["IP6"])
+    return own | {
         key: nic.get(name) or network.attribute(range_id, name) for key, name in _OF_NETWORK.items()
     }

@@ -51,7 +51,10 @@ _SPEC = {
         *("DISK_ID", "DATASTORE", "DATASTORE_ID", "IMAGE", "IMAGE_ID", "SIZE", "TYPE", "CLONE"),
         *("CLONE_TARGET", "LN_TARGET", "DISK_SNAPSHOT_TOTAL_SIZE"),
     ),
-    "NIC": ("IP", "EXTERNAL_IP", "MAC", "NETWORK", "NETWORK_ID", "NIC_ID", "SECURITY_GROUPS"),
+    "NIC": (
+        *("IP", "EXTERNAL_IP", "IP6", "IP6_ULA", "IP6_LINK", "IP6_GLOBAL", "MAC"),
+        *("NETWORK", "NETWORK_ID", "NIC_ID", "SECURITY_GROUPS"),
+    ),
     "GRAPHICS": (),
 }
 """In the order of OpenNebula's schema, which is not alphabetical here."""

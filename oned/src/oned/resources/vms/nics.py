@@ -12,19 +12,19 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, internal_error, not_supported
 from oned.model.common import checks, references
-from oned.resources.networks import bandwidth, leases
+from oned.resources.networks import bandwidth, definitions, leases, ranges
 from oned.resources.networks.model import Network
 from oned.resources.vms import attributes, hardware, nic_links, requirements
 from oned.resources.vms.dedicated import pci
 from oned.resources.vms.model import Vm
-from oned.template import Vector
+from oned.template import Vector, types
 
 _NAMING = ("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME")
 _DERIVED = (
-    *nic_links.DERIVED,
+    *(*nic_links.DERIVED, *ranges.PORTS, "SHARED"),
     *("ORDER", "PARENT_NETWORK_ID", "ATTACH", "ALIAS_IDS", "ALIAS_ID", "PARENT_ID"),
 )
-_INHERITED = ("MTU", "METRIC", "METHOD", "GATEWAY", "DNS")
+_INHERITED = ("MTU", "METRIC", "METHOD", "GATEWAY", "DNS", "IP6_METRIC", "IP6_METHOD")
 
 _Nics: TypeAlias = Sequence[Mapping[str, str]]
 
@@ -178,9 +178,14 @@ def _network(draft: Draft, vm: Vm, nic: dict[str, str]) -> Network:
 def _leased(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dict[str, str]:
     lease = leases.take(draft, network, vm.oid, nic)
     inherited = {key: network.attribute(lease.range.id, key) for key in _INHERITED}
+    if network.is_reservation:
+        inherited["PARENT_NETWORK_ID"] = str(network.parent_id)
+    if lease.range.is_shared:
+        mac = definitions.random_mac(draft.call, nic["TARGET"])
+        inherited |= {"MAC": types.MAC.format(mac), "SHARED": "YES"}
     return {
         **checks.given(inherited),
-        **nic,
+        **checks.given(nic, without=ranges.ADDRESSES),
         **lease.range.address(lease.offset),
         "AR_ID": str(lease.range.id),
         "NETWORK": network.name,

@@ -1,0 +1,164 @@
+"""Network templates, from which tenants create virtual networks without the right to define one."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import ClassVar
+
+from oned.model.access.acl import ObjectType
+from oned.model.access.permissions import Right
+from oned.model.calls.access import create, needs
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import internal_error, unauthorized
+from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import checks, ownership, sealing, verbs
+from oned.model.common.resource import Resource, at_most
+from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
+from oned.model.pools.objects import NO_OID, Kind, PoolObject
+from oned.model.tables.levels import Level
+from oned.resources import clusters
+from oned.resources.networks import attributes, definitions, methods, vlan_ids
+from oned.resources.networks.model import SIZE_MAX, Network
+from oned.template import Template, types
+from oned.template.schema import Schema
+
+KIND = Kind(
+    type=ObjectType.VNTEMPLATE,
+    root="VNTEMPLATE",
+    elements=(ID, *OWNER, NAME, LOCK, PERMISSIONS, number("regtime"), TEMPLATE),
+    taken_by="VN TEMPLATE",
+    per_owner=True,
+    called="virtual network template",
+    stored_in="vn_template_pool",
+    configured_as=Network.KIND.setting_prefix,
+    level=Level.OPERATIONS,
+)
+
+_CLUSTER_IDS = types.ListOf(types.Integer(), ",", most=256)
+
+
+@dataclass(slots=True, kw_only=True)
+class NetworkTemplate(PoolObject):
+    """The definition of a network. It may lack attributes that instantiation adds."""
+
+    KIND: ClassVar[Kind] = KIND
+
+    regtime: int
+
+
+def _check(call: Call, found: NetworkTemplate, old: Template) -> None:
+    new = found.template
+    if not new.get("VN_MAD"):
+        raise internal_error("Error inserting Template in DB. VN_MAD is mandatory")
+    _clusters(new)
+    for vector in definitions.vectors_of(new):
+        checks.validate(attributes.RANGE, vector)
+    # Instances get a template's VLAN IDs without any rule of their owner's groups.
+    if not call.caller.is_admin and vlan_ids.tagging(new) != vlan_ids.tagging(old):
+        raise unauthorized(
+            call.caller.uid, "Only group oneadmin may set the VLAN IDs of a network template"
+        )
+
+
+def _clusters(of: Template) -> list[int]:
+    return sorted(set(checks.optional(of, "CLUSTER_IDS", _CLUSTER_IDS, [clusters.DEFAULT])))
+
+
+RESOURCE: Resource[NetworkTemplate] = Resource(
+    noun="vntemplate",
+    model=NetworkTemplate,
+    schema=attributes.NETWORK,
+    before_update=lambda call, found, new: verbs.keep_restricted(call, KIND, new, found.template),
+    after_update=_check,
+    quota=at_most(2 * SIZE_MAX),
+)
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods of network templates."""
+    registry.write(
+        "one.vntemplate.allocate",
+        _allocate,
+        template("template", secret=True),
+        rights=verbs.needed(Right.CREATE, KIND),
+        summary="Create a virtual network template",
+    )
+    registry.write(
+        "one.vntemplate.clone",
+        _clone,
+        *(integer("id"), string("name")),
+        rights=(*verbs.needed(Right.USE, KIND), *verbs.needed(Right.CREATE, KIND)),
+        summary="Copy a virtual network template",
+    )
+    registry.write(
+        "one.vntemplate.instantiate",
+        _instantiate,
+        *(
+            integer("id"),
+            string("name"),
+            Parameter("extra", Type.STRING, default="", secret=True, is_template=True),
+        ),
+        rights=verbs.needed(Right.USE, KIND),
+        summary="Create a virtual network from a template",
+    )
+    verbs.register_info(registry, RESOURCE)
+    verbs.register_filtered_pool_info(registry, RESOURCE)
+    verbs.register_update(registry, RESOURCE)
+    verbs.register_rename(registry, RESOURCE)
+    verbs.register_delete(registry, RESOURCE)
+    ownership.register_chmod(registry, RESOURCE)
+    ownership.register_chown(registry, RESOURCE)
+    ownership.register_lock(registry, RESOURCE)
+
+
+def _allocate(call: Call, given: TemplateArgument) -> int:
+    new = given.accept()
+    call.authorize(create(KIND))
+    return _insert(call, new.get("NAME"), new)
+
+
+def _clone(call: Call, oid: int, name: str) -> int:
+    source = call.load(NetworkTemplate, oid)
+    call.authorize(needs(Right.USE, source, KIND), create(KIND))
+    return _insert(call, name, source.template.copy())
+
+
+def _insert(call: Call, name: str, new: Template) -> int:
+    verbs.check_restricted(call, RESOURCE, new)
+    verbs.check_free_name(call, RESOURCE, name)
+    new.remove("NAME")
+    checks.accept(attributes.NETWORK, new)
+    created = call.own(NetworkTemplate(name=name, template=new, regtime=call.now))
+    _check(call, created, Template())
+    with Draft(call) as draft:
+        sealing.seal(draft, KIND, new, old=Template())
+        RESOURCE.quota(call, created.uid, NO_OID)(created)
+        return draft.insert(created).oid
+
+
+def _instantiate(call: Call, oid: int, name: str, given: TemplateArgument) -> int:
+    source = call.load_authorized(NetworkTemplate, oid, Right.USE)
+    new = _merged(call, source.template, given.accept())
+    with Draft(call) as draft:
+        network = draft.insert(call.own(Network(name=name, template=new, template_id=oid)))
+        network.name = name or f"{source.name}-{network.oid}"
+        methods.set_up(draft, network, _clusters(new), source.template)
+    return network.oid
+
+
+def _merged(call: Call, base: Template, extra: Template) -> Template:
+    """Extra attributes replace the template's, but extra address ranges are added."""
+    ranges = definitions.vectors_of(extra)
+    extra.remove("AR")
+    verbs.check_restricted_over(call, KIND, extra, base)
+    sealing.check_own(call, KIND, extra, old=base)
+    new = base.copy()
+    new.merge(extra)
+    for vector in ranges:
+        definitions.check_restricted(call, vector, {})
+        new.add("AR", vector)
+    owner = {"AS_UID": call.caller.uid, "AS_GID": call.caller.gid}
+    checks.validate(Schema({key: types.Unsupported(str(it)) for key, it in owner.items()}), new)
+    return new

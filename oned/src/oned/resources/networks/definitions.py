@@ -1,0 +1,206 @@
+"""Builds and changes address ranges from the AR attributes that users write."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from hashlib import sha256
+
+from oned.model.calls.call import Call
+from oned.model.calls.failures import internal_error
+from oned.model.common import checks, verbs
+from oned.model.tables.levels import Level
+from oned.resources.networks import attributes, ipv6, ranges
+from oned.resources.networks.model import SIZE_MAX, Network
+from oned.resources.networks.ranges import PARENT, Range
+from oned.template import Attribute, Template, Vector, types
+from oned.template.schema import Schema
+
+RANGES_MAX = 256
+
+_MULTICAST = 1 << 40
+_FIXED = ("TYPE", "IP", "MAC", "IP6", "SHARED")
+_DEFINITION = Schema(
+    {
+        **attributes.RANGE.fields,
+        "TYPE": attributes.RANGE_TYPE,
+        "IP": types.IP4,
+        "MAC": types.MAC,
+        "SIZE": types.Integer(1, 2**64),
+    }
+)
+
+
+def next_id(network: Network) -> int:
+    """Return the ID for another range, if the network has room for it."""
+    if len(network.ranges) >= RANGES_MAX:
+        raise internal_error(f"A virtual network has {RANGES_MAX} address ranges at most")
+    return network.ranges[-1].id + 1 if network.ranges else 0
+
+
+def random_mac(call: Call, salt: object) -> int:
+    """Return an address with MAC_PREFIX that stays the same when the call is decided again."""
+    return _mac_prefix(call) + int.from_bytes(sha256(f"{call.fresh} {salt}".encode()).digest()[:4])
+
+
+def _mac_prefix(call: Call) -> int:
+    return ranges.parse_mac(f"{call.config.mac_prefix}:00:00:00:00")
+
+
+def add(call: Call, network: Network, vector: Vector) -> None:
+    """Add the range that an AR attribute describes."""
+    kind = attributes.RANGE_TYPE.read(vector.get("TYPE", ""), "")
+    if not kind:
+        raise internal_error("Unknown or missing address range TYPE.")
+    defined_by = ranges.TYPES[kind]
+    added = Range(
+        id=next_id(network),
+        mac=0,
+        ip=ranges.parse_ip(vector.get("IP", "")) if "IP" in defined_by else None,
+        ip6=ranges.parse_ip6(vector.get("IP6", "")) if "IP6" in defined_by else None,
+        has_slaac="GLOBAL_PREFIX" in defined_by,
+        size=0,
+        attributes=_attributes(vector, {}),
+    )
+    _check_type(call, added, vector)
+    if not added.is_shared:
+        added.mac = _first_mac(call, added, vector)
+    added.size = _size(added, vector.get("SIZE") or _rest_of_prefix(added))
+    _check_extent(network, added)
+    network.ranges.append(added)
+
+
+def update(call: Call, network: Network, found: Range, vector: Vector) -> None:
+    """Replace the attributes and the size of a range. The caller checks its leases."""
+    fixed = (*_FIXED, *attributes.ADDRESSING, PARENT) if network.is_reservation else _FIXED
+    wanted, present = _DEFINITION.canonical(vector), _canonical(found)
+    for key in fixed:
+        if wanted.get(key) and wanted[key] != present.get(key):
+            raise internal_error(
+                f"{key} of an address range cannot change. Use onevnet rmar and addar"
+            )
+    old, new = found.attributes, _attributes(vector, found.attributes)
+    check_restricted(call, new, old)
+    restricted = verbs.restricted(call, Network.KIND)
+    found.attributes = new | {it: old[it] for it in old if it in fixed or f"AR/{it}" in restricted}
+    if found.ip6 is not None:
+        found.attributes.setdefault("PREFIX_LENGTH", old["PREFIX_LENGTH"])
+    _check_type(call, found, vector)
+    size = _size(found, vector["SIZE"]) if vector.get("SIZE") else found.size
+    if network.is_reservation and size != found.size:
+        raise internal_error("The SIZE of a reservation cannot be changed.")
+    found.size = size
+    _check_extent(network, found)
+
+
+def check_restricted(call: Call, new: Mapping[str, str], old: Mapping[str, str]) -> None:
+    """Refuse the restricted attributes of a range that differ from ``old``."""
+    extra, base = (Template([Attribute("AR", Vector(each))]) for each in (new, old))
+    verbs.check_restricted_over(call, Network.KIND, extra, base)
+
+
+def check_repeated(network: Network, template: Template) -> None:
+    """Accept the AR attributes of an update only if they describe ranges that the network has.
+
+    Ansible sends the text that created a network again on every run.
+    """
+    if "AR" not in template:
+        return
+    vectors = vectors_of(template)
+    present = [_canonical(each) for each in network.ranges]
+    for number, vector in enumerate(vectors):
+        given = checks.given(vector, without=("NEXT_INDEX", "ALLOCATED", *ranges.COMPUTED))
+        wanted = _DEFINITION.canonical(given).items()
+        if not any(wanted <= each.items() for each in present):
+            raise internal_error(
+                f"AR {number} differs from the ranges of this network. Change address ranges with"
+                " onevnet addar, updatear and rmar"
+            )
+
+
+def vectors_of(template: Template) -> list[Vector]:
+    """The AR attributes that are not empty, within the limits of a network."""
+    vectors = [vector for vector in template.vectors("AR") if any(vector.values())]
+    if len(vectors) > RANGES_MAX:
+        raise internal_error(f"A virtual network has {RANGES_MAX} address ranges at most")
+    # Before any address is parsed, which bounds that work.
+    if sum(len(text) for vector in vectors for text in vector.values()) > 2 * SIZE_MAX:
+        raise internal_error(
+            f"The attributes of a virtual network have {SIZE_MAX >> 10} KiB at most"
+        )
+    checks.validate(attributes.RANGES, template)
+    return vectors
+
+
+def _attributes(vector: Mapping[str, str], stored: Mapping[str, str]) -> dict[str, str]:
+    schema = attributes.RANGE
+    values = {
+        key: text if text == stored.get(key) else schema.tidied(key, text)
+        for key, text in vector.items()
+        if key not in (*ranges.DERIVED, *ranges.COMPUTED, PARENT)
+        and (text or key not in schema.fields)
+    }
+    checks.validate(schema, values, stored)
+    return values
+
+
+def _canonical(of: Range) -> dict[str, str]:
+    return _DEFINITION.canonical({"SHARED": "NO"} | of.values())
+
+
+def _first_mac(call: Call, added: Range, vector: Vector) -> int:
+    if vector.get("MAC"):
+        return ranges.parse_mac(vector["MAC"])
+    return random_mac(call, added.id) if added.ip is None else _mac_prefix(call) + added.ip
+
+
+def _check_type(call: Call, changed: Range, vector: Vector) -> None:
+    """Check that the attributes suit the range's type and the zone's level."""
+    kind = changed.type
+    if kind not in ("IP4", "ETHER"):
+        call.require(Level.OPERATIONS, f"An address range of TYPE {kind}")
+    for other, keys in ranges.TYPES.items():
+        for key in keys:
+            if key not in ranges.TYPES[kind] and not types.is_off(vector.get(key, "")):
+                raise internal_error(
+                    f"An address range of TYPE {kind} has no {key}. Remove it, or set"
+                    f" TYPE = {other}"
+                )
+    used = [it for it in attributes.ADDRESSING if not types.is_off(changed.attributes.get(it, ""))]
+    for key in used:
+        call.require(Level.OPERATIONS, f"AR/{key}")
+    if ("PORT_START" in used) != ("PORT_SIZE" in used):
+        raise internal_error("PORT_START and PORT_SIZE must be set together")
+    if changed.is_shared and kind not in ("IP4", "IP6_STATIC"):
+        raise internal_error("Shared ARs can be only of type IP4 or IP6_STATIC.")
+    if changed.ip6 is not None and not types.bare(changed.attributes.get("PREFIX_LENGTH", "")):
+        raise internal_error("Wrong or empty PREFIX_LENGTH")
+
+
+def _rest_of_prefix(added: Range) -> str:
+    """Return the default SIZE, which only IP6_STATIC has. Clients read it as 64 bits."""
+    if added.ip6 is None or added.ip is not None:
+        return ""
+    bits = min(64, 128 - checks.required(added.attributes, "PREFIX_LENGTH", types.Integer()))
+    return str(max(1, min(1 << bits, ipv6.INTERFACE_BITS) - added.ip6 % (1 << bits)))
+
+
+def _size(of: Range, text: str) -> int:
+    is_ip6_only = of.type in ("IP6", "IP6_STATIC")
+    most = ipv6.INTERFACE_BITS if is_ip6_only else min(types.INT_MAX, 2**32 - (of.ip or 0))
+    allowed = types.Integer(1, min(most, 2**128 - (of.ip6 or 0)))
+    with checks.within("Wrong SIZE for address range"):
+        return checks.required({"SIZE": text}, "SIZE", allowed)
+
+
+def _check_extent(network: Network, changed: Range) -> None:
+    if (changed.mac | changed.mac + changed.capacity - 1) & _MULTICAST:
+        raise internal_error(
+            "The range has multicast MAC addresses: the first byte of MAC must be even"
+        )
+    if changed.ports(changed.size - 1).stop > attributes.PORT_MAX + 1:
+        raise internal_error(f"PORT_START + SIZE * PORT_SIZE must not exceed {attributes.PORT_MAX}")
+    others = [each for each in network.ranges if each.is_shared != changed.is_shared]
+    for other, _ in ranges.overlapping(others, changed):
+        raise internal_error(
+            f"The range overlaps address range {other.id}, and only one of them is SHARED"
+        )

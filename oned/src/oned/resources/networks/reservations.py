@@ -1,0 +1,175 @@
+"""Reservations: networks whose addresses are leased from a parent network."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from oned.model.access.acl import ObjectType
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error, unauthorized
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import checks, usage, verbs
+from oned.model.common.resource import Resource
+from oned.model.pools import objects
+from oned.resources import clusters
+from oned.resources.networks import (
+    attributes,
+    definitions,
+    drivers,
+    holders,
+    leases,
+    links,
+    ranges,
+    vlan_ids,
+)
+from oned.resources.networks.model import RESERVATIONS, Network, Reservation, check_size
+from oned.resources.networks.ranges import PARENT, Lease, Range
+from oned.template import types
+from oned.template.schema import Schema
+
+ADDRESSES_MAX = 4096
+"""In one reservation. Each address is a row, and one log entry frees them all."""
+
+_REQUEST = Schema(
+    {
+        **dict.fromkeys(("NAME", "SIZE", *ranges.ADDRESSES), types.TEXT),
+        "AR_ID": attributes.RANGE_ID,
+        "NETWORK_ID": types.Integer(),
+    },
+    guarded=("AR_ID", "NETWORK_ID"),
+)
+_LINK = ("BRIDGE", "PHYDEV", *drivers.INHERITED)
+
+
+def reserve(resource: Resource[Network], call: Call, oid: int, given: TemplateArgument) -> int:
+    """``one.vn.reserve``. Return the ID of the new or extended reservation."""
+    parent, text = call.load_authorized(Network, oid, Right.USE), given.accept()
+    if parent.is_reservation:
+        raise action_error("Cannot reserve addresses from a reserved VNET")
+    checks.validate(_REQUEST, text)
+    wanted = checks.given({key: types.bare(text.get(key)) for key in _REQUEST.fields})
+    size = types.Integer(1, 2**64).read(text.get("SIZE"), 0)
+    if not size:
+        raise action_error("Reservation SIZE must be a greater than 0")
+    with Draft(call) as draft:
+        draft.update(parent)
+        if "NETWORK_ID" in wanted:
+            target = checks.required(wanted, "NETWORK_ID", types.Integer())
+            reservation = draft.update(_existing(call, parent, target))
+        elif "NAME" in wanted:
+            verbs.check_free_name(call, resource, text.get("NAME"))
+            reservation = _create(draft, parent, text.get("NAME"))
+        else:
+            raise action_error("NAME for reservation has to be set")
+        _extend(draft, reservation, parent, size, wanted)
+    return reservation.oid
+
+
+def _existing(call: Call, parent: Network, oid: int) -> Network:
+    if oid == parent.oid:
+        raise action_error("Cannot add a reservation from the same network")
+    found = call.load_authorized(Network, oid, Right.MANAGE)
+    if not found.is_reservation:
+        raise action_error("Cannot add reservations to a non-reservation VNET")
+    if found.parent_id != parent.oid:
+        raise action_error(
+            f"New reservations for virtual network {oid} have to be from network {found.parent_id}"
+        )
+    return found
+
+
+def _create(draft: Draft, parent: Network, name: str) -> Network:
+    new = Network(name=name, template=parent.template.copy(), parent_id=parent.oid)
+    draft.insert(draft.call.own(new))
+    draft.put(RESERVATIONS, Reservation(new.oid, parent.oid), is_new=True)
+    links.inherit(new, parent)
+    for cluster_id in sorted(parent.clusters):
+        clusters.join(draft, new, cluster_id)
+    return new
+
+
+def _extend(
+    draft: Draft, reservation: Network, parent: Network, size: int, wanted: Mapping[str, str]
+) -> None:
+    if size + sum(each.size for each in reservation.ranges) > ADDRESSES_MAX:
+        raise action_error(f"A reservation has {ADDRESSES_MAX} addresses at most")
+    windows = _windows(parent, size, wanted)
+    usage.charge(draft, reservation.uid, reservation.gid, _usage(reservation, size))
+    first = leases.reserve(draft, parent, _holder(reservation), size, windows)
+    if first is None:
+        raise action_error(
+            f"Not enough free addresses in an address range: {size} in a row are needed"
+        )
+    part = first.range.part(first.offset, size)
+    part.id, part.attributes[PARENT] = definitions.next_id(reservation), str(first.range.id)
+    if (bridge := links.of(parent, first.range.id)["BRIDGE"]) != reservation.bridge:
+        part.attributes["BRIDGE"] = bridge
+    reservation.ranges.append(part)
+    check_size(reservation)
+    vlan_ids.claim(draft, reservation, links.by_range(reservation).values())
+
+
+def _windows(parent: Network, size: int, wanted: Mapping[str, str]) -> list[tuple[Range, range]]:
+    """Return the ranges, and the indexes in them, that a request allows."""
+    among = parent.ranges
+    if "AR_ID" in wanted:
+        found = parent.find_range(checks.required(wanted, "AR_ID", attributes.RANGE_ID))
+        if found is None:
+            raise action_error("Address Range does not exist")
+        if found.is_shared:
+            raise action_error("The addresses of a SHARED range cannot be reserved")
+        among = [found]
+    if not ranges.names_address(wanted):
+        return [(each, range(each.capacity)) for each in among]
+    if "AR_ID" not in wanted:
+        raise action_error("AR_ID must be specified for IP/MAC based reservations")
+    if not (firsts := ranges.matching(among, wanted)):
+        raise action_error(f"The address is not part of address range {among[0].id}")
+    return [(each, range(index, index + size)) for each, index in firsts]
+
+
+def give_back(draft: Draft, network: Network, part: Range) -> None:
+    """Return a removed range to the parent, unless the parent's range was removed by force."""
+    if not network.is_reservation:
+        return
+    usage.refund(draft, network.uid, network.gid, _usage(network, part.size))
+    if objects.exists(draft.call.reader, Network.KIND, network.parent_id):
+        parent = draft.edit(Network, network.parent_id)
+        if source := parent.find_range(int(part.attributes[PARENT])):
+            taken = [Lease(source, part.mac - source.mac + at) for at in range(part.size)]
+            leases.free(draft, parent, taken, _holder(network))
+
+
+def quota_usage(network: Network) -> usage.Usage:
+    """Reserved addresses count as leases of the parent."""
+    size = sum(each.size for each in network.ranges)
+    return _usage(network, size) if network.is_reservation else {}
+
+
+def _usage(reservation: Network, size: int) -> usage.Usage:
+    return {("NETWORK", str(reservation.parent_id), "LEASES"): size}
+
+
+def _holder(reservation: Network) -> int:
+    return holders.of(ObjectType.NET, reservation.oid)
+
+
+def link_attributes(values: checks.Values) -> dict[str, str]:
+    """Return the attributes that a reservation keeps if an update leaves them out."""
+    return checks.given({key: values.get(key, "") for key in _LINK})
+
+
+def check_link(call: Call, network: Network) -> None:
+    """Keep tenants from changing the VLAN, MTU or limits on the bridge of a parent network."""
+    if not network.is_reservation or call.caller.is_admin:
+        return
+    former = Network.load(call.reader, network.oid)
+    before = links.by_range(former or network)
+    for range_id, link in links.by_range(network).items():
+        if changed := link.items() ^ before[range_id].items():
+            raise unauthorized(
+                call.caller.uid,
+                f"{min(changed)[0]} of a reservation comes from network {network.parent_id}",
+            )

@@ -1,0 +1,43 @@
+"""Stores the leases of shared ranges, in which an address may have several holders."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from oned.model.calls.draft import Draft
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+from oned.resources.networks.holders import HELD
+from oned.resources.networks.ranges import Lease
+
+
+class SharedLease(NamedTuple):
+    """One holder of an address, and the number of its NICs that have it."""
+
+    network_id: int
+    range_id: int
+    address_index: int
+    holder: int
+    nics: int
+
+
+ROWS = Table("shared_leases", SharedLease, key=4, level=Level.OPERATIONS)
+
+
+def take(draft: Draft, network_id: int, lease: Lease, holder: int) -> bool:
+    """Add a holder to an address. Return False if the address is on hold."""
+    address = network_id, lease.range.id, lease.offset
+    if draft.get(ROWS, *address, HELD):
+        return False
+    found = draft.get(ROWS, *address, holder)
+    draft.put(ROWS, SharedLease(*address, holder, found.nics + 1 if found else 1))
+    return True
+
+
+def free(draft: Draft, network_id: int, lease: Lease, holder: int) -> None:
+    key = network_id, lease.range.id, lease.offset, holder
+    found = draft.get(ROWS, *key)
+    if found and found.nics > 1:
+        draft.put(ROWS, found._replace(nics=found.nics - 1))
+    else:
+        draft.delete(ROWS, *key)
