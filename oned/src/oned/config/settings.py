@@ -304,17 +304,23 @@ class ImageSettings:
 
 @dataclass(frozen=True, slots=True)
 class GroupRightsSettings:
-    """The rights that a new group gets, as from OpenNebula's default VDC.
+    """The rights that a VDC gives its groups.
 
     Attributes:
-        hosts: on all hosts; the scheduler needs MANAGE for a VM's owner.
-        networks: on all networks.
-        datastores: on all datastores.
+        hosts: on the hosts of its clusters; the scheduler needs MANAGE for a VM's owner.
+        networks: on the networks of its clusters.
+        datastores: on the datastores of its clusters.
+        host: on a host that was added by itself.
+        network: on such a network.
+        datastore: on such a datastore.
     """
 
     hosts: str = _single("DEFAULT_VDC_CLUSTER_HOST_ACL", kinds.RIGHTS, "MANAGE")
     networks: str = _single("DEFAULT_VDC_CLUSTER_NET_ACL", kinds.RIGHTS, "USE")
     datastores: str = _single("DEFAULT_VDC_CLUSTER_DATASTORE_ACL", kinds.RIGHTS, "USE")
+    host: str = _single("DEFAULT_VDC_HOST_ACL", kinds.RIGHTS, "MANAGE")
+    network: str = _single("DEFAULT_VDC_VNET_ACL", kinds.RIGHTS, "USE")
+    datastore: str = _single("DEFAULT_VDC_DATASTORE_ACL", kinds.RIGHTS, "USE")
 
 
 @dataclass(frozen=True, slots=True)

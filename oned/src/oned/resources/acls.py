@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from oned.config import Config
 from oned.model.access import acl, acl_validation, rules
 from oned.model.access.acl import ALL, GROUP, ObjectType, Rule
 from oned.model.access.callers import USERS_GROUP
@@ -35,20 +34,6 @@ FIRST_RULES = (
 
 _MANAGE = AccessCheck(Right.MANAGE, ObjectType.ACL)
 _NEEDED = (str(_MANAGE),)
-
-
-def group_rules(config: Config, gid: int) -> list[Rule]:
-    """What lets the members of a group run VMs. In OpenNebula, its default VDC gives these."""
-    given, zone = config.group_rights, acl.INDIVIDUAL | config.federation.zone_id
-    return [
-        Rule(GROUP | gid, kind | ALL, rights, zone)
-        for kind, names in (
-            (ObjectType.HOST, given.hosts),
-            (ObjectType.NET, given.networks),
-            (ObjectType.DATASTORE, given.datastores),
-        )
-        if (rights := sum(right for right in Right if right.name in names.split("+")))
-    ]
 
 
 def add_missing(draft: Draft, wanted: Iterable[Rule]) -> None:

@@ -19,8 +19,7 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import joins, quotas, verbs
 from oned.model.common.quotas import Limits
 from oned.model.common.resource import Resource, system_stays
-from oned.model.tables.levels import Level
-from oned.resources import acls
+from oned.resources.vdcs import grants
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,8 +93,7 @@ def _allocate(call: Call, name: str) -> int:
     with Draft(call) as draft:
         group = draft.insert(Group(name=name, gname=name))
         group.gid = group.oid
-        if call.has(Level.VMS):  # otherwise it gets its rules when the level is raised
-            acls.add_missing(draft, acls.group_rules(call.config, group.oid))
+        grants.welcome(draft, group.oid)
     return group.oid
 
 

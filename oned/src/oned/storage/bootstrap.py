@@ -21,10 +21,11 @@ from oned.model.tables.entry import Change, Reader, Statement
 from oned.model.tables.levels import Level
 from oned.model.zones import LOCAL_ZONE, Zone
 from oned.raft.types import Member, ServerId
-from oned.resources.acls import FIRST_RULES, group_rules
+from oned.resources.acls import FIRST_RULES
 from oned.resources.catalogue import LATEST, MIGRATIONS, MODELS, TABLES
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.datastores.attributes import first_datastores
+from oned.resources.vdcs import grants
 from oned.sources import SYSTEM
 from oned.template import Template, Vector
 
@@ -142,7 +143,15 @@ def _gained(after: int, level: int, config: Config, content: _Content) -> tuple[
         *[counters.start(model.KIND.table, model.KIND.last_id) for model in models],
         *[each.insert() for model in models for each in model.first()],
         *(_for_vms(config, content) if after < Level.VMS <= level else ()),
+        *(_default_vdc(after, config, content) if after < Level.OPERATIONS <= level else ()),
         *levels.reached(level),
+    )
+
+
+def _default_vdc(after: int, config: Config, content: _Content) -> Iterator[Statement]:
+    gets_rules = after < Level.VMS
+    return grants.first_rows(
+        config, content.groups, lambda rule: gets_rules or content.rules.equal_to(rule)
     )
 
 
@@ -154,7 +163,7 @@ def _for_vms(config: Config, content: _Content) -> Iterator[Statement]:
         cluster.datastores.inline.add(datastore.oid)
         yield datastore.insert()
     yield cluster.update()
-    wanted = [rule for gid in content.groups for rule in group_rules(config, gid)]
+    wanted = [rule for gid in content.groups for rule in grants.group_rules(config, gid)]
     missing = [rule for rule in wanted if content.rules.equal_to(rule) is None]
     for oid, rule in enumerate(missing, content.last_rule + 1):
         yield rules.insert(rule.with_id(oid))

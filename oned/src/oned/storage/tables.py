@@ -27,6 +27,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "image_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "template_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "datastore_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
+    "vdc_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "vmgroup_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "vn_template_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "hook_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
@@ -111,6 +112,15 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     ),
     "shared_leases": ("network_id", "range_id", "address_index", "holder", "nics"),
     "showback_months": ("oid", "cutoff", "cpu_cost", "memory_cost", "disk_cost", "only_running"),
+    "vdc_grants": (
+        "group_id",
+        "vdc_id",
+        "member_type",
+        "zone_id",
+        "member_id",
+        "resource",
+        "rights",
+    ),
     "vlan_claims": ("network_id", "vlan_id"),
     "vm_accounting": (
         "oid",
@@ -143,6 +153,7 @@ LEVELS: dict[str, int] = {
     "image_pool": 3,
     "template_pool": 3,
     "datastore_pool": 3,
+    "vdc_pool": 4,
     "vmgroup_pool": 4,
     "vn_template_pool": 4,
     "hook_pool": 4,
@@ -178,6 +189,7 @@ LEVELS: dict[str, int] = {
     "scheduled_actions": 4,
     "shared_leases": 4,
     "showback_months": 4,
+    "vdc_grants": 4,
     "vlan_claims": 4,
     "vm_accounting": 4,
     "vm_short_forms": 4,
@@ -200,6 +212,7 @@ KEY_WIDTHS: dict[str, int] = {
     "quota_usage": 4,
     "scheduled_actions": 2,
     "shared_leases": 4,
+    "vdc_grants": 6,
     "vlan_claims": 2,
     "vmgroup_members": 2,
 }
@@ -645,6 +658,31 @@ CREATE: tuple[str, ...] = (
     body TEXT NOT NULL,
     PRIMARY KEY (user_oid)
 )""",
+    """CREATE TABLE IF NOT EXISTS vdc_grants (
+    group_id INTEGER NOT NULL,
+    vdc_id INTEGER NOT NULL,
+    member_type INTEGER NOT NULL,
+    zone_id INTEGER NOT NULL,
+    member_id INTEGER NOT NULL,
+    resource INTEGER NOT NULL,
+    rights INTEGER NOT NULL,
+    PRIMARY KEY (group_id, vdc_id, member_type, zone_id, member_id, resource)
+)
+ WITHOUT ROWID""",
+    """CREATE TABLE IF NOT EXISTS vdc_pool (
+    oid INTEGER NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body TEXT NOT NULL,
+    uid INTEGER NOT NULL,
+    gid INTEGER NOT NULL,
+    owner_u INTEGER NOT NULL,
+    group_u INTEGER NOT NULL,
+    other_u INTEGER NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT vdc_name UNIQUE (name)
+)""",
+    """CREATE INDEX IF NOT EXISTS vdc_pool_access
+    ON vdc_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
     """CREATE TABLE IF NOT EXISTS vlan_claims (
     network_id INTEGER NOT NULL,
     vlan_id INTEGER NOT NULL,
@@ -897,6 +935,18 @@ MYSQL: tuple[str, ...] = (
     other_u BIGINT NOT NULL,
     PRIMARY KEY (oid),
     CONSTRAINT datastore_name UNIQUE (name)
+)""",
+    """CREATE TABLE IF NOT EXISTS vdc_pool (
+    oid BIGINT NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body LONGTEXT NOT NULL,
+    uid BIGINT NOT NULL,
+    gid BIGINT NOT NULL,
+    owner_u BIGINT NOT NULL,
+    group_u BIGINT NOT NULL,
+    other_u BIGINT NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT vdc_name UNIQUE (name)
 )""",
     """CREATE TABLE IF NOT EXISTS vmgroup_pool (
     oid BIGINT NOT NULL,
@@ -1186,6 +1236,16 @@ MYSQL: tuple[str, ...] = (
     disk_cost LONGTEXT NOT NULL,
     only_running BIGINT NOT NULL,
     PRIMARY KEY (oid)
+)""",
+    """CREATE TABLE IF NOT EXISTS vdc_grants (
+    group_id BIGINT NOT NULL,
+    vdc_id BIGINT NOT NULL,
+    member_type BIGINT NOT NULL,
+    zone_id BIGINT NOT NULL,
+    member_id BIGINT NOT NULL,
+    resource BIGINT NOT NULL,
+    rights BIGINT NOT NULL,
+    PRIMARY KEY (group_id, vdc_id, member_type, zone_id, member_id, resource)
 )""",
     """CREATE TABLE IF NOT EXISTS vlan_claims (
     network_id BIGINT NOT NULL,

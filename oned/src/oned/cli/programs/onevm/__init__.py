@@ -5,7 +5,7 @@ from __future__ import annotations
 from oned.cli.declare import ownership, vm_values
 from oned.cli.declare.parameters import Option
 from oned.cli.declare.program import RENAME, UPDATE, Column, Program, amount
-from oned.cli.declare.values import byte_size, duration, joined, text
+from oned.cli.declare.values import byte_size, duration, text
 from oned.cli.programs.onevm import (
     configuration,
     devices,
@@ -50,7 +50,7 @@ PROGRAM = Program(
             "IP",
             "Addresses",
             15,
-            joined("TEMPLATE/NIC/IP", missing="-"),
+            lambda vm: sections.addresses(*vm.iterfind("TEMPLATE/NIC")),
             left=True,
             adjusts=True,
             extra=True,

@@ -31,6 +31,7 @@ _GENERATED_NAME = re.compile(r"NIC[0-9]+(_ALIAS[0-9]+)?")
 _OF_ORIGINALS = (
     *("IMAGE", "IMAGE_ID", "IMAGE_UID", "IMAGE_UNAME", "SIZE", "TYPE", "FORMAT", "DRIVER"),
     *("NETWORK", "NETWORK_UID", "NETWORK_UNAME", "IP", "MAC", "NAME"),
+    *("IP6", "IP6_GLOBAL", "IP6_ULA", "IP6_LINK"),
 )
 """These identify the old image, network and lease, so a new device does not inherit them."""
 

@@ -20,6 +20,15 @@ def _cell(tag: str, width: int) -> Column:
     return Column(tag, "", width, text(tag, missing="-"), left=True)
 
 
+def addresses(*nics: _Element) -> str:
+    """Join the IPv4 and IPv6 addresses of NICs, except for link-local ones."""
+    found = (nic.findtext(tag) for nic in nics for tag in ("IP", "IP6", "IP6_GLOBAL", "IP6_ULA"))
+    return ",".join(filter(None, found)) or "-"
+
+
+_IP = Column("IP", "", 15, addresses, left=True, adjusts=True)
+
+
 def _step(operation: _Element) -> str:
     has_failed = operation.findtext("FAILED") == "1"
     return text("STEP")(operation) + (" (failed: see onevm recover --help)" if has_failed else "")
@@ -109,7 +118,7 @@ SECTIONS = (
             Column("ID", "", 3, text("NIC_ID")),
             _cell("NETWORK", 20),
             _cell("BRIDGE", 12),
-            _cell("IP", 15),
+            _IP,
             _cell("MAC", 17),
             Column("PCI_ID", "", 8, text("PCI_ID"), left=True),
         ),
@@ -120,7 +129,7 @@ SECTIONS = (
         rows="TEMPLATE/NIC_ALIAS",
         columns=(
             Column("ID", "", 3, text("NIC_ID")),
-            *(_cell("PARENT", 12), _cell("NETWORK", 20), _cell("IP", 15), _cell("MAC", 17)),
+            *(_cell("PARENT", 12), _cell("NETWORK", 20), _IP, _cell("MAC", 17)),
         ),
         optional=True,
     ),

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from oned.cli.declare import ownership
+from oned.cli.declare import address_ranges, ownership
 from oned.cli.declare.parameters import (
     Argument,
     Choice,
@@ -46,22 +46,24 @@ _RECOVERIES = (
     Flag("", "--delete", "Delete the network", 2),
     Flag("", "--retry", "Repeat the operation that failed", 3),
 )
-_RANGE = {
-    "SIZE": Option("-s", "--size", "size", "Number of addresses", convert=integer),
-    "IP": Option("-i", "--ip", "ip", "First IPv4 address"),
-    "MAC": Option("-m", "--mac", "mac", "First MAC address"),
-    "GATEWAY": Option("", "--gateway", "ip", "Gateway of the guests"),
-    "NETWORK_MASK": Option("", "--netmask", "mask", "Network mask of the guests"),
-    "VN_MAD": Option("", "--vn_mad", "driver", "Network driver of this range"),
-    "VLAN_ID": Option("", "--vlanid", "id", "VLAN of this range"),
+_IN_RANGE = Option("-a", "--address_range", "ar_id", "Its range", convert=integer)
+_RESERVATION: dict[str, Argument | Option] = {
+    "NETWORK_ID": Argument("reservation", of="vnet", default=""),
+    "NAME": Option("-n", "--name", "name", "Name of a new reservation"),
+    "AR_ID": _IN_RANGE,
+    **address_ranges.EXTENT,
 }
 
 
-def _range(given: Given) -> str:
-    found = attributes(given, **{attribute: option.name for attribute, option in _RANGE.items()})
+def _reservation(given: Given) -> str:
+    found = attributes(given, **{key: each.name for key, each in _RESERVATION.items()})
     if "SIZE" not in found:
-        raise ValueError("An address range needs a --size.")
-    return template_text(("AR", {"TYPE": "IP4" if "IP" in found else "ETHER", **found}))
+        raise ValueError("A reservation needs a --size.")
+    if ("NAME" in found) == ("NETWORK_ID" in found):
+        raise ValueError("Give either a --name or an existing reservation.")
+    if "IP6" in found:
+        found["IP6"] = found["IP6"].partition("/")[0]
+    return template_text(*found.items())
 
 
 def _lease(given: Given) -> str:
@@ -71,9 +73,7 @@ def _lease(given: Given) -> str:
     return template_text(("LEASES", {kind: address, **attributes(given, AR_ID="--address_range")}))
 
 
-_LEASE = Composed(
-    (Argument("ip"), Option("-a", "--address_range", "ar_id", "Its range", convert=integer)), _lease
-)
+_LEASE = Composed((Argument("ip"), _IN_RANGE), _lease)
 
 
 def _first_addresses(found: _Element) -> list[_Element]:
@@ -82,6 +82,15 @@ def _first_addresses(found: _Element) -> list[_Element]:
 
 def _last_address(first: _Element) -> str:
     return str(first.xpath(f"string(../{first.tag!s}_END)"))
+
+
+def _ports(lease: _Element) -> str:
+    outer, inner = (lease.findtext(f"{side}_PORT_RANGE", "") for side in ("EXTERNAL", "INTERNAL"))
+    return f"[{outer}]:[{inner.partition('/')[0]}]" if outer else "-"
+
+
+def _ip6(lease: _Element) -> str:
+    return next(filter(None, map(lease.findtext, ("IP6", "IP6_GLOBAL", "IP6_ULA"))), "-")
 
 
 def _owner(lease: _Element) -> str:
@@ -127,6 +136,7 @@ PROGRAM = Program(
                         "STATE", "INIT READY LOCK_CREATE LOCK_DELETE DONE ERROR UPDATE_FAILURE"
                     ),
                 ),
+                ("PARENT NETWORK", if_set("PARENT_NETWORK_ID")),
                 ("VN_MAD", if_set("VN_MAD")),
                 ("PHYSICAL DEVICE", if_set("PHYDEV")),
                 ("VLAN ID", if_set("VLAN_ID")),
@@ -167,8 +177,10 @@ PROGRAM = Program(
                 Column("OWNER", "", 10, _owner, left=True),
                 *(
                     Column(tag, "", len(tag), text(tag, missing="-"), adjusts=True)
-                    for tag in ("MAC", "IP", "PORT_FORWARD", "IP6")
+                    for tag in ("MAC", "IP")
                 ),
+                Column("PORT_FORWARD", "", 12, _ports, adjusts=True),
+                Column("IP6", "", 3, _ip6, adjusts=True),
             ),
         ),
         id_list("VIRTUAL ROUTERS", "VROUTERS/ID"),
@@ -189,8 +201,23 @@ PROGRAM = Program(
             "address range added",
             On.ONE,
             "add_ar",
-            (TemplateFile(tuple(_RANGE.values()), _range),),
-            later=("-6", "--ip6", "-g", "--ip6_global", "-u", "--ip6_ula"),
+            (address_ranges.RANGE,),
+        ),
+        Command(
+            "reserve",
+            "Reserve addresses as a new network, or add them to a reservation.",
+            "reservation made",
+            On.ONE,
+            parameters=(Composed(tuple(_RESERVATION.values()), _reservation),),
+            prints="ID",
+        ),
+        Command(
+            "free",
+            "Return an address range of a reservation to its parent.",
+            "address range freed",
+            On.ONE,
+            "free_ar",
+            (RANGE_ID,),
         ),
         Command(
             "rmar",
@@ -212,5 +239,4 @@ PROGRAM = Program(
         *ownership.locks("VN"),
     ),
     lists=("AR_POOL/AR", "LEASES/LEASE"),
-    later=("free", "reserve"),
 )

@@ -1,0 +1,100 @@
+"""``onevdc``."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from oned.cli.declare.parameters import Argument, Composed, template_text
+from oned.cli.declare.program import (
+    CREATE,
+    DELETE,
+    RENAME,
+    UPDATE,
+    Column,
+    Command,
+    Program,
+    Section,
+    id_list,
+    identity,
+    name,
+)
+from oned.cli.declare.values import count, text
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+_ALL = -10
+_MEMBERS = {
+    "CLUSTER": "cluster",
+    "HOST": "host",
+    "DATASTORE": "datastore",
+    "VNET": "virtual network",
+}
+_NAME = Composed((Argument("name"),), lambda given: template_text(("NAME", given["name"])))
+
+
+def _id(tag: str, member: _Element) -> str:
+    found = member.findtext(f"{tag}_ID", "")
+    return "ALL" if found == str(_ALL) else found
+
+
+def _count(tag: str, vdc: _Element) -> str:
+    found = [_id(tag, each) for each in vdc.iterfind(f"{tag}S/{tag}")]
+    return "ALL" if "ALL" in found else str(len(found))
+
+
+def _commands(noun: str, called: str, *parameters: Argument) -> tuple[Command, Command]:
+    return (
+        Command(f"add{noun}", f"Add {called} to VDCs.", f"{noun} added", parameters=parameters),
+        Command(
+            f"del{noun}", f"Remove {called} from VDCs.", f"{noun} deleted", parameters=parameters
+        ),
+    )
+
+
+def _member_commands(tag: str) -> tuple[Command, Command]:
+    noun = tag.lower()
+    member = Argument(f"{noun}id", of=noun, words={"ALL": _ALL, "all": _ALL})
+    return _commands(noun, f"a {_MEMBERS[tag]}, or ALL,", Argument("zoneid", of="zone"), member)
+
+
+PROGRAM = Program(
+    noun="vdc",
+    plural="VDCs",
+    columns=(
+        identity(5),
+        name(30),
+        Column("GROUPS", "Number of groups", 8, count("GROUPS/ID")),
+        *(
+            Column(f"{tag}S", f"Number of {_MEMBERS[tag]}s", width, partial(_count, tag))
+            for tag, width in (("CLUSTER", 8), ("HOST", 8), ("VNET", 8), ("DATASTORE", 10))
+        ),
+    ),
+    sections=(
+        Section("VDC {ID} INFORMATION", (("ID", text("ID")), ("NAME", text("NAME"))), 18),
+        Section("VDC TEMPLATE", template="TEMPLATE"),
+        id_list("GROUPS", "GROUPS/ID"),
+        *(
+            Section(
+                f"{tag}S",
+                rows=f"{tag}S/{tag}",
+                columns=(
+                    Column("ZONE", "", 7, text("ZONE_ID")),
+                    Column(tag, "", 9, partial(_id, tag)),
+                ),
+                optional=True,
+            )
+            for tag in _MEMBERS
+        ),
+    ),
+    commands=(
+        CREATE._replace(parameters=(_NAME,)),
+        DELETE,
+        UPDATE,
+        RENAME,
+        *_commands("group", "a group", Argument("groupid", of="group")),
+        *(command for tag in _MEMBERS for command in _member_commands(tag)),
+    ),
+    lists=("GROUPS/ID", *(f"{tag}S/{tag}" for tag in _MEMBERS)),
+)

@@ -1,0 +1,51 @@
+"""``onevntemplate instantiate``; the rest is declared."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from oned.cli.command import argument
+from oned.cli.declare.address_ranges import RANGE
+from oned.cli.declare.parameters import Option
+from oned.cli.programs.onevntemplate import PROGRAM
+from oned.cli.terminal import echo
+from oned.cli.toolkit import inputs
+from oned.cli.toolkit.builder import build
+from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.resource import CommandError, Resource
+
+if TYPE_CHECKING:
+    from oned.cli.toolkit.session import Session
+
+_TEMPLATE = Resource("vntemplate")
+_NAME = Option("", "--name", "name", "Name of the network; %i in it counts those of --multiple")
+# Here -m stands for --multiple.
+_EXTRA = RANGE._replace(
+    parts=tuple(it._replace(short="") if it.short == "-m" else it for it in RANGE.parts)
+)
+
+onevntemplate = build(PROGRAM)
+
+
+@onevntemplate.command("instantiate")
+@argument("templateid")
+@inputs.multiple
+@inputs.takes(_NAME, _EXTRA)
+@connected
+def instantiate(session: Session, templateid: str, multiple: int, typed: inputs.Words) -> None:
+    """Create virtual networks from a template.
+
+    Attributes from a file or a pipe replace those of the template. Address ranges are added.
+    """
+    [name] = map(str, inputs.values(session, [_NAME], typed))
+    if multiple > 1 and name and "%i" not in name:
+        raise CommandError("Several networks need different names, such as --name lan-%i.")
+    oid = session.identify(_TEMPLATE, templateid)
+    extra = inputs.template(session, _EXTRA, typed, required=False)
+    names = (name.replace("%i", str(index)) for index in range(multiple))
+
+    def create(template: int) -> None:
+        echo(f"VN ID: {session.call('one.vntemplate.instantiate', template, next(names), extra)}")
+
+    for _ in range(multiple):
+        session.act(_TEMPLATE, oid, "instantiated", create)
