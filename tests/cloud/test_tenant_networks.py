@@ -61,7 +61,7 @@ class Tenant:
 
     @classmethod
     def create(cls, cloud: Cloud, zone: Servers, name: str, first_ip: str) -> Tenant:
-        user = cloud.call("user.allocate", name, "secret")
+        user = cloud.call("user.allocate", name, "secret", "core")
         text = "VN_MAD = vxlan\nPHYDEV = eth0\nAUTOMATIC_VLAN_ID = YES\n"
         network = cloud.ensure("vn", name, f"{text}AR = [TYPE=IP4, IP={first_ip}, SIZE=9]", -1)
         cloud.call("vn.chown", network, user, -1)
