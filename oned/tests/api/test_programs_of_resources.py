@@ -38,7 +38,6 @@ async def test_hosts_move_between_clusters(typed):
         "VNETS",
         "DATASTORES",
         "HIGH AVAILABILITY",
-        "HIGH AVAILABILITY",
     ]
     assert "TOTAL CPUs: 0" in shown
 
