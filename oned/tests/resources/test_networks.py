@@ -106,7 +106,7 @@ def test_an_owner_changes_neither_the_bridge_nor_addresses_nor_leases(inventory)
         ("VN_MAD=dummy", "BRIDGE is mandatory"),
         ("VN_MAD=elastic", "not supported yet"),
         ("VN_MAD=bridge CVLANS=5", "CVLANS without Open vSwitch is not supported yet"),
-        ('VN_MAD=bridge SECURITY_GROUPS="0,100"', "not supported yet"),
+        ('VN_MAD=bridge SECURITY_GROUPS="0,web"', "each item is an integer"),
         ('VN_MAD=bridge BRIDGE="-x y"', "an interface name"),
         ("VN_MAD=bridge AR=[TYPE=IP6, SIZE=1, IPAM_MAD=aws]", "not supported yet"),
         ("VN_MAD=bridge AR=[SIZE=1]", "missing address range TYPE"),

@@ -10,6 +10,7 @@ from typing import NoReturn, TypeVar
 
 from oned.agent.errors import AgentError, Failed, Unavailable
 from oned.agent.facets.bridges import Interface
+from oned.agent.rulesets import Ruleset
 from oned.agent.system import Signal
 from proof.sim.cloud.ceph import RbdImage
 from proof.sim.cloud.domain import Domain, attribute, target_of
@@ -100,6 +101,7 @@ class Hypervisor:
         self.port_vlans: dict[str, int] = {}
         self.halts_and_resumes = 0
         self.boots = 0
+        self.ruleset: Ruleset | None = None
         self.power_switch: Callable[[], None] = self.lose_power
         self.files.make_directory(DATASTORES)
 
@@ -113,6 +115,7 @@ class Hypervisor:
         self.files.root.lose_power(self.chance)
         for domain in list(self.domains.values()):
             self.stop(domain)
+        self.ruleset = None
         self.observer.changed(DATASTORES)
 
     def interfaces(self) -> dict[str, Interface]:

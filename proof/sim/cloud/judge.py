@@ -17,7 +17,7 @@ from oned.agent.protocol import Order, Result, Token
 from proof.discovery import modules_of
 from proof.sim.cloud import ceph
 from proof.sim.cloud.catalogue import FAILURE_STATES
-from proof.sim.cloud.checks import accounts, domains
+from proof.sim.cloud.checks import accounts, domains, firewall
 from proof.sim.cloud.domain import Domain
 from proof.sim.cloud.evidence import Evidence, Findings
 from proof.sim.cloud.hypervisor import DATASTORES, USED_MEMORY_KB, Hypervisor, Observer
@@ -218,6 +218,7 @@ class Judge(Observer):
     def runs(self, host: Hypervisor, domain: Domain) -> None:
         self._world.note(f"{domain.name} writes on {host.name}")
         self.require(domains.after_entry(self._evidence))
+        self.require(firewall.after_entry(self._evidence))
         self.require(self.storage.guest_writes(self.vm_in(domain), domain))
         self.require(self.storage.check(self.tables))
 

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import TypeVar, cast
 
-from oned.agent import images, journal, machines
+from oned.agent import firewall, images, journal, machines
 from oned.agent.actions import declared, guest_commands
 from oned.agent.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.errors import AgentError, Failed, Superseded, Unavailable, Uncertain
@@ -92,6 +92,8 @@ class Agent:
         try:
             if query["query"] == "command":
                 return await guest_commands.status(self._mounts, query)
+            if query["query"] == "enforce":
+                return await firewall.enforce(self._system, self._fence, query)
             if query["query"] == "stat":
                 return await images.stat(self._mounts, query["origin"])
             return await measure(self._mounts, query)

@@ -12,6 +12,7 @@ from typing import Any, Literal, TypedDict, Union
 
 from oned.agent.inventory import Inventory
 from oned.agent.link_protocol import Link, Tags
+from oned.agent.rulesets import Enforce
 from oned.agent.usage import Usage
 
 LOOPBACK = ("127.0.0.0/8", "::1", "0.0.0.0/32", "::")
@@ -87,6 +88,7 @@ class Location(_LocationOptions):
 class _NicOptions(TypedDict, total=False):
     link: Link
     tags: Tags
+    is_filtered: bool
     limits: Mapping[str, Mapping[str, int]]
 
 
@@ -341,8 +343,8 @@ class CommandStatus(TypedDict):
     pid: int
 
 
-Query = Union[Stat, Measure, CommandStatus]
-"""Changes nothing, and is in no journal."""
+Query = Union[Stat, Measure, CommandStatus, Enforce]
+"""Safe to repeat, and in no journal. Only ``Enforce`` changes anything."""
 
 
 class Space(TypedDict):

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Mapping, Sequence
 
 from oned.agent.protocol import Query, Result, Token
-from oned.controller import network_updater, planner
+from oned.controller import firewalls, network_updater, planner
 from oned.controller.drivers.interface import Driver
 from oned.controller.fencer import Fencer, Summary
 from oned.controller.guest_commands import GuestCommands
@@ -59,6 +59,7 @@ FOLLOWED = frozenset(
         SCHEDULES.name,
         QUEUE.name,
         *network_updater.TABLES,
+        *firewalls.TABLES,
     }
 )
 """The tables whose changes ``Controller.changed`` must get."""
@@ -82,7 +83,8 @@ class _Leadership:
         self._networks = network_updater.NetworkUpdater(changes)
         self._hooks = HookRunner(changes, tasks, execute)
         self.links = links
-        self.sender = Sender(changes, links, tasks, self._monitor.order_closed)
+        self._firewalls = firewalls.Firewalls(changes, links, tasks)
+        self.sender = Sender(changes, links, tasks, self._firewalls, self._monitor.order_closed)
         for fence in FENCES.find(self._database.reader):  # before any order is sent
             self._follow_fence(fence.body, exists=True)
 
@@ -107,7 +109,7 @@ class _Leadership:
         self._planner.load()
         self._migrator.resume()
 
-    def changed(self, change: RowChange) -> None:  # noqa: PLR0912  # one for each table
+    def changed(self, change: RowChange) -> None:  # noqa: C901, PLR0912  # one for each table
         after = change.after or {}
         if change.table == _VMS:
             self._networks.vm_changed(int(change.key or 0))
@@ -119,6 +121,8 @@ class _Leadership:
             self._timetable.actions_changed(int((change.before or after).get("vm") or 0))
         elif change.table in network_updater.TABLES:
             self._networks.row_changed(change)
+        elif change.table in firewalls.TABLES:
+            self._firewalls.follow(change)
         elif change.table == QUEUE.name:
             self._hooks.row_changed(change)
         elif change.table == RUNNING.name:

@@ -9,6 +9,7 @@ from functools import partial
 
 from oned.agent.protocol import Result
 from oned.controller.drivers.interface import Unreachable
+from oned.controller.firewalls import Firewalls
 from oned.controller.links import Links
 from oned.controller.recorder import Recorder
 from oned.controller.slots import Slots
@@ -36,12 +37,18 @@ class Sender:
     """
 
     def __init__(
-        self, changes: Changes, links: Links, tasks: Tasks, closed: Callable[[Target], None]
+        self,
+        changes: Changes,
+        links: Links,
+        tasks: Tasks,
+        firewalls: Firewalls,
+        closed: Callable[[Target], None],
     ) -> None:
         self.open: dict[str, OpenOrder] = {}
         self._changes = changes
         self._links = links
         self._tasks = tasks
+        self._firewalls = firewalls
         self._closed = closed
         self._fenced: dict[str, Phase] = {}
         self._recorder = Recorder(changes, tasks)
@@ -109,6 +116,8 @@ class Sender:
                     asyncio.timeout(order["timeout_seconds"] + GRACE_SECONDS),
                 ):
                     progress.is_unreachable = False
+                    again = progress.attempts > 1
+                    await self._firewalls.precede_order(row.host_id, connection, again=again)
                     return await connection.run(order, note)
             except Unreachable as error:
                 progress.output, progress.is_unreachable = str(error), True

@@ -27,6 +27,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "image_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "template_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "datastore_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
+    "secgroup_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "vdc_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "vmgroup_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "vn_template_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
@@ -40,6 +41,9 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "vm_log": ("oid", "body"),
     "cluster_plans": ("cluster_id", "state"),
     "data_migrations": ("name", "last_key", "done", "total"),
+    "firewall_errors": ("host_id", "message"),
+    "firewall_generations": ("host_id", "group_id", "digest"),
+    "firewall_ports": ("vm", "host_id", "body", "is_confirmed"),
     "guest_commands": ("vm", "token", "pid"),
     "hook_log": ("hook", "execution", "time", "code", "job", "body"),
     "hook_queue": ("oid", "hook", "size", "body"),
@@ -110,6 +114,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
         "uid",
         "egid",
     ),
+    "secgroup_vms": ("vm", "group_id"),
     "shared_leases": ("network_id", "range_id", "address_index", "holder", "nics"),
     "showback_months": ("oid", "cutoff", "cpu_cost", "memory_cost", "disk_cost", "only_running"),
     "vdc_grants": (
@@ -153,6 +158,7 @@ LEVELS: dict[str, int] = {
     "image_pool": 3,
     "template_pool": 3,
     "datastore_pool": 3,
+    "secgroup_pool": 4,
     "vdc_pool": 4,
     "vmgroup_pool": 4,
     "vn_template_pool": 4,
@@ -163,6 +169,9 @@ LEVELS: dict[str, int] = {
     "vm_log": 3,
     "cluster_plans": 4,
     "data_migrations": 4,
+    "firewall_errors": 4,
+    "firewall_generations": 4,
+    "firewall_ports": 4,
     "guest_commands": 4,
     "hook_log": 4,
     "hook_queue": 4,
@@ -187,6 +196,7 @@ LEVELS: dict[str, int] = {
     "resched_marks": 4,
     "reservations": 4,
     "scheduled_actions": 4,
+    "secgroup_vms": 4,
     "shared_leases": 4,
     "showback_months": 4,
     "vdc_grants": 4,
@@ -199,6 +209,8 @@ LEVELS: dict[str, int] = {
 """From which level on a zone has a table, if that is not the first one."""
 
 KEY_WIDTHS: dict[str, int] = {
+    "firewall_generations": 2,
+    "firewall_ports": 2,
     "hook_log": 2,
     "host_bookings": 2,
     "host_leftovers": 2,
@@ -211,6 +223,7 @@ KEY_WIDTHS: dict[str, int] = {
     "plan_actions": 2,
     "quota_usage": 4,
     "scheduled_actions": 2,
+    "secgroup_vms": 2,
     "shared_leases": 4,
     "vdc_grants": 6,
     "vlan_claims": 2,
@@ -291,6 +304,30 @@ CREATE: tuple[str, ...] = (
     ON document_pool (oid, uid, gid, group_u, other_u, type, length(CAST(body AS BLOB)))""",
     """CREATE INDEX IF NOT EXISTS document_pool_size
     ON document_pool (uid, length(CAST(body AS BLOB)))""",
+    """CREATE TABLE IF NOT EXISTS firewall_errors (
+    host_id INTEGER NOT NULL,
+    message TEXT NOT NULL,
+    PRIMARY KEY (host_id)
+)""",
+    """CREATE TABLE IF NOT EXISTS firewall_generations (
+    host_id INTEGER NOT NULL,
+    group_id INTEGER NOT NULL,
+    digest TEXT NOT NULL,
+    PRIMARY KEY (host_id, group_id)
+)
+ WITHOUT ROWID""",
+    """CREATE INDEX IF NOT EXISTS firewall_generations_group_id
+    ON firewall_generations (group_id)""",
+    """CREATE TABLE IF NOT EXISTS firewall_ports (
+    vm INTEGER NOT NULL,
+    host_id INTEGER NOT NULL,
+    body TEXT NOT NULL,
+    is_confirmed INTEGER NOT NULL,
+    PRIMARY KEY (vm, host_id)
+)
+ WITHOUT ROWID""",
+    """CREATE INDEX IF NOT EXISTS firewall_ports_host_id
+    ON firewall_ports (host_id)""",
     """CREATE TABLE IF NOT EXISTS group_pool (
     oid INTEGER NOT NULL,
     name VARCHAR(128) NOT NULL,
@@ -600,6 +637,30 @@ CREATE: tuple[str, ...] = (
     PRIMARY KEY (vm, id)
 )
  WITHOUT ROWID""",
+    """CREATE TABLE IF NOT EXISTS secgroup_pool (
+    oid INTEGER NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body TEXT NOT NULL,
+    uid INTEGER NOT NULL,
+    gid INTEGER NOT NULL,
+    owner_u INTEGER NOT NULL,
+    group_u INTEGER NOT NULL,
+    other_u INTEGER NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT security_group_name UNIQUE (name, uid)
+)""",
+    """CREATE INDEX IF NOT EXISTS secgroup_pool_access
+    ON secgroup_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
+    """CREATE INDEX IF NOT EXISTS secgroup_pool_size
+    ON secgroup_pool (uid, length(CAST(body AS BLOB)))""",
+    """CREATE TABLE IF NOT EXISTS secgroup_vms (
+    vm INTEGER NOT NULL,
+    group_id INTEGER NOT NULL,
+    PRIMARY KEY (vm, group_id)
+)
+ WITHOUT ROWID""",
+    """CREATE INDEX IF NOT EXISTS secgroup_vms_group_id
+    ON secgroup_vms (group_id)""",
     """CREATE TABLE IF NOT EXISTS shared_leases (
     network_id INTEGER NOT NULL,
     range_id INTEGER NOT NULL,
@@ -936,6 +997,18 @@ MYSQL: tuple[str, ...] = (
     PRIMARY KEY (oid),
     CONSTRAINT datastore_name UNIQUE (name)
 )""",
+    """CREATE TABLE IF NOT EXISTS secgroup_pool (
+    oid BIGINT NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body LONGTEXT NOT NULL,
+    uid BIGINT NOT NULL,
+    gid BIGINT NOT NULL,
+    owner_u BIGINT NOT NULL,
+    group_u BIGINT NOT NULL,
+    other_u BIGINT NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT security_group_name UNIQUE (name, uid)
+)""",
     """CREATE TABLE IF NOT EXISTS vdc_pool (
     oid BIGINT NOT NULL,
     name VARCHAR(128) NOT NULL,
@@ -1034,6 +1107,24 @@ MYSQL: tuple[str, ...] = (
     done BIGINT NOT NULL,
     total BIGINT NOT NULL,
     PRIMARY KEY (name)
+)""",
+    """CREATE TABLE IF NOT EXISTS firewall_errors (
+    host_id BIGINT NOT NULL,
+    message LONGTEXT NOT NULL,
+    PRIMARY KEY (host_id)
+)""",
+    """CREATE TABLE IF NOT EXISTS firewall_generations (
+    host_id BIGINT NOT NULL,
+    group_id BIGINT NOT NULL,
+    digest LONGTEXT NOT NULL,
+    PRIMARY KEY (host_id, group_id)
+)""",
+    """CREATE TABLE IF NOT EXISTS firewall_ports (
+    vm BIGINT NOT NULL,
+    host_id BIGINT NOT NULL,
+    body LONGTEXT NOT NULL,
+    is_confirmed BIGINT NOT NULL,
+    PRIMARY KEY (vm, host_id)
 )""",
     """CREATE TABLE IF NOT EXISTS guest_commands (
     vm BIGINT NOT NULL,
@@ -1219,6 +1310,11 @@ MYSQL: tuple[str, ...] = (
     uid BIGINT NOT NULL,
     egid BIGINT NOT NULL,
     PRIMARY KEY (vm, id)
+)""",
+    """CREATE TABLE IF NOT EXISTS secgroup_vms (
+    vm BIGINT NOT NULL,
+    group_id BIGINT NOT NULL,
+    PRIMARY KEY (vm, group_id)
 )""",
     """CREATE TABLE IF NOT EXISTS shared_leases (
     network_id BIGINT NOT NULL,

@@ -5,6 +5,7 @@ from functools import partial
 from proof.sim.cloud.declarations import LOCAL, Case
 
 UPDATES = {
+    "use-fw": "VN_MAD = fw FILTER_IP_SPOOFING = YES",
     "use-vxlan": "VN_MAD = vxlan PHYDEV = eth0 VLAN_ID = 5 BRIDGE = onebr0",
     "change-vlan": "VLAN_ID = 6 INBOUND_AVG_BW = 9",
     "change-vlan-again": "VLAN_ID = 7",

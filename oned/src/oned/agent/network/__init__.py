@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 
+from oned.agent import firewall
 from oned.agent.attempt import Attempt
 from oned.agent.errors import AgentError, Failed
 from oned.agent.facets.tuning import TUNING
@@ -20,12 +21,14 @@ BACKENDS = {
 """By VN_MAD."""
 
 
-async def before(attempt: Attempt, nics: Iterable[Nic]) -> None:
+async def before(attempt: Attempt, nics: Sequence[Nic]) -> None:
+    await firewall.require(attempt.system, nics)
     for nic in nics:
         await _backend(nic).before(attempt, nic)
 
 
-async def after(attempt: Attempt, nics: Iterable[Nic]) -> None:
+async def after(attempt: Attempt, nics: Sequence[Nic]) -> None:
+    await firewall.require(attempt.system, nics)
     for nic in nics:
         await _backend(nic).after(attempt, nic)
 

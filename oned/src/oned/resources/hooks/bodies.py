@@ -19,7 +19,6 @@ from oned.resources.images.model import RESOURCE as IMAGES
 from oned.resources.networks.methods import RESOURCE as NETWORKS
 from oned.resources.vms import display
 from oned.resources.vms.model import Vm
-from oned.resources.vms.schedules import model as schedules
 
 SUBSCRIBER = replace(SERVER, uid=NO_OID)
 """The caller for whom events are rendered: it sees every object, and owns none."""
@@ -31,7 +30,7 @@ _CREDENTIALS = re.compile(
 
 
 def _vm(call: Call, oid: int, body: str) -> str:
-    return schedules.join(call.reader, oid, display.full(call, oid, body))
+    return display.joined(call, oid, display.full(call, oid, body))
 
 
 def _user(_call: Call, _oid: int, body: str) -> str:

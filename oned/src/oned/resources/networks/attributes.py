@@ -5,7 +5,7 @@ from __future__ import annotations
 from ipaddress import IPv4Interface, ip_network
 
 from oned.config import restricted
-from oned.resources.networks import drivers, ipv6, ranges
+from oned.resources.networks import drivers, filtering, ipv6, ranges
 from oned.template import types
 from oned.template.schema import Fields, Repeated, Schema
 
@@ -114,7 +114,7 @@ LINK = Schema(
 )
 """The link attributes of a NIC. Networks and address ranges also have those of ``drivers``."""
 
-_INHERITED: Fields = {**LINK.fields, "IPAM_MAD": types.Unsupported("internal")}
+_INHERITED: Fields = {**LINK.fields, **filtering.FIELDS, "IPAM_MAD": types.Unsupported("internal")}
 
 ADDRESSING: Fields = {
     "IP6": IP6,

@@ -12,7 +12,7 @@ from oned.model.common import checks
 from oned.model.pools import xml
 from oned.model.tables import rows
 from oned.model.tables.levels import Level
-from oned.resources.networks import attributes, bandwidth, drivers, updates, vlan_ids
+from oned.resources.networks import attributes, bandwidth, drivers, filtering, updates, vlan_ids
 from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH
 from oned.resources.networks.model import Network, check_size
 from oned.template import Template
@@ -98,7 +98,7 @@ def apply(draft: Draft, network: Network, preset: Template | None = None) -> Non
     links = by_range(network)
     for link in links.values():
         _check(link)
-    _warn(given, links)
+    _warn(network, links)
     if call.has(Level.OPERATIONS):
         if former:
             _update_vms(draft, network, by_range(former), links)
@@ -123,7 +123,9 @@ def _check_level(call: Call, network: Network) -> None:
     """Refuse the values that release 0.2 would ignore."""
     for values in (network.template, *(each.attributes for each in network.ranges)):
         try:
-            attributes.LINK.check({name: values.get(name, "") for name in drivers.IN_NETWORK})
+            attributes.LINK.check(
+                {name: values.get(name, "") for name in (*drivers.IN_NETWORK, *filtering.FIELDS)}
+            )
         except InvalidAttribute as error:
             call.require(Level.OPERATIONS, str(error).removesuffix(" is not supported yet"))
 
@@ -159,13 +161,22 @@ def _check(link: Link) -> None:
     bandwidth.check(link)
 
 
-def _warn(template: Template, links: Mapping[int, Link]) -> None:
+def _warn(network: Network, links: Mapping[int, Link]) -> None:
+    template = network.template
     unused = {
         f"Driver {link['VN_MAD']} does not tag traffic with {key}."
         for link in links.values()
         for key in drivers.IDS
         if key in link and key not in DRIVERS[link["VN_MAD"]].ids
     }
+    if filtering.is_wanted(template) or any(
+        filtering.is_wanted(it.attributes) for it in network.ranges
+    ):
+        unused.update(
+            f"Driver {link['VN_MAD']} applies no security groups or spoofing filters."
+            for link in links.values()
+            if not filtering.is_filtered(link)
+        )
     checks.refresh_warnings(attributes.NETWORK, template)
     for text in sorted(unused):
         checks.warn(template, text)

@@ -19,6 +19,7 @@ from oned.resources.networks import (
     addresses,
     attributes,
     definitions,
+    filtering,
     links,
     overlaps,
     reservations,
@@ -140,7 +141,7 @@ def set_up(
     new.remove("NAME")
     new.remove("AR")
     checks.accept(attributes.NETWORK, new)
-    new.set("SECURITY_GROUPS", new.get("SECURITY_GROUPS") or "0")
+    new.set("SECURITY_GROUPS", filtering.listed({0, *filtering.group_ids(new)}))
     for cluster_id in cluster_ids:
         clusters.join(draft, network, cluster_id)
     for vector in ranges:

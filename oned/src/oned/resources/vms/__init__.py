@@ -9,6 +9,7 @@ migration    what live and cold migrations share; ``migration_methods`` starts t
 failover     restarts VMs after their host was fenced or has rebooted
 hotplug      shared by attach and detach; ``addresses`` and ``device_xml`` serve boot too
 dedicated    pinned CPUs, huge pages and PCI devices, which placements book
+security     the security groups and filters of NICs; ``security_methods`` attaches and shows them
 holdings     quota usage; ``transitions`` writes history and log
 work         what orders tell hosts; ``domain`` is the XML for libvirt
 scheduler    where a pending VM goes; ``deployment`` puts it there
@@ -29,6 +30,7 @@ from oned.resources.vms import (
     operations,
     progress,
     schedule_methods,
+    security_methods,
     views,
 )
 from oned.resources.vms.scheduler import explanation, plans
@@ -49,6 +51,7 @@ def register(registry: Registry) -> None:
         progress,
         migration_methods,
         schedule_methods,
+        security_methods,
         *_OPERATIONS,
     ):
         if hasattr(module, "register"):

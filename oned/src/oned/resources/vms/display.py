@@ -5,6 +5,7 @@ A VM without these rows, below level 4 or before the migration, is rendered from
 
 from __future__ import annotations
 
+import re
 from bisect import bisect_left
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
@@ -16,8 +17,10 @@ from oned.model.calls.migrations import Migration
 from oned.model.pools import xml
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
+from oned.resources.secgroups import vm_rules
 from oned.resources.vms import written
 from oned.resources.vms.model import Vm
+from oned.resources.vms.schedules import model as schedules
 from oned.template import Template, Vector
 from oned.template.xml import element
 
@@ -70,6 +73,7 @@ _TEMPLATE = dict.fromkeys(
     ),
     (),
 )
+_END_OF_TEMPLATE = "</TEMPLATE><USER_TEMPLATE>"
 _RECORD = ("oid", "seq", "hostname", "hid", "cid", "ds_id", "vm_mad", "tm_mad", "action")
 
 
@@ -82,6 +86,18 @@ def full(call: Call, oid: int, body: str) -> str:
     if found and found.stored_xml in body:
         return body.replace(found.stored_xml, found.shown_xml, 1)
     return written.restore(Vm.parse(body)).body()
+
+
+def joined(call: Call, oid: int, body: str) -> str:
+    """Add a VM's security group rules and scheduled actions to the TEMPLATE in its body."""
+    rows = vm_rules.to_xml(call.reader, oid) + schedules.to_xml(call.reader, oid, body)
+    if not rows:
+        return body
+    at = body.index(_END_OF_TEMPLATE)
+    if at != body.rindex(_END_OF_TEMPLATE):  # A user's text looks like it.
+        found = re.finditer(rf"<!\[CDATA\[.*?\]\]>|({_END_OF_TEMPLATE})", body, re.DOTALL)
+        at = next(each.start() for each in found if each[1])
+    return body[:at] + rows + body[at:]
 
 
 def short(vm: Vm) -> str:

@@ -14,7 +14,7 @@ from oned.model.calls.failures import action_error, internal_error, not_supporte
 from oned.model.common import checks, references
 from oned.resources.networks import bandwidth, definitions, leases, ranges
 from oned.resources.networks.model import Network
-from oned.resources.vms import attributes, hardware, nic_links, requirements
+from oned.resources.vms import attributes, hardware, nic_links, requirements, security
 from oned.resources.vms.dedicated import pci
 from oned.resources.vms.model import Vm
 from oned.template import Vector, types
@@ -150,7 +150,8 @@ def _nic(draft: Draft, vm: Vm, number: int, given: dict[str, str]) -> dict[str, 
         network = _network(draft, vm, nic)
     nic["NAME"] = _name(nic, number)
     nic |= {"NIC_ID": str(number), "TARGET": f"one-{vm.oid}-{number}"}
-    return nic_links.inherited(draft.call, network, _leased(draft, network, vm, nic), given)
+    nic = security.inherited(draft.call, network, _leased(draft, network, vm, nic), given)
+    return nic_links.inherited(draft.call, network, nic, given)
 
 
 def release(draft: Draft, vm: Vm) -> None:
@@ -191,5 +192,4 @@ def _leased(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dict
         "NETWORK": network.name,
         "NETWORK_ID": str(network.oid),
         "CLUSTER_ID": ",".join(map(str, sorted(network.clusters))),
-        "SECURITY_GROUPS": "0",
     }

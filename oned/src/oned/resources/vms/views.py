@@ -19,7 +19,6 @@ from oned.model.vm_states import ACTIVE, State
 from oned.resources.vms import display
 from oned.resources.vms.allocation import RESOURCE
 from oned.resources.vms.model import Vm
-from oned.resources.vms.schedules import model as schedules
 from oned.resources.vms.search import Query
 
 _ANY, _NOT_DONE, _LAST_STATE = -2, -1, 11
@@ -67,7 +66,7 @@ def _with_sample(call: Call, oid: int, body: str) -> str:
 
 def _with_history(call: Call, oid: int, body: str) -> str:
     body = _with_sample(call, oid, body)
-    body = schedules.join(call.reader, oid, body)
+    body = display.joined(call, oid, body)
     return (_RECORDS + series.HISTORY.read(call.reader, oid)).join(body.rsplit(_RECORDS, 1))
 
 

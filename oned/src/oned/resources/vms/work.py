@@ -9,7 +9,7 @@ from oned.agent.protocol import Boot, Bridge, Machine, Nic, Prepare, Save
 from oned.model.calls.call import Call
 from oned.resources import images
 from oned.resources.datastores import Datastore
-from oned.resources.networks import bandwidth
+from oned.resources.networks import bandwidth, filtering
 from oned.resources.vms import disks, domain, file_images, firmware, hardware, nic_links, volumes
 from oned.resources.vms.dedicated import pci
 from oned.resources.vms.device_xml import Drive
@@ -44,6 +44,8 @@ def nic(given: Mapping[str, str]) -> Nic:
     )
     if link := nic_links.link(given):
         found["link"] = link
+    if filtering.is_filtered(given):
+        found["is_filtered"] = True
     if tags := nic_links.tags(given):
         found["tags"] = tags
     if nic_links.VERSION in given or nic_links.OWN_LIMITS in given:

@@ -13,6 +13,7 @@ from oned.cli.programs.onevm import (
     migration,
     schedules,
     sections,
+    security,
     snapshots,
 )
 
@@ -62,6 +63,7 @@ PROGRAM = Program(
         *lifecycle.COMMANDS,
         *migration.COMMANDS,
         *devices.COMMANDS,
+        *security.COMMANDS,
         *snapshots.COMMANDS,
         *configuration.COMMANDS,
         *schedules.COMMANDS,
@@ -71,8 +73,5 @@ PROGRAM = Program(
         *ownership.locks("VM"),
     ),
     lists=("TEMPLATE/DISK", "TEMPLATE/NIC", "TEMPLATE/NIC_ALIAS", "HISTORY_RECORDS/HISTORY"),
-    later=(
-        *("sg-attach", "sg-detach"),
-        *("backup", "backup-cancel", "backupmode", "restore"),
-    ),
+    later=(*("backup", "backup-cancel", "backupmode", "restore"),),
 )

@@ -10,7 +10,7 @@ from oned.cli.declare.program import (
     Section,
 )
 from oned.cli.declare.values import duration, if_set, local_time, numbered, text
-from oned.cli.programs.onevm import schedules, snapshots
+from oned.cli.programs.onevm import schedules, security, snapshots
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
@@ -133,6 +133,7 @@ SECTIONS = (
         ),
         optional=True,
     ),
+    *security.SECTIONS,
     snapshots.OF_SYSTEM,
     Section(
         "VIRTUAL MACHINE HISTORY",
@@ -155,6 +156,6 @@ SECTIONS = (
     Section(
         "VIRTUAL MACHINE TEMPLATE",
         template="TEMPLATE",
-        hidden=("DISK", "SNAPSHOT", "NIC", "NIC_ALIAS", "SCHED_ACTION"),
+        hidden=("DISK", "SNAPSHOT", "NIC", "NIC_ALIAS", "SCHED_ACTION", "SECURITY_GROUP_RULE"),
     ),
 )

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from enum import IntEnum
 from typing import NamedTuple
 
@@ -88,12 +87,9 @@ SCHEDULES = Table(
     "scheduled_actions", ScheduledAction, key=2, level=Level.OPERATIONS, has_counter=True
 )
 
-_END_OF_TEMPLATE = re.compile(r"<!\[CDATA\[.*?\]\]>|(</TEMPLATE><USER_TEMPLATE>)", re.DOTALL)
 
-
-def join(reader: Reader, oid: int, body: str) -> str:
-    """Add a VM's scheduled actions to the TEMPLATE in its body."""
+def to_xml(reader: Reader, oid: int, body: str) -> str:
+    """Render the scheduled actions of the VM with this body."""
     if "<SCHED_ACTIONS><ID>" not in body:
-        return body
-    at = next(found.start() for found in _END_OF_TEMPLATE.finditer(body) if found[1])
-    return body[:at] + "".join(row.to_xml() for row in SCHEDULES.find(reader, vm=oid)) + body[at:]
+        return ""
+    return "".join(row.to_xml() for row in SCHEDULES.find(reader, vm=oid))

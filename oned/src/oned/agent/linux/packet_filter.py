@@ -1,0 +1,66 @@
+"""Loads rules with ``nft``. A digest in each table tells which rules the kernel has."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from collections.abc import Mapping
+from contextlib import suppress
+
+from oned.agent import nftables
+from oned.agent.errors import Failed
+from oned.agent.facets.packet_filter import PacketFilter
+from oned.agent.linux import programs
+from oned.agent.rulesets import Ruleset
+from oned.agent.system import Lock
+
+_SECONDS = 30
+_ALLOW_SUDO = (
+    "echo 'oneadmin ALL=(root) NOPASSWD: /usr/sbin/nft -f -' | sudo tee /etc/sudoers.d/oneadmin-nft"
+)
+
+
+class _Nftables:
+    async def load(self, ruleset: Ruleset, zones: Mapping[str, int], lock: Lock) -> None:
+        if not ruleset["ports"]:
+            await _nft(nftables.REMOVE, lock)
+            return
+        for name in ("bridge-nf-call-iptables", "bridge-nf-call-ip6tables"):
+            _require_setting(name)
+        script = nftables.render(ruleset, zones)
+        digest = hashlib.sha256(script.encode()).hexdigest()
+        with suppress(Failed):  # There are no tables yet.
+            query = "".join(f"list chain {table} digest\n" for table in nftables.TABLES)
+            if (await _nft(query, lock)).count(digest) == len(nftables.TABLES):
+                return
+        for table in nftables.TABLES:
+            script += (
+                f'add chain {table} digest\nadd rule {table} digest return comment "{digest}"\n'
+            )
+        await _nft(script, lock)
+
+    def has_tap(self, name: str) -> bool:
+        return os.path.exists(f"/sys/class/net/{name}")
+
+
+def _require_setting(name: str) -> None:
+    with suppress(FileNotFoundError), open(f"/proc/sys/net/bridge/{name}") as setting:
+        if setting.read().strip() == "1":
+            return
+    raise Failed(
+        "Security groups need br_netfilter. Run on the host:"
+        f" sudo modprobe br_netfilter && sudo sysctl net.bridge.{name}=1"
+    )
+
+
+async def _nft(script: str, lock: Lock) -> str:
+    command = "sudo", "-n", programs.find("nft"), "-f", "-"
+    try:
+        return await programs.run(*command, text=script, lock=lock, seconds=_SECONDS)
+    except programs.ProgramFailed as error:
+        advice = f". To allow it, run on the host: {_ALLOW_SUDO}" if "sudo" in str(error) else ""
+        raise Failed(f"Cannot load the firewall rules: {error}{advice}") from error
+
+
+def facet() -> PacketFilter:
+    return _Nftables()

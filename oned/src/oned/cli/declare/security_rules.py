@@ -1,0 +1,19 @@
+"""The table of a security group's rules."""
+
+from __future__ import annotations
+
+from oned.cli.declare.program import Column
+from oned.cli.declare.values import text
+
+
+def column(title: str, path: str = "") -> Column:
+    return Column(title, "", len(title), text(path or title), left=True, adjusts=True)
+
+
+COLUMNS = (
+    column("TYPE", "RULE_TYPE"),
+    *map(column, ("PROTOCOL", "ICMP_TYPE", "ICMPV6_TYPE")),
+    column("VNET", "NETWORK_ID"),
+    column("START", "IP"),
+    *map(column, ("SIZE", "RANGE")),
+)

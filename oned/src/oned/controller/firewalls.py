@@ -1,0 +1,141 @@
+"""Reconciles the rule set of each host that has filtered NICs."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+from itertools import count
+
+from oned.agent.rulesets import Enforce
+from oned.controller.drivers.interface import Connection, Unreachable
+from oned.controller.links import Links
+from oned.controller.tasks import Tasks
+from oned.model.tables.row_changes import RowChange
+from oned.resources.hosts.model import Host
+from oned.resources.networks.model import Network
+from oned.resources.secgroups import enforcement
+from oned.resources.secgroups.enforcement import Wanted
+from oned.resources.secgroups.model import GENERATIONS, PORTS, SecurityGroup
+from oned.transactions.changes import Changes
+
+CHECK_SECONDS = 30.0
+"""Between checks that a host still has its rules."""
+RETRY_SECONDS = 5.0
+PAUSE_SECONDS = 0.2
+"""After each round, so that a burst of changes is sent together."""
+ANSWER_SECONDS = 130.0
+PORTS_PER_ENTRY = 64
+
+_GROUPS, _NETWORKS = SecurityGroup.KIND.table, Network.KIND.table
+TABLES = frozenset({PORTS.name, GENERATIONS.name, _GROUPS, _NETWORKS})
+
+
+@dataclass(slots=True)
+class _Firewall:
+    """One host's.
+
+    Attributes:
+        wanted: None if the tables have changed since it was built.
+        sent_over: the connection that answered for it. Over another, the host may have rebooted.
+        error: of that answer.
+    """
+
+    wanted: Wanted | None = None
+    serial: int = 0
+    sent_over: Connection | None = None
+    error: str = ""
+    changed: asyncio.Event = field(default_factory=asyncio.Event)
+    lock: asyncio.Lock = field(default_factory=asyncio.Lock)
+
+
+class Firewalls:
+    """Those of one term. A new leader sends every rule set again."""
+
+    def __init__(self, changes: Changes, links: Links, tasks: Tasks) -> None:
+        self._changes, self._links, self._tasks = changes, links, tasks
+        self._hosts: dict[int, _Firewall] = {}
+        self._serials = count()
+        for host_id in enforcement.hosts(changes.services.database.reader):
+            self._outdate(host_id)
+
+    def follow(self, change: RowChange) -> None:
+        """A row of one of ``TABLES`` has changed."""
+        before, after = change.before or {}, change.after or {}
+        if after and before.get("body") == after.get("body"):
+            return  # a confirmation
+        if change.table not in (_GROUPS, _NETWORKS):
+            if row := before or after:
+                self._outdate(int(row["host_id"] or 0))
+            return
+        for host_id, firewall in self._hosts.items():
+            if firewall.wanted:
+                ruleset = firewall.wanted.ruleset
+                named = ruleset["groups"] if change.table == _GROUPS else ruleset["networks"]
+                if str(change.key) in named:
+                    self._outdate(host_id)
+
+    async def precede_order(self, host_id: int, connection: Connection, *, again: bool) -> None:
+        """Give a host its current rules. If it cannot load them, it starts no filtered guest."""
+        if firewall := self._hosts.get(host_id):
+            if again:
+                firewall.sent_over = None
+            await self._send(host_id, firewall, connection)
+
+    def _outdate(self, host_id: int) -> None:
+        if host_id not in self._hosts:
+            self._hosts[host_id] = _Firewall()
+            self._tasks.start(("firewall", host_id), partial(self._reconcile, host_id))
+        self._hosts[host_id].wanted = None
+        self._hosts[host_id].changed.set()
+
+    async def _send(self, host_id: int, firewall: _Firewall, connection: Connection) -> Wanted:
+        async with firewall.lock:
+            if (wanted := firewall.wanted) is None:
+                wanted = firewall.wanted = self._changes.read(enforcement.wanted, host_id)
+                firewall.serial, firewall.sent_over = next(self._serials), None
+            if firewall.sent_over is not connection:
+                query = Enforce(query="enforce", serial=firewall.serial, ruleset=wanted.ruleset)
+                async with asyncio.timeout(ANSWER_SECONDS):
+                    result = await connection.ask(query)
+                outcome = result["outcome"]
+                firewall.error = "" if outcome == "done" else result.get("message") or outcome
+                firewall.sent_over = connection
+            return wanted
+
+    async def _reconcile(self, host_id: int) -> None:
+        firewall = self._hosts[host_id]
+        while True:
+            firewall.changed.clear()
+            try:
+                is_needed = await self._round(host_id, firewall)
+            except Unreachable:
+                continue
+            if not is_needed and not firewall.changed.is_set():
+                del self._hosts[host_id]
+                return
+            await asyncio.sleep(PAUSE_SECONDS)
+            with suppress(TimeoutError):
+                async with asyncio.timeout(RETRY_SECONDS if firewall.error else CHECK_SECONDS):
+                    await firewall.changed.wait()
+            if not firewall.changed.is_set():
+                firewall.sent_over = None
+
+    async def _round(self, host_id: int, firewall: _Firewall) -> bool:
+        """Send the rule set, and record the answer. Return whether the host has filtered NICs."""
+        decide = self._changes.decide
+        host = self._changes.read(lambda call: Host.load(call.reader, host_id))
+        if host is None or host.target is None:
+            await decide(enforcement.confirm_groups, host_id, {})
+            return False
+        async with self._links.to(host.target) as connection:
+            ruleset, generations, unconfirmed = await self._send(host_id, firewall, connection)
+        if firewall.error and ruleset["ports"]:
+            await decide(enforcement.record_error, host_id, firewall.error)
+            return True
+        await decide(enforcement.confirm_groups, host_id, generations)
+        while unconfirmed:
+            await decide(enforcement.confirm_ports, unconfirmed[:PORTS_PER_ENTRY])
+            del unconfirmed[:PORTS_PER_ENTRY]
+        return bool(ruleset["ports"])

@@ -1,0 +1,12 @@
+"""Security groups. ``oned.resources.vms.security`` puts them on NICs.
+
+model        a group, and the rows that say who uses and enforces it
+rules        reads RULE attributes
+enforcement  the rule set that a host should have, and what it has confirmed
+vm_rules     the rules as a VM shows them
+methods      ``one.secgroup.*``
+"""
+
+from oned.resources.secgroups.methods import register
+
+__all__ = ["register"]

@@ -1,0 +1,137 @@
+"""``one.secgroup.*``."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from oned.model.access.permissions import Right
+from oned.model.calls.access import create
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import internal_error
+from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import checks, footprint, ownership, verbs
+from oned.model.common.resource import Resource, at_most
+from oned.model.pools.objects import NO_OID
+from oned.resources.networks.model import Network
+from oned.resources.secgroups import enforcement, rules
+from oned.resources.secgroups.model import DEFAULT, GENERATIONS, MEMBERS, STATES, SecurityGroup
+from oned.template import Template
+
+SIZE_MAX = 128 * 1024
+
+_KIND = SecurityGroup.KIND
+_EMPTY_LISTS = "".join(f"<{state}_VMS/>" for state in STATES)
+
+
+def _delete_blocker(call: Call, group: SecurityGroup) -> str | None:
+    if group.oid == DEFAULT:
+        return "The default security group (ID 0) cannot be deleted."
+    is_used = MEMBERS.find(call.reader, group_id=group.oid, limit=1)
+    return "The security group has VMs using it" if is_used else None
+
+
+def _authorize_networks(call: Call, group: SecurityGroup, former: Template) -> None:
+    """A VM shows the address ranges of the networks that its rules name."""
+    for oid in sorted(rules.network_ids(group.template) - rules.network_ids(former)):
+        if not call.caller.is_admin:
+            call.load_authorized(Network, oid, Right.USE, lock=False)
+
+
+def _quota(call: Call, uid: int, oid: int) -> Callable[[SecurityGroup], None]:
+    limits = at_most(SIZE_MAX)(call, uid, oid), footprint.limit(_KIND, call, uid, oid)
+
+    def check(group: SecurityGroup) -> None:
+        for limit in limits:
+            limit(group)
+
+    return check
+
+
+def _with_vms(call: Call, oid: int, body: str) -> str:
+    ids: dict[str, list[str]] = {state: [] for state in STATES}
+    for vm, state in enforcement.vm_states(call, oid).items():
+        ids[state].append(f"<ID>{vm}</ID>")
+    lists = "".join(f"<{state}_VMS>{''.join(it)}</{state}_VMS>" for state, it in ids.items())
+    return body.replace(_EMPTY_LISTS, lists, 1)
+
+
+RESOURCE: Resource[SecurityGroup] = Resource(
+    noun="secgroup",
+    model=SecurityGroup,
+    schema=rules.SCHEMA,
+    delete_blocker=_delete_blocker,
+    normalize_template=lambda group: rules.normalize(group.template),
+    after_update=_authorize_networks,
+    quota=_quota,
+    show=_with_vms,
+)
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods of security groups."""
+    registry.write(
+        "one.secgroup.allocate",
+        _allocate,
+        template("template"),
+        rights=verbs.needed(Right.CREATE, _KIND),
+        summary="Create a security group",
+    )
+    registry.write(
+        "one.secgroup.clone",
+        _clone,
+        *(integer("id"), string("name")),
+        rights=(*verbs.needed(Right.MANAGE, _KIND), *verbs.needed(Right.CREATE, _KIND)),
+        summary="Create a security group with the rules of another",
+    )
+    registry.write(
+        "one.secgroup.commit",
+        _commit,
+        *(integer("id"), Parameter("recover", Type.BOOLEAN, default=False)),
+        rights=verbs.needed(Right.MANAGE, _KIND),
+        summary="Have hosts confirm the rules of a security group again",
+    )
+    verbs.register_info(registry, RESOURCE)
+    verbs.register_filtered_pool_info(registry, RESOURCE)
+    verbs.register_update(registry, RESOURCE)
+    verbs.register_rename(registry, RESOURCE)
+    verbs.register_delete(registry, RESOURCE)
+    ownership.register_chmod(registry, RESOURCE)
+    ownership.register_chown(registry, RESOURCE)
+
+
+def _allocate(call: Call, given: TemplateArgument) -> int:
+    new = given.accept()
+    call.authorize(create(_KIND))
+    group = SecurityGroup(name=new.get("NAME"), template=new)
+    new.remove("NAME")
+    checks.accept(rules.SCHEMA, new)
+    rules.normalize(new)
+    _authorize_networks(call, group, Template())
+    return _insert(call, group)
+
+
+def _clone(call: Call, oid: int, name: str) -> int:
+    source = call.load_authorized(SecurityGroup, oid, Right.MANAGE)
+    call.authorize(create(_KIND))
+    return _insert(call, SecurityGroup(name=name, template=source.template))
+
+
+def _insert(call: Call, group: SecurityGroup) -> int:
+    if not group.name:
+        raise internal_error("No NAME in template for Security Group.")
+    verbs.check_free_name(call, RESOURCE, group.name)
+    _quota(call, call.caller.uid, NO_OID)(call.own(group))
+    with Draft(call) as draft:
+        return draft.insert(group).oid
+
+
+def _commit(call: Call, oid: int, recover: bool) -> int:
+    """``recover`` has nothing to add: the leader retries outdated and failed hosts by itself."""
+    group = call.load_authorized(SecurityGroup, oid, Right.MANAGE)
+    with Draft(call) as draft:
+        draft.update(group)
+        for row in () if recover else draft.find(GENERATIONS, group_id=oid):
+            draft.delete(GENERATIONS, row.host_id, oid)
+    return oid

@@ -1,0 +1,92 @@
+"""A security group as it is stored, and the rows that say who uses and enforces it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import ClassVar, NamedTuple, Self
+
+from oned.model.access.acl import ObjectType
+from oned.model.access.permissions import Permissions
+from oned.model.pools.elements import ID, NAME, OWNER, PERMISSIONS, TEMPLATE, constant
+from oned.model.pools.objects import Kind, PoolObject
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+from oned.template import Vector
+
+DEFAULT = 0
+UPDATED, OUTDATED, UPDATING, ERROR = STATES = ("UPDATED", "OUTDATED", "UPDATING", "ERROR")
+
+
+@dataclass(slots=True, kw_only=True)
+class SecurityGroup(PoolObject):
+    """Its lists of VMs are filled in when it is shown."""
+
+    KIND: ClassVar[Kind] = Kind(
+        type=ObjectType.SECGROUP,
+        root="SECURITY_GROUP",
+        elements=(
+            *(ID, *OWNER, NAME, PERMISSIONS),
+            *(constant(f"{state}_VMS") for state in STATES),
+            TEMPLATE,
+        ),
+        taken_by="SecurityGroup",
+        per_owner=True,
+        last_id=99,
+        has_sizes=True,
+        is_read_mostly=True,
+        called="security group",
+        stored_in="secgroup_pool",
+        level=Level.OPERATIONS,
+    )
+
+    @classmethod
+    def first(cls) -> tuple[Self, ...]:
+        group = cls(oid=DEFAULT, name="default", uname="oneadmin", gname="oneadmin")
+        group.permissions = Permissions(0o744)
+        group.template.set("DESCRIPTION", "Every new virtual network gets this security group.")
+        for direction in ("OUTBOUND", "INBOUND"):
+            group.template.add("RULE", Vector({"PROTOCOL": "ALL", "RULE_TYPE": direction}))
+        return (group,)
+
+
+class Member(NamedTuple):
+    vm: int
+    group_id: int
+
+
+class Ports(NamedTuple):
+    """The filtered NICs of a VM, for each host where it has a placement.
+
+    Attributes:
+        body: each ``oned.agent.rulesets.Port`` by its tap, as JSON.
+        is_confirmed: 1 once the host has loaded this body.
+    """
+
+    vm: int
+    host_id: int
+    body: str
+    is_confirmed: int = 0
+
+
+class Generation(NamedTuple):
+    """The digest of a group's rules that a host has loaded."""
+
+    host_id: int
+    group_id: int
+    digest: str
+
+
+class LoadError(NamedTuple):
+    """Why a host could not load its rule set."""
+
+    host_id: int
+    message: str
+
+
+_LEVEL = Level.OPERATIONS
+MEMBERS = Table("secgroup_vms", Member, key=2, indexes=(("group_id",),), level=_LEVEL)
+PORTS = Table("firewall_ports", Ports, key=2, indexes=(("host_id",),), level=_LEVEL)
+GENERATIONS = Table(
+    "firewall_generations", Generation, key=2, indexes=(("group_id",),), level=_LEVEL
+)
+ERRORS = Table("firewall_errors", LoadError, level=_LEVEL)

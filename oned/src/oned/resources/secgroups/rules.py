@@ -1,0 +1,112 @@
+"""Reads the RULE attributes of a security group."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+
+from oned.agent.rulesets import Rule
+from oned.model.calls.failures import internal_error
+from oned.model.common import checks
+from oned.template import Template, types
+from oned.template.schema import Repeated, Schema
+
+RULES_MAX = 500
+"""In one group. A rule counts once for each port or port range."""
+NETWORK_RULES_MAX = 64
+_PORT_MAX = 65535
+
+_PROTOCOL = types.Choice("TCP", "UDP", "ICMP", "ICMPV6", "IPSEC", "ALL")
+_DIRECTION = types.Choice("INBOUND", "OUTBOUND")
+_ITEMS = ("PROTOCOL", "RULE_TYPE", "RANGE", "ICMP_TYPE", "ICMPV6_TYPE", "IP", "SIZE", "NETWORK_ID")
+_LABELS = ("NAME", "DESCRIPTION", "ID", "RANGE_TYPE", "TARGET")
+
+# Closed, because a rule with an ignored PORT or SOURCE would allow more than its author meant.
+_RULE = Schema(dict.fromkeys((*_ITEMS, *_LABELS), types.TEXT), closed=True)
+SCHEMA = Schema({"RULE": Repeated(_RULE, RULES_MAX)}, guarded=("RULE",))
+
+
+def normalize(template: Template) -> None:
+    """Check the rules, and drop empty and repeated ones. The order stays: Terraform compares it."""
+    vectors = [it for it in dict.fromkeys(template.vectors("RULE")) if checks.given(it)]
+    template.remove("RULE")
+    for vector in vectors:
+        template.add("RULE", vector)
+    found = read_all(template)
+    if sum(len(rule["spans"]) or 1 for rule in found) > RULES_MAX:
+        raise internal_error(f"A security group has {RULES_MAX} rules and port ranges at most")
+    if sum(bool(rule["network"]) for rule in found) > NETWORK_RULES_MAX:
+        raise internal_error(
+            f"A security group has {NETWORK_RULES_MAX} rules with NETWORK_ID at most"
+        )
+
+
+def read_all(template: Template) -> list[Rule]:
+    return [_read(vector) for vector in template.vectors("RULE")]
+
+
+def network_id(vector: Mapping[str, str]) -> int | None:
+    return checks.optional(vector, "NETWORK_ID", types.Integer(), None)
+
+
+def network_ids(template: Template) -> set[int]:
+    return {oid for oid in map(network_id, template.vectors("RULE")) if oid is not None}
+
+
+def _read(vector: Mapping[str, str]) -> Rule:
+    given = checks.given({key: types.bare(text) for key, text in vector.items()})
+    protocol, network = _choice(given, "PROTOCOL", _PROTOCOL), network_id(given)
+    return Rule(
+        is_inbound=_choice(given, "RULE_TYPE", _DIRECTION) == "INBOUND",
+        protocol=protocol,
+        spans=_spans(given, protocol),
+        addresses=_addresses(given, protocol),
+        network="" if network is None else str(network),
+    )
+
+
+def _choice(given: Mapping[str, str], key: str, kind: types.Choice) -> str:
+    if word := kind.read(given.get(key, ""), ""):
+        return word
+    raise internal_error(f"Wrong {key} in rule. Valid options: {', '.join(kind.words)}.")
+
+
+def _spans(given: Mapping[str, str], protocol: str) -> list[list[int]]:
+    for name in ("ICMP", "ICMPV6"):
+        if f"{name}_TYPE" in given and protocol != name:
+            raise internal_error(f"{name}_TYPE is supported only for {name} protocol.")
+    if "RANGE" not in given:
+        number = checks.optional(given, f"{protocol}_TYPE", types.Integer(0, 255), None)
+        return [] if number is None else [[number, number]]
+    if protocol not in ("TCP", "UDP"):
+        raise internal_error("RANGE is supported only for TCP and UDP protocols.")
+    return [_ports(part) for part in given["RANGE"].split(",", RULES_MAX)]
+
+
+def _ports(text: str) -> list[int]:
+    found = re.fullmatch(r"([0-9]{1,9})(?:[:-]([0-9]{1,9}))?", text.strip())
+    if not found:
+        raise internal_error("Invalid RANGE specification. Write ports as in 22,8000:8080")
+    first, last = int(found[1]), int(found[2] or found[1])
+    if last > _PORT_MAX:
+        raise internal_error(f"RANGE out of bounds 0-{_PORT_MAX}.")
+    if first > last:
+        raise internal_error("RANGE BEGIN value is greater than RANGE END value")
+    return [first, last]
+
+
+def _addresses(given: Mapping[str, str], protocol: str) -> list[str]:
+    if "IP" not in given:
+        if not types.is_off(given.get("SIZE", "")):
+            raise internal_error("A rule with SIZE needs an IP.")
+        return []
+    if "NETWORK_ID" in given:
+        raise internal_error("A rule has either IP and SIZE, or NETWORK_ID.")
+    if (first := types.IP.read(given["IP"], None)) is None:
+        raise internal_error("Wrong format for IP value. Give the first address, and a SIZE")
+    if (protocol, first.version) in (("ICMP", 6), ("ICMPV6", 4)):
+        raise internal_error(f"PROTOCOL {protocol} does not apply to an IPv{first.version} address")
+    most, size = 2**first.max_prefixlen - int(first), given.get("SIZE", "")
+    if not re.fullmatch(r"[0-9]{1,39}", size) or not 1 <= int(size) <= most:
+        raise internal_error(f"Wrong or empty SIZE. It must be from 1 to {most}")
+    return [str(first), str(first + (int(size) - 1))]

@@ -1,0 +1,90 @@
+"""The security groups and spoofing filters of a VM's NICs."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping
+from ipaddress import IPv6Address
+
+from oned.agent.rulesets import Port
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.failures import action_error
+from oned.model.common import checks
+from oned.model.pools import objects
+from oned.resources.networks import filtering
+from oned.resources.networks.filtering import FILTERS, GROUPS, GROUPS_MAX, IP_FILTER, MAC_FILTER
+from oned.resources.networks.model import Network
+from oned.resources.secgroups.enforcement import IP_KEYS
+from oned.resources.secgroups.model import DEFAULT, MEMBERS, SecurityGroup
+from oned.resources.vms.model import Vm
+from oned.template import types
+
+Items = Mapping[str, str]
+
+
+def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[str, str]:
+    """Complete a NIC that has its lease. ``given`` is the NIC without NIC_DEFAULT.
+
+    Anybody may write NIC_DEFAULT, so it cannot turn off a filter of the network.
+    """
+    if not call.has(MEMBERS.level):
+        return {**nic, GROUPS: str(DEFAULT)}
+    leased = network.find_range(range_id := int(nic.get("AR_ID", -1)))
+    # The filter allows the addresses in these items, so they must come from the lease.
+    found = checks.given(nic, without=set(IP_KEYS).difference(leased.address(0) if leased else ()))
+    for key in FILTERS:
+        if key not in given and types.BOOLEAN.read(network.attribute(range_id, key), None):
+            found[key] = "YES"
+    named = filtering.group_ids(network.template)
+    named |= filtering.group_ids(leased.attributes if leased else {})
+    # A network keeps the ID of a group that was deleted.
+    groups = {oid for oid in named if objects.exists(call.reader, SecurityGroup.KIND, oid)}
+    groups |= filtering.group_ids(nic)
+    for oid in sorted(groups):
+        call.load_authorized(SecurityGroup, oid, Right.USE)
+    return found | {GROUPS: filtering.listed(groups)}
+
+
+def group_ids(vm: Vm) -> set[int]:
+    """Return the groups of the NICs that have a network. An alias has those of its parent."""
+    connected = (nic for nic in vm.spec.vectors("NIC") if "NETWORK_ID" in nic)
+    found = {oid for nic in connected for oid in filtering.group_ids(nic)}
+    if len(found) > GROUPS_MAX:
+        raise action_error(f"A VM can have at most {GROUPS_MAX} security groups")
+    return found
+
+
+def ports(vm: Vm) -> str:
+    """Return the body of the VM's ``Ports`` rows; empty if it has no filtered NIC."""
+    filtered = filter(filtering.is_filtered, vm.spec.vectors("NIC"))
+    found = {nic["TARGET"]: _port(vm, nic) for nic in filtered}
+    return json.dumps(found, separators=(",", ":")) if found else ""
+
+
+def _port(vm: Vm, nic: Items) -> Port:
+    # A lease on another bridge gives no right to the same address on this one.
+    aliases = [
+        alias
+        for alias in vm.spec.vectors("NIC_ALIAS")
+        if (alias["PARENT_ID"], alias["BRIDGE"]) == (nic["NIC_ID"], nic["BRIDGE"])
+    ]
+
+    def own(*keys: str) -> Iterator[str]:
+        yield from (it[key] for it in (nic, *aliases) for key in keys if key in it)
+        if "VROUTER_ID" in vm.spec:  # In other VMs, these items are the user's own text.
+            yield from filter(None, (nic.get(f"VROUTER_{key}") for key in keys))
+
+    ips = {*own(*IP_KEYS), _link_local(nic["MAC"])}
+    return Port(
+        bridge=nic["BRIDGE"],
+        groups=list(map(str, sorted(filtering.group_ids(nic)))),
+        macs=sorted(set(own("MAC"))) if checks.is_yes(nic, MAC_FILTER) else [],
+        ips=sorted(ips) if checks.is_yes(nic, IP_FILTER) else [],
+    )
+
+
+def _link_local(mac: str) -> str:
+    """Return the EUI-64 address, which neighbour discovery needs with any type of range."""
+    high, low = divmod(types.MAC.parse(mac), 1 << 24)
+    return str(IPv6Address(0xFE80 << 112 | (high ^ 0x02_0000) << 40 | 0xFFFE << 24 | low))
