@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ipaddress import IPv4Interface, ip_network
+from typing import Any
 
 from oned.config import restricted
 from oned.resources.networks import drivers, filtering, ipv6, ranges
@@ -23,15 +24,14 @@ class _NetworkAddress(types.Type[IPv4Interface]):
         return str(value.ip)
 
 
-class _Port(types.Integer):
-    """Release 0.2 accepted NO and 0 for none."""
+class _OrOff(types.Type[str]):
+    """A value for which NO and 0 mean none, as they did in release 0.2."""
 
-    def is_empty(self, text: str) -> bool:
-        return types.is_off(text)
+    def __init__(self, kind: types.Type[Any]) -> None:
+        self._kind = kind
 
-
-class _Ip6(types.Ip):
-    """Release 0.2 accepted NO and 0 for none."""
+    def parse(self, text: str) -> str:
+        return "" if self.is_empty(text) else self._kind.format(self._kind.parse(text))
 
     def is_empty(self, text: str) -> bool:
         return types.is_off(text)
@@ -64,7 +64,7 @@ class _Routes(types.Type[str]):
 
 
 NETWORK_ADDRESS = _NetworkAddress()
-IP6 = _Ip6(6)
+IP6 = _OrOff(types.IP6)
 RANGE_ID = types.Integer()
 RANGE_TYPE = types.Choice(*ranges.TYPES)
 PORT_MAX = 65535
@@ -119,8 +119,8 @@ _INHERITED: Fields = {**LINK.fields, **filtering.FIELDS, "IPAM_MAD": types.Unsup
 ADDRESSING: Fields = {
     "IP6": IP6,
     "SHARED": types.BOOLEAN,
-    **dict.fromkeys(("GLOBAL_PREFIX", "ULA_PREFIX"), ipv6.PREFIX),
-    **dict.fromkeys(("PORT_START", "PORT_SIZE"), _Port(1, PORT_MAX)),
+    **dict.fromkeys(("GLOBAL_PREFIX", "ULA_PREFIX"), _OrOff(ipv6.PREFIX)),
+    **dict.fromkeys(("PORT_START", "PORT_SIZE"), _OrOff(types.Integer(1, PORT_MAX))),
 }
 """The attributes that decide what a range leases, besides TYPE, IP, MAC and SIZE."""
 

@@ -25,9 +25,6 @@ class _Prefix(types.Type[int]):
     def format(self, value: int) -> str:
         return str(IPv6Address(value))
 
-    def is_empty(self, text: str) -> bool:
-        return types.is_off(text)
-
 
 PREFIX = _Prefix()
 

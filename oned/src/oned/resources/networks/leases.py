@@ -37,6 +37,8 @@ def take(draft: Draft, network: Network, holder: int, nic: Mapping[str, str]) ->
     """
     if not draft.call.has(Level.OPERATIONS):
         _check_count(draft, network)  # they are all in the network's row
+    if not any(each.has_slaac for each in network.ranges):  # release 0.2 ignored these items
+        nic = {key: value for key, value in nic.items() if key not in ranges.SLAAC}
     search = _Search(draft, network)
     if ranges.names_address(nic):
         lease = search.take_any(ranges.matching(network.ranges, nic), holder)

@@ -23,10 +23,10 @@ from oned.resources.datastores.model import Datastore
 from oned.resources.hosts.model import Host
 from oned.resources.networks import Network
 from oned.resources.vdcs import grants
-from oned.resources.vdcs.model import ALL_RESOURCES, MEMBERS, Member, Vdc
+from oned.resources.vdcs.model import ALL_RESOURCES, DEFAULT, MEMBERS, Member, Vdc
 from oned.template import Template
 
-PAIRS_MAX = 4096
+PAIRS_MAX = 1024
 """Groups times resources in one VDC. One log entry may have to remove the rules of all pairs."""
 
 _MODELS: tuple[type[PoolObject], ...] = (Cluster, Host, Datastore, Network)
@@ -111,7 +111,8 @@ def _change_group(call: Call, oid: int, gid: int, *, adds: bool) -> int:
         )
     if adds:
         vdc.groups.add(gid)
-        _check_size(vdc)
+        if oid != DEFAULT:  # it takes every new group too
+            _check_size(vdc)
     else:
         vdc.groups.discard(gid)
     with Draft(call) as draft:

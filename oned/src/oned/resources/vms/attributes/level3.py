@@ -58,7 +58,6 @@ REFUSED = Topic(
         "NIC": {
             "NETWORK_MODE": Unsupported("manual", "NO"),
             **_unsupported("SCRIPT", "FLOATING_IP", "FLOATING_ONLY", "PARENT", "EXTERNAL_IP"),
-            **_unsupported("IP6_GLOBAL", "IP6_ULA"),
         },
         "CONTEXT": _unsupported("FILES", "FILES_DS", "TOKEN"),
     },
