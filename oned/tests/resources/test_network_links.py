@@ -159,3 +159,11 @@ def test_vms_are_marked_in_batches_and_keep_their_own_limits(zone, monkeypatch):
     zone.visit()
     assert zone.progress() == "1 UPDATED UPDATED UPDATED"
     assert [zone.shown(".//NIC/INBOUND_AVG_BW", "vm", it)[0] for it in range(3)] == ["6", "6", "9"]
+
+
+def test_a_network_does_not_leave_its_reservations_on_another_vlan(zone):
+    reservation = zone.admin("vn.reserve", zone.add(f"{VXLAN} {AUTOMATIC}"), parse("NAME=r SIZE=1"))
+    assert zone.vlan(reservation) == zone.vlan(1)
+    zone.update("MTU=1400")
+    with pytest.raises(Failure, match="VLAN_ID cannot change while the network has reservations"):
+        zone.update("VLAN_ID=9")

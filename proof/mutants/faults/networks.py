@@ -22,6 +22,6 @@ MUTANTS = (
         "network-update-not-resumed",
         "A new leader continues the update of a network.",
         (Edit("oned.controller.network_updater", "self._follow(*mark)", "pass"),),
-        runs="network-update",
+        runs="network-update-migrating/leader-killed",
     ),
 )

@@ -120,6 +120,6 @@ def scratch_path(attempt: Attempt, directory: str, suffix: str) -> str:
     return f"{split(directory)[0]}/.{quote(journal.name_of(attempt.order), safe='')}{suffix}"
 
 
-def _locked(system: System, directory: str) -> AbstractAsyncContextManager[None]:
+def _locked(system: System, directory: str) -> AbstractAsyncContextManager[object]:
     """Two VMs with the same id are two subjects, so the subject's lock is not enough."""
     return files.locked(system, journal.lock_path(system, f"{basename(directory)}.directory"))

@@ -8,7 +8,7 @@ from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action_error, unauthorized
+from oned.model.calls.failures import action_error, internal_error, unauthorized
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, usage, verbs
 from oned.model.common.resource import Resource
@@ -163,6 +163,7 @@ def link_attributes(values: checks.Values) -> dict[str, str]:
 
 def check_link(call: Call, network: Network) -> None:
     """Keep tenants from changing the VLAN, MTU or limits on the bridge of a parent network."""
+    _check_parent(call, network)
     if not network.is_reservation or call.caller.is_admin:
         return
     former = Network.load(call.reader, network.oid)
@@ -173,3 +174,15 @@ def check_link(call: Call, network: Network) -> None:
                 call.caller.uid,
                 f"{min(changed)[0]} of a reservation comes from network {network.parent_id}",
             )
+
+
+def _check_parent(call: Call, network: Network) -> None:
+    """Reservations have a copy of the link, and would stay behind on the old VLAN."""
+    if RESERVATIONS.find(call.reader, parent_id=network.oid, limit=1):
+        before = links.by_range(Network.load(call.reader, network.oid) or network)
+        for range_id, link in links.by_range(network).items():
+            changed = {key for key, _ in link.items() ^ before.get(range_id, link).items()}
+            if shared := changed.intersection(links.LIVE) - {"MTU"}:
+                raise internal_error(
+                    f"{min(shared)} cannot change while the network has reservations"
+                )
