@@ -208,8 +208,13 @@ class Host:
         """Let another key log in as oneadmin, in place of the one that was last authorized."""
         self.run("tee", ".ssh/authorized_keys", stdin=public_key)
 
+    @property
+    def pid(self) -> int:
+        """A process in the host's network namespace; 0 without power."""
+        return processes.pid_of(self._pid_file)
+
     def has_power(self) -> bool:
-        return processes.pid_of(self._pid_file) != 0
+        return self.pid != 0
 
     def install(self) -> None:
         """Create the host's disk, unless it has one."""
@@ -229,7 +234,7 @@ class Host:
         for card, port in enumerate(self._ports):
             # Always the same MAC: neighbours would look for the old one for half a minute.
             mac = f"02:10:{card}0:00:{settings.lan:02x}:{self._number:02x}"
-            self._lab.switch.connect(port, processes.pid_of(self._pid_file), f"eth{card}", mac)
+            self._lab.switch.connect(port, self.pid, f"eth{card}", mac)
         wait_until(self._answers, f"answering: {self.name} (see {self.path('/var/log')})", 120)
 
     def cut(self) -> None:

@@ -121,7 +121,8 @@ def _set_driver(network: Network) -> None:
 
 def _check_level(call: Call, network: Network) -> None:
     """Refuse the values that release 0.2 would ignore."""
-    for values in (network.template, *(each.attributes for each in network.ranges)):
+    parts: list[checks.Values] = [network.template, *(each.attributes for each in network.ranges)]
+    for values in parts:
         try:
             attributes.LINK.check(
                 {name: values.get(name, "") for name in (*drivers.IN_NETWORK, *filtering.FIELDS)}
