@@ -1,39 +1,51 @@
 """How a simulated host keeps its firewall rules."""
 
+import asyncio
 import json
 from xml.etree import ElementTree as ET
 
 import pytest
-import test_simulated_trouble
 
 from oned.agent import firewall
 from oned.agent.agent import Agent
 from oned.agent.errors import AgentError, Stale
+from proof.orders import Vm
+from proof.sim.cloud.files import DiskImage
+from proof.sim.cloud.hypervisor import Hypervisor
 from proof.sim.cloud.system import SimSystem
 
 TAP = "one-9-0"
 
-bench = test_simulated_trouble.bench
+
+class Bench:
+    def __init__(self, runner):
+        self.run, self.host = runner.run, Hypervisor("node", runner.get_loop())
+        self.agent = Agent(SimSystem(self.host), {"history": "zone", "term": 1})
+        self.run(self.agent.accept())
+
+
+@pytest.fixture
+def bench():
+    with asyncio.Runner(loop_factory=asyncio.new_event_loop) as runner:
+        yield Bench(runner)
 
 
 def enforce(bench, serial, *taps):
     ports = {tap: {"bridge": tap, "groups": [tap], "macs": [], "ips": []} for tap in taps}
     ruleset = {"ports": ports, "groups": {tap: [] for tap in taps}, "networks": {}}
-    bench.start(
-        bench.agent.ask({"query": "enforce", "serial": serial, "ruleset": ruleset})
-    ).result()
+    bench.run(bench.agent.ask({"query": "enforce", "serial": serial, "ruleset": ruleset}))
     return set(bench.host.ruleset["ports"])
 
 
 def require(bench, *, is_filtered):
     nics = [{"tap": TAP, "is_filtered": is_filtered}]
-    bench.start(firewall.require(SimSystem(bench.host), nics)).result()
+    bench.run(firewall.require(SimSystem(bench.host), nics))
     return set(bench.host.ruleset["ports"])
 
 
 def test_a_late_rule_set_changes_nothing(bench):
     assert enforce(bench, 2, TAP) == enforce(bench, 1) == {TAP}
-    bench.start(Agent(SimSystem(bench.host), {"history": "zone", "term": 2}).accept())
+    bench.run(Agent(SimSystem(bench.host), {"history": "zone", "term": 2}).accept())
     with pytest.raises(Stale):
         enforce(bench, 3)
 
@@ -48,6 +60,10 @@ def test_a_nic_waits_for_its_rules(bench):
 
 
 def test_a_guest_that_the_zone_forgot_keeps_its_rules(bench):
+    bench.host.files.put("/var/tmp/image", DiskImage())
+    vm = Vm()
+    for order in (vm.prepare("/var/tmp/image"), vm.boot()):
+        bench.run(bench.agent.run(order, print))
     (domain,) = bench.host.domains.values()
     domain.devices.append(ET.fromstring(f"<interface><target dev='{TAP}'/></interface>"))
     enforce(bench, 1, TAP, "gone")
