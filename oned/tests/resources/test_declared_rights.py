@@ -53,6 +53,7 @@ def filled(known):
     known(ONEADMIN, "one.template.allocate", TemplateArgument.parse("NAME=a\nCPU=1\nMEMORY=1"))
     known(ONEADMIN, "one.vm.allocate", TemplateArgument.parse("CPU=1\nMEMORY=1"), False)
     known(ONEADMIN, "one.vmgroup.allocate", TemplateArgument.parse("NAME=a ROLE=[NAME=a]"))
+    known(ONEADMIN, "one.vrouter.allocate", TemplateArgument.parse("NAME=a"))
     hook = "NAME=a\nTYPE=api\nCALL=one.vm.action\nCOMMAND=a"
     known(ONEADMIN, "one.hook.allocate", TemplateArgument.parse(hook))
     for rule in known.rules.rules:  # by which groups see zones, hosts, networks and datastores

@@ -234,31 +234,45 @@ def _create_vm(
     call: Call, oid: int, name: str, given: TemplateArgument, *, hold: bool, persistent: bool
 ) -> Vm:
     source = call.load_authorized(VmTemplate, oid, Right.USE)
+    if is_for_routers(source):
+        raise action_error("Virtual router templates cannot be instantiated")
+    origin = merge(call, source, given)
+    if checks.is_yes(origin.template, "VROUTER"):
+        origin.warnings.append("VROUTER of the template is ignored: only YES marks a router")
+    with Draft(call) as draft:
+        if persistent:
+            source = _insert(draft, name or f"{source.name}-copy", source.template)
+            _clone_images(draft, source, call.caller.uid, persistent=True)
+        return create_vm(draft, source, name, origin, hold=hold)
+
+
+def is_for_routers(source: VmTemplate) -> bool:
+    return source.template.get("VROUTER").upper() == "YES"
+
+
+def merge(call: Call, source: VmTemplate, given: TemplateArgument) -> Origin:
+    """Check extra attributes, and add them to a loaded template that will not be stored."""
     new, extra = source.template, given.accept()
     origin = Origin(Template.stored(new), is_trusted=source.uid == ONEADMIN)
-    if new.get("VROUTER").upper() == "YES":
-        raise action_error("Virtual router templates cannot be instantiated")
-    if checks.is_yes(new, "VROUTER"):
-        origin.warnings.append("VROUTER of the template is ignored: only YES marks a router")
     verbs.check_restricted_over(call, KIND, extra, new)
     _check_user_inputs(call, extra, new)
     sealing.check_own(call, KIND, extra, old=new)
     new.merge(extra)
-    with Draft(call) as draft:
-        if persistent:
-            source = _insert(draft, name or f"{source.name}-copy", new)
-            _clone_images(draft, source, call.caller.uid, persistent=True)
-            new = source.template.copy()
-        new.set("NAME", name)
-        new.set("TEMPLATE_NAME", source.name)
-        new.set("TEMPLATE_ID", str(source.oid))
-        try:
-            return allocation.allocate(draft, new, hold=hold, origin=origin)
-        except Failure as failure:
-            if failure.code is not Code.INTERNAL:
-                raise
-            text = f"Error allocating a new {KIND.word}. {failure.text}"
-            raise Failure(Code.ALLOCATE, text) from None
+    return origin
+
+
+def create_vm(draft: Draft, source: VmTemplate, name: str, origin: Origin, *, hold: bool) -> Vm:
+    new = source.template.copy()
+    new.set("NAME", name)
+    new.set("TEMPLATE_NAME", source.name)
+    new.set("TEMPLATE_ID", str(source.oid))
+    try:
+        return allocation.allocate(draft, new, hold=hold, origin=origin)
+    except Failure as failure:
+        if failure.code is not Code.INTERNAL:
+            raise
+        text = f"Error allocating a new {KIND.word}. {failure.text}"
+        raise Failure(Code.ALLOCATE, text) from None
 
 
 def _image_ids(call: Call, found: VmTemplate) -> list[int]:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from oned.model.calls.registry import Registry
 
-RESOURCES = ("backupjob", "market", "marketapp", "secgroup", "vrouter")
+RESOURCES = ("backupjob", "market", "marketapp", "secgroup")
 
 METHODS = {
     "image": "restore",

@@ -29,6 +29,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "datastore_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "secgroup_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "vdc_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
+    "vrouter_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "vmgroup_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "vn_template_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "hook_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
@@ -144,6 +145,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "vm_short_forms": ("oid", "body"),
     "vm_spellings": ("oid", "stored_xml", "shown_xml"),
     "vmgroup_members": ("group_id", "vm", "role", "host_id", "target_id"),
+    "vrouter_ports": ("network_id", "router_id", "nic_id", "vm"),
     "pool_control": ("tablename", "last_oid"),
     "db_versioning": ("oid", "version", "timestamp", "comment"),
     "system_attributes": ("name", "body"),
@@ -160,6 +162,7 @@ LEVELS: dict[str, int] = {
     "datastore_pool": 3,
     "secgroup_pool": 4,
     "vdc_pool": 4,
+    "vrouter_pool": 4,
     "vmgroup_pool": 4,
     "vn_template_pool": 4,
     "hook_pool": 4,
@@ -205,6 +208,7 @@ LEVELS: dict[str, int] = {
     "vm_short_forms": 4,
     "vm_spellings": 4,
     "vmgroup_members": 4,
+    "vrouter_ports": 4,
 }
 """From which level on a zone has a table, if that is not the first one."""
 
@@ -228,6 +232,7 @@ KEY_WIDTHS: dict[str, int] = {
     "vdc_grants": 6,
     "vlan_claims": 2,
     "vmgroup_members": 2,
+    "vrouter_ports": 4,
 }
 """The number of leading columns in each primary key that has more than one."""
 
@@ -846,6 +851,29 @@ CREATE: tuple[str, ...] = (
 )""",
     """CREATE INDEX IF NOT EXISTS vn_template_pool_access
     ON vn_template_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
+    """CREATE TABLE IF NOT EXISTS vrouter_pool (
+    oid INTEGER NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body TEXT NOT NULL,
+    uid INTEGER NOT NULL,
+    gid INTEGER NOT NULL,
+    owner_u INTEGER NOT NULL,
+    group_u INTEGER NOT NULL,
+    other_u INTEGER NOT NULL,
+    PRIMARY KEY (oid)
+)""",
+    """CREATE INDEX IF NOT EXISTS vrouter_pool_access
+    ON vrouter_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
+    """CREATE INDEX IF NOT EXISTS vrouter_pool_size
+    ON vrouter_pool (uid, length(CAST(body AS BLOB)))""",
+    """CREATE TABLE IF NOT EXISTS vrouter_ports (
+    network_id INTEGER NOT NULL,
+    router_id INTEGER NOT NULL,
+    nic_id INTEGER NOT NULL,
+    vm INTEGER NOT NULL,
+    PRIMARY KEY (network_id, router_id, nic_id, vm)
+)
+ WITHOUT ROWID""",
     """CREATE TABLE IF NOT EXISTS zone_pool (
     oid INTEGER NOT NULL,
     name VARCHAR(128) NOT NULL,
@@ -1020,6 +1048,17 @@ MYSQL: tuple[str, ...] = (
     other_u BIGINT NOT NULL,
     PRIMARY KEY (oid),
     CONSTRAINT vdc_name UNIQUE (name)
+)""",
+    """CREATE TABLE IF NOT EXISTS vrouter_pool (
+    oid BIGINT NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body LONGTEXT NOT NULL,
+    uid BIGINT NOT NULL,
+    gid BIGINT NOT NULL,
+    owner_u BIGINT NOT NULL,
+    group_u BIGINT NOT NULL,
+    other_u BIGINT NOT NULL,
+    PRIMARY KEY (oid)
 )""",
     """CREATE TABLE IF NOT EXISTS vmgroup_pool (
     oid BIGINT NOT NULL,
@@ -1381,6 +1420,13 @@ MYSQL: tuple[str, ...] = (
     host_id BIGINT NOT NULL,
     target_id BIGINT NOT NULL,
     PRIMARY KEY (group_id, vm)
+)""",
+    """CREATE TABLE IF NOT EXISTS vrouter_ports (
+    network_id BIGINT NOT NULL,
+    router_id BIGINT NOT NULL,
+    nic_id BIGINT NOT NULL,
+    vm BIGINT NOT NULL,
+    PRIMARY KEY (network_id, router_id, nic_id, vm)
 )""",
     """CREATE TABLE IF NOT EXISTS pool_control (
     tablename VARCHAR(32) NOT NULL,

@@ -70,35 +70,42 @@ def register_chmod(registry: Registry, resource: Resource[T]) -> None:
     )
 
 
+def set_owner(draft: Draft, resource: Resource[T], oid: int, uid: int, gid: int) -> T:
+    """Give an object to another user or group, if the caller may."""
+    call = draft.call
+    user = call.load(User, uid) if uid >= 0 else None
+    group = call.load(Group, gid) if gid >= 0 else None
+    found = call.load(resource.model, oid)
+    wanted = [needs(Right.MANAGE, found, resource.kind)]
+    if user and uid != found.uid:
+        wanted.append(needs(Right.MANAGE, user, User.KIND))
+    if group and gid != found.gid:
+        wanted.append(needs(Right.USE, group, Group.KIND))
+    call.authorize(*wanted)
+    kind, old = resource.kind, (found.uid, found.gid)
+    if user:
+        taken = objects.named(call.reader, kind, found.name, uid) if kind.per_owner else None
+        if taken not in (None, oid):
+            raise internal_error(
+                f"USER [{uid}] already owns {kind.type.name} [{taken}] with NAME {found.name}"
+            )
+        if uid != found.uid:
+            resource.handed_over(found)
+        found.uid, found.uname = uid, user.name
+        resource.quota(call, uid, oid)(found)
+    if group:
+        found.gid, found.gname = gid, group.name
+    usage.move(draft, resource.usage(found), old=old, new=(found.uid, found.gid))
+    draft.update(found)
+    return found
+
+
 def register_chown(registry: Registry, resource: Resource[T]) -> None:
     """``chown(id, uid, gid)``, -1 keeps; quota usage moves with the object."""
 
     def chown(call: Call, oid: int, uid: int, gid: int) -> int:
-        user = call.load(User, uid) if uid >= 0 else None
-        group = call.load(Group, gid) if gid >= 0 else None
-        found = call.load(resource.model, oid)
-        wanted = [needs(Right.MANAGE, found, resource.kind)]
-        if user and uid != found.uid:
-            wanted.append(needs(Right.MANAGE, user, User.KIND))
-        if group and gid != found.gid:
-            wanted.append(needs(Right.USE, group, Group.KIND))
-        call.authorize(*wanted)
-        kind, old = resource.kind, (found.uid, found.gid)
-        if user:
-            taken = objects.named(call.reader, kind, found.name, uid) if kind.per_owner else None
-            if taken not in (None, oid):
-                raise internal_error(
-                    f"USER [{uid}] already owns {kind.type.name} [{taken}] with NAME {found.name}"
-                )
-            if uid != found.uid:
-                resource.handed_over(found)
-            found.uid, found.uname = uid, user.name
-            resource.quota(call, uid, oid)(found)
-        if group:
-            found.gid, found.gname = gid, group.name
         with Draft(call) as draft:
-            usage.move(draft, resource.usage(found), old=old, new=(found.uid, found.gid))
-            draft.update(found)
+            set_owner(draft, resource, oid, uid, gid)
         return oid
 
     registry.write(

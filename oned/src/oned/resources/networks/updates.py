@@ -14,6 +14,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, internal_error
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
+from oned.resources.networks import router_ports
 from oned.resources.networks.lease_rows import StoredLeases
 from oned.resources.networks.model import Network
 
@@ -60,7 +61,8 @@ def version(call: Call, oid: int) -> int:
 
 def vms_of(call: Call, network: Network) -> set[int]:
     leases = (StoredLeases(call, network.oid, each).all() for each in network.ranges)
-    return {vm for each in leases for _, vm in each if vm >= 0}
+    with_leases = {vm for each in leases for _, vm in each if vm >= 0}
+    return with_leases | router_ports.vms(call, network.oid)
 
 
 def begin(draft: Draft, network: Network) -> None:

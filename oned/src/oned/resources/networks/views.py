@@ -9,7 +9,7 @@ from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.pools import xml
 from oned.model.pools.objects import MODELS
-from oned.resources.networks import holders, updates
+from oned.resources.networks import holders, router_ports, updates
 from oned.resources.networks.holders import HELD
 from oned.resources.networks.lease_rows import StoredLeases
 from oned.resources.networks.model import Network
@@ -32,6 +32,7 @@ def with_leases(call: Call, oid: int, body: str) -> str:
     leases = [each.all() for each in stored]
     shown = _visible_holders(call, {holder for each in leases for _, holder in each})
     vms = {holder for holder in shown if holder > HELD}
+    vms |= _visible(call, router_ports.vms(call, oid))
     ranges = [
         _range(each, len(used), _leases(each.range, used, shown))
         for each, used in zip(stored, leases, strict=True)
@@ -103,7 +104,10 @@ def _statuses(call: Call, network: Network, vms: set[int]) -> dict[str, str]:
 
 
 def _network(call: Call, network: Network, ranges: str, used: int, vms: set[int]) -> str:
+    if routers := router_ports.routers(call, network.oid):
+        routers = _visible(call, routers, ObjectType.VROUTER)
     computed = {
+        "VROUTERS": xml.ids("VROUTERS", routers),
         "USED_LEASES": f"<USED_LEASES>{used}</USED_LEASES>",
         **_statuses(call, network, vms),
         "AR_POOL": f"<AR_POOL>{ranges}</AR_POOL>",

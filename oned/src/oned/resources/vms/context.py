@@ -10,7 +10,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, internal_error
 from oned.model.common import checks, sealing
 from oned.resources.networks import Network
-from oned.resources.vms import attributes, file_images, hardware
+from oned.resources.vms import attributes, file_images, hardware, routers
 from oned.resources.vms.dedicated import pci
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
@@ -62,6 +62,7 @@ def resolve(
                 raise
             origin.warnings.append(f"CONTEXT/NETWORK of the template is read as NO: {failure.text}")
         network = _network_items(draft, vm) if checks.is_yes(switch, "NETWORK") else {}
+        network |= routers.context_items(vm)
         variables.override_context(checks.given(network))
         return Vector({key: variables.context_item(key) for key in given | network})
 
@@ -169,6 +170,7 @@ def _settings(draft: Draft, nic: Mapping[str, str]) -> dict[str, str]:
     network, range_id = draft.edit(Network, int(nic["NETWORK_ID"])), int(nic["AR_ID"])
     own = {key: nic.get(key, "") for key in _OF_NIC}
     own["IP6"] = nic.get("IP6_GLOBAL", own["IP6"])
+    own["VROUTER_IP6"] = nic.get("VROUTER_IP6_GLOBAL", own["VROUTER_IP6"])
     return own | {
         key: nic.get(name) or network.attribute(range_id, name) for key, name in _OF_NETWORK.items()
     }

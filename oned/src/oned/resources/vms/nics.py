@@ -14,7 +14,7 @@ from oned.model.calls.failures import action_error, internal_error, not_supporte
 from oned.model.common import checks, references
 from oned.resources.networks import bandwidth, definitions, leases, ranges
 from oned.resources.networks.model import Network
-from oned.resources.vms import attributes, hardware, nic_links, requirements, security
+from oned.resources.vms import attributes, hardware, nic_links, requirements, routers, security
 from oned.resources.vms.dedicated import pci
 from oned.resources.vms.model import Vm
 from oned.template import Vector, types
@@ -176,19 +176,24 @@ def _network(draft: Draft, vm: Vm, nic: dict[str, str]) -> Network:
     return network
 
 
-def _leased(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dict[str, str]:
+def _address(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dict[str, str]:
     lease = leases.take(draft, network, vm.oid, nic)
-    inherited = {key: network.attribute(lease.range.id, key) for key in _INHERITED}
-    if network.is_reservation:
-        inherited["PARENT_NETWORK_ID"] = str(network.parent_id)
+    items = {"AR_ID": str(lease.range.id)}
     if lease.range.is_shared:
         mac = definitions.random_mac(draft.call, nic["TARGET"])
-        inherited |= {"MAC": types.MAC.format(mac), "SHARED": "YES"}
+        items |= {"MAC": types.MAC.format(mac), "SHARED": "YES"}
+    return items | lease.range.address(lease.offset)
+
+
+def _leased(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dict[str, str]:
+    address = routers.connect(draft, vm, nic) or _address(draft, network, vm, nic)
+    inherited = {key: network.attribute(int(address["AR_ID"]), key) for key in _INHERITED}
+    if network.is_reservation:
+        inherited["PARENT_NETWORK_ID"] = str(network.parent_id)
     return {
         **checks.given(inherited),
         **checks.given(nic, without=ranges.ADDRESSES),
-        **lease.range.address(lease.offset),
-        "AR_ID": str(lease.range.id),
+        **address,
         "NETWORK": network.name,
         "NETWORK_ID": str(network.oid),
         "CLUSTER_ID": ",".join(map(str, sorted(network.clusters))),

@@ -17,11 +17,13 @@ class Origin:
         template: the VM template, without extra attributes. Empty for ``vm.allocate``.
         warnings: about values that are accepted but do not apply as written.
         is_trusted: oneadmin owns the VM template.
+        fixed: attributes of TEMPLATE that only the server sets, such as VROUTER_ID.
     """
 
     template: Template = field(default_factory=Template)
     warnings: list[str] = field(default_factory=list)
     is_trusted: bool = False
+    fixed: dict[str, str] = field(default_factory=dict)
 
     def log_lines(self) -> list[str]:
         """The warnings for the VM's log, each once and limited in number."""

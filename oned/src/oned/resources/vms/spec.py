@@ -23,6 +23,7 @@ from oned.resources.vms import (
     membership,
     nics,
     requirements,
+    routers,
     volumes,
     written,
 )
@@ -91,6 +92,8 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
     ha_settings.check_level(draft.call, vm.template, Template())
     given, original = vm.template, Template.stored(vm.template)
     vm.spec.set("VMID", str(vm.oid))
+    for name, value in origin.fixed.items():
+        vm.spec.set(name, value)
     for name in _DROPPED:
         given.remove(name)
     origin.warnings.extend(hardware.password_warnings(given))
@@ -131,6 +134,7 @@ def release(draft: Draft, vm: Vm, *, damaged: bool) -> None:
     schedules.delete(draft, vm, *vm.sched_actions)
     nics.release(draft, vm)
     membership.release(draft, vm)
+    routers.release(draft, vm)
     for oid in {*_ids(vm, "IMAGE_ID"), *file_images.image_ids(vm)}:
         images.release(draft, oid, vm.oid, damaged=damaged)
 

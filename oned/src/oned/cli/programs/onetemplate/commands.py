@@ -55,7 +55,7 @@ def instantiate(session: Session, templateid: str, multiple: int, typed: inputs.
             raise CommandError("Several persistent VMs need a --name, such as web-%i.")
         name = f"{name}-{_INDEX}"
     oid = session.identify(_TEMPLATE, templateid)
-    extra = _extra_attributes(session, oid, typed)
+    extra = extra_attributes(session, oid, typed)
     digits = len(typed.get(_FIRST.name, ""))
     indexes = (str(int(first) + at).zfill(digits) for at in range(multiple))
     if dry_run:
@@ -74,7 +74,7 @@ def instantiate(session: Session, templateid: str, multiple: int, typed: inputs.
         session.act(_TEMPLATE, oid, "instantiated", create)
 
 
-def _extra_attributes(session: Session, oid: int, typed: inputs.Words) -> str:
+def extra_attributes(session: Session, oid: int, typed: inputs.Words) -> str:
     from oned.template import Template  # noqa: PLC0415 (help needs no XML parser)
 
     found = session.document("one.template.info", oid)

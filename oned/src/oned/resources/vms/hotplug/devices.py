@@ -22,6 +22,7 @@ from oned.resources.vms import (
     domain,
     hardware,
     nics,
+    routers,
     spec,
     volumes,
     work,
@@ -120,6 +121,7 @@ def remove_nic(draft: Draft, vm: Vm, number: int) -> None:
         nic = _remove(draft.call, vm, "NIC", number)
     context.remove_nic(vm, nic)
     leases.release(draft, vm.oid, nic)
+    routers.disconnect(draft, vm, nic)
 
 
 def mark(vm: Vm, name: Name, number: int | None) -> None:

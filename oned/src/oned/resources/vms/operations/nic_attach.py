@@ -7,7 +7,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.registry import Registry, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.vm_states import State
-from oned.resources.vms import attributes, context
+from oned.resources.vms import attributes, context, routers
 from oned.resources.vms.dedicated import pci
 from oned.resources.vms.hotplug import devices, methods, orders
 from oned.resources.vms.lifecycle import (
@@ -99,6 +99,7 @@ def register(registry: Registry) -> None:
 
 def _attach(call: Call, oid: int, given: TemplateArgument) -> int:
     vm = methods.load(call, oid, "NIC")
+    routers.refuse_member(vm)
     if pci.is_nic(attributes.items("PCI", given.accept().vector("PCI") or {})):
         return pci_devices.attach(call, oid, given)
     name: devices.Name = "NIC_ALIAS" if "NIC_ALIAS" in given.accept() else "NIC"

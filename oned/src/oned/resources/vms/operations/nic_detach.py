@@ -7,7 +7,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer
 from oned.model.vm_states import State
-from oned.resources.vms import context
+from oned.resources.vms import context, routers
 from oned.resources.vms.dedicated import pci
 from oned.resources.vms.hotplug import devices, methods, orders
 from oned.resources.vms.lifecycle import (
@@ -105,6 +105,7 @@ def register(registry: Registry) -> None:
 
 def _detach(call: Call, oid: int, nic_id: int) -> int:
     vm = methods.load(call, oid, "NIC")
+    routers.refuse_member(vm)
     for device in pci.nics(vm):
         if device["NIC_ID"] == str(nic_id):
             return pci_devices.detach(call, oid, int(device["PCI_ID"]))

@@ -1,0 +1,33 @@
+"""Records which virtual routers, and which of their VMs, are connected to a network."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from oned.model.calls.call import Call
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+
+ROUTER = -1
+
+
+class Port(NamedTuple):
+    """A VM has a NIC of its router. The router's own row, with ``ROUTER``, ends at the detach."""
+
+    network_id: int
+    router_id: int
+    nic_id: int
+    vm: int
+
+
+PORTS = Table("vrouter_ports", Port, key=4, level=Level.OPERATIONS)
+
+
+def routers(call: Call, network_id: int) -> set[int]:
+    ports = PORTS.find(call.reader, network_id=network_id)
+    return {port.router_id for port in ports if port.vm == ROUTER}
+
+
+def vms(call: Call, network_id: int) -> set[int]:
+    """Includes those that have no lease of their own."""
+    return {port.vm for port in PORTS.find(call.reader, network_id=network_id)} - {ROUTER}

@@ -1,0 +1,8 @@
+"""Floating addresses, which only the NICs of virtual routers may have."""
+
+from __future__ import annotations
+
+from oned.resources.vms.attributes.topic import Topic
+from oned.template.types import BOOLEAN
+
+TOPIC = Topic(devices={"NIC": {"FLOATING_IP": BOOLEAN, "FLOATING_ONLY": BOOLEAN}})

@@ -1,0 +1,60 @@
+"""Keeps a virtual router in step with its VMs."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error
+from oned.model.common import checks
+from oned.resources.networks import definitions
+from oned.resources.networks.router_ports import PORTS
+from oned.resources.vms.model import Vm
+from oned.resources.vrouters import interfaces
+from oned.resources.vrouters.model import VM_ATTRIBUTES
+from oned.template.types import MAC
+
+
+def context_items(vm: Vm) -> dict[str, str]:
+    return checks.given({name: vm.spec.get(name) for name in VM_ATTRIBUTES})
+
+
+def refuse_member(vm: Vm) -> None:
+    if "VROUTER_ID" in vm.spec:
+        raise action_error("Action is not supported for virtual router VMs. Use onevrouter instead")
+
+
+def connect(draft: Draft, vm: Vm, nic: Mapping[str, str]) -> dict[str, str] | None:
+    """Record a new NIC of any VM. Return its AR_ID and MAC if it takes no lease."""
+    if not _is_of_router(vm, nic):
+        for key in ("FLOATING_IP", "FLOATING_ONLY"):
+            if checks.is_yes(nic, key):
+                raise action_error(f"{key} is only for the NICs of a virtual router")
+        return None
+    draft.put(PORTS, interfaces.port(_router_id(vm), nic, vm.oid))
+    if not checks.is_yes(nic, "FLOATING_ONLY"):
+        return None
+    mac = definitions.random_mac(draft.call, nic["TARGET"])
+    return {"AR_ID": nic["VROUTER_AR_ID"], "MAC": MAC.format(mac)}
+
+
+def disconnect(draft: Draft, vm: Vm, nic: Mapping[str, str]) -> None:
+    if _is_of_router(vm, nic):
+        interfaces.release(draft, _router_id(vm), nic, vm.oid)
+
+
+def release(draft: Draft, vm: Vm) -> None:
+    """Take a VM that ends out of its router."""
+    if "VROUTER_ID" in vm.spec:
+        for nic in vm.spec.vectors("NIC"):
+            disconnect(draft, vm, nic)
+        if router := interfaces.edit(draft, _router_id(vm)):
+            router.vms.discard(vm.oid)
+
+
+def _is_of_router(vm: Vm, nic: Mapping[str, str]) -> bool:
+    return interfaces.ROUTER_NIC_ID in nic and "VROUTER_ID" in vm.spec and "PCI_ID" not in nic
+
+
+def _router_id(vm: Vm) -> int:
+    return int(vm.spec.get("VROUTER_ID"))
