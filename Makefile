@@ -109,6 +109,10 @@ bench-migration: deps ## how long a guest is silent in a live migration, beside 
 	$(BIN)/python -m lab.hostlab prepare
 	$(BIN)/python -m benchmarks.migration $(BENCH_ARGS)
 
+bench-firewall: deps ## how soon a rule change is in force on 1,000 taps
+	$(BIN)/python -m lab.hostlab prepare
+	$(BIN)/python -m benchmarks.firewall
+
 bench-scale: deps ## 20,000 VMs on 1,250 dummy hosts, beside release 0.2 (BENCH_ARGS=--write-table)
 	$(BIN)/python -m benchmarks.large_zone $(BENCH_ARGS)
 
