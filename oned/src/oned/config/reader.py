@@ -168,7 +168,10 @@ class _Reader:
         attribute = self.attributes.attributes(section.name)[0]
         given = attribute.value
         if not isinstance(given, Vector):
-            raise self.findings.error(attribute.line, section.name, given, "[ NAME = VALUE, … ]")
+            # A section is lenient only if all of its items are.
+            strictest = min(items.values(), key=lambda it: it.metadata[METADATA].lenient)
+            self._refuse(strictest, attribute.line, section.name, given, "[ NAME = VALUE, … ]")
+            return
         inner: dict[str, Any] = {}
         for key, item in items.items():
             label = f"{section.name}/{key}"

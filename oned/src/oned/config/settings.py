@@ -318,9 +318,9 @@ class GroupRightsSettings:
     hosts: str = _single("DEFAULT_VDC_CLUSTER_HOST_ACL", kinds.RIGHTS, "MANAGE")
     networks: str = _single("DEFAULT_VDC_CLUSTER_NET_ACL", kinds.RIGHTS, "USE")
     datastores: str = _single("DEFAULT_VDC_CLUSTER_DATASTORE_ACL", kinds.RIGHTS, "USE")
-    host: str = _single("DEFAULT_VDC_HOST_ACL", kinds.RIGHTS, "MANAGE")
-    network: str = _single("DEFAULT_VDC_VNET_ACL", kinds.RIGHTS, "USE")
-    datastore: str = _single("DEFAULT_VDC_DATASTORE_ACL", kinds.RIGHTS, "USE")
+    host: str = _lenient("DEFAULT_VDC_HOST_ACL", kinds.RIGHTS, "MANAGE")
+    network: str = _lenient("DEFAULT_VDC_VNET_ACL", kinds.RIGHTS, "USE")
+    datastore: str = _lenient("DEFAULT_VDC_DATASTORE_ACL", kinds.RIGHTS, "USE")
 
 
 @dataclass(frozen=True, slots=True)
@@ -516,7 +516,7 @@ class Config:
         "MONITORING_INTERVAL_DATASTORE", types.Integer(1), 300
     )
     shutdown_timeout_seconds: int = _single("SHUTDOWN_TIMEOUT", types.Integer(1), 180)
-    context_allow_eth_updates: bool = _single("CONTEXT_ALLOW_ETH_UPDATES", types.BOOLEAN, False)
+    context_allow_eth_updates: bool = _lenient("CONTEXT_ALLOW_ETH_UPDATES", types.BOOLEAN, False)
     vm_submit_on_hold: bool = _single("VM_SUBMIT_ON_HOLD", types.BOOLEAN, False)
     migration: MigrationSettings = _group(MigrationSettings)
     scheduler: SchedulerSettings = _group(SchedulerSettings)
