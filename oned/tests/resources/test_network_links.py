@@ -167,3 +167,14 @@ def test_a_network_does_not_leave_its_reservations_on_another_vlan(zone):
     zone.update("MTU=1400")
     with pytest.raises(Failure, match="VLAN_ID cannot change while the network has reservations"):
         zone.update("VLAN_ID=9")
+
+
+@pytest.mark.parametrize("item", ["INBOUND_AVG_BW=9, INBOUND_PEAK_KB=4000000", "PCI_ID=0"])
+def test_a_tenants_defaults_do_not_lift_the_networks_limit(zone, item):
+    zone.add("VN_MAD=bridge INBOUND_AVG_BW=5", ALICE.uid)
+    zone.vm(f"{NIC} NIC_DEFAULT=[{item}]", ALICE)
+    limits = ".//NIC/*[starts-with(name(), 'INBOUND')]"
+    assert zone.shown(limits, "vm", 0) == ["5"]
+    zone.update("INBOUND_AVG_BW=4")
+    zone.visit()
+    assert zone.shown(limits, "vm", 0) == ["4"]

@@ -70,3 +70,29 @@ def test_a_template_needs_a_driver_and_can_be_cloned(inventory):
     oid = inventory(ONEADMIN, "one.vntemplate.clone", 0, "copy")
     copy = bindings.parseString(inventory(ONEADMIN, "one.vntemplate.info", oid, False).encode())
     assert (copy.NAME, copy.UID) == ("copy", 0)
+
+
+def test_a_tenant_needs_a_rule_to_replace_a_fixed_vlan_with_an_automatic_one(inventory):
+    offer(inventory, "VN_MAD=802.1Q PHYDEV=eth0 VLAN_ID=7")
+    automatic = 'VLAN_ID="" AUTOMATIC_VLAN_ID=YES'
+    with pytest.raises(Failure, match="needs a VLAN rule"):
+        instantiate(inventory, automatic)
+    oid = instantiate(inventory)
+    with pytest.raises(Failure, match="needs a VLAN rule"):
+        vn(inventory, "update", oid, automatic, 1, caller=ALICE)
+
+
+def test_a_tenant_gets_no_trunk_port_from_a_range_without_a_vlan(inventory):
+    tagged, untagged = "AR=[TYPE=ETHER, SIZE=1, VLAN_ID=7]", "AR=[TYPE=ETHER, SIZE=1]"
+    offer(inventory, f"VN_MAD=ovswitch BRIDGE=ovs0 {tagged}")
+    oid, both = instantiate(inventory), TemplateArgument.parse(f"{tagged} {untagged}")
+    for change in (
+        lambda: instantiate(inventory, untagged),
+        lambda: vn(inventory, "add_ar", oid, untagged, caller=ALICE),
+        lambda: inventory(ALICE, "one.vn.rm_ar", oid, 0, False),
+        lambda: inventory(ALICE, "one.vntemplate.update", 0, both, 1),
+    ):
+        with pytest.raises(Failure, match=r"needs a VLAN_ID|may set the VLAN IDs"):
+            change()
+    vn(inventory, "add_ar", oid, tagged, caller=ALICE)
+    assert shown(inventory, oid, "//AR/VLAN_ID") == ["7", "7"]

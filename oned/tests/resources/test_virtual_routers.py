@@ -138,3 +138,8 @@ def test_refusals(zone, method, arguments, error):
     zone.call("user.quota", 2, parse("NETWORK=[ID=0, LEASES=5]"))
     with pytest.raises(Failure, match=error):
         zone.call(method, 0, *arguments, caller=ALICE)
+
+
+def test_a_default_cannot_take_the_lease_from_a_nic_without_a_floating_address(zone):
+    with pytest.raises(Failure, match="FLOATING_ONLY needs FLOATING_IP"):
+        zone.start(PLAIN, extra="NIC_DEFAULT=[FLOATING_ONLY=YES]")

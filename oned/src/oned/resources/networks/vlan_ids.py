@@ -40,6 +40,7 @@ def assign(draft: Draft, network: Network, former: Network | None, preset: Templ
     call = draft.call
     if not call.caller.is_admin:
         _authorize(call, network, former, preset or Template())
+        _authorize_automatic(call, network, former, preset)
     network.vlan_id, network.vlan_id_automatic = _choose(
         call, network, "VLAN_ID", network.vlan_id, is_automatic=network.vlan_id_automatic
     )
@@ -52,6 +53,16 @@ def assign(draft: Draft, network: Network, former: Network | None, preset: Templ
         had_tags = former and _is_tagged(former.template, former.vlan_id)
         if had_tags or (preset and _is_tagged(preset, preset.get("VLAN_ID"))):
             raise _untagging(call)
+        before = _parts(former)[1:] if former else (preset or Template()).vectors("AR")
+        is_switch = network.bridge_type == drivers.OPEN_VSWITCH and not network.is_reservation
+        if is_switch and _all_tagged(before) and not _all_tagged(_parts(network)[1:]):
+            raise unauthorized(
+                call.caller.uid, "This network must keep an address range, and each needs a VLAN_ID"
+            )
+
+
+def _all_tagged(ranges: Sequence[checks.Values]) -> bool:
+    return bool(ranges) and all(_is_tagged(it, it.get("VLAN_ID", "")) for it in ranges)
 
 
 def _is_tagged(values: checks.Values, vlan_id: str) -> bool:
@@ -142,11 +153,30 @@ def _authorize(call: Call, network: Network, former: Network | None, preset: Tem
                 _require_own(call, network, name, number)
 
 
+def _authorize_automatic(
+    call: Call, network: Network, former: Network | None, preset: Template | None
+) -> None:
+    """A tenant needs a rule to turn on automatic IDs: a free one may be in use outside the zone."""
+    if former:
+        allowed = [former.vlan_id_automatic, former.outer_vlan_id_automatic]
+    else:
+        allowed = _automatic(preset or network.template)
+    for name, wants, may in zip(drivers.IDS, _automatic(network.template), allowed, strict=True):
+        is_chosen = wants and not _read(name, network.template.get(name))
+        if is_chosen and not may and not _allowed(call, network, name):
+            raise unauthorized(
+                call.caller.uid, f"AUTOMATIC_{name} needs a VLAN rule in one of your groups"
+            )
+
+
+def _automatic(template: Template) -> list[bool]:
+    return [checks.is_yes(template, f"AUTOMATIC_{name}") for name in drivers.IDS]
+
+
 def tagging(template: Template) -> tuple[object, ...]:
     """Return all that a network template says about VLAN IDs, for comparison."""
     parts: list[checks.Values] = [template, *template.vectors("AR")]
-    automatic = [checks.is_yes(template, f"AUTOMATIC_{name}") for name in drivers.IDS]
-    return _requested([template]), _requested(parts), automatic
+    return _requested([template]), _requested(parts), _automatic(template), _all_tagged(parts[1:])
 
 
 def _require_own(call: Call, network: Network, name: str, number: int) -> None:

@@ -33,10 +33,10 @@ def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[st
 
     Anybody may set limits in NIC_DEFAULT, so those apply only where the network has none.
     """
-    own = [key for key in BANDWIDTH_LIMITS if key in given]
-    found = {**nic, **_current(call, network, nic), **{key: given[key] for key in own}}
+    own, link = [key for key in BANDWIDTH_LIMITS if key in given], _current(call, network, nic)
+    found = {**nic, **link, **_limits(link, nic), **{key: given[key] for key in own}}
     # Release 0.2 stored limits that are off, and knows no OWN_LIMITS.
-    if bandwidth.limits(found) or bandwidth.limits(links.of(network, int(nic["AR_ID"]))):
+    if bandwidth.limits(found) or bandwidth.limits(link):
         found |= own_limits(nic, own)
     bandwidth.check(found)
     return checks.given(found)
@@ -46,6 +46,15 @@ def own_limits(nic: Items, keys: Collection[str]) -> dict[str, str]:
     """Return the item that adds the directions of these limits to a NIC's own."""
     directions = {*nic.get(OWN_LIMITS, "").split(), *map(_direction, keys)}
     return {OWN_LIMITS: " ".join(sorted(directions))}
+
+
+def _limits(link: Items, defaults: Items) -> dict[str, str]:
+    """Take each direction from one source: a large default burst would lift the network's limit."""
+    limited = {direction.upper() for direction in bandwidth.limits(link)}
+    return {
+        key: (link if _direction(key) in limited else defaults).get(key, "")
+        for key in BANDWIDTH_LIMITS
+    }
 
 
 def _direction(key: str) -> str:
@@ -65,9 +74,9 @@ def updated(call: Call, network: Network, nic: Items, defaults: Items) -> dict[s
     if "PCI_ID" in nic:
         return checks.given({**nic, "VLAN_ID": link.get("VLAN_ID", "")})
     found = dict(nic)
-    for key in BANDWIDTH_LIMITS:
+    for key, limit in _limits(link, defaults).items():
         if _direction(key) not in nic.get(OWN_LIMITS, ""):
-            found[key] = link.get(key) or defaults.get(key, "")
+            found[key] = limit
     if link["BRIDGE"] == nic["BRIDGE"]:
         found |= {key: link.get(key, "") for key in (*links.LIVE, VERSION)}
     return checks.given(found)

@@ -21,7 +21,7 @@ from oned.template import Vector, types
 
 _NAMING = ("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME")
 _DERIVED = (
-    *(*nic_links.DERIVED, *ranges.PORTS, "SHARED"),
+    *(*nic_links.DERIVED, *ranges.PORTS, "SHARED", "PCI_ID"),
     *("ORDER", "PARENT_NETWORK_ID", "ATTACH", "ALIAS_IDS", "ALIAS_ID", "PARENT_ID"),
 )
 _INHERITED = ("MTU", "METRIC", "METHOD", "GATEWAY", "DNS", "IP6_METRIC", "IP6_METHOD")
@@ -102,7 +102,7 @@ def _pci(
     device = pci.resolve(_next_id(devices, "PCI_ID"), given)
     if not pci.is_nic(device):
         return device
-    nic = _nic(draft, vm, _next_id([*nics, *devices], "NIC_ID"), device)
+    nic = _nic(draft, vm, _next_id([*nics, *devices], "NIC_ID"), device, pci_id=device["PCI_ID"])
     # NIC_DEFAULT and the network's bridge and filters apply only to virtual NICs.
     kept = {*device, *_INHERITED, "NAME", "NIC_ID", "AR_ID", "CLUSTER_ID", "MAC", "VLAN_ID"}
     return {key: it for key, it in nic.items() if key in kept or key.startswith(("IP", "NETWORK"))}
@@ -143,8 +143,12 @@ def _name(nic: Mapping[str, str], number: int) -> str:
     return f"_{name}" if re.fullmatch(r"NIC[0-9]+", name) else name or f"NIC{number}"
 
 
-def _nic(draft: Draft, vm: Vm, number: int, given: dict[str, str]) -> dict[str, str]:
+def _nic(
+    draft: Draft, vm: Vm, number: int, given: dict[str, str], *, pci_id: str = ""
+) -> dict[str, str]:
     nic = checks.given({**hardware.section(vm, "NIC_DEFAULT"), **given}, without=_DERIVED)
+    if pci_id:
+        nic["PCI_ID"] = pci_id
     with checks.within(f"NIC {number}"):
         bandwidth.check(nic)
         network = _network(draft, vm, nic)

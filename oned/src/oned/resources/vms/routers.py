@@ -34,6 +34,8 @@ def connect(draft: Draft, vm: Vm, nic: Mapping[str, str]) -> dict[str, str] | No
     draft.put(PORTS, interfaces.port(_router_id(vm), nic, vm.oid))
     if not checks.is_yes(nic, "FLOATING_ONLY"):
         return None
+    if "VROUTER_AR_ID" not in nic:  # FLOATING_ONLY came from NIC_DEFAULT
+        raise action_error("FLOATING_ONLY needs FLOATING_IP = YES in the router's NIC")
     mac = definitions.random_mac(draft.call, nic["TARGET"])
     return {"AR_ID": nic["VROUTER_AR_ID"], "MAC": MAC.format(mac)}
 
