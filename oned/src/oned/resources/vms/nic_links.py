@@ -73,10 +73,8 @@ def updated(call: Call, network: Network, nic: Items, defaults: Items) -> dict[s
     link = _current(call, network, nic)
     if "PCI_ID" in nic:
         return checks.given({**nic, "VLAN_ID": link.get("VLAN_ID", "")})
-    found = dict(nic)
-    for key, limit in _limits(link, defaults).items():
-        if _direction(key) not in nic.get(OWN_LIMITS, ""):
-            found[key] = limit
+    own, limits = nic.get(OWN_LIMITS, ""), _limits(link, defaults)
+    found = dict(nic) | {key: it for key, it in limits.items() if _direction(key) not in own}
     if link["BRIDGE"] == nic["BRIDGE"]:
         found |= {key: link.get(key, "") for key in (*links.LIVE, VERSION)}
     return checks.given(found)
