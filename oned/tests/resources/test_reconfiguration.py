@@ -157,6 +157,16 @@ def test_a_new_context_is_expanded_once_and_encrypted(zone):
     assert (context["ETH0_IP"], context["DISK_ID"]) == ("10.0.0.10", "1")
 
 
+def test_managing_a_vm_reveals_only_the_public_key_of_its_owner(zone):
+    zone.admin("user.update", 0, parse("SSH_PUBLIC_KEY=public API_KEY=private"), APPEND)
+    zone.admin("vm.chown", 0, 0, -1)
+    zone.admin("vm.chmod", 0, 1, 1, 0, 1, 1, 0, 0, 0, 0)
+    with pytest.raises(Failure, match="USE USER"):
+        call(zone, "updateconf", 'CONTEXT=[A="$USER[API_KEY]"]', APPEND)
+    call(zone, "updateconf", 'CONTEXT=[A="$USER[SSH_PUBLIC_KEY]"]', APPEND)
+    assert zone.order().order["work"]["context"]["A"] == "public"
+
+
 def test_devices_keep_their_slots_and_a_new_console_gets_a_port(empty):
     empty.start()
     slots = "devices/*[self::disk or self::interface]/address/@slot"

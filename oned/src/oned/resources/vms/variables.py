@@ -12,8 +12,10 @@ from collections.abc import Mapping
 from dataclasses import replace
 from functools import cached_property, partial
 
+from oned.model.access.permissions import Right
 from oned.model.accounts.disclosure import TOKEN_PASSWORD
 from oned.model.accounts.users import User
+from oned.model.calls.access import needs
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error, not_supported
 from oned.model.common import sealing
@@ -21,7 +23,7 @@ from oned.model.pools.objects import Kind
 from oned.resources.images import Image
 from oned.resources.networks import Network
 from oned.resources.vms.model import Vm
-from oned.template import Template, Value, Vector
+from oned.template import Value, Vector
 
 COUNT_MAX = 1024
 SIZE_MAX = 256 * 1024
@@ -138,7 +140,7 @@ class Variables:
             raise not_supported(f"${name}[TEMPLATE]")
         if name == "USER":
             is_secret = key == TOKEN_PASSWORD or self._is_secret(User.KIND, key)
-            return "" if is_secret else self._owner.get(key)
+            return "" if is_secret else self._of_owner(key)
         if name == "CONTEXT":
             if self._is_secret(Vm.KIND, f"CONTEXT/{key}", f"CONTEXT/{by.upper()}"):
                 return ""
@@ -148,6 +150,13 @@ class Variables:
             if isinstance(vector, Vector) and (not by or vector.get(by) == wanted):
                 return self._through(vector, name, key)
         return ""
+
+    def _of_owner(self, key: str) -> str:
+        """The right to manage a VM does not include reading its owner's attributes."""
+        call = self._draft.call
+        if call.caller.uid != self._vm.uid and key != "SSH_PUBLIC_KEY":
+            call.authorize(needs(Right.USE, self._owner, User.KIND))
+        return self._owner.template.get(key)
 
     def _through(self, vector: Vector, name: str, key: str) -> str:
         if name == "NETWORK":
@@ -181,5 +190,5 @@ class Variables:
         return {name for vector in self._vm.template.vectors("USER_INPUTS") for name in vector}
 
     @cached_property
-    def _owner(self) -> Template:
-        return self._draft.call.load(User, self._vm.uid).template
+    def _owner(self) -> User:
+        return self._draft.call.load(User, self._vm.uid)
