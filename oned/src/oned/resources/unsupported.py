@@ -1,21 +1,15 @@
-"""Methods of OpenNebula that answer "not supported yet" unless a resource registers them.
-
-A registered method always takes precedence, so implementing one needs no change here.
-"""
+"""Methods of OpenNebula that answer "not supported yet": backups, marketplaces and raw SQL."""
 
 from __future__ import annotations
 
 from oned.model.calls.registry import Registry
 
-RESOURCES = ("backupjob", "market", "marketapp", "secgroup")
+RESOURCES = ("backupjob", "market", "marketapp")
 
 METHODS = {
     "image": "restore",
     "system": "sql sqlquery",
-    "vm": """
-        attachsg backup backupcancel detachsg
-        resize restore
-        updateconf updatenic""",
+    "vm": "backup backupcancel restore",
 }
 
 
