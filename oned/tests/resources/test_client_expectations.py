@@ -1,12 +1,17 @@
 """Calls that third-party clients make, and the form of the answers that they read."""
 
-from decisions import ALICE, ONEADMIN
+import pytest
+from decisions import ALICE, ONEADMIN, Known
 from lxml import etree
 
 from oned.cli.declare.parameters import megabytes
 from oned.config import parse_config
+from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
+from oned.model.tables.levels import Level
 from oned.resources.images import Image
+
+BACKUPS = "NAME=backups TYPE=BACKUP_DS DS_MAD=dummy TM_MAD=dummy"
 
 
 def test_terraform_sends_the_format_of_a_datablock_after_creating_it(inventory):
@@ -49,3 +54,23 @@ def test_the_short_vm_pool_has_the_order_of_the_schema(inventory):
     shown = etree.fromstring(pool.show(inventory.rows(*pool.chosen.objects())))
     names = [child.tag for child in shown.find("TEMPLATE")]
     assert names == ["CPU", "MEMORY", "VCPU", "DISK", "NIC", "GRAPHICS"]
+
+
+def test_a_backup_datastore_is_a_dummy_and_stays_empty(inventory):
+    oid = inventory(ONEADMIN, "one.datastore.allocate", TemplateArgument.parse(BACKUPS), -1)
+    shown = etree.fromstring(inventory(ONEADMIN, "one.datastore.info", oid, False))
+    assert shown.findtext("TYPE") == "3"
+    assert "backups are not supported" in shown.findtext("TEMPLATE/TEMPLATE_WARNING")
+    image = TemplateArgument.parse("NAME=empty TYPE=DATABLOCK SIZE=1")
+    with pytest.raises(Failure, match="only be allocated in a files or image datastore"):
+        inventory(ONEADMIN, "one.image.allocate", image, oid, True)
+    for driver in ("fs", "restic"):
+        with pytest.raises(Failure, match="A backup datastore is not supported"):
+            inventory(
+                ONEADMIN, "one.datastore.update", oid, TemplateArgument.parse(f"DS_MAD={driver}"), 1
+            )
+
+
+def test_no_backup_datastore_is_stored_for_older_servers():
+    with pytest.raises(Failure, match="A backup datastore"):
+        Known(Level.VMS)(ONEADMIN, "one.datastore.allocate", TemplateArgument.parse(BACKUPS), -1)

@@ -142,6 +142,8 @@ def apply_template(datastore: Datastore, has_level: Callable[[int], bool]) -> No
     """
     template = datastore.template
     datastore.type = kind = _type(types.bare(template.get("TYPE")) or Type(datastore.type).name)
+    if kind == Type.BACKUP_DS:
+        _check_backup_driver(datastore)
     if datastore.is_system:
         if template.get("DS_MAD") not in ("", NO_DRIVER):
             raise internal_error("SYSTEM datastores cannot have DS_MAD defined.")
@@ -170,6 +172,13 @@ def apply_template(datastore: Datastore, has_level: Callable[[int], bool]) -> No
         template.set("SAFE_DIRS", template.get("SAFE_DIRS") or "/var/tmp")  # noqa: S108
 
 
+def _check_backup_driver(datastore: Datastore) -> None:
+    """Accept only the dummy driver, with which the test suites of clients set themselves up."""
+    if (types.bare(datastore.template.get("DS_MAD")).lower() or datastore.ds_mad) != DUMMY:
+        raise not_supported("A backup datastore")
+    checks.warn(datastore.template, "This datastore stays empty: VM backups are not supported yet.")
+
+
 def _apply_backend(datastore: Datastore) -> None:
     template, disk_type = datastore.template, datastore.backend.disk_type
     if datastore.backend.has_pool:
@@ -194,8 +203,6 @@ def _apply_backend(datastore: Datastore) -> None:
 def _type(text: str) -> Type:
     with suppress(KeyError):
         return Type[text.upper()]
-    if text.upper() == "BACKUP_DS":
-        raise not_supported("A backup datastore")
     raise internal_error(f"TYPE must be one of {', '.join(Type.__members__)}.")
 
 

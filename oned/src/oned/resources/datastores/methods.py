@@ -16,7 +16,7 @@ from oned.model.tables import orders, rows
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources import clusters
-from oned.resources.datastores import attributes, ceph
+from oned.resources.datastores import attributes, ceph, model
 from oned.resources.datastores.attributes import BANDWIDTH, COMPATIBLE, IDS, MOVED
 from oned.resources.datastores.backends import CEPH
 from oned.resources.datastores.model import DISABLED, READY, Datastore
@@ -46,6 +46,8 @@ def _check_level(call: Call, datastore: Datastore) -> None:
     for name, kind in ((COMPATIBLE, IDS), ("LIMIT_TRANSFER_BW", BANDWIDTH)):
         if kind.read(datastore.template.get(name), None):
             call.require(Level.OPERATIONS, name)
+    if datastore.type == model.Type.BACKUP_DS:
+        call.require(Level.OPERATIONS, "A backup datastore")
     if datastore.is_system:
         call.require(datastore.backend.level, f"A system datastore with TM_MAD {datastore.tm_mad}")
     elif "ceph" in (datastore.ds_mad, datastore.tm_mad):

@@ -38,6 +38,7 @@ class Type(IntEnum):
     IMAGE_DS = 0
     SYSTEM_DS = 1
     FILE_DS = 2
+    BACKUP_DS = 3
 
 
 @dataclass(slots=True, kw_only=True)

@@ -202,7 +202,7 @@ def _without_effect(image: Image, given: Template) -> Iterator[str]:
 
 def _from_template(call: Call, template: Template, datastore: Datastore) -> Image:
     settings = call.config.images
-    if datastore.is_system:
+    if datastore.type not in (datastores.Type.IMAGE_DS, datastores.Type.FILE_DS):
         raise internal_error("New images can only be allocated in a files or image datastore.")
     check_count(template)
     attributes.check_level(call, template, {})
