@@ -21,6 +21,7 @@ PREPARATIONS = {
     "Ceph": "-m lab.hostlab prepare-ceph",
     "Open vSwitch": "-m lab.hostlab prepare-ovs",
     "UEFI guest": "-m lab.hostlab prepare-uefi",
+    "Ansible": "-m lab.ansible",
     "Debian machines": "-m tests.hosts.debian",
     "cluster images": "tools/cluster build",
     "Helm": "-m lab.goprograms helm",
@@ -160,6 +161,7 @@ SLOW = (
         needs=("host lab", "Open vSwitch", "Debian guest"),
         workers_per_cpu=1,
     ),
+    Part("clients", ("tests/clients/",), needs=("network tools", "Ansible"), workers_per_cpu=1),
     Part("bare-metal", ("tests/hosts/",), needs=("network tools", "MariaDB", "Debian machines")),
     Part("apiserver", ("tests/apiserver/",), needs=("Helm", "API server", "cert-manager")),
     _on_kind(

@@ -1,0 +1,2 @@
+# An inventory of the running VMs, with a group for each label.
+plugin: community.general.opennebula
