@@ -1,4 +1,8 @@
-"""How long a change of a security group takes to be in force on a host with 1,000 taps."""
+"""How long a change of a security group takes to be in force on a host with 1,000 taps.
+
+Servers, agent, rules and taps are real. The VMs get no QEMU: a missing PHYDEV stops each boot once
+its rules are loaded, and the benchmark creates the taps.
+"""
 
 from __future__ import annotations
 
@@ -14,42 +18,47 @@ from statistics import median
 from benchmarks import machine
 from lab.cloudlab import servers
 from lab.cloudlab.cloud import Cloud, settle
-from lab.hostlab import guests
 from lab.hostlab.lab import temporary
 from lab.hostlab.stations import Station, arrives, connect
 from lab.processes import BenchmarkError
 from oned.model.vm_states import State
 
 SECONDS_MAX = 5
-NICS_PER_VM = 25
+NICS_PER_VM = 8
 _TCP = "RULE = [RULE_TYPE = INBOUND, PROTOCOL = TCP, RANGE = 22]\n"
 _NETWORK = """VN_MAD = fw BRIDGE = bench FILTER_IP_SPOOFING = YES FILTER_MAC_SPOOFING = YES
-    AR = [TYPE = IP4, IP = 198.18.0.1, SIZE = 1020]"""
+    PHYDEV = absent AR = [TYPE = IP4, IP = 198.18.0.1, SIZE = 1020]"""
 _SERVER, _CLIENT = "198.18.0.1", "198.18.9.1"
 
 
 def populate(cloud: Cloud, taps: int) -> tuple[int, int]:
-    """Boot guests with a common group and one of their own. Return it, and a VM that is off."""
-    host, image = cloud.lab.hosts[0], cloud.import_image("tiny", guests.tiny())
+    """Deploy VMs with a common group and one of their own. Return it, and a VM without a tap."""
+    host = cloud.lab.hosts[0]
     group = cloud.call("secgroup.allocate", f"NAME = common\n{_TCP}")
     network = cloud.ensure("vn", "bench", _NETWORK, -1)
     cloud.call("vn.update", network, f"SECURITY_GROUPS = {group}", 1)
-    base = f"CPU = 0.01 MEMORY = {guests.TINY_MEMORY_MB} DISK = [IMAGE_ID = {image}]\n"
-    probed = cloud.deploy(f"{base}NIC = [NETWORK_ID = {network}]", host)
-    cloud.call("vm.action", "poweroff-hard", probed)
-    cloud.wait_for_vm(probed, State.POWEROFF)
-    for done in range(0, taps, NICS_PER_VM):
-        own = cloud.call("secgroup.allocate", f"NAME = own{done}\n{_TCP}")
+    vms: dict[int, int] = {}
+    for nics in (1, *(min(NICS_PER_VM, taps - done) for done in range(0, taps, NICS_PER_VM))):
+        own = cloud.call("secgroup.allocate", f"NAME = own{len(vms)}\n{_TCP}")
         nic = f"NIC = [NETWORK_ID = {network}, SECURITY_GROUPS = {own}]\n"
-        vm = cloud.deploy(base + nic * min(NICS_PER_VM, taps - done), host)
-        host.virsh("suspend", f"one-{vm}")  # Emulating its boot ROMs would take all the CPU.
-    if (found := len(host.run("ls", "/sys/class/net/bench/brif").split())) != taps:
-        raise BenchmarkError(f"the host has {found} taps")
+        vm = cloud.call("vm.allocate", f"CPU = 0.01 MEMORY = 16 {nic * nics}", True)
+        cloud.call("vm.deploy", vm, cloud.host_id(host), False, 0)
+        vms[vm] = nics
+    for vm in vms:
+        cloud.wait_for_vm(vm, State.BOOT_FAILURE)
+    probed, *others = vms
+    lines = ["link add bench up type bridge"]
+    for tap in (f"one-{vm}-{nic}" for vm in others for nic in range(vms[vm])):
+        lines += [f"tuntap add {tap} mode tap", f"link set {tap} master bench up"]
+    host.run("ip", "-batch", "-", user="root", stdin="\n".join(lines))
+    loaded = host.run("nft", "list", "map", "bridge", "onezone", "taps_in", user="root")
+    if (found := loaded.count('"one-')) != taps + 1:
+        raise BenchmarkError(f"the host has rules for {found} taps")
     return group, probed
 
 
 def measure(cloud: Cloud, taps: int, changes: int, stack: ExitStack) -> list[float]:
-    """Time each update until a packet passes. A namespace has the tap of the VM that is off."""
+    """Time each update until a packet passes. A namespace stands in for one guest."""
     host, (group, vm) = cloud.lab.hosts[0], populate(cloud, taps)
     server, client = Station(stack), Station(stack)
     for station, tap, mac, address in (

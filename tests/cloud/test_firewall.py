@@ -33,7 +33,7 @@ def test_rules_survive_a_failover_and_a_reboot(cloud: Cloud, zone: Servers) -> N
     def wait_for(status: str) -> None:
         settle(lambda: status not in (found := guest.call("firewall")) and found)
 
-    host = cloud.lab.hosts[0]
+    host = cloud.lab.hosts[-1]
     run("onesecgroup create", f"NAME = web {_RULE.format(81)}")
     cloud.ensure("vn", "fw", "VN_MAD = fw FILTER_MAC_SPOOFING = YES AR = [TYPE=ETHER, SIZE=9]", -1)
     guest = Guest.boot(cloud, zone, vm_template(cloud.import_image("tiny", guests.tiny())))
@@ -68,6 +68,7 @@ def test_rules_survive_a_failover_and_a_reboot(cloud: Cloud, zone: Servers) -> N
 
     host.kill()
     host.heal()
+    guest.error = "br_netfilter"  # A VM keeps its last ERROR.
     guest.act("resume", State.RUNNING)
     assert "tcp dport 82" in loaded()
     cloud.clear()

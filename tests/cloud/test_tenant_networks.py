@@ -23,7 +23,11 @@ echo "$QUERY_STRING" | base64 -d | sh >/dev/null 2>&1
 printf 'Content-Type: application/json\r\n\r\n{"status": %s}' $?
 END
 chmod +x /www/cgi-bin/run
+httpd -h /www -p 81
 """
+RULES = """RULE = [RULE_TYPE = OUTBOUND, PROTOCOL = ALL]
+    RULE = [RULE_TYPE = INBOUND, PROTOCOL = ICMP]
+    RULE = [RULE_TYPE = INBOUND, PROTOCOL = TCP, RANGE = 80, NETWORK_ID = {}]"""
 
 
 def encoded(text: str) -> str:
@@ -64,6 +68,9 @@ class Tenant:
         user = cloud.call("user.allocate", name, "secret", "core")
         text = "VN_MAD = vxlan\nPHYDEV = eth0\nAUTOMATIC_VLAN_ID = YES\n"
         network = cloud.ensure("vn", name, f"{text}AR = [TYPE=IP4, IP={first_ip}, SIZE=9]", -1)
+        group = cloud.call("secgroup.allocate", f"NAME = {name}\n{RULES.format(network)}")
+        filters = "FILTER_IP_SPOOFING = YES FILTER_MAC_SPOOFING = YES"
+        cloud.call("vn.update", network, f"SECURITY_GROUPS = {group} {filters}", 1)
         cloud.call("vn.chown", network, user, -1)
         template = vm_template(cloud.import_image("linux", guests.linux()), guests.LINUX_MEMORY_MB)
         script = f'CONTEXT = [START_SCRIPT_BASE64 = "{encoded(RUNNER)}", '
@@ -81,10 +88,22 @@ def check_isolation(own: Tenant, other: Tenant, nic: int = 1) -> None:
     assert not reaches(own.first, other.second, nic)
 
 
+def check_filters(source: Guest, target: Guest) -> None:
+    ip, spoofed = address(target), "192.0.2.99"
+    fetch = f"timeout 2 wget -O - http://{ip}:{{}}/cgi-bin/run"
+    settle(lambda: not succeeds(source, fetch.format(80)) and "an open port is closed")
+    settle(lambda: not succeeds(target, fetch.format(81)) and "nothing listens on the closed port")
+    assert not succeeds(source, fetch.format(81))
+    assert succeeds(source, f"ip address replace {spoofed}/32 dev eth1")
+    assert not succeeds(source, f"ping -c 1 -W 2 -I {spoofed} {ip}")
+    assert not succeeds(target, f"ping -c 1 -W 2 {spoofed}")
+
+
 def check(alice: Tenant, bob: Tenant) -> None:
     """What must hold before and after each change."""
     check_isolation(alice, bob)
     check_isolation(bob, alice)
+    check_filters(alice.first, alice.second)
 
 
 def tunnels(host: Host) -> set[str]:

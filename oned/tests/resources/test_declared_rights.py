@@ -17,7 +17,16 @@ RESTRICTED = [
     and name != "one.zone.allocate"  # which no zone but a federation's master has
 ]
 
-IDS = {"user": 2, "group": 101, "cluster": 100, "user_id": 2, "group_id": 101, "uid": 2}
+IDS = {
+    "user": 2,
+    "group": 101,
+    "cluster": 100,
+    "user_id": 2,
+    "group_id": 101,
+    "uid": 2,
+    "secgroup": 100,
+    "secgroup_id": 100,
+}
 """Of the objects that are there; the others are 0."""
 
 GIVEN = {"username": "alice", "user": "100000000", "resource": "4400000000", "rights": "1"}
@@ -54,6 +63,7 @@ def filled(known):
     known(ONEADMIN, "one.vm.allocate", TemplateArgument.parse("CPU=1\nMEMORY=1"), False)
     known(ONEADMIN, "one.vmgroup.allocate", TemplateArgument.parse("NAME=a ROLE=[NAME=a]"))
     known(ONEADMIN, "one.vrouter.allocate", TemplateArgument.parse("NAME=a"))
+    known(ONEADMIN, "one.secgroup.allocate", TemplateArgument.parse("NAME=a"))
     hook = "NAME=a\nTYPE=api\nCALL=one.vm.action\nCOMMAND=a"
     known(ONEADMIN, "one.hook.allocate", TemplateArgument.parse(hook))
     for rule in known.rules.rules:  # by which groups see zones, hosts, networks and datastores

@@ -165,6 +165,15 @@ def test_only_leased_addresses_are_allowed_as_sources(zone):
     assert zone.port()["macs"] == zone.shown("TEMPLATE/*[NETWORK_ID=0]/MAC")
 
 
+def test_a_router_may_use_its_floating_address(zone):
+    zone.admin("vrouter.allocate", parse("NAME=a NIC=[NETWORK_ID=0, FLOATING_IP=YES]"))
+    template = zone.admin("template.allocate", parse("NAME=router CPU=1 MEMORY=8 VROUTER=YES"))
+    zone.admin("vrouter.instantiate", 0, 1, template, "", True, parse(""))
+    zone.admin("vm.deploy", 0, 0, False, -1, "")
+    (floating,), (own,) = zone.shown("TEMPLATE/NIC/VROUTER_IP"), zone.shown("TEMPLATE/NIC/IP")
+    assert {floating, own} < set(zone.port()["ips"])
+
+
 def test_a_bridge_network_is_not_filtered(zone):
     zone.admin("vn.update", 0, parse("VN_MAD=bridge"), 1)
     zone.start(NIC)

@@ -15,6 +15,8 @@ from oned.agent.protocol import Nic, Result, Token
 from oned.agent.rulesets import Enforce, Ruleset
 from oned.agent.system import System
 
+_RECHECK_SECONDS = 2
+"""Guests that boot together share one check of the kernel, so that updates do not queue up."""
 _FIRST_ZONE = 20_000
 """Open vSwitch and others count their conntrack zones from 1."""
 
@@ -63,7 +65,9 @@ async def require(system: System, nics: Sequence[Nic]) -> None:
         for tap in reused:
             del ports[tap]
         if record and (filtered or reused):
-            await system.facet(PACKET_FILTER).load(record["ruleset"], record["zones"], lock)
+            await system.facet(PACKET_FILTER).load(
+                record["ruleset"], record["zones"], lock, _RECHECK_SECONDS
+            )
             if reused:
                 await _write(system, record)
 

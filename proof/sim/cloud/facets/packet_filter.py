@@ -17,8 +17,10 @@ from proof.sim.cloud.system import COMMAND_SECONDS, SimSystem, lock_path
 class _PacketFilter:
     system: SimSystem
 
-    async def load(self, ruleset: Ruleset, zones: Mapping[str, int], lock: Lock) -> None:
-        del zones
+    async def load(
+        self, ruleset: Ruleset, zones: Mapping[str, int], lock: Lock, max_age_seconds: float = 0
+    ) -> None:
+        del zones, max_age_seconds
         host = self.system.host
 
         def replace() -> None:

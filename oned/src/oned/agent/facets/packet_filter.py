@@ -10,10 +10,13 @@ from oned.agent.system import Facet, Lock
 
 
 class PacketFilter(Protocol):
-    async def load(self, ruleset: Ruleset, zones: Mapping[str, int], lock: Lock) -> None:
+    async def load(
+        self, ruleset: Ruleset, zones: Mapping[str, int], lock: Lock, max_age_seconds: float = 0
+    ) -> None:
         """Replace all rules atomically, unless they are loaded. They also cover future taps.
 
-        ``zones`` has the conntrack zone of each bridge.
+        ``zones`` has the conntrack zone of each bridge. The kernel need not be asked if it had
+        the same rules at most ``max_age_seconds`` ago.
         """
 
     def has_tap(self, name: str) -> bool: ...

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import hashlib
 import os
+import time
 from collections.abc import Mapping
 from contextlib import suppress
+from functools import cache
 
 from oned.agent import nftables
 from oned.agent.errors import Failed
@@ -21,7 +23,19 @@ _ALLOW_SUDO = (
 
 
 class _Nftables:
-    async def load(self, ruleset: Ruleset, zones: Mapping[str, int], lock: Lock) -> None:
+    def __init__(self) -> None:
+        self._loaded: tuple[Ruleset, Mapping[str, int]] | None = None
+        self._seen_at = 0.0
+
+    async def load(
+        self, ruleset: Ruleset, zones: Mapping[str, int], lock: Lock, max_age_seconds: float = 0
+    ) -> None:
+        if time.monotonic() - self._seen_at >= max_age_seconds or self._loaded != (ruleset, zones):
+            self._loaded = None
+            await self._replace(ruleset, zones, lock)
+            self._loaded, self._seen_at = (ruleset, zones), time.monotonic()
+
+    async def _replace(self, ruleset: Ruleset, zones: Mapping[str, int], lock: Lock) -> None:
         if not ruleset["ports"]:
             await _nft(nftables.REMOVE, lock)
             return
@@ -62,5 +76,6 @@ async def _nft(script: str, lock: Lock) -> str:
         raise Failed(f"Cannot load the firewall rules: {error}{advice}") from error
 
 
+@cache
 def facet() -> PacketFilter:
     return _Nftables()

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from oned.model.access.permissions import Right
-from oned.model.calls.access import create
+from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
@@ -113,8 +113,8 @@ def _allocate(call: Call, given: TemplateArgument) -> int:
 
 
 def _clone(call: Call, oid: int, name: str) -> int:
-    source = call.load_authorized(SecurityGroup, oid, Right.MANAGE)
-    call.authorize(create(_KIND))
+    source = call.load(SecurityGroup, oid)
+    call.authorize(needs(Right.MANAGE, source, _KIND), create(_KIND))
     return _insert(call, SecurityGroup(name=name, template=source.template))
 
 

@@ -30,9 +30,8 @@ def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[st
     """
     if not call.has(MEMBERS.level):
         return {**nic, GROUPS: str(DEFAULT)}
-    leased = network.find_range(range_id := int(nic.get("AR_ID", -1)))
-    # The filter allows the addresses in these items, so they must come from the lease.
-    found = checks.given(nic, without=set(IP_KEYS).difference(leased.address(0) if leased else ()))
+    leased = network.find_range(range_id := int(nic["AR_ID"]))
+    found = dict(nic)
     for key in FILTERS:
         if key not in given and types.BOOLEAN.read(network.attribute(range_id, key), None):
             found[key] = "YES"

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from functools import partial
 
 from oned.model.access.permissions import Right
+from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import WRITTEN, Draft
 from oned.model.calls.failures import action_error, internal_error
@@ -75,13 +76,15 @@ def register(registry: Registry) -> None:
 
 def _change(call: Call, oid: int, nic_id: int, group_id: int, *, attaches: bool) -> int:
     """This needs no operation: every host that has the VM, or gets it, follows its rows."""
-    vm = call.load_authorized(Vm, oid, lifecycle.right(call, "sg-attach"))
+    vm = call.load(Vm, oid)
+    rights = [needs(lifecycle.right(call, "sg-attach"), vm, Vm.KIND)]
+    if attaches:
+        rights.append(needs(Right.USE, call.load(SecurityGroup, group_id), SecurityGroup.KIND))
+    call.authorize(*rights)
     if (nic := devices.find(vm, "NIC", nic_id)) is None:
         raise internal_error(f"VM {oid} doesn't have NIC id {nic_id}")
     if vm.lifecycle_state is State.DONE:
         raise action_error(f"VM {oid} is in wrong state DONE")
-    if attaches:
-        call.load_authorized(SecurityGroup, group_id, Right.USE)
     groups = filtering.group_ids(nic)
     if attaches == (group_id in groups):
         where = "already in" if attaches else "is not in"
