@@ -1,0 +1,1 @@
+"""Random users make random calls on all resources, while leaders die."""
