@@ -87,6 +87,13 @@ def test_a_guest_resumes_only_after_a_full_disk_has_space(bench):
     assert bench.host.halted == {bench.vm.name: "paused (user)"}
 
 
+@pytest.mark.parametrize(("free_mb", "outcome"), [(99, "failed"), (100, "done")])
+def test_a_storage_host_takes_a_vm_only_if_it_has_space(bench, free_mb, outcome):
+    bench.host.health.free_mb = free_mb
+    order = Vm().order("reserve", is_mounted=False, size_mb=100)
+    assert bench.order(order).result()["outcome"] == outcome
+
+
 def test_a_guest_with_a_broken_disk_is_resumed_less_and_less_often(bench):
     resumed = 0
     for _ in range(120):

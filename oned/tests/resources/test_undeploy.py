@@ -6,6 +6,7 @@ from test_operations import assert_nothing_is_booked, drain
 
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
+from oned.model.tables import orders
 from oned.model.vm_states import State
 from oned.resources.vms import actions, monitoring
 
@@ -96,6 +97,19 @@ def test_the_files_need_a_storage_host(known):
         cloud.act("undeploy")
     cloud.admin("datastore.update", 0, parse("BRIDGE_LIST=attic"), 1)
     assert act(cloud, "undeploy")[0] == "reserve attic"
+
+
+@pytest.mark.parametrize(
+    ("action", "check", "size_mb"),
+    [("undeploy", "YES", 20), ("stop", "YES", 148), ("stop", "NO", 0)],
+)
+def test_the_storage_host_is_asked_for_space_first(cloud, action, check, size_mb):
+    cloud.admin("datastore.update", 0, parse(f"DATASTORE_CAPACITY_CHECK={check}"), 1)
+    cloud.admin("vm.disksnapshotcreate", 0, 0, "")
+    drain(cloud)
+    cloud.act(action)
+    (row,) = orders.ROWS.find(cloud.known)
+    assert orders.OpenOrder.parse(row.body).order["work"]["size_mb"] == size_mb
 
 
 def test_another_host_works_for_a_deleted_one(cloud):

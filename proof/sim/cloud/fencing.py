@@ -134,7 +134,7 @@ def fence(trial: CloudTrial, index: int) -> None:
         if judge.tables is before and all(it == host.name for it, _ in before.orders.values()):
             break
     vm = judge.tables.vms[0]
-    is_excused = vm.has_failed or vm.state in ("POWEROFF", "SUSPENDED", "CLEANUP_DELETE")
+    is_excused = vm.has_failed or vm.state in ("POWEROFF", "SUSPENDED")
     is_explained = "Not enough" in vm.xml.findtext("USER_TEMPLATE/SCHED_MESSAGE", "")
     if (
         world.storage == SHARED

@@ -22,6 +22,7 @@ _IMAGE_CALLS: dict[str, Callable[[CloudTrial], Awaitable[None]]] = {
     "image-create": lambda it: it.users.create_image(empty=True),
     "image-upload": lambda it: it.users.upload_image(),
     "image-flatten": lambda trial: trial.users.flatten_image(PERSISTENT_IMAGE),
+    "image-persistent": lambda it: it.users.administer("one.image.persistent", OS_IMAGE, True),
     "image-clone": lambda it: it.users.clone_image(OS_IMAGE),
     "image-delete": lambda it: it.users.delete_image(OS_IMAGE),
     "image-delete-newest": lambda it: it.users.delete_image(max(it.world.judge.tables.images)),

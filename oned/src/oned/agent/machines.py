@@ -6,7 +6,17 @@ from contextlib import suppress
 from functools import partial
 from posixpath import join
 
-from oned.agent import context, disks, halts, network, snapshot_files, storage, tpm, vm_files
+from oned.agent import (
+    context,
+    disks,
+    halts,
+    internal_snapshots,
+    network,
+    snapshot_files,
+    storage,
+    tpm,
+    vm_files,
+)
 from oned.agent.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.errors import Failed, Stale, Unavailable, Uncertain
 from oned.agent.facets.pci import PCI
@@ -194,9 +204,10 @@ async def save(attempt: Attempt, work: Save) -> Result:
     if await is_running(attempt.system, machine):
         raise Failed(f"{machine['domain']} is running, so its disks cannot be saved")
     await storage.of(attempt, machine).require()
+    result = await internal_snapshots.purge(attempt, work)
     for name, image in work["disks"].items():
         await save_disk(attempt, machine, name, image)
-    return {"outcome": "done"}
+    return result
 
 
 async def save_disk(attempt: Attempt, machine: Machine, name: str, image: Location) -> None:

@@ -30,6 +30,8 @@ def after_entry(evidence: Evidence) -> Findings:
             yield from _snapshots(files, path, image.findall("SNAPSHOTS/SNAPSHOT"))
             if content.size_mb < number(image, "SIZE"):
                 yield _SIZE, f"image {oid} has {content.size_mb} MB"
+            if content.internal and not any(it.may_abort for it in evidence.requests.values()):
+                yield "a released image has no system snapshots", f"image {oid}"
             if content.external:
                 yield "an image has no backing file", f"image {oid}"
 

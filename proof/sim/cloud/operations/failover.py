@@ -19,6 +19,11 @@ CASES = {
         "live-migrate @send 0.2s home-fenced @probe until-moved heal",
         storages=(SHARED,),
     ),
+    "fence-migration-recreated": Case(
+        "create protect",
+        "live-migrate @send 0.2s recover-recreate home-fenced until-moved heal",
+        storages=(SHARED,),
+    ),
     "autostart": Case("create protect", "home-reboots @boot"),
     "autostart-retried": Case(
         "create protect failing-starts", "home-reboots @pause heal", storages=(LOCAL,)

@@ -87,6 +87,7 @@ def _local(before: str, calls: str) -> Case:
 _TAKEN = "create disk-snapshot-create"
 _CHANGED = f"{_TAKEN} disk-resize poweroff-hard"
 _PERSISTENT = "create-persistent disk-snapshot-create disk-resize disk-snapshot-create"
+_IN_IMAGE = "image-persistent create snapshot-create"
 CASES = {
     "disk-resize": Case("create", "disk-resize", _GUEST),
     "disk-resize-off": Case("create-persistent poweroff-hard", "disk-resize"),
@@ -124,5 +125,7 @@ CASES = {
     "snapshot-delete-fails": _local(
         "create snapshot-create poweroff-hard failing-copies", "snapshot-delete @settle"
     ),
+    "snapshots-purged": Case(_IN_IMAGE, "terminate-hard"),
+    "snapshots-purged-by-detach": Case(_IN_IMAGE, "disk-detach"),
     "snapshots-migrate": _local(f"{_TAKEN} snapshot-create poweroff-hard", "migrate"),
 }

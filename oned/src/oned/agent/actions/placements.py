@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
-from oned.agent import directories, machines, storage
+from oned.agent import directories, internal_snapshots, machines, storage
 from oned.agent.action import Action
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
@@ -75,8 +75,9 @@ async def delete(attempt: Attempt, work: Handover) -> Result:
         raise Failed(f"{machine['domain']} is running, so its disks cannot be deleted")
     for volume in pooled.volumes(attempt, machine) if work.get("with_volumes") else ():
         await volume.delete()
+    result = await internal_snapshots.purge(attempt, work)
     await storage.of(attempt, machine).delete_all()
-    return {"outcome": "done", "running": False}
+    return {**result, "running": False}
 
 
 ACTIONS = {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
-from oned.agent import machines, storage
+from oned.agent import internal_snapshots, machines, storage
 from oned.agent.action import Action
 from oned.agent.attempt import Attempt
 from oned.agent.protocol import Disk, Machine, Result
@@ -34,13 +34,15 @@ async def save(attempt: Attempt, work: DiskWork) -> Result:
     assert disk["source"] is not None
     await store.require()
     await require_closed(attempt, store.path(disk["name"]))
+    result = await internal_snapshots.purge(attempt, work)
     await machines.save_disk(attempt, work["machine"], disk["name"], disk["source"])
-    return {"outcome": "done"}
+    return result
 
 
 async def delete(attempt: Attempt, work: DiskWork) -> Result:
+    result = await internal_snapshots.purge(attempt, work)
     await storage.volume(attempt, work["machine"], work["disk"]).delete()
-    return {"outcome": "done"}
+    return result
 
 
 def _mounts(work: DiskWork) -> list[str]:

@@ -23,6 +23,7 @@ class Reserve(TypedDict):
     action: Literal["reserve"]
     machine: Machine
     is_mounted: bool
+    size_mb: int
 
 
 class Transfer(TypedDict):
@@ -44,6 +45,11 @@ async def reserve(attempt: Attempt, work: Reserve) -> Result:
     if work["is_mounted"]:
         await attempt.mounts.require_shared(dirname(dirname(directory)))
     await directories.claim(attempt, directory)
+    if (free_mb := (await attempt.mounts.space(dirname(directory)))["free_mb"]) < work["size_mb"]:
+        raise Failed(
+            f"Not enough space in {dirname(directory)} on the storage host: the VM needs up to"
+            f" {work['size_mb']} MB, and {free_mb} MB are free"
+        )
     return {"outcome": "done"}
 
 

@@ -2,13 +2,20 @@
 
 from oned.resources.datastores.methods import RESOURCE, register
 from oned.resources.datastores.model import Datastore, Type
-from oned.resources.datastores.space import check_space, measured, required_target, target
+from oned.resources.datastores.space import (
+    check_space,
+    is_checked,
+    measured,
+    required_target,
+    target,
+)
 
 __all__ = [
     "RESOURCE",
     "Datastore",
     "Type",
     "check_space",
+    "is_checked",
     "measured",
     "register",
     "required_target",

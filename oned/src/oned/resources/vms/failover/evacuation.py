@@ -28,7 +28,7 @@ def has_fenced_home(call: Call, vm: Vm) -> bool:
 
 
 def settle(call: Call, oid: int) -> None:
-    """Do what needs no new host: end retired placements, redirect a migration, or recreate."""
+    """Do what needs no new host: end retired placements, redirect a move, or recreate."""
     vm, draft = call.load(Vm, oid), Draft(call)
     run = store.load(draft, vm)
     lost = [each for each in run.placements if policy.is_fenced(call, vm, each.host_id)]
@@ -39,7 +39,7 @@ def settle(call: Call, oid: int) -> None:
         with draft, store.editing(draft, draft.update(vm)) as run, engine.transition(run, cause):
             for placement in retired:
                 takeover.write_off(run, placement)
-    elif run.spans_hosts:
+    elif run.spans_hosts or run.is_stored:
         with store.editing(draft, draft.update(vm)) as run, engine.transition(run, cause):
             is_changed = engine.redirect(
                 run,

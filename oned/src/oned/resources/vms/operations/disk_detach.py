@@ -19,6 +19,7 @@ from oned.resources.vms.lifecycle import (
     Run,
     step,
 )
+from oned.resources.vms.snapshots import records
 
 _STATE = {State.RUNNING: State.HOTPLUG, State.POWEROFF: State.HOTPLUG_EPILOG_POWEROFF}
 _HISTORY_ACTION = 22
@@ -70,7 +71,8 @@ class DetachDisk(Operation):
     @step(_STATE, seconds=COPY_SECONDS)
     def save(self, run: Run) -> Work:
         """Copy a persistent disk back to its image."""
-        return orders.volume(run, "save-disk", self.disk_id)
+        work = orders.volume(run, "save-disk", self.disk_id)
+        return records.purging(run.call, run.vm, work, self.disk_id)
 
     @save.result
     def saved(self, _run: Run, result: Result) -> Next:
@@ -89,7 +91,8 @@ class DetachDisk(Operation):
     @step(_STATE)
     def delete(self, run: Run) -> Work:
         """Delete the disk from the system datastore."""
-        return orders.volume(run, "delete-disk", self.disk_id)
+        work = orders.volume(run, "delete-disk", self.disk_id)
+        return records.purging(run.call, run.vm, work, self.disk_id)
 
     @delete.result
     def deleted(self, _run: Run, _result: Result) -> Next:

@@ -111,6 +111,8 @@ class _Return(Operation):
         self.is_running = has_booted or result["outcome"] == "done"
         if self.is_running:
             return COMMIT
+        if self.has_checkpoint and run.current.restarts_guest:
+            return self.inspect  # The host may have used up the checkpoint before it failed.
         run.stamp("retime")
         return FAIL
 
@@ -142,6 +144,9 @@ class _Return(Operation):
         run.set_reason(storing.STOP if self.has_checkpoint else storing.UNDEPLOY)
         run.vm.current_history.close(run.call.now)
         return State.STOPPED if self.has_checkpoint else State.UNDEPLOYED
+
+    def wants_guest(self, _run: Run) -> bool:
+        return self.has_checkpoint  # Otherwise it boots the guest itself.
 
     def may_change_host(self, run: Run) -> bool:
         return storage.is_shared(run) or not (self.has_checkpoint or run.step == "fetch")

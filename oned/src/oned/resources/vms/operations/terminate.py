@@ -17,6 +17,7 @@ from oned.resources.vms.lifecycle import (
     Run,
     step,
 )
+from oned.resources.vms.snapshots import records
 from oned.resources.vms.steps import power, teardown
 from oned.resources.vms.steps.teardown import PLACED, UNPLACED, Teardown
 from oned.resources.vms.storing import STORED
@@ -88,7 +89,7 @@ class Terminate(Teardown):
         """Copy persistent disks back to their images."""
         wanted = work.save(run.call, run.vm)
         assert wanted is not None
-        return wanted
+        return records.purging(run.call, run.vm, wanted)
 
     @save.result
     def saved(self, run: Run, result: Result) -> Next:

@@ -49,9 +49,12 @@ class _Leave(Operation):
 
     @step(None, on=Role.TARGET)
     def reserve(self, run: Run) -> Work:
-        """The storage host creates a directory, before the guest is disturbed."""
+        """The storage host checks its space and creates a directory, while the guest runs."""
         machine, stored = work.machine(run.call, run.vm), run.placement(Role.TARGET)
-        return Reserve(action="reserve", machine=machine, is_mounted=not stored.hostname)
+        size_mb = storage.required_mb(run)
+        return Reserve(
+            action="reserve", machine=machine, is_mounted=not stored.hostname, size_mb=size_mb
+        )
 
     @reserve.result
     def reserved(self, run: Run, result: Result) -> Next:
@@ -114,6 +117,9 @@ class _Leave(Operation):
 
     def may_change_host(self, run: Run) -> bool:
         return run.step != "delete" and (storage.is_shared(run) or not self.has_checkpoint)
+
+    def redirect(self, run: Run, _fenced: set[Role], _is_portable: bool) -> Next | None:
+        return COMMIT if run.step == "delete" else None
 
     def wants_guest(self, _run: Run) -> bool:
         return False

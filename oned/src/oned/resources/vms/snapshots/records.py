@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from oned.agent.actions.system_snapshots import description_file
-from oned.agent.protocol import SNAPSHOTS_SUFFIX
+from oned.agent.protocol import SNAPSHOTS_SUFFIX, Work
+from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.common import checks
 from oned.resources.images import snapshots
@@ -72,6 +73,23 @@ def _restore_image(draft: Draft, vm: Vm, disk_id: int, disk: Mapping[str, str]) 
             if number >= first_new:
                 saved = saved.remove(number)
         set_tree(draft, vm, disk_id, saved)
+
+
+def purging(call: Call, vm: Vm, work: Work, disk_id: int | None = None) -> Work:
+    """Make a save or deletion first remove system snapshots from one or all persistent disks."""
+    if not (names := [each["HYPERVISOR_ID"] for each in vm.spec.vectors("SNAPSHOT")]):
+        return work
+    persistent = (
+        volumes.reference(call, disk)
+        for disk in vm.spec.vectors("DISK")
+        if disk_id in (None, int(disk["DISK_ID"]))
+        and "PERSISTENT" in disk
+        and not disks.is_read_only(disk)
+    )
+    return {
+        **work,
+        "system_snapshots": [[it, names] for it in persistent if it["format"] == "qcow2"],
+    }
 
 
 def files(vm: Vm) -> list[str]:

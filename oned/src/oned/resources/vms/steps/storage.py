@@ -7,8 +7,8 @@ from typing import Literal
 from oned.agent.actions.stored_files import Transfer
 from oned.agent.protocol import Location
 from oned.model.tables.orders import DUMMY
-from oned.resources.datastores import Datastore
-from oned.resources.vms import firmware, storing, vnc_ports, volumes, work
+from oned.resources.datastores import Datastore, is_checked
+from oned.resources.vms import firmware, holdings, storing, vnc_ports, volumes, work
 from oned.resources.vms.lifecycle import Placement, Role, Run
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
 
@@ -29,6 +29,16 @@ def plan(run: Run, *, keeps_memory: bool) -> None:
         hostname = "" if keeper.backend.is_shared else keeper.bridge
         new = new._replace(hostname=hostname, directory=directory)
     run.placements = [*run.placements, new]
+
+
+def required_mb(run: Run) -> int:
+    """Return the full size of the files to store; 0 if DATASTORE_CAPACITY_CHECK is off."""
+    vm = run.vm
+    if not is_checked(run.call, run.call.view(Datastore, vm.current_history.ds_id)):
+        return 0
+    memory_mb = int(vm.spec.get("MEMORY")) if vm.current_history.action == storing.STOP else 0
+    snapshots_mb = sum(int(each["SYSTEM_DISK_SIZE"]) for each in vm.spec.vectors("SNAPSHOT"))
+    return holdings.capacity(vm).disk_mb + memory_mb + snapshots_mb
 
 
 def move_in(run: Run) -> None:

@@ -17,6 +17,7 @@ from oned.resources.vms.lifecycle import (
     engine,
     step,
 )
+from oned.resources.vms.migration import orders
 from oned.resources.vms.model import Vm
 from oned.resources.vms.snapshots import records
 from oned.template import Vector
@@ -30,12 +31,14 @@ class Teardown(Operation):
 
     Attributes:
         role: the placement that the current step is about.
+        is_home_fenced: the other host of a migration is being released, to be retired next.
     """
 
     role: Role = Role.HOME
+    is_home_fenced: bool = False
 
     def tear_down(self, run: Run) -> Next:
-        self.role = _roles(run)[0]
+        self.role, self.is_home_fenced = _roles(run)[0], False
         return self.release if run.call.has(Level.OPERATIONS) else self.delete
 
     @step(None, on=lambda self: self.role)
@@ -47,6 +50,8 @@ class Teardown(Operation):
     def released(self, run: Run, result: Result) -> Next:
         if not is_confirmed(result):
             return FAIL
+        if self.is_home_fenced:
+            return self._retire(run, self.role)
         roles = _roles(run)
         if self.role is roles[-1]:
             return self.delete
@@ -58,6 +63,7 @@ class Teardown(Operation):
         """Delete the volumes of each placement, the newest first."""
         # Release 0.2 knows only one order for both steps.
         work = run.control("delete" if run.call.has(Level.OPERATIONS) else "cleanup", self.role)
+        work = records.purging(run.call, run.vm, work)
         return {**work, "with_volumes": True} if "volumes" in work["machine"] else work
 
     @delete.result
@@ -74,6 +80,24 @@ class Teardown(Operation):
 
     def retry(self, run: Run) -> Next:
         return self.tear_down(run)
+
+    def redirect(self, run: Run, fenced: set[Role], is_portable: bool) -> Next | None:
+        """Continue with the home alone. If that is fenced, the VM's policy applies from there."""
+        if run.awaited is None or self.role not in fenced:
+            return None
+        (other,) = set(_roles(run)) - {Role.HOME}
+        if other in fenced:
+            return self._retire(run, other, run.control("release", other))
+        if not is_portable:
+            return None
+        self.role, self.is_home_fenced = other, True
+        return self.release
+
+    def _retire(self, run: Run, role: Role, *works: Work) -> Next:
+        if not orders.is_same_directory(run, role):
+            works = (*works, run.control("delete", role))
+        run.retire(role, *works)
+        return self.retry(run)
 
 
 def is_confirmed(result: Result) -> bool:
