@@ -130,6 +130,7 @@ API_PORT: Final = 2633
 PEER_PORT: Final = 2635
 ADMIN_PORT: Final = 2636
 EVENTS_PORT: Final = 2101
+ONEGATE_PORT: Final = 5030
 
 ANY_ADDRESS: Final = {"IPv4": "0.0.0.0", "IPv6": "::"}  # noqa: S104 - in a pod's own network
 """The address to listen on, by address family."""

@@ -27,6 +27,9 @@ _OWNED = {
     "HM_MAD": "use spec.events",
     "LOG/DEBUG_LEVEL": "use spec.logLevel",
     "LOG/SYSTEM": "pods log to standard error",
+    **dict.fromkeys(
+        ("ONEGATE_ENDPOINT", "ONEGATE_LISTEN_ADDRESS", "ONEGATE_PORT"), "use spec.oneGate"
+    ),
     "RAFT/BROADCAST_TIMEOUT_MS": "use spec.raft.heartbeatMs",
     "RAFT/ELECTION_TIMEOUT_MS": "use spec.raft.electionTimeoutMs",
     "RAFT/LIMIT_PURGE": "use spec.raft.logPurgeLimit",

@@ -120,6 +120,11 @@ class NetworkPolicy(Model):
     )
     """Who may subscribe to events, if spec.events is enabled. Empty: nobody."""
 
+    one_gate_from: Annotated[list[NetworkPeer], Field(max_length=32, json_schema_extra=_ATOMIC)] = (
+        Field(default_factory=list)
+    )
+    """Who may call OneGate, if spec.oneGate is set: the guests' networks. Empty: everybody."""
+
     hook_ports: Annotated[list[_Port], Field(max_length=32, json_schema_extra=_ATOMIC)] = Field(
         default_factory=list
     )

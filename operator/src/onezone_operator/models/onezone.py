@@ -14,6 +14,7 @@ from onezone_operator.models.backups import BackupSchedule, Bootstrap
 from onezone_operator.models.base import Model, Name, map_list, rules, unchanged
 from onezone_operator.models.hooks import Events, Hooks
 from onezone_operator.models.networkpolicy import NetworkPolicy
+from onezone_operator.models.onegate import OneGate
 from onezone_operator.models.quantity import Quantity
 from onezone_operator.models.status import OneZoneStatus
 
@@ -396,6 +397,9 @@ class OneZoneSpec(Model):
 
     events: Events = Field(default_factory=Events)
     """The ZeroMQ port of events."""
+
+    one_gate: OneGate | None = None
+    """Serve OneGate on port 5030, which CONTEXT/TOKEN needs."""
 
     network_policy: NetworkPolicy = Field(default_factory=NetworkPolicy)
     """Who may reach the servers."""

@@ -90,10 +90,16 @@ RAFT = [
 PEER = [ LISTEN_ADDRESS = "{address}", PORT = {naming.PEER_PORT}, DIRECTORY = "/etc/one/peers" ]
 ADMIN = [ LISTEN_ADDRESS = "{address}", PORT = {naming.ADMIN_PORT} ]
 {_api_tls(zone)}\
+{_onegate(zone)}\
 {events if zone.spec.events.enabled else ""}\
 RAFT_LEADER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "leader {route} {naming.API_PORT}" ]
 RAFT_FOLLOWER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "follower {route} {naming.API_PORT}" ]
 """
+
+
+def _onegate(zone: OneZone) -> str:
+    gate = zone.spec.one_gate
+    return f'ONEGATE_ENDPOINT = "{gate.endpoint}"\n' if gate else ""
 
 
 def _api_tls(zone: OneZone) -> str:

@@ -96,6 +96,7 @@ def _spread(zone: OneZone) -> dict[str, Any]:
 
 
 def _container(zone: OneZone) -> dict[str, Any]:
+    onegate = {"name": "onegate", "containerPort": naming.ONEGATE_PORT, "protocol": "TCP"}
     events = {"name": "events", "containerPort": naming.EVENTS_PORT, "protocol": "TCP"}
     return {
         "name": naming.CONTAINER,
@@ -108,6 +109,7 @@ def _container(zone: OneZone) -> dict[str, Any]:
             {"name": "peer", "containerPort": naming.PEER_PORT, "protocol": "TCP"},
             {"name": "admin", "containerPort": naming.ADMIN_PORT, "protocol": "TCP"},
             *([events] if zone.spec.events.enabled else []),
+            *([onegate] if zone.spec.one_gate else []),
         ],
         # Five minutes to start: a server may have a long log to apply first.
         "startupProbe": _probe("/livez", period=2, timeout=2, failures=150),

@@ -107,12 +107,14 @@ def _into_servers(zone: OneZone) -> list[dict[str, Any]]:
         backups = {"podSelector": {"matchLabels": _backup_labels(zone)}}
         clients = [_servers(zone), backups, operator, *clients]
     subscribers = [_peer(each) for each in policy.events_from if zone.spec.events.enabled]
+    guests = [_peer(each) for each in policy.one_gate_from]
     watchers = [operator, *(_peer(each) for each in policy.metrics_from)]
     return [
         _rule((naming.PEER_PORT,), origin=[_servers(zone)]),
         _rule((naming.API_PORT,), origin=clients),
         _rule((naming.ADMIN_PORT,), origin=watchers),
         *([_rule((naming.EVENTS_PORT,), origin=subscribers)] if subscribers else []),
+        *([_rule((naming.ONEGATE_PORT,), origin=guests)] if zone.spec.one_gate else []),
     ]
 
 

@@ -27,6 +27,7 @@ def build_leader_service(zone: OneZone) -> Manifest:
     annotations = dict(endpoint.annotations)
     spec: dict[str, Any] = {"type": endpoint.type, **_family(zone)}
     port: dict[str, Any] = _port("api", naming.API_PORT, target=naming.API_PORT)
+    onegate = _onegate(zone, targetPort=naming.ONEGATE_PORT)
     if endpoint.metallb is not None:
         if endpoint.metallb.address:
             annotations[f"{_METALLB}/loadBalancerIPs"] = endpoint.metallb.address
@@ -39,13 +40,18 @@ def build_leader_service(zone: OneZone) -> Manifest:
         spec["externalTrafficPolicy"] = endpoint.external_traffic_policy or default
         if endpoint.node_port:
             port["nodePort"] = endpoint.node_port
+        if zone.spec.one_gate and zone.spec.one_gate.node_port:
+            onegate[0]["nodePort"] = zone.spec.one_gate.node_port
     return {
         "apiVersion": "v1",
         "kind": "Service",
         "metadata": build_metadata(
             zone, naming.leader_service_name(zone.name), annotations=annotations
         ),
-        "spec": {**spec, "ports": [port, *_leader_events(zone, targetPort=naming.EVENTS_PORT)]},
+        "spec": {
+            **spec,
+            "ports": [port, *_leader_events(zone, targetPort=naming.EVENTS_PORT), *onegate],
+        },
     }
 
 
@@ -59,7 +65,11 @@ def build_any_service(zone: OneZone) -> Manifest:
             "type": "ClusterIP",
             **_family(zone),
             "selector": naming.selector_labels(zone.name),
-            "ports": [_port("api", naming.API_PORT), *_events(zone)],
+            "ports": [
+                _port("api", naming.API_PORT),
+                *_events(zone),
+                *_onegate(zone, targetPort=naming.ONEGATE_PORT),
+            ],
         },
     }
 
@@ -106,6 +116,7 @@ def build_leader_slice(zone: OneZone) -> Manifest:
         "ports": [
             {"name": "api", "port": naming.API_PORT, "protocol": "TCP"},
             *_leader_events(zone),
+            *_onegate(zone),
         ],
     }
 
@@ -156,6 +167,11 @@ def _leader_events(zone: OneZone, **fields: int) -> list[dict[str, Any]]:
     if not zone.spec.events.enabled or zone.spec.endpoint.type != "ClusterIP":
         return []
     return [{"name": "events", "port": naming.EVENTS_PORT, "protocol": "TCP", **fields}]
+
+
+def _onegate(zone: OneZone, **fields: int) -> list[dict[str, Any]]:
+    port = {"name": "onegate", "port": naming.ONEGATE_PORT, "protocol": "TCP", **fields}
+    return [port] if zone.spec.one_gate else []
 
 
 def _family(zone: OneZone) -> dict[str, Any]:
