@@ -28,6 +28,7 @@ PACKAGE_OF = {
     "mmdebstrap": "mmdebstrap",
     "ping": "iputils-ping",
     "promtool": "prometheus",
+    "slapd": "slapd",
 }
 
 _SEARCH_PATH = f"{os.environ.get('PATH', '')}:/usr/sbin:/sbin"

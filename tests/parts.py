@@ -129,6 +129,7 @@ SLOW = (
             *_files("tests/cloud", "hotplug shared_storage snapshots"),
             "tests/cloud/test_guest_samples.py",
             "tests/cloud/test_remote_hooks.py",
+            "tests/cloud/test_report_ready.py",
             "tests/cloud/test_pinning.py",
             "tests/cloud/test_uploads.py",
             *_files("tests/cloud", "reconfiguration undeploy"),

@@ -6,7 +6,7 @@ import asyncio
 import re
 import signal
 import threading
-from collections.abc import Coroutine, Iterator
+from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
 from enum import Enum
 from pathlib import Path
@@ -67,6 +67,15 @@ class Servers:
                 for other in self._zone.names:
                     self._zone.network.cut(name, other)
                     self._zone.network.cut(other, name)
+
+    def configure(self, settings: Callable[[str], str]) -> None:
+        """Restart each server with more lines in its oned.conf, chosen by its name."""
+        for name, server in self._zone.local.servers.items():
+            self.run(self._zone.stop(name))
+            with server.config.path.open("a") as file:
+                file.write(f"\n{settings(name)}\n")
+            self.run(self._zone.start(name))
+        self.heal()
 
     def kill_all(self) -> None:
         for name in self._zone.names:

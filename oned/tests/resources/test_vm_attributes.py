@@ -21,7 +21,7 @@ REFUSED = {
     "DISK=[IMAGE_ID=0, TM_MAD_SYSTEM=lvm]": "DISK 0: TM_MAD_SYSTEM other than",
     "DISK=[IMAGE_ID=0, SIZ=9000]": "Did you mean SIZE",
     "NIC=[NETWORK_ID=0, NETWORK_MASK=24x]": "NIC 0: NETWORK_MASK must be",
-    "CONTEXT=[TOKEN=true]": "TOKEN is not supported yet",
+    "CONTEXT=[TOKEN=maybe]": "TOKEN",
     "NIC=[A=1] " * 33: "Too many NIC attributes",
     "AS_UID=0": "AS_UID other than 2",
     'SCHED_REQUIREMENTS="(ID = 1"': "Error in SCHED_REQUIREMENTS",
@@ -202,3 +202,8 @@ def test_a_vm_of_release_0_2_keeps_its_hardware_and_odd_values(inventory, garbag
     assert shown(inventory, vm).vector("DISK")["SIZE"] == "256"
     found = domain(inventory, vm).xpath("cpu | //video | //panic | //readonly | //serial")
     assert [node.tag for node in found] == ["serial"]
+
+
+def test_a_token_needs_the_onegate_endpoint(inventory):
+    with pytest.raises(Failure, match="onegate endpoint was not defined"):
+        inventory.vm("CONTEXT=[TOKEN=true]")

@@ -8,7 +8,7 @@ from oned.agent import files, iso, vm_files
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
 from oned.agent.facets.transfers import TRANSFERS
-from oned.agent.protocol import CONTEXT_SCRIPT, Machine
+from oned.agent.protocol import CONTEXT_SCRIPT, TOKEN_FILE, Machine
 
 _LABEL = "CONTEXT"
 
@@ -17,11 +17,18 @@ async def write_cd(
     attempt: Attempt, machine: Machine, path: str, variables: dict[str, str]
 ) -> None:
     """Replace a VM's CD atomically. ``vm_files.provide`` must have fetched its files."""
+    variables = dict(variables)
+    token = variables.pop(TOKEN_FILE, "")
     system, script = attempt.system, _script(variables)
     transfers, sizes = system.facet(TRANSFERS), {CONTEXT_SCRIPT: len(script)}
     parts: list[bytes | str] = [script, iso.padding(len(script))]
+    if token:
+        sizes[TOKEN_FILE] = len(line := f"{token}\n".encode())
+        parts += [line, iso.padding(len(line))]
     for file in machine.get("files", ()):
         if name := file["name_on_cd"]:
+            if name in sizes:
+                raise Failed(f"the context CD has its own {name}: rename the file in FILES_DS")
             sizes[name] = await transfers.size(copy := f"{machine['directory']}/{file['name']}")
             parts += [copy, iso.padding(sizes[name])]
     temporary = f"{path}.new"

@@ -24,6 +24,9 @@ HALTED = "The domain is "
 CHECKPOINT = "checkpoint"
 """The file in a VM's directory that holds the memory of a suspended guest."""
 
+TOKEN_FILE = "token.txt"  # noqa: S105 - a file name
+"""In the context of an order: the OneGate token, which becomes a file and not a variable."""
+
 CONTEXT_SCRIPT = "context.sh"
 """The file on the context CD that has the variables."""
 

@@ -106,3 +106,19 @@ class Bodies:
             if size > self.most:
                 raise web.HTTPRequestEntityTooLarge(self.most, size)
         return b"".join(parts)
+
+
+async def read_short(request: web.BaseRequest, most: int, seconds: float = 15.0) -> str:
+    """Read a body of at most ``most`` bytes as text, or raise the HTTP error to answer with."""
+    body = bytearray()
+    try:
+        async with asyncio.timeout(seconds):
+            async for piece in request.content.iter_any():
+                body += piece
+                if len(body) > most:
+                    raise web.HTTPRequestEntityTooLarge(most, len(body))
+        return body.decode()
+    except TimeoutError:
+        raise web.HTTPRequestTimeout from None
+    except (UnicodeError, ConnectionError, web.RequestPayloadError):
+        raise web.HTTPBadRequest(text="The body is incomplete, or not UTF-8") from None

@@ -18,6 +18,7 @@ from oned.api.answers import LongAnswer, LongAnswers, is_short
 from oned.api.auth import NoUsers, TooManyGuesses
 from oned.api.forwarding import HOPS_MAX, SLOW_METHODS, Forwarder
 from oned.api.freshness import REMOVED, Tables
+from oned.api.leader import Leader
 from oned.api.services import Services
 from oned.api.xmlrpc import (
     PIECE,
@@ -43,7 +44,7 @@ from oned.model.calls.failures import Code, Failure, from_proposal, internal_err
 from oned.model.calls.registry import INTROSPECTION, Method, Registry, Where
 from oned.model.calls.values import Fault, FaultCode
 from oned.model.common.lists import Listing, Stream
-from oned.raft.types import NO_SERVER, RaftStatus, Role
+from oned.raft.types import RaftStatus, Role
 from oned.resources.hooks.call_events import CallEvent, Request
 from oned.transactions.changes import Changes
 from oned.transactions.effects import PassToNewLeader
@@ -103,6 +104,7 @@ class Dispatcher:
         self._registry = registry
         self._forwarder = forwarder
         self.changes = Changes(services)
+        self.leader = Leader(services, forwarder)
         self._long_answers = LongAnswers()
         self._heavy_seconds = services.config.raft.election_timeout_ms / 2000
         self._in_progress: dict[int, int] = {}
@@ -375,7 +377,7 @@ class Dispatcher:
         """
         if envelope.hops >= HOPS_MAX:
             raise internal_error(failures.NO_LEADER)
-        endpoint = await self._leader_endpoint(wait)
+        endpoint = await self.leader.endpoint(wait)
         if endpoint is None:
             raise internal_error(failures.NO_LEADER)
         return await self._forwarder.forward(
@@ -386,22 +388,6 @@ class Dispatcher:
             linearizable=envelope.linearizable,
             is_slow=method.name in SLOW_METHODS,
         )
-
-    async def _leader_endpoint(self, wait: float) -> str | None:
-        """Wait up to ``wait`` seconds for another server to lead, and return its endpoint."""
-        database = self._services.database
-        deadline = self._now() + wait
-        while True:
-            status = database.status()
-            leader = status.leader_id
-            if status.role is Role.FOLLOWER and leader not in (NO_SERVER, status.server_id):
-                member = database.configuration().get(leader)
-                if member is not None:
-                    return member.endpoint
-            if self._now() >= deadline:
-                return None
-            # The database has no event for this; it happens once in a hand-over.
-            await asyncio.sleep(_POLL_SECONDS)
 
 
 async def _parse_long(body: bytes) -> MethodCall:

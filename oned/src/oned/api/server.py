@@ -26,6 +26,8 @@ from oned.api.forwarding import (
     Forwarder,
 )
 from oned.api.metrics import Metrics
+from oned.api.onegate import routes
+from oned.api.onegate.server import OneGate
 from oned.api.services import Services
 from oned.api.short_response import ShortResponse
 from oned.api.xmlrpc import write_fault
@@ -113,13 +115,16 @@ class ApiServer:
         )
         services = Services(database, config, sources=sources, keys=keys, metrics=metrics)
         self._turns = services.turns
-        self._dispatcher = Dispatcher(services, registry or all_methods(), self._forwarder)
+        registry = registry or all_methods()
+        self._dispatcher = Dispatcher(services, registry, self._forwarder)
         self.changes = self._dispatcher.changes
         self._tunnels = tunnels.Tunnels(services)
+        self._onegate = OneGate(services, routes.Routes(services, registry, self._dispatcher))
         self._routes: dict[str, _Route] = {
             uploads.PATH: uploads.Uploads(services).answer,
             backups.PATH: backups.Backups(services).answer,
             tunnels.PATH: self._tunnels.answer,
+            routes.PATH: self._onegate.answer_follower,
         }
         self._rejected = services.metrics.reject
         self._bodies = Bodies(
@@ -165,6 +170,7 @@ class ApiServer:
             until_due=self._turns.until_due,
         )
         await self._listener.start()
+        await self._onegate.start()
         await self._listener.share(wanted=not self._database.is_removed)
         if self._certificates is not None:
             self._certificates.start()
@@ -192,6 +198,7 @@ class ApiServer:
                     self._listener.stop()
             self._tunnels.stop()
             await self._settle_calls()
+            await self._onegate.stop()
             await self._runner.cleanup()
             self._runner = None
         await self._forwarder.close()

@@ -155,6 +155,14 @@ class Host:
 
 
 @dataclass(frozen=True, slots=True)
+class OptionalHost(Host):
+    """An IP address, a host name, or nothing."""
+
+    def parse(self, text: str) -> str:
+        return text and Host().parse(text)
+
+
+@dataclass(frozen=True, slots=True)
 class Directory:
     """An absolute path."""
 

@@ -432,6 +432,15 @@ class SchedulerSettings:
 
 
 @dataclass(frozen=True, slots=True)
+class OneGateSettings:
+    """The URL that guests call, and where this server listens for them."""
+
+    endpoint: str = _lenient("ONEGATE_ENDPOINT", types.Pattern(r"(https?://\S+)?", "a URL"), "")
+    listen_address: str = _single("ONEGATE_LISTEN_ADDRESS", kinds.OptionalHost(), "")
+    port: int = _single("ONEGATE_PORT", types.Integer(0, 65535), 5030)
+
+
+@dataclass(frozen=True, slots=True)
 class HaSettings:
     """The zone's policy for the VMs of a failed host, and the wait before it is fenced."""
 
@@ -493,6 +502,7 @@ class Config:
     shared_port: int = _single("SHARED_PORT", types.Integer(0, 65535), 0)
     session_expiration_time_seconds: int = _single("SESSION_EXPIRATION_TIME", types.Integer(0), 900)
     default_auth: str = _single("DEFAULT_AUTH", kinds.Text(required=True), "default")
+    onegate: OneGateSettings = _group(OneGateSettings)
     mac_prefix: str = _single("MAC_PREFIX", kinds.MAC_PREFIX, "02:00")
     default_umask: int = _single("DEFAULT_UMASK", kinds.Umask(), 0o177)
     enable_other_permissions: bool = _single("ENABLE_OTHER_PERMISSIONS", types.BOOLEAN, True)

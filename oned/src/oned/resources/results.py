@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from oned.agent.protocol import Order, Result
+from oned.agent.protocol import TOKEN_FILE, Order, Result
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.common import sealing
@@ -16,6 +16,7 @@ from oned.resources.fencing import jobs
 from oned.resources.hosts.fences import POWER_OFF
 from oned.resources.hosts.model import Host
 from oned.resources.images import snapshots
+from oned.resources.vms import gate_tokens
 from oned.resources.vms.lifecycle import engine
 from oned.resources.vms.model import Vm
 from oned.template import Attribute, Template, Vector
@@ -64,4 +65,9 @@ def decrypted(call: Call, order: Order) -> Order:
         return order
     template = Template.stored([Attribute("CONTEXT", Vector(work["context"]))])
     sealing.unseal(call, Vm.KIND, template)
-    return {**order, "work": {**work, "context": dict(template.vector("CONTEXT") or {})}}
+    context = dict(template.vector("CONTEXT") or {})
+    oid = int(work["machine"]["domain"].removeprefix("one-"))
+    vm = Vm.load(call.reader, oid) if "TOKEN" in context else None
+    if vm and (token := gate_tokens.token(call, vm)):
+        context[TOKEN_FILE] = token
+    return {**order, "work": {**work, "context": context}}

@@ -10,7 +10,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, internal_error
 from oned.model.common import checks, sealing
 from oned.resources.networks import Network
-from oned.resources.vms import attributes, file_images, hardware, routers
+from oned.resources.vms import attributes, file_images, gate_tokens, hardware, routers
 from oned.resources.vms.dedicated import pci
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
@@ -52,7 +52,9 @@ def resolve(
 ) -> Vector:
     """The context with variables replaced, and the settings of each NIC if it asks for them."""
     files = file_images.resolve_context(draft, vm, given.get("FILES_DS", ""))
-    variables.override_context({"FILES_DS": files})
+    gate = gate_tokens.grant(draft.call, vm) if checks.is_yes(given, "TOKEN") else {}
+    given = given | gate
+    variables.override_context({"FILES_DS": files, **gate})
     with checks.within("CONTEXT"):
         switch = {"NETWORK": variables.context_item("NETWORK")}
         try:

@@ -1,0 +1,47 @@
+"""Finds the leader, and passes it the requests that are not XML-RPC."""
+
+from __future__ import annotations
+
+import asyncio
+from urllib.parse import urljoin
+
+from oned.api.forwarding import Forwarder
+from oned.api.services import Services
+from oned.model.calls.failures import NO_LEADER, internal_error
+from oned.raft.types import NO_SERVER, Role
+
+_POLL_SECONDS = 0.02
+_WAIT_SECONDS = 1.0
+
+
+class Leader:
+    def __init__(self, services: Services, forwarder: Forwarder) -> None:
+        self._database, self._now = services.database, services.sources.now
+        self._forwarder = forwarder
+
+    async def endpoint(self, wait: float) -> str | None:
+        """Wait up to ``wait`` seconds for another server to lead, and return its endpoint."""
+        deadline = self._now() + wait
+        while True:
+            status = self._database.status()
+            leader = status.leader_id
+            if status.role is Role.FOLLOWER and leader not in (NO_SERVER, status.server_id):
+                member = self._database.configuration().get(leader)
+                if member is not None:
+                    return member.endpoint
+            if self._now() >= deadline:
+                return None
+            # The database has no event for this; it happens once in a hand-over.
+            await asyncio.sleep(_POLL_SECONDS)
+
+    async def post(self, path: str, body: bytes, uid: int, *, is_slow: bool = False) -> bytes:
+        """Send a request on one of a user's connections, and return the response.
+
+        Raises:
+            Failure: there is no leader, or it does not answer.
+        """
+        async with self._forwarder.turn(uid):
+            if (endpoint := await self.endpoint(_WAIT_SECONDS)) is None:
+                raise internal_error(NO_LEADER)
+            url = urljoin(endpoint, path)
+            return await self._forwarder.forward(url, body, hops=0, writes=True, is_slow=is_slow)

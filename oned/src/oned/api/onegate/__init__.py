@@ -1,0 +1,1 @@
+"""OneGate: the HTTP API through which a guest reads and updates its own VM."""

@@ -1,0 +1,26 @@
+"""A guest's request and its reply, in the form that a follower exchanges with the leader."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+
+class Request(Struct, frozen=True):
+    method: str
+    path: str
+    vm: str
+    token: str
+    parameters: dict[str, str]
+
+
+class Reply(Struct, frozen=True):
+    status: int
+    text: str = ""
+
+
+class Refusal(Exception):
+    """Ends a request with an HTTP error."""
+
+    def __init__(self, status: int, text: str) -> None:
+        super().__init__(text)
+        self.reply = Reply(status, text)

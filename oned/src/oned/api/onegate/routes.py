@@ -1,0 +1,144 @@
+"""Authenticates a guest and answers it. Any server reads; updates go to the leader."""
+
+from __future__ import annotations
+
+import hmac
+import json
+import re
+from dataclasses import replace
+
+import msgspec
+
+from oned.api.dispatcher import Dispatcher
+from oned.api.freshness import REMOVED, Tables
+from oned.api.onegate import updates
+from oned.api.onegate.messages import Refusal, Reply, Request
+from oned.api.onegate.views import Json, Views
+from oned.api.services import Services
+from oned.errors import ProposalError, StorageError, TemplateError
+from oned.model.access.callers import SERVER, Caller
+from oned.model.accounts.users import User
+from oned.model.calls import failures
+from oned.model.calls.call import Call
+from oned.model.calls.failures import Code, Failure
+from oned.model.calls.registry import Registry
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common.verbs import APPEND, REPLACE
+from oned.resources.vms import gate_tokens
+from oned.resources.vms.model import Vm
+from oned.transactions.facts import Current
+from oned.transactions.turns import Work
+
+PATH = "/onegate"
+"""On the API's port, where the leader takes the requests that followers pass on."""
+
+_ID = re.compile("[0-9]{1,9}")
+_STATUS = {Code.AUTHORIZATION: 403, Code.NO_EXISTS: 404}
+
+
+class Routes:
+    def __init__(self, services: Services, registry: Registry, dispatcher: Dispatcher) -> None:
+        self._services, self._registry, self._dispatcher = services, registry, dispatcher
+
+    async def answer(self, request: Request, work: Work, *, may_forward: bool) -> Reply:
+        services = self._services
+        if services.database.is_removed:
+            return Reply(503, REMOVED)
+        try:
+            if await services.freshness.catch_up() is not Tables.CURRENT:
+                return Reply(503, failures.NO_LEADER)
+            vm, owner = self._authenticate(request)
+            work.account, work.is_authenticated = services.turns.account(owner.uid), True
+            if request.method == "GET":
+                return Reply(200, json.dumps(await self._read(request, vm, owner)))
+            if request.method != "PUT" or request.path not in ("/vm", f"/vms/{vm.oid}"):
+                return Reply(403, "A guest may only read and update its own VM")
+            if services.database.leads():
+                await self._update(request, vm, owner)
+                return Reply(200)
+            return (
+                await self._forward(request, owner)
+                if may_forward
+                else Reply(503, failures.NO_LEADER)
+            )
+        except Refusal as refusal:
+            return refusal.reply
+        except Failure as failure:
+            return Reply(_STATUS.get(failure.code, 500), failure.text)
+        except TemplateError as error:
+            return Reply(400, str(error))
+        except ProposalError as error:
+            return Reply(503, failures.from_proposal(error).text)
+        except StorageError:
+            return Reply(503, failures.NO_DATABASE)
+
+    def _call(self, caller: Caller) -> Call:
+        return self._services.call("onegate", caller, Current(self._services))
+
+    def _authenticate(self, request: Request) -> tuple[Vm, Caller]:
+        """Return the guest's VM and its owner."""
+        call = self._call(SERVER)
+        vm = Vm.load(call.reader, int(request.vm)) if _ID.fullmatch(request.vm) else None
+        token = gate_tokens.token(call, vm) if vm and vm.lifecycle_state.exists else ""
+        if vm and token and request.token.isascii() and hmac.compare_digest(token, request.token):
+            signer, owner = gate_tokens.signer(call, vm), User.load(call.reader, vm.uid)
+            if signer and owner and signer.enabled and owner.enabled:
+                return vm, gate_tokens.caller_of(owner)
+        raise Refusal(401, "Not authorized")
+
+    async def _read(self, request: Request, vm: Vm, owner: Caller) -> Json:
+        views = Views(self._registry, self._call(owner), vm)
+        match request.path.split("/")[1:]:
+            case []:
+                return {"vm_info": f"{self._services.config.onegate.endpoint.rstrip('/')}/vm"}
+            case ["vm"]:
+                return {"VM": views.vm(vm.oid)}
+            case ["vms", oid] if _ID.fullmatch(oid):
+                return {"VM": views.vm(int(oid))}
+            case ["vrouter"]:
+                return {"VROUTER": views.router()}
+            case ["vnet", oid] if _ID.fullmatch(oid):
+                extended = request.parameters.get("extended", "").lower() == "true"
+                return {"VNET": await views.network(int(oid), extended=extended)}
+            case _:
+                raise Refusal(400, "OneGate server doesn't support this feature")
+
+    async def _update(self, request: Request, vm: Vm, owner: Caller) -> None:
+        """Run ``one.vm.update``, so that its checks, hooks and events apply."""
+        update = self._registry.get("one.vm.update")
+        config, data = self._services.config, request.parameters.get("data", "")
+        match request.parameters.get("type", "1"):
+            case "1":
+                template = updates.parse(data)
+                updates.check_names(config, template.names(), "modified")
+                text = template.to_text()
+
+                def handler(call: Call, *_: object) -> object:
+                    return update.handler(call, vm.oid, TemplateArgument(template), APPEND)
+
+            case "2":
+                name, text = data.strip().upper(), ""
+                updates.check_names(config, [name], "deleted")
+
+                def handler(call: Call, *_: object) -> object:
+                    rest = call.load(Vm, vm.oid).template.copy()
+                    if name not in rest:
+                        raise failures.internal_error("attribute not found")
+                    rest.remove(name)
+                    return update.handler(call, vm.oid, TemplateArgument(rest), REPLACE)
+
+            case _:
+                raise Refusal(400, "type must be 1 (set) or 2 (delete)")
+        method = replace(update, handler=handler)
+        await self._dispatcher.changes.carry_out(
+            method, [vm.oid, text, APPEND], owner, lambda: self._authenticate(request)[1]
+        )
+
+    async def _forward(self, request: Request, owner: Caller) -> Reply:
+        try:
+            answer = await self._dispatcher.leader.post(
+                PATH, msgspec.json.encode(request), owner.uid
+            )
+        except Failure as failure:
+            return Reply(503, failure.text)
+        return msgspec.json.decode(answer, type=Reply)

@@ -1,0 +1,104 @@
+"""OneGate's port. It has its own connection limits, so that guests cannot crowd out the API."""
+
+from __future__ import annotations
+
+from urllib.parse import parse_qsl
+
+import msgspec
+import structlog
+from aiohttp import web
+
+from oned.api.bodies import read_short
+from oned.api.onegate.messages import Reply, Request
+from oned.api.onegate.routes import Routes
+from oned.api.services import Services
+from oned.net.listener import Listener
+from oned.transactions.turns import Work
+
+BODY_MAX = 64 * 1024
+CONNECTIONS_MAX = 256
+CONNECTIONS_EACH = 64
+
+_FORWARDED_MAX = 8 * BODY_MAX
+"""JSON may need six characters for one."""
+
+_log = structlog.get_logger()
+
+
+class OneGate:
+    def __init__(self, services: Services, routes: Routes) -> None:
+        self._services, self._routes = services, routes
+        self._runner: web.ServerRunner | None = None
+        self._listener: Listener | None = None
+
+    async def start(self) -> None:
+        """Listen, if configured. A taken port is not fatal: OpenNebula's OneGate may have it."""
+        config = self._services.config
+        if not (config.onegate.endpoint and config.onegate.port):
+            return
+        server = web.Server(
+            self._handle,
+            access_log=None,
+            keepalive_timeout=config.xmlrpc.keepalive_timeout_seconds,
+            auto_decompress=False,
+        )
+        self._runner = web.ServerRunner(server, shutdown_timeout=0.5)
+        await self._runner.setup()
+        self._listener = Listener(
+            server,
+            config.onegate.listen_address or config.listen_address,
+            config.onegate.port,
+            backlog=CONNECTIONS_MAX,
+            most=CONNECTIONS_MAX,
+            most_by_address=CONNECTIONS_EACH,
+            rejected=self._services.metrics.reject,
+            until_due=self._services.turns.until_due,
+        )
+        try:
+            await self._listener.start()
+        except OSError as error:
+            _log.error("cannot listen on ONEGATE_PORT until a restart", error=str(error))
+
+    async def stop(self) -> None:
+        if self._listener and self._runner:
+            self._listener.stop()
+            await self._runner.cleanup()
+            self._runner = None
+
+    async def answer_follower(self, http: web.BaseRequest) -> web.Response:
+        """Answer a request that a follower passed on. Its token is checked again."""
+        if self._runner is None:
+            raise web.HTTPNotFound(text="OneGate is off on this server")
+        try:
+            request = msgspec.json.decode(await read_short(http, _FORWARDED_MAX), type=Request)
+        except msgspec.DecodeError:
+            raise web.HTTPBadRequest from None
+        reply = await self._answer(http, request, may_forward=False)
+        return web.Response(body=msgspec.json.encode(reply))
+
+    async def _handle(self, http: web.BaseRequest) -> web.Response:
+        request = _parse(http, await read_short(http, BODY_MAX))
+        assert self._listener is not None
+        self._listener.is_at_work(http.protocol, at_work=True)
+        try:
+            reply = await self._answer(http, request, may_forward=True)
+        finally:
+            self._listener.is_at_work(http.protocol, at_work=False)
+        return web.Response(status=reply.status, text=reply.text, content_type="application/json")
+
+    async def _answer(self, http: web.BaseRequest, request: Request, *, may_forward: bool) -> Reply:
+        turns = self._services.turns
+        work = Work(turns.account(http.remote), address=http.remote or "")
+        return await turns.run(work, self._routes.answer(request, work, may_forward=may_forward))
+
+
+def _parse(http: web.BaseRequest, body: str) -> Request:
+    """The attributes are in the parameter ``data``, or else they are the whole body."""
+    form = dict(parse_qsl(body)) if body.startswith(("data=", "type=")) else {}
+    return Request(
+        http.method,
+        http.path.rstrip("/"),
+        http.headers.get("X-ONEGATE-VMID", ""),
+        http.headers.get("X-ONEGATE-TOKEN", ""),
+        {**(form if "data" in form else {"data": body}), **http.query},
+    )

@@ -1,0 +1,40 @@
+"""Reads the changes that a guest asks for, and refuses those that are not the guest's to make."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+
+from oned.api.onegate.messages import Refusal
+from oned.config import Config
+from oned.errors import TemplateError
+from oned.resources.vms import attributes
+from oned.template import Template
+
+_RESERVED = re.compile(r"SCHED_.*|VROUTER_.*|SERVICE_ID|ROLE_NAME|RANK|ERROR|HOT_RESIZE")
+_UNQUOTED = re.compile(r'\s*+(\w++)\s*+=\s*+([^"\[].*|)', re.ASCII)
+
+
+def parse(data: str) -> Template:
+    """Read a template. In plain ``NAME=value`` lines, values need no quotes."""
+    lines = [_UNQUOTED.fullmatch(it) for it in re.split(r"\n|\\n", data) if it.strip()]
+    if not lines:
+        raise Refusal(400, "The request has no attributes: send NAME=value")
+    try:
+        if not all(lines):
+            return Template.parse(data)
+        template = Template()
+        for line in filter(None, lines):
+            template.add(line[1].upper(), line[2].strip())
+    except TemplateError as error:
+        raise Refusal(400, str(error)) from None
+    return template
+
+
+def check_names(config: Config, names: Iterable[str], verb: str) -> None:
+    """Refuse attributes that the zone acts on, even if the VM's owner is an administrator."""
+    lists = (config.restricted_attributes, config.encrypted_attributes)
+    guarded = {path.partition("/")[0] for each in lists for path in each.get("VM", ())}
+    for name in names:
+        if name in guarded or name in attributes.VM.fields or _RESERVED.fullmatch(name):
+            raise Refusal(403, f"Attribute ({name}) cannot be {verb}")

@@ -1,0 +1,120 @@
+"""OneGate's JSON documents: excerpts of what the API shows to the owner of the guest's VM."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import Any, TypeAlias
+
+from lxml import etree
+
+from oned.api.onegate.messages import Refusal
+from oned.model.calls.call import Call
+from oned.model.calls.failures import Failure
+from oned.model.calls.registry import Registry
+from oned.resources.networks import Network
+from oned.resources.vms.model import Vm
+from oned.transactions.turns import pause
+
+Json: TypeAlias = dict[str, Any]
+
+_OF_NIC = (
+    *("IP", "IP6", "IP6_LINK", "IP6_ULA", "IP6_GLOBAL", "NETWORK", "MAC", "NAME", "PARENT"),
+    *("EXTERNAL", "EXTERNAL_IP"),
+)
+_OF_NETWORK = (
+    *("NETWORK_ADDRESS", "NETWORK_MASK", "GATEWAY", "GATEWAY6", "DNS", "GUEST_MTU", "METRIC"),
+    *("IP6_METRIC", "SEARCH_DOMAIN"),
+)
+
+
+class Views:
+    """The documents that the guest of ``source`` may read."""
+
+    def __init__(self, registry: Registry, call: Call, source: Vm) -> None:
+        self._registry, self._call, self._source = registry, call, source
+
+    def vm(self, oid: int) -> Json:
+        """Its own VM, or another one of its virtual router."""
+        if oid != self._source.oid and str(oid) not in self.router()["VMS"]["ID"]:
+            raise Refusal(400, f"The virtual router does not contain VM {oid}")
+        vm = self._info("vm", oid)
+        vm["USER_TEMPLATE"].pop("SCHED_MESSAGE", None)
+        vm["TEMPLATE"] = {
+            name: [_only(nic, _OF_NIC) for nic in _listed(vm["TEMPLATE"], name)]
+            for name in ("NIC", "NIC_ALIAS")
+        }
+        return _only(vm, ("NAME", "ID", "STATE", "LCM_STATE", "USER_TEMPLATE", "TEMPLATE"))
+
+    def router(self) -> Json:
+        oid = self._source.spec.get("VROUTER_ID")
+        if not oid:
+            raise Refusal(400, "This VM belongs to no virtual router, so it can read only itself")
+        router = self._info("vrouter", int(oid))
+        _listed(router["VMS"], "ID")
+        _listed(router["TEMPLATE"], "NIC")
+        return _only(router, ("NAME", "ID", "VMS", "TEMPLATE"))
+
+    async def network(self, oid: int, *, extended: bool) -> Json:
+        """A network of its router, or one that a reservation relates to it."""
+        own = {int(it["NETWORK_ID"]) for it in self.router()["TEMPLATE"]["NIC"]}
+        if not any(self._with_parent(oid) & self._with_parent(each) for each in own):
+            raise Refusal(400, f"Virtual Network {oid} cannot be retrieved from this router")
+        network = self._info("vn", oid)
+        _listed(network["VROUTERS"], "ID")
+        for address_range in _listed(network["AR_POOL"], "AR"):
+            for lease in _listed(address_range.setdefault("LEASES", {}), "LEASE"):
+                if extended and int(lease.get("VM", -1)) >= 0:
+                    with suppress(Failure):  # the owner may not see this VM
+                        vm = self._info("vm", int(lease["VM"]))
+                        lease.update(_lease_details(vm, lease["MAC"]))
+                    await pause()
+        shown = ("ID", "NAME", "USED_LEASES", "VROUTERS", "PARENT_NETWORK_ID", "AR_POOL")
+        return _only(network, shown) | {"TEMPLATE": _only(network["TEMPLATE"], _OF_NETWORK)}
+
+    def _with_parent(self, oid: int) -> set[int]:
+        parent = self._call.view(Network, oid).parent_id
+        return {oid} if parent < 0 else {oid, parent}
+
+    def _info(self, noun: str, oid: int) -> Json:
+        method = self._registry.get(f"one.{noun}.info")
+        return _children(etree.fromstring(method.handler(self._call, *method.bind([oid]))))
+
+
+def _lease_details(vm: Json, mac: str) -> Json:
+    """Describe a lease for the router's NAT and load balancer."""
+    spec = vm["TEMPLATE"]
+    nics = {it["NIC_ID"]: it for name in ("NIC", "NIC_ALIAS") for it in _listed(spec, name)}
+    nic: Json = next((it for it in nics.values() if it.get("MAC") == mac), {})
+    details = {"NIC_NAME": nic.get("NAME")}
+    if parent := nics.get(nic.get("PARENT_ID")):
+        details["PARENT"] = nic.get("PARENT")
+        details["PARENT_NETWORK_ID"] = parent.get("NETWORK_ID")
+        details["EXTERNAL"] = nic.get("EXTERNAL", "").upper() == "YES"
+    if spec.get("CONTEXT", {}).get("BACKEND", "").upper() == "YES":
+        details["BACKEND"] = "YES"
+        details |= {
+            key: it for key, it in vm["USER_TEMPLATE"].items() if key.startswith("ONEGATE_")
+        }
+    return details
+
+
+def _children(element: etree._Element, *, in_template: bool = False) -> Json:
+    """Convert XML as OpenNebula's Ruby binding does: a repeated element becomes a list."""
+    found: dict[str, list[Any]] = {}
+    for child in element:
+        name = str(child.tag)
+        inner = _children(child, in_template=in_template or name.endswith("TEMPLATE"))
+        found.setdefault(name, []).append(inner or child.text or ("" if in_template else {}))
+    return {name: values if len(values) > 1 else values[0] for name, values in found.items()}
+
+
+def _listed(parent: Json, name: str) -> list[Any]:
+    """Turn a member into a list, in place, and return it."""
+    value = parent.get(name, [])
+    parent[name] = values = value if isinstance(value, list) else [value]
+    return values
+
+
+def _only(document: Json, names: Iterable[str]) -> Json:
+    return {name: document[name] for name in names if name in document}

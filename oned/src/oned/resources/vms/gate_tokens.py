@@ -1,0 +1,57 @@
+"""CONTEXT/TOKEN: the secret with which a guest calls OneGate.
+
+A token has OpenNebula's format, so its own OneGate server accepts it too. It is never stored.
+"""
+
+from __future__ import annotations
+
+from oned.model.access.callers import SERVER, Caller
+from oned.model.access.permissions import Right
+from oned.model.accounts.disclosure import TOKEN_PASSWORD
+from oned.model.accounts.users import User
+from oned.model.calls import access
+from oned.model.calls.call import Call
+from oned.model.calls.failures import internal_error
+from oned.model.common import checks
+from oned.model.pools.encryption import KEY_LENGTH, AttributeCipher
+from oned.model.tables.levels import Level
+from oned.resources.vms.model import Vm
+
+
+def grant(call: Call, vm: Vm) -> dict[str, str]:
+    """Record whose key signs the VM's token, and return the items for its context."""
+    call.require(Level.OPERATIONS, "CONTEXT/TOKEN")
+    if not call.config.onegate.endpoint:
+        raise internal_error("TOKEN set, but onegate endpoint was not defined in oned.conf.")
+    if not token(call, vm):
+        if not _cipher(call.load(User, vm.uid)):
+            raise internal_error(
+                f"CONTEXT/TOKEN needs a {TOKEN_PASSWORD} of at least {KEY_LENGTH} characters in"
+                f" the template of user {vm.uid}"
+            )
+        vm.spec.set("CREATED_BY", str(vm.uid))
+    return {"ONEGATE_ENDPOINT": call.config.onegate.endpoint, "VMID": str(vm.oid)}
+
+
+def signer(call: Call, vm: Vm) -> User | None:
+    """The signer can compute the token, so it ends with their right to manage the VM."""
+    uid = vm.spec.get("CREATED_BY")
+    user = User.load(call.reader, int(uid)) if uid.isdecimal() else None
+    right = access.needs(Right.MANAGE, vm, Vm.KIND, lock=False)
+    return user if user and not access.refusal(caller_of(user), right, call.rules) else None
+
+
+def caller_of(user: User) -> Caller:
+    return Caller(user.oid, user.gid, user.name, user.gname, frozenset(user.groups), SERVER.umask)
+
+
+def token(call: Call, vm: Vm) -> str:
+    """Return the VM's token; empty if it asks for none, or has lost its signer or key."""
+    user = signer(call, vm) if checks.is_yes(vm.spec.vector("CONTEXT") or {}, "TOKEN") else None
+    cipher = _cipher(user) if user else None
+    return cipher.seal(f"{vm.oid}:{vm.stime}") if cipher else ""
+
+
+def _cipher(user: User) -> AttributeCipher | None:
+    key = user.template.get(TOKEN_PASSWORD)
+    return AttributeCipher(key) if len(key) >= KEY_LENGTH else None
