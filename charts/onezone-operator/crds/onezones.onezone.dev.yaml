@@ -330,6 +330,33 @@ spec:
                 default:
                   enabled: false
                   authorityOverlapSeconds: 3600
+              hooks:
+                description: Scripts for hooks.
+                type: object
+                properties:
+                  configMapRef:
+                    description: A ConfigMap with one script for each key. The chart's allowed.configMaps
+                      must list it.
+                    required:
+                    - name
+                    type: object
+                    properties:
+                      name:
+                        description: Its name.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+              events:
+                description: The ZeroMQ port of events.
+                type: object
+                properties:
+                  enabled:
+                    default: false
+                    description: 'Publish them on port 2101, inside the cluster only. The port has no
+                      login and shows every user''s VMs: restrict it with networkPolicy.eventsFrom.'
+                    type: boolean
+                default:
+                  enabled: false
               networkPolicy:
                 description: Who may reach the servers.
                 type: object
@@ -609,6 +636,149 @@ spec:
                                 format: cidr
                                 maxLength: 43
                                 type: string
+                  eventsFrom:
+                    description: 'Who may subscribe to events, if spec.events is enabled. Empty: nobody.'
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    items:
+                      description: Pods by their labels and their namespaces', or addresses.
+                      type: object
+                      x-kubernetes-validations:
+                      - message: a peer needs ipBlock alone, or podSelector and namespaceSelector or one
+                          of them
+                        rule: has(self.ipBlock) != (has(self.podSelector) || has(self.namespaceSelector))
+                      properties:
+                        podSelector:
+                          description: 'Pods: of the OneZone''s namespace, or of those that namespaceSelector
+                            selects.'
+                          type: object
+                          properties:
+                            matchLabels:
+                              description: Labels with exactly these values.
+                              maxProperties: 32
+                              type: object
+                              additionalProperties:
+                                maxLength: 63
+                                pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                type: string
+                            matchExpressions:
+                              description: Other conditions.
+                              maxItems: 32
+                              type: array
+                              x-kubernetes-list-type: atomic
+                              items:
+                                description: One condition on labels.
+                                required:
+                                - key
+                                - operator
+                                type: object
+                                x-kubernetes-validations:
+                                - message: In and NotIn need values, Exists and DoesNotExist have none
+                                  rule: (self.operator == 'In' || self.operator == 'NotIn') == (has(self.values)
+                                    && size(self.values) > 0)
+                                properties:
+                                  key:
+                                    description: Key of the label.
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  operator:
+                                    description: How its value is compared.
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                    type: string
+                                  values:
+                                    description: Values of In and NotIn.
+                                    maxItems: 32
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      maxLength: 63
+                                      pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                      type: string
+                        namespaceSelector:
+                          description: 'Namespaces: all their pods, or those that podSelector selects.'
+                          type: object
+                          properties:
+                            matchLabels:
+                              description: Labels with exactly these values.
+                              maxProperties: 32
+                              type: object
+                              additionalProperties:
+                                maxLength: 63
+                                pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                type: string
+                            matchExpressions:
+                              description: Other conditions.
+                              maxItems: 32
+                              type: array
+                              x-kubernetes-list-type: atomic
+                              items:
+                                description: One condition on labels.
+                                required:
+                                - key
+                                - operator
+                                type: object
+                                x-kubernetes-validations:
+                                - message: In and NotIn need values, Exists and DoesNotExist have none
+                                  rule: (self.operator == 'In' || self.operator == 'NotIn') == (has(self.values)
+                                    && size(self.values) > 0)
+                                properties:
+                                  key:
+                                    description: Key of the label.
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  operator:
+                                    description: How its value is compared.
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                    type: string
+                                  values:
+                                    description: Values of In and NotIn.
+                                    maxItems: 32
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      maxLength: 63
+                                      pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                      type: string
+                        ipBlock:
+                          description: Addresses.
+                          required:
+                          - cidr
+                          type: object
+                          properties:
+                            cidr:
+                              description: The network, 192.0.2.0/24 or 2001:db8::/64.
+                              format: cidr
+                              maxLength: 43
+                              type: string
+                            except:
+                              description: Networks within it that are left out.
+                              maxItems: 32
+                              type: array
+                              x-kubernetes-list-type: atomic
+                              items:
+                                format: cidr
+                                maxLength: 43
+                                type: string
+                  hookPorts:
+                    description: TCP ports that the scripts of spec.hooks may connect to, at any address.
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    items:
+                      maximum: 65535
+                      minimum: 1
+                      type: integer
                   operatorNamespace:
                     maxLength: 63
                     type: string
@@ -1129,6 +1299,8 @@ spec:
               tls:
                 enabled: false
                 authorityOverlapSeconds: 3600
+              events:
+                enabled: false
               networkPolicy:
                 enabled: false
               scheduling:
