@@ -143,3 +143,10 @@ def test_refusals(zone, method, arguments, error):
 def test_a_default_cannot_take_the_lease_from_a_nic_without_a_floating_address(zone):
     with pytest.raises(Failure, match="FLOATING_ONLY needs FLOATING_IP"):
         zone.start(PLAIN, extra="NIC_DEFAULT=[FLOATING_ONLY=YES]")
+
+
+def test_a_nic_without_leases_outlives_its_network(zone):
+    zone.call("vrouter.allocate", parse(f"NAME=r {PLAIN}"), caller=ALICE)
+    zone.call("vn.delete", 0)
+    zone.router("detachnic", 0)
+    assert not PORTS.find(zone.known)
