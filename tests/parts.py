@@ -15,6 +15,7 @@ PREPARATIONS = {
     "network tools": "-m lab.apt ip arping ping iptables cc",
     "HAProxy": "-m lab.apt haproxy",
     "MariaDB": "-m lab.apt mariadbd mariadb-dump",
+    "OpenLDAP": "-m lab.apt slapd",
     "Prometheus": "-m lab.apt promtool",
     "host lab": "-m lab.hostlab prepare",
     "Debian guest": "-m lab.hostlab prepare-debian",
@@ -112,6 +113,7 @@ SLOW = (
     Part(
         "services",
         (
+            "oned/tests/api/test_ldap_logins.py",
             "oned/tests/processes/test_zone_with_mysql.py",
             "oned/tests/storage/test_mysql.py",
             "tests/alerts/test_alerts.py::test_alerts_fire_and_rest",
@@ -120,7 +122,10 @@ SLOW = (
             "tests/routing/",
             "tests/s3/",
         ),
-        needs=("network tools", "HAProxy", "MariaDB", "Prometheus", "API server", "S3 server"),
+        needs=(
+            *("network tools", "HAProxy", "MariaDB", "OpenLDAP"),
+            *("Prometheus", "API server", "S3 server"),
+        ),
     ),
     Part(
         "guests",

@@ -301,7 +301,7 @@ def test_a_users_settings_work_as_meant(inventory):
 
 
 def test_a_user_with_an_unsupported_driver_is_marked(known):
-    oid = known(ONEADMIN, "one.user.allocate", "ann", "secret", "ldap", ())
+    oid = known(ONEADMIN, "one.user.allocate", "ann", "secret", "x509", ())
     assert "not supported yet" in User.load(known, oid).template.get("AUTH_WARNING")
     known(ONEADMIN, "one.user.chauth", oid, "Core", "secret")
     user = User.load(known, oid)

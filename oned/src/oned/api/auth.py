@@ -5,7 +5,8 @@ A session is ``user:secret``. The driver of the *first* name decides what the se
 ``service:user[:egid]:token`` and acts for that user, if it is in group oneadmin: it may then do
 as much as any user that it acts for. Login tokens count for every driver, and
 ``public`` never logs in with a password. Secrets are compared in constant time and never kept:
-the cache knows sessions by a keyed hash.
+the cache knows sessions by a keyed hash. Passwords of ``ldap`` users are verified beforehand, by
+``oned.api.ldap.logins``.
 """
 
 from __future__ import annotations
@@ -24,6 +25,7 @@ import structlog
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 
 from oned.api.guesses import FREE, Guesses
+from oned.api.verdicts import GRACE_SECONDS, Verdict, Verdicts, account_name
 from oned.errors import StorageError
 from oned.model.access.callers import ONEADMIN, Caller
 from oned.model.accounts import preferences, users
@@ -93,6 +95,7 @@ class Authenticator:
         expiration: seconds for which a session is cached; 0 disables the cache.
         sources: the time of day, and the key of the session cache.
         refused: called with a reason when a login is rate-limited.
+        creates_users: unknown names are looked up in the LDAP directory.
     """
 
     def __init__(
@@ -102,7 +105,10 @@ class Authenticator:
         expiration: float,
         sources: Sources,
         refused: Callable[[str], object] | None = None,
+        creates_users: bool = False,
     ) -> None:
+        self._creates_users = creates_users
+        self._verdicts = Verdicts()
         self._default_umask = default_umask
         self._expiration = expiration
         self._clock = sources.wall
@@ -142,7 +148,7 @@ class Authenticator:
             del self._sessions[key]
         names, accepted = self._accept(session, reader, now)
         if accepted is None:
-            if not reader.rows("SELECT oid FROM user_pool LIMIT 1"):
+            if not _has_users(reader):
                 raise NoUsers("this server has no copy of the zone's database yet")
             self._count_guess(session, address, reader, now)
             return None
@@ -166,12 +172,41 @@ class Authenticator:
             return None
         return known.caller if self._unchanged(known, reader, version) else None
 
+    def directory_name(
+        self, session: str, reader: Reader, address: str, *, again: bool
+    ) -> str | None:
+        """Return the account's name if the directory must verify this session now."""
+        name, _, secret = session.partition(":")
+        if not secret or len(session) > _SESSION_LENGTH_MAX:
+            return None
+        user = self._user(name, reader) or self._user(name := account_name(name), reader)
+        if user is None:
+            is_candidate = self._creates_users and bool(name) and _has_users(reader)
+        else:
+            is_candidate = _uses_directory(user) and all(it.token != secret for it in user.tokens)
+        if not is_candidate:
+            return None
+        verdict, now = self._verdicts.get(self._hash(session)), self._clock()
+        if verdict and user and verdict.uid == user.oid and now < verdict.expires and not again:
+            return None
+        return None if self._guesses.pause(*self._pairs(session, address), now) else name
+
+    def note_verdict(self, session: str, user: User | None) -> None:
+        """Record that the directory accepted a session as ``user``, or refused it."""
+        key = self._hash(session)
+        self._sessions.pop(key, None)
+        self._verdicts.pop(key, None)
+        if user:
+            self._verdicts.add(key, Verdict(user.name, user.oid, self._clock() + self._expiration))
+
     def _hash(self, text: str) -> bytes:
         return hashlib.blake2b(text.encode(), digest_size=32, key=self._key).digest()
 
     def _pairs(self, session: str, address: str) -> tuple[bytes, bytes]:
         """Return keyed hashes of the user name and of the session, each with the address."""
         name = session.partition(":")[0]
+        if name not in self._users:  # all spellings of an LDAP name share one count
+            name = account_name(name) or name
         return self._hash(f"{name}:{address}"), self._hash(f"{session}:{address}")
 
     def _refuse_guess(self, session: str, address: str, now: float) -> None:
@@ -186,7 +221,8 @@ class Authenticator:
         name, _, secret = session.partition(":")
         user = self._user(name, reader)
         if user is not None and (
-            user.driver != users.CORE_DRIVER or any(t.token == secret for t in user.tokens)
+            user.driver not in (users.CORE_DRIVER, users.LDAP_DRIVER)
+            or any(t.token == secret for t in user.tokens)
         ):
             return
         count = self._guesses.wrong(self._pairs(session, address)[0], now)
@@ -229,6 +265,10 @@ class Authenticator:
     def _accept(
         self, session: str, reader: Reader, now: float
     ) -> tuple[list[User], Accepted | None]:
+        if self._verdicts and (verdict := self._verdicts.get(self._hash(session))):
+            user, expires = self._user(verdict.name, reader), verdict.expires + GRACE_SECONDS
+            if user and user.oid == verdict.uid and _uses_directory(user) and now < expires:
+                return [user], Accepted(user, users.NO_EGID, expires, is_password=True)
         name, separator, secret = session.partition(":")
         user = self._user(name, reader) if separator else None
         if user is None or not user.enabled or not secret:
@@ -289,6 +329,14 @@ class Authenticator:
             restricted=restricted,
             token=accepted.token if restricted else "",
         )
+
+
+def _has_users(reader: Reader) -> bool:
+    return bool(reader.rows("SELECT oid FROM user_pool LIMIT 1"))
+
+
+def _uses_directory(user: User) -> bool:
+    return user.enabled and user.driver == users.LDAP_DRIVER
 
 
 def _umask(user: User, default: int) -> int:

@@ -61,7 +61,7 @@ class Backups:
             raise Refusal(405, "A backup is asked for with GET", {"Allow": "GET"})
         # Without a leader, a backup of what this server has is better than none.
         await self._services.freshness.catch_up()
-        caller = authenticate(self._services, session_of(request), request.remote or "")
+        caller = await authenticate(self._services, session_of(request), request.remote or "")
         if not caller.is_admin or caller.restricted:
             raise Refusal(403, "Only oneadmin, or a user of its group, may take a backup")
         if self._under_way.locked():

@@ -120,6 +120,7 @@ class Dispatcher:
             name = method.name
             self._recognize(parsed, work)
             await self._catch_up_for_login(work)
+            await self._ask_directory(parsed, work)
             self._authenticate(method, parsed, work)
         except Fault as fault:
             answer, outcome = write_fault(fault), "fault"
@@ -193,6 +194,8 @@ class Dispatcher:
         try:
             # First, because the session is checked against the same tables.
             tables = None if is_local else await self._catch_up(method, parsed, envelope)
+            if self._services.ask_directory:
+                await self._ask_directory(parsed, envelope.work)
             caller = self._authenticate(method, parsed, envelope.work)
         except StorageError as error:
             raise internal_error(failures.NO_DATABASE) from error
@@ -282,6 +285,11 @@ class Dispatcher:
         """Catch up before a follower checks a new session: its user or password may be new too."""
         if not work.is_authenticated and self._services.database.status().role is Role.FOLLOWER:
             await self._services.freshness.confirm()
+
+    async def _ask_directory(self, parsed: MethodCall, work: Work) -> None:
+        session = parsed.parameters[0] if parsed.parameters else None
+        if self._services.ask_directory and isinstance(session, str):
+            await self._services.ask_directory(session, work.address)
 
     def _authenticate(self, method: Method, parsed: MethodCall, work: Work) -> Caller:
         """Authenticate the caller, and charge the rest of the call to their account.

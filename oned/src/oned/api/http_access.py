@@ -53,18 +53,22 @@ def session_of(request: web.BaseRequest) -> str:
         return ""
 
 
-def authenticate(services: Services, session: str, address: str) -> Caller:
-    """Check a session against this server's tables, or raise ``Refusal``."""
+async def authenticate(services: Services, session: str, address: str) -> Caller:
+    """Check a session against this server's tables or LDAP, or raise ``Refusal``."""
     database = services.database
     if database.is_removed:
         raise Refusal(503, REMOVED)
     try:
+        if services.ask_directory:
+            await services.ask_directory(session, address)
         caller = session and services.authenticator.caller(
             session,
             reader=database.reader,
             version=database.table_version(users.KIND.table),
             address=address,
         )
+    except Failure as failure:
+        raise Refusal.of(failure) from None
     except TooManyGuesses as error:
         raise Refusal(429, str(error), {"Retry-After": str(error.seconds)}) from None
     except StorageError as error:

@@ -25,6 +25,7 @@ from oned.api.forwarding import (
     STALE,
     Forwarder,
 )
+from oned.api.ldap import logins
 from oned.api.metrics import Metrics
 from oned.api.onegate import routes
 from oned.api.onegate.server import OneGate
@@ -126,6 +127,10 @@ class ApiServer:
             tunnels.PATH: self._tunnels.answer,
             routes.PATH: self._onegate.answer_follower,
         }
+        if config.uses_ldap():
+            directory = logins.DirectoryLogins(services, self.changes, self._dispatcher.leader)
+            services.ask_directory = directory.prepare
+            self._routes[logins.PATH] = directory.answer_follower
         self._rejected = services.metrics.reject
         self._bodies = Bodies(
             min(config.xmlrpc.message_size, BODY_MAX),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 
 from oned.api.auth import Authenticator
@@ -42,4 +42,7 @@ class Services(TransactionServices):
             expiration=config.session_expiration_time_seconds,
             sources=sources,
             refused=self.metrics.reject,
+            creates_users=config.creates_ldap_users,
         )
+        self.ask_directory: Callable[[str, str], Awaitable[None]] | None = None
+        """With LDAP: await it with the session and address before you authenticate them."""

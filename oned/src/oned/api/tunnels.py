@@ -98,7 +98,7 @@ class Tunnels:
         _check_origin(request)
         if await self._services.freshness.catch_up() is not Tables.CURRENT:
             raise Refusal(503, failures.NO_LEADER)
-        caller, destination = self._authorize(request, wanted)
+        caller, destination = await self._authorize(request, wanted)
         log = _log.bind(uid=caller.uid, address=request.remote, **wanted._asdict())
         with self._slot(caller):
             async with self._services.streams.open(
@@ -120,9 +120,11 @@ class Tunnels:
             await _close(request, socket, end)
         return socket
 
-    def _authorize(self, request: web.BaseRequest, wanted: Wanted) -> tuple[Caller, Destination]:
+    async def _authorize(
+        self, request: web.BaseRequest, wanted: Wanted
+    ) -> tuple[Caller, Destination]:
         services = self._services
-        caller = authenticate(services, session_of(request), request.remote or "")
+        caller = await authenticate(services, session_of(request), request.remote or "")
         try:
             return caller, resolve(services.call("tunnel", caller, Current(services)), wanted)
         except failures.Failure as failure:
@@ -178,7 +180,7 @@ class Tunnels:
                 confirmed = now()
             elif now() - confirmed > UNCONFIRMED_SECONDS:
                 return _End(WSCloseCode.GOING_AWAY, "The server has no leader")
-            if self._authorize(request, wanted)[1] != opened:
+            if (await self._authorize(request, wanted))[1] != opened:
                 return _End(WSCloseCode.GOING_AWAY, "The VM's host or address has changed")
         raise ConnectionResetError
 

@@ -57,7 +57,7 @@ class Uploads:
             raise Refusal(405, _USAGE, {"Allow": "GET, PUT"})
         services = self._services
         tables = await services.freshness.catch_up()
-        caller = authenticate(services, session_of(request), request.remote or "")
+        caller = await authenticate(services, session_of(request), request.remote or "")
         try:
             if services.zone_disabled:
                 raise Refusal(503, failures.ZONE_DISABLED)

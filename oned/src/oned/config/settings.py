@@ -7,6 +7,7 @@ adding a field here and a paragraph in the oned.conf beside this module.
 
 from __future__ import annotations
 
+import os
 from dataclasses import dataclass, field, fields
 from decimal import Decimal
 from pathlib import Path
@@ -503,6 +504,7 @@ class Config:
     session_expiration_time_seconds: int = _single("SESSION_EXPIRATION_TIME", types.Integer(0), 900)
     default_auth: str = _single("DEFAULT_AUTH", kinds.Text(required=True), "default")
     onegate: OneGateSettings = _group(OneGateSettings)
+    ldap_auth_conf: Path | None = _lenient("LDAP_AUTH_CONF", kinds.OptionalPath(), None)
     mac_prefix: str = _single("MAC_PREFIX", kinds.MAC_PREFIX, "02:00")
     default_umask: int = _single("DEFAULT_UMASK", kinds.Umask(), 0o177)
     enable_other_permissions: bool = _single("ENABLE_OTHER_PERMISSIONS", types.BOOLEAN, True)
@@ -565,6 +567,19 @@ class Config:
     def api_scheme(self) -> str:
         """What a URL of the API begins with: its port speaks one of both, never both."""
         return "http" if self.api_tls is None else "https"
+
+    @property
+    def ldap_file(self) -> Path:
+        return self.ldap_auth_conf or self.path.parent / "auth" / "ldap_auth.conf"
+
+    @property
+    def creates_ldap_users(self) -> bool:
+        return self.default_auth.lower() == "ldap"
+
+    def uses_ldap(self) -> bool:
+        """Whether a setting asks for LDAP, or its file exists."""
+        is_wanted = self.creates_ldap_users or self.ldap_auth_conf is not None
+        return is_wanted or os.access(self.ldap_file, os.F_OK)
 
     def to_template(self) -> Template:
         """The effective settings, defaults filled in and unknown attributes kept.

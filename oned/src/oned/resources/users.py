@@ -7,7 +7,7 @@ from oned.model.access.permissions import Right
 from oned.model.accounts import delegation, disclosure, preferences
 from oned.model.accounts import quotas as quota_state
 from oned.model.accounts.groups import Group
-from oned.model.accounts.users import CORE_DRIVER, User, stored_password
+from oned.model.accounts.users import CORE_DRIVER, LDAP_DRIVER, User, stored_password
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft, save
@@ -19,7 +19,7 @@ from oned.model.common.resource import Resource, at_most
 from oned.model.pools import names
 from oned.template import Template, types
 
-PASSWORD_CHANGE = frozenset({CORE_DRIVER, "ssh", "ldap", "saml"})
+PASSWORD_CHANGE = frozenset({CORE_DRIVER, "ssh", LDAP_DRIVER, "saml"})
 """Drivers whose users may change their own password (AUTH_MAD_CONF)."""
 
 _DRIVER = types.Choice(*sorted(PASSWORD_CHANGE), "public", "x509", "server_cipher", "server_x509")
@@ -111,6 +111,8 @@ def _allocate(call: Call, name: str, password: str, driver: str, group_ids: tupl
             wanted.append(needs(Right.MANAGE, group, Group.KIND))
     call.authorize(*wanted)
     _check_driver(call, driver)
+    if driver == LDAP_DRIVER:  # the directory has the password
+        password = password or "-"
     fault = names.check_password(password) or names.check_name(name, also_forbidden=" ")
     if fault:
         raise internal_error(f"{fault}.")
@@ -145,7 +147,7 @@ def _note_login(user: User) -> None:
 
     Such users are not refused, since they can log in with a token or through a service.
     """
-    if user.driver in {CORE_DRIVER, "server_cipher", "public"}:
+    if user.driver in {CORE_DRIVER, LDAP_DRIVER, "server_cipher", "public"}:
         user.template.remove(_AUTH_WARNING)
     else:
         user.template.set(

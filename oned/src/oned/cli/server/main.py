@@ -95,6 +95,13 @@ def check(config_path: Path, *, config_only: bool) -> None:
 
     environment = identity.named(config, load_environment(config))
     identity.check(config, environment)
+    if config.uses_ldap():
+        from oned.config import ldap  # noqa: PLC0415 - only LDAP needs the YAML parser
+
+        try:
+            ldap.load(config.ldap_file)
+        except ConfigError as error:  # the server starts, and serves all other users
+            echo(f"LDAP logins will fail: {error}", err=True)
     echo(f"{config.path}: valid (server name: {environment.server_name})")
 
 

@@ -14,6 +14,7 @@ from oned.model.tables import rows
 from oned.model.tables.entry import Reader
 
 CORE_DRIVER = "core"
+LDAP_DRIVER = "ldap"
 TOKENS_MAX = 10
 """Login tokens a user may have at a time."""
 

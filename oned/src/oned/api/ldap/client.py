@@ -1,0 +1,140 @@
+"""Verifies a password with LDAP servers. It blocks, and is imported at the first login."""
+
+from __future__ import annotations
+
+import ssl
+import warnings
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+import structlog
+
+from oned.config import ldap
+from oned.resources.directory_users import Entry, normalize
+
+with warnings.catch_warnings():
+    warnings.simplefilter("ignore", DeprecationWarning)  # ldap3 uses old names of pyasn1
+    import ldap3
+    from ldap3.core.exceptions import LDAPException
+    from ldap3.utils.conv import escape_filter_chars
+
+GROUPS_MAX = 4096
+
+_BUSY, _UNAVAILABLE = 51, 52
+_log = structlog.get_logger()
+
+
+class _VerifiedTls(ldap3.Tls):  # type: ignore[misc]
+    """Leaves the check of certificate and host name to the standard library."""
+
+    def __init__(self, ca_file: Path | None) -> None:
+        super().__init__()
+        self._context = ssl.create_default_context(cafile=ca_file)
+
+    def wrap_socket(self, connection: Any, do_handshake: bool = False) -> None:
+        connection.socket = self._context.wrap_socket(
+            connection.socket,
+            server_hostname=connection.server.host,
+            do_handshake_on_connect=do_handshake,
+        )
+
+
+def verify(path: Path, name: str, password: str) -> Entry | None:
+    """Return the user's entry, or None if every directory refuses the login.
+
+    Raises:
+        ConfigError: the file at ``path`` is invalid.
+        ConnectionError: no directory accepted the login, and one could not be asked.
+    """
+    if not password:  # LDAP would take it for an anonymous login
+        return None
+    name, directories = ldap.load(path).select(name)
+    is_complete = True
+    for replicas in directories:
+        for server in replicas:
+            try:
+                if entry := _ask(server, path.parent, name, password):
+                    return entry
+                break
+            except (LDAPException, OSError) as error:
+                _log.warning("LDAP server failed", host=server.host, error=str(error))
+        else:
+            is_complete = False
+    if not is_complete:
+        raise ConnectionError("no server of a directory answered")
+    return None
+
+
+def _ask(server: ldap.Server, folder: Path, name: str, password: str) -> Entry | None:
+    method, ca_file = (tls.method, tls.tls_options.ca_file) if (tls := server.tls) else ("", None)
+    address = ldap3.Server(
+        server.host,
+        server.port,
+        use_ssl=method == "simple_tls",
+        tls=_VerifiedTls(folder / ca_file if ca_file else None) if tls else None,
+        get_info=ldap3.NONE,
+        connect_timeout=server.timeout,
+    )
+    link = ldap3.Connection(
+        address,
+        server.user,
+        server.password and server.password.encode(),
+        auto_referrals=False,  # they would carry the password to another server
+        receive_timeout=server.timeout,
+    )
+    try:
+        link.open()
+        if method == "start_tls" and not link.start_tls():
+            raise ConnectionError("StartTLS was refused")
+        if not link.bind():
+            raise ConnectionError(f"the login of :user failed: {link.result['description']}")
+        entry = _find(link, server, name)
+        if entry and link.rebind(entry.dn, password.encode(), ldap3.SIMPLE):
+            return entry
+        if link.result["result"] in (_BUSY, _UNAVAILABLE):
+            raise ConnectionError(link.result["description"])
+        return None
+    finally:
+        with suppress(LDAPException, OSError):
+            link.unbind()
+        if link.socket:
+            link.socket.close()
+
+
+def _find(link: Any, server: ldap.Server, name: str) -> Entry | None:
+    wanted = {server.user_field, server.user_group_field, "memberOf"} - {"dn"}
+    found = _search(link, server.base, server.user_field, name, sorted(wanted))
+    # LDAP ignores extra spaces, which would give one person many accounts.
+    if len(found) != 1 or name.lower() not in map(str.lower, _values(found[0], server.user_field)):
+        return None
+    (user,) = found
+
+    def groups_below(base: str) -> frozenset[str]:
+        if server.rfc2307bis:
+            return frozenset(map(normalize, _values(user, "memberOf")))
+        return frozenset(
+            normalize(group["dn"])
+            for member in _values(user, server.user_group_field)[:1]
+            for group in _search(link, base, server.group_field, member, [])
+        )
+
+    if server.group and normalize(server.group) not in groups_below(server.group):
+        return None
+    groups, admins = groups_below(server.group_base or server.base), server.group_admin_group_dn
+    is_admin = normalize(admins) in groups if admins else None
+    return Entry(user["dn"], groups, is_admin, server.mapping_key, server.mapping_default)
+
+
+def _search(link: Any, base: str, field: str, value: str, wanted: list[str]) -> list[Any]:
+    condition = f"({field}={escape_filter_chars(value)})"
+    link.search(base, condition, attributes=wanted, size_limit=GROUPS_MAX)
+    if link.result["result"]:  # a partial result would take groups away
+        raise ConnectionError(f"the search in {base} failed: {link.result['description']}")
+    return [each for each in link.response if each["type"] == "searchResEntry"]
+
+
+def _values(entry: Any, name: str) -> list[str]:
+    if name == "dn":
+        return [entry["dn"]]
+    return [it.decode(errors="replace") for it in entry["raw_attributes"].get(name) or ()]

@@ -1,0 +1,149 @@
+"""Asks the directory before a session is authenticated, without delaying other calls.
+
+Each server asks for itself. If the account must be created or changed, a follower passes the
+session to the leader, which asks again: no server takes another's word for a password.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from collections import Counter
+from concurrent.futures import Future
+from functools import partial
+from pathlib import Path
+from urllib.parse import unquote
+
+import structlog
+from aiohttp import web
+
+from oned.api.auth import TooManyGuesses
+from oned.api.bodies import read_short
+from oned.api.leader import Leader
+from oned.api.services import Services
+from oned.errors import ProposalError, StorageError
+from oned.model.access.callers import SERVER
+from oned.model.accounts import users
+from oned.model.calls import failures
+from oned.model.calls.failures import Failure, internal_error
+from oned.model.calls.registry import Method
+from oned.model.tables.levels import Level
+from oned.resources import directory_users
+from oned.resources.directory_users import Account, Entry
+from oned.transactions.changes import Changes
+from oned.transactions.facts import Current
+
+PATH = "/ldap-login"
+
+LOOKUPS_MAX = 64
+"""Each has its own thread: the loop's shared ones also serve the database and DNS."""
+
+WAITING_MAX = 128
+WAITING_EACH = 48
+"""Calls that wait for the directory, in total and from one address."""
+
+WAIT_SECONDS = 60.0
+
+_BODY_MAX = 16 * 1024
+_NO_USER = -1
+_log = structlog.get_logger()
+
+
+class DirectoryLogins:
+    """Verifies the sessions of LDAP users. One for each server."""
+
+    def __init__(self, services: Services, changes: Changes, leader: Leader) -> None:
+        self._services, self._changes, self._leader = services, changes, leader
+        self._lookups: dict[str, asyncio.Future[Entry | Failure | None]] = {}
+        self._waiting: Counter[str] = Counter()
+
+    async def prepare(self, session: str, address: str, *, for_follower: bool = False) -> None:
+        """Have the directory verify a session that needs it, and tell the authenticator.
+
+        Raises:
+            Failure: the directory or the leader cannot be asked.
+        """
+        services, authenticator = self._services, self._services.authenticator
+        name = authenticator.directory_name(
+            session, services.database.reader, address, again=for_follower
+        )
+        if name is None or services.database.is_removed:
+            return
+        services.call("login", SERVER, Current(services)).require(Level.OPERATIONS, "LDAP")
+        entry = await self._look_up(session, address)
+        account = entry and directory_users.map_groups(services.database.reader, name, entry)
+        if account and not directory_users.is_current(services.database.reader, account):
+            await self._synchronize(session, account, may_forward=not for_follower)
+        user = users.by_name(services.database.reader, name) if account else None
+        authenticator.note_verdict(session, user)
+
+    async def answer_follower(self, request: web.BaseRequest) -> web.Response:
+        """Bring a session's account up to date. The response is empty, or gives the reason."""
+        session, address = await read_short(request, _BODY_MAX), request.remote or ""
+        database = self._services.database
+        try:
+            await self.prepare(session, address, for_follower=True)
+            version = database.table_version(users.KIND.table)
+            caller = self._services.authenticator.caller(  # counts a wrong password
+                session, reader=database.reader, version=version, address=address
+            )
+        except Failure as failure:
+            return web.Response(text=failure.text)
+        except (StorageError, TooManyGuesses) as error:
+            return web.Response(text=str(error))
+        return web.Response(text="" if caller else failures.UNAUTHENTICATED)
+
+    async def _synchronize(self, session: str, account: Account, *, may_forward: bool) -> None:
+        database = self._services.database
+        if database.leads():
+            method = Method.internal("login", partial(directory_users.synchronize, account=account))
+            try:
+                await self._changes.carry_out(method, [], SERVER, lambda: SERVER)
+            except ProposalError:
+                raise internal_error(failures.NO_LEADER) from None
+            return
+        if may_forward:
+            if reason := await self._leader.post(PATH, session.encode(), _NO_USER, is_slow=True):
+                raise internal_error(reason.decode())
+            await self._services.freshness.confirm()
+        if not directory_users.is_current(database.reader, account):
+            raise internal_error("Cannot process request, your account is being updated, try again")
+
+    async def _look_up(self, session: str, address: str) -> Entry | None:
+        """Ask the directory. Concurrent calls of one session share the lookup."""
+        lookup, waiting = self._lookups.get(session), self._waiting
+        is_full = lookup is None and len(self._lookups) >= LOOKUPS_MAX
+        if is_full or waiting.total() >= WAITING_MAX or waiting[address] >= WAITING_EACH:
+            raise internal_error("Cannot process request, too many logins wait for LDAP, try again")
+        if lookup is None:
+            path, result = self._services.config.ldap_file, Future[Entry | Failure | None]()
+            # A daemon, so that a hanging directory cannot delay this server's exit.
+            threading.Thread(
+                target=lambda: result.set_result(_verify(path, session)), daemon=True
+            ).start()
+            lookup = self._lookups[session] = asyncio.wrap_future(result)
+            lookup.add_done_callback(lambda _: self._lookups.pop(session))
+        waiting[address] += 1
+        try:
+            await asyncio.wait([lookup], timeout=WAIT_SECONDS)
+        finally:
+            waiting -= Counter([address])
+        found = lookup.result() if lookup.done() else _unavailable("no answer in time")
+        if isinstance(found, Failure):
+            raise found
+        return found
+
+
+def _verify(path: Path, session: str) -> Entry | Failure | None:
+    name, _, password = session.partition(":")
+    try:
+        from oned.api.ldap import client  # noqa: PLC0415 - most zones never need it
+
+        return client.verify(path, unquote(name), password)
+    except Exception as error:  # noqa: BLE001 - the root of a thread
+        return _unavailable(str(error))
+
+
+def _unavailable(reason: str) -> Failure:
+    _log.error("an LDAP login cannot be checked", error=reason)
+    return internal_error("Cannot process request, LDAP is unavailable: see this server's log")

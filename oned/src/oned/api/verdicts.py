@@ -1,0 +1,33 @@
+"""Remembers the sessions that an LDAP directory has accepted, by their keyed hash."""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from typing import NamedTuple
+from urllib.parse import quote, unquote
+
+from oned.model.pools import names
+
+VERDICTS_MAX = 4096
+
+GRACE_SECONDS = 120.0
+"""A call is authenticated again after each wait, and must not fail as its verdict expires."""
+
+
+class Verdict(NamedTuple):
+    name: str
+    uid: int
+    expires: float
+
+
+class Verdicts(OrderedDict[bytes, Verdict]):
+    def add(self, key: bytes, verdict: Verdict) -> None:
+        self[key] = verdict
+        if len(self) > VERDICTS_MAX:
+            self.popitem(last=False)
+
+
+def account_name(given: str) -> str:
+    """Return the one name for all spellings of a login; empty if no user can have it."""
+    name = quote(unquote(given).lower(), safe="@=,+").lower()
+    return "" if names.check_name(name) else name

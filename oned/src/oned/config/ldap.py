@@ -1,0 +1,124 @@
+"""Reads OpenNebula's ldap_auth.conf: YAML whose keys are Ruby symbols."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+from typing import Annotated, Any, Literal
+
+import msgspec
+import yaml
+from msgspec import Meta, Struct, field
+
+from oned import textfiles
+from oned.errors import ConfigError
+
+SIZE_MAX = 64 * 1024
+
+_Name = Annotated[str, Meta(pattern=r"^[A-Za-z][\w-]*$")]
+_Method = Literal["simple_tls", "start_tls"]
+
+
+class _Strict(Struct, frozen=True, forbid_unknown_fields=True):
+    """A misspelt ``:encryption`` or ``:group`` must not go unnoticed."""
+
+
+class TlsOptions(_Strict, frozen=True):
+    ca_file: str | None = None
+
+
+class Encryption(_Strict, frozen=True):
+    method: _Method
+    tls_options: TlsOptions = field(default_factory=TlsOptions)
+
+
+class Server(_Strict, frozen=True):
+    """One LDAP server. The group mapping is never cached, so its file and timeout are unused."""
+
+    base: str
+    host: str = "localhost"
+    port: Annotated[int, Meta(ge=1, le=65535)] = 389
+    user: str | None = None
+    password: str | None = None
+    auth_method: Literal["simple"] = "simple"
+    encryption: _Method | Encryption | None = None
+    timeout: Annotated[int, Meta(ge=1, le=60)] = 15
+    user_field: _Name = "cn"
+    group: str | None = None
+    group_base: str | None = None
+    group_field: _Name = "member"
+    user_group_field: _Name = "dn"
+    group_admin_group_dn: str | None = None
+    rfc2307bis: bool = True
+    mapping_key: _Name = "GROUP_DN"
+    mapping_default: Annotated[int, Meta(ge=0, lt=2**31)] | None = None
+    mapping_generate: bool = True
+    mapping_filename: str = ""
+    mapping_timeout: int = 0
+
+    def __post_init__(self) -> None:
+        if bool(self.user) != bool(self.password):
+            raise ValueError("give both :user and :password, or neither")
+        if not self.mapping_generate:
+            raise ValueError("mapping files are not supported: set GROUP_DN in the groups")
+
+    @property
+    def tls(self) -> Encryption | None:
+        return Encryption(self.encryption) if isinstance(self.encryption, str) else self.encryption
+
+
+class Directories(Struct, frozen=True):
+    """Each directory is a list of servers that replicate each other."""
+
+    order: list[list[Server]]
+    by_pattern: dict[re.Pattern[str], list[Server]]
+
+    def select(self, name: str) -> tuple[str, list[list[Server]]]:
+        """Return the name to search for, and the directories to search."""
+        for pattern, servers in self.by_pattern.items():
+            if match := pattern.search(name):
+                return (match[1] if pattern.groups else "") or name, [servers]
+        return name, self.order
+
+
+def load(path: Path) -> Directories:
+    """Read the file.
+
+    Raises:
+        ConfigError: it is missing or invalid. The message quotes no password.
+    """
+    try:
+        document = yaml.safe_load(textfiles.read_text(path, SIZE_MAX))
+        return _directories(msgspec.convert(_without_symbols(document), dict[str, Any]))
+    except yaml.YAMLError as error:
+        mark = getattr(error, "problem_mark", None)
+        raise ConfigError(f"{path}:{mark.line + 1 if mark else 1}: invalid YAML") from None
+    except (OSError, RecursionError, ValueError, re.error, msgspec.ValidationError) as error:
+        raise ConfigError(f"{path}: {error}") from None
+
+
+def _directories(document: dict[str, Any]) -> Directories:
+    def servers(names: Any) -> list[Server]:
+        if isinstance(names, (dict, list)):
+            members = names.values() if isinstance(names, dict) else names
+            return [server for each in members for server in servers(each)]
+        if names not in document:
+            raise ValueError(f"the server {names!r} is not defined")
+        return [msgspec.convert(document[names], Server, strict=False)]
+
+    order = msgspec.convert(document.get("order") or [], list[Any])
+    patterns = msgspec.convert(document.get("match_user_regex") or {}, dict[str, Any])
+    if bool(order) == bool(patterns):
+        raise ValueError("give either :order or :match_user_regex")
+    return Directories(
+        [servers(each) for each in order],
+        {re.compile(text, re.IGNORECASE): servers(each) for text, each in patterns.items()},
+    )
+
+
+def _without_symbols(value: Any, key: str = "") -> Any:
+    if isinstance(value, dict):
+        plain = {str(name).removeprefix(":"): it for name, it in value.items()}
+        return {name: _without_symbols(it, name) for name, it in plain.items()}
+    is_symbol = isinstance(value, str) and key in {"auth_method", "encryption", "method"}
+    return value.removeprefix(":") if is_symbol else value

@@ -1,0 +1,43 @@
+"""ldap_auth.conf is read as OpenNebula reads it, and mistakes are named."""
+
+import pytest
+
+from oned.config import ldap
+from oned.errors import ConfigError
+
+SERVER = "a:\n  :base: dc=example\n  :auth_method: :simple\n  :user: u\n  :password: hush\n"
+ORDER = ":order: [a]\n"
+
+
+@pytest.fixture
+def load(tmp_path):
+    def read(text):
+        (tmp_path / "ldap_auth.conf").write_text(text)
+        return ldap.load(tmp_path / "ldap_auth.conf")
+
+    return read
+
+
+def test_a_pattern_selects_the_server_and_the_name(load):
+    directories = load(SERVER + ':match_user_regex:\n  "^(.*)@orgA$": a\n')
+    name, [[server]] = directories.select("joe@orga")
+    assert (name, server.base, server.mapping_default) == ("joe", "dc=example", None)
+    assert directories.select("joe") == ("joe", [])
+
+
+@pytest.mark.parametrize(
+    ("rest", "cause"),
+    [
+        ("", "either :order or"),
+        (":order: [b]", "'b' is not defined"),
+        ("  :encrypton: :start_tls\n" + ORDER, "encrypton"),
+        ("  :encryption: :ssl\n" + ORDER, "encryption"),
+        ("  :mapping_generate: false\n" + ORDER, "mapping files"),
+        ("  :port: 70000\n" + ORDER, "port"),
+        ("  :password: 'hush", "invalid YAML"),
+    ],
+)
+def test_errors_name_the_cause_but_no_password(load, rest, cause):
+    with pytest.raises(ConfigError, match=cause) as caught:
+        load(SERVER + rest)
+    assert "hush" not in str(caught.value)
