@@ -34,7 +34,7 @@ watchNamespaces: []
 allowed:
   # allowed.images: images of servers, beside onedImage in every version.
   images: []
-  # allowed.secrets: Secrets of the zone's namespace, for certificates, passwords, spec.config, S3 and SSH keys and pulling images.
+  # allowed.secrets: Secrets of the zone's namespace, for certificates, passwords, spec.config, LDAP, S3 and SSH keys and pulling images.
   secrets: ["onezone-*"]
   # allowed.configMaps: ConfigMaps of the zone's namespace with hook scripts, which run in the servers' pods.
   configMaps: ["onezone-*"]

@@ -96,6 +96,11 @@ def test_the_name_of_a_zone_mounts_no_foreign_ssh_key(listed: str, *, is_allowed
     assert (isinstance(step, Wait) and step.reason == NOT_ALLOWED) is not is_allowed
 
 
+@pytest.mark.parametrize(("name", "is_allowed"), [("onezone-ldap", True), ("payments", False)])
+def test_the_ldap_secret_must_be_listed(name: str, *, is_allowed: bool):
+    assert is_refused({"ldap": {"secretRef": {"name": name}}}, Allowed()) is not is_allowed
+
+
 def references(model: type[BaseModel], path: str = "spec") -> set[str]:
     """Paths of all fields of a model that name another object, a bucket or an image."""
     found = set()
@@ -128,6 +133,7 @@ def test_no_field_that_names_something_is_forgotten():
         "spec.imagePullSecrets",
         "spec.credentialsSecretRef",
         "spec.hooks.configMapRef",
+        "spec.ldap.secretRef",
         "spec.tls.secretRef",
         "spec.tls.issuerRef",
         "spec.scheduling.priorityClassName",

@@ -116,6 +116,7 @@ TLS_PRIVATE_KEY: Final = "tls.key"
 TLS_KEYS: Final = (TLS_CERTIFICATE_KEY, TLS_PRIVATE_KEY, AUTHORITY_KEY)
 """What a server reads of the Secret of its API's certificate."""
 
+LDAP_DIRECTORY: Final = "/etc/one/ldap"
 TLS_DIRECTORY: Final = "/etc/one/tls"
 
 SSH_PRIVATE_KEY: Final = "id_ed25519"

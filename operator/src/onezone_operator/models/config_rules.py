@@ -25,6 +25,7 @@ _OWNED = {
     "DB/BACKEND": "use spec.database.backend",
     "FEDERATION": "it identifies the zone and its servers",
     "HM_MAD": "use spec.events",
+    "LDAP_AUTH_CONF": "use spec.ldap",
     "LOG/DEBUG_LEVEL": "use spec.logLevel",
     "LOG/SYSTEM": "pods log to standard error",
     **dict.fromkeys(

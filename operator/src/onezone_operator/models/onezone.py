@@ -13,6 +13,7 @@ from pydantic import ConfigDict, Field, WithJsonSchema
 from onezone_operator.models.backups import BackupSchedule, Bootstrap
 from onezone_operator.models.base import Model, Name, map_list, rules, unchanged
 from onezone_operator.models.hooks import Events, Hooks
+from onezone_operator.models.ldap import Ldap
 from onezone_operator.models.networkpolicy import NetworkPolicy
 from onezone_operator.models.onegate import OneGate
 from onezone_operator.models.quantity import Quantity
@@ -391,6 +392,9 @@ class OneZoneSpec(Model):
 
     tls: Tls = Field(default_factory=Tls)
     """HTTPS for clients."""
+
+    ldap: Ldap | None = None
+    """Logins with the passwords and groups of an LDAP directory."""
 
     hooks: Hooks = Field(default_factory=Hooks)
     """Scripts for hooks."""

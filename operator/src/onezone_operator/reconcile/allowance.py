@@ -93,6 +93,8 @@ def _uses(spec: OneZoneSpec, default_image: str) -> Iterator[Use]:
         yield Use("spec.imagePullSecrets", reference.name, "secrets")
     if spec.credentials_secret_ref is not None:
         yield Use("spec.credentialsSecretRef", spec.credentials_secret_ref.name, "secrets")
+    if spec.ldap is not None:
+        yield Use("spec.ldap.secretRef", spec.ldap.secret_ref.name, "secrets")
     if spec.hooks.config_map_ref is not None:
         yield Use("spec.hooks.configMapRef", spec.hooks.config_map_ref.name, "config_maps")
     yield from _tls_uses(spec)

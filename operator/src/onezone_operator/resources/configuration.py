@@ -48,7 +48,7 @@ def render_oned_conf(
         secret_version: of the Secret that holds the complete file. It goes into the first line, so
             that the ConfigMap alone determines the pod template.
     """
-    plain: list[str] = []
+    plain = _ldap(zone, settings)
     vectors: dict[tuple[str, int], list[str]] = {}
     for setting in settings:
         if isinstance(setting.value, str):
@@ -100,6 +100,15 @@ RAFT_FOLLOWER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "follower {route} {na
 def _onegate(zone: OneZone) -> str:
     gate = zone.spec.one_gate
     return f'ONEGATE_ENDPOINT = "{gate.endpoint}"\n' if gate else ""
+
+
+def _ldap(zone: OneZone, settings: Sequence[Setting]) -> list[str]:
+    if zone.spec.ldap is None:
+        return []
+    lines = [f'LDAP_AUTH_CONF = "{naming.LDAP_DIRECTORY}/ldap_auth.conf"']
+    if zone.spec.ldap.create_users and all(it.path != "DEFAULT_AUTH" for it in settings):
+        lines.append('DEFAULT_AUTH = "ldap"')
+    return lines
 
 
 def _api_tls(zone: OneZone) -> str:

@@ -121,6 +121,7 @@ def _container(zone: OneZone) -> dict[str, Any]:
             *_mounts(),
             *_tls_mounts(zone),
             *_hook_mounts(zone),
+            *_ldap_mounts(zone),
             {"name": "ssh", "mountPath": naming.SSH_DIRECTORY, "readOnly": True},
             {
                 "name": "token",
@@ -233,6 +234,7 @@ def _volumes(zone: OneZone) -> list[dict[str, Any]]:
         },
         *_tls_volumes(zone),
         *_hook_volumes(zone),
+        *_ldap_volumes(zone),
         # Optional: a server that cannot reach hosts still has to vote and answer.
         {"name": "ssh", "secret": {"secretName": ssh, "defaultMode": 0o440, "optional": True}},
         {"name": "token", "projected": {"defaultMode": 0o440, "sources": _token_sources()}},
@@ -279,6 +281,19 @@ def _hook_volumes(zone: OneZone) -> list[dict[str, Any]]:
     # Optional: a missing script fails its hook, and must not keep the zone from starting.
     scripts = {"name": reference.name, "defaultMode": 0o555, "optional": True}
     return [{"name": "hooks", "configMap": scripts}]
+
+
+def _ldap_mounts(zone: OneZone) -> list[dict[str, Any]]:
+    mount = {"name": "ldap", "mountPath": naming.LDAP_DIRECTORY, "readOnly": True}
+    return [mount] if zone.spec.ldap else []
+
+
+def _ldap_volumes(zone: OneZone) -> list[dict[str, Any]]:
+    if zone.spec.ldap is None:
+        return []
+    # Optional: without the Secret, only LDAP logins fail.
+    secret = {"secretName": zone.spec.ldap.secret_ref.name, "defaultMode": 0o440, "optional": True}
+    return [{"name": "ldap", "secret": secret}]
 
 
 def _token_sources() -> list[dict[str, Any]]:

@@ -72,6 +72,7 @@ def build_policies(
             _rule((_SSH_PORT,)),
             *_to_stores(restored_from),
             *_from_hooks(zone),
+            *([_rule(tuple(zone.spec.ldap.ports))] if zone.spec.ldap else []),
         ],
     }
     backups = {
