@@ -101,7 +101,7 @@ SLOW = (
     Part(
         "faults",
         (
-            *_files("proof/tests", "chaos fuzz hostile"),
+            *_files("proof/tests", "chaos fuzz hostile tenants"),
             "tests/benchmarks/",
             *_files("oned/tests/processes", "disk_trouble leader_killed_twenty_times"),
             *_files("oned/tests/processes", "certificates_rotate upgrade_of_a_running_zone"),
