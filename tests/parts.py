@@ -161,7 +161,7 @@ SLOW = (
     Part(
         "networks",
         (
-            *_files("tests/cloud", "firewall tenant_networks vlan_kernel"),
+            *_files("tests/cloud", "firewall routers tenant_networks vlan_kernel"),
             "tests/cloud/test_network_contract.py::*[real-",
         ),
         needs=("host lab", "Open vSwitch", "Debian guest"),
