@@ -12,7 +12,7 @@ CPUS := $(shell nproc)
 # Servers and tests start hundreds of times, each time faster when Python keeps what it compiled.
 unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
-.PHONY: help run stop test-all deps prepare up cloud hosts cloud-down down test test-databases lint unit integration e2e sim mutants exhaust chaos chaos-cloud bench bench-compare bench-cloud bench-migration bench-scale bench-operator image package sbom lock crds tables docs check-generated failover soak
+.PHONY: help run stop test-all deps prepare up cloud hosts cloud-down down test test-databases lint unit integration e2e sim mutants exhaust chaos chaos-cloud bench bench-compare bench-cloud bench-migration bench-firewall bench-scale bench-operator image package sbom lock crds tables docs check-generated failover soak
 
 help:             ## list the verbs
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)

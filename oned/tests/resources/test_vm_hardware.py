@@ -10,6 +10,7 @@ from inventory import Inventory
 from lxml import etree
 
 from lab.goprograms import NotBuilt
+from oned.config import parse_config
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.hosts import Host
@@ -136,6 +137,12 @@ def test_a_machine_that_cannot_start_is_refused(inventory):
     for text, reason in REFUSED.items():
         with pytest.raises(Failure, match=reason):
             inventory.vm(text, ONEADMIN)
+
+
+def test_a_list_of_restrictions_written_for_0_2_also_covers_raw_xml(inventory):
+    inventory.config = parse_config("VM_RESTRICTED_ATTR = EMULATOR")
+    with pytest.raises(Failure, match="restricted attribute RAW/DATA"):
+        inventory.vm(raw("<pm/>"))
 
 
 def test_raw_xml_and_limits_are_for_oneadmin(inventory):

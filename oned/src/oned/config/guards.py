@@ -36,7 +36,6 @@ _PATHS = {
     RESTRICTED_SUFFIX: (r"[A-Z0-9_]+(/([A-Z0-9_]+|\*))?", "NAME, VECTOR/NAME or VECTOR/*"),
     ENCRYPTED_SUFFIX: (r"[A-Z0-9_]+(/[A-Z0-9_]+)?", "NAME or VECTOR/NAME"),
 }
-_HOST_ACCESS = ("EMULATOR", "RAW/DATA")
 _DEFAULT_STAYS = "the default list stays in force"
 
 
@@ -63,20 +62,13 @@ def read_lists(
                 findings.slip(line, f'{name} = "{path}": {problem}; {_DEFAULT_STAYS}')
                 incomplete.add(name)
         lists[resource] = (*paths, *(missing if name in incomplete else ()))
-        if lacking := [
-            it for it in _HOST_ACCESS if it in default and _is_open(it, lists[resource])
-        ]:
+        if "EMULATOR" in default and "EMULATOR" not in lists[resource]:
             findings.note(
                 attributes.line(name),
-                f"{name} replaces the default list and lacks {' and '.join(lacking)}: any user"
+                f"{name} replaces the default list and lacks EMULATOR: any user"
                 " can choose the program that a host runs",
             )
     return lists
-
-
-def _is_open(path: str, restricted: tuple[str, ...]) -> bool:
-    vector = path.partition("/")[0]
-    return {path, vector, f"{vector}/*"}.isdisjoint(restricted)
 
 
 def _read_paths(attributes: Template, name: str, findings: Findings) -> dict[str, int]:

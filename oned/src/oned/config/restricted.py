@@ -40,3 +40,6 @@ VNET = (
     *("QINQ_TYPE", "CLUSTER_IDS", "EXTERNAL"),
     *_items("AR", *_LINK),
 )
+
+IMPLIED = {"SAFE_DIRS": "SAFE_ADDRESSES", "EMULATOR": "RAW/DATA"}
+"""Restricting one also restricts the other, which a list written for 0.2 had no need to name."""

@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import TypeVar
 
+from oned.config.restricted import IMPLIED
 from oned.model.access import rules as access_rules
 from oned.model.access.acl import IN_CLUSTERS
 from oned.model.access.permissions import Right
@@ -229,8 +230,7 @@ def restricted(call: Call, kind: Kind) -> tuple[str, ...]:
     if call.caller.is_admin:
         return ()
     names = call.config.restricted_attributes.get(kind.setting_prefix, ())
-    # The list in an oned.conf of 0.2 cannot name SAFE_ADDRESSES, which must not be left open.
-    return (*names, "SAFE_ADDRESSES") if "SAFE_DIRS" in names else names
+    return (*names, *[implied for name, implied in IMPLIED.items() if name in names])
 
 
 def check_restricted_over(call: Call, kind: Kind, extra: Template, base: Template) -> None:
