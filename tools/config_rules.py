@@ -13,7 +13,7 @@ from typing import Any
 
 import commands
 
-from oned.config import guards, kinds, names, settings
+from oned.config import declarations, guards, kinds, names, settings
 from oned.template import types
 from oned.template.ranks import RANK
 from onezone_operator.models.config_rules import Rule, find_owner
@@ -75,14 +75,16 @@ def render_rules() -> str:
 
 def _declared(group: type[Any], prefix: str = "") -> Iterator[tuple[str, Rule]]:
     for field in fields(group):
-        match field.metadata.get(settings.METADATA):
-            case settings.Single(name) | settings.Section(name) if find_owner(prefix + name):
+        match field.metadata.get(declarations.METADATA):
+            case declarations.Single(name) | declarations.Section(name) if find_owner(
+                prefix + name
+            ):
                 yield name, Rule()
-            case settings.Single(name, kind):
+            case declarations.Single(name, kind):
                 yield name, _rule(name, kind).model_copy(update={"is_secret": not field.repr})
-            case settings.Section(name, inner):
+            case declarations.Section(name, inner):
                 yield name, Rule(items=dict(_declared(inner, f"{name}/")))
-            case settings.Group(inner):
+            case declarations.Group(inner):
                 yield from _declared(inner)
             case _:
                 pass

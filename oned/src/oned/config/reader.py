@@ -11,17 +11,14 @@ from typing import Any
 
 from oned import textfiles
 from oned.config import guards, kinds, names
+from oned.config.declarations import METADATA, Group, Section, Single
 from oned.config.findings import Findings
 from oned.config.settings import (
     DEFAULT_ENCRYPTED,
     DEFAULT_RESTRICTED,
     ENCRYPTED_SUFFIX,
-    METADATA,
     RESTRICTED_SUFFIX,
     Config,
-    Group,
-    Section,
-    Single,
 )
 from oned.errors import ConfigError, TemplateError
 from oned.template import Template, Vector

@@ -1,0 +1,59 @@
+"""Ties the fields of settings classes to attributes of oned.conf."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any
+
+from oned.config import kinds
+
+METADATA = "oned.conf"
+
+
+@dataclass(frozen=True, slots=True)
+class Single:
+    """A plain attribute, or one item of a section."""
+
+    name: str
+    kind: kinds.Kind
+    lenient: bool = False
+    """A wrong value is a slip, not an error, because earlier releases ignored the attribute."""
+
+
+@dataclass(frozen=True, slots=True)
+class Section:
+    """A vector attribute; an optional one is absent unless it is given."""
+
+    name: str
+    settings: type[Any]
+    optional: bool = False
+    required: tuple[str, ...] = ()
+    """Items that an optional section cannot do without."""
+
+
+@dataclass(frozen=True, slots=True)
+class Group:
+    """Plain attributes that belong together here and stand alone in oned.conf."""
+
+    settings: type[Any]
+
+
+def single(name: str, kind: kinds.Kind, default: Any, *, repr: bool = True) -> Any:  # noqa: A002
+    return field(default=default, repr=repr, metadata={METADATA: Single(name, kind)})
+
+
+def lenient(name: str, kind: kinds.Kind, default: Any) -> Any:
+    return field(default=default, metadata={METADATA: Single(name, kind, lenient=True)})
+
+
+def section(name: str, settings: type[Any]) -> Any:
+    return field(default_factory=settings, metadata={METADATA: Section(name, settings)})
+
+
+def optional(name: str, settings: type[Any], *required: str) -> Any:
+    section = Section(name, settings, optional=True, required=required)
+    return field(default=None, metadata={METADATA: section})
+
+
+def group(settings: type[Any]) -> Any:
+    return field(default_factory=settings, metadata={METADATA: Group(settings)})
