@@ -39,6 +39,7 @@ ELSEWHERE |= {"arping", "cat", "curl", "echo", "install", "grep", "ip", "mkdir",
 ELSEWHERE |= {"dpkg", "journalctl", "openssl", "pytest", "python3", "ruff", "scp", "systemctl"}
 ELSEWHERE |= {"apt", "printf", "useradd", "ssh", "ssh-copy-id", "ssh-keyscan", "pip", "su"}
 ELSEWHERE |= {"ceph", "rbd", "ssh-keygen", "test"}
+ELSEWHERE |= {"ansible-inventory", "ansible-playbook", "cd", "terraform"}
 """Programs of others: the end-to-end tests use them, this test does not know their options."""
 
 
@@ -60,7 +61,7 @@ def commands(path: Path) -> list[str]:
 def words_of(line: str) -> list[str]:
     """The words of a simple command, without assignments in front and pipes behind."""
     words = shlex.split(line.split(" | ", maxsplit=1)[0].split(" > ", maxsplit=1)[0])
-    while words and re.fullmatch(r"[A-Z_]+=.*", words[0]):
+    while words and re.fullmatch(r"\w+=.*|sudo", words[0]):
         words.pop(0)
     return words
 
