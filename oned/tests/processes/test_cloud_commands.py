@@ -291,7 +291,7 @@ def test_life_of_a_vm(sh):
     shown = sh(f"onevm show {vm}")
     assert titles(shown) == [
         *("VIRTUAL MACHINE n INFORMATION", "VIRTUAL MACHINE MONITORING", "PERMISSIONS"),
-        *("VM DISKS", "VM NICS", "VIRTUAL MACHINE HISTORY", "VIRTUAL MACHINE TEMPLATE"),
+        *("VM DISKS", "VM NICS", "SECURITY", "VIRTUAL MACHINE HISTORY", "VIRTUAL MACHINE TEMPLATE"),
     ]
     assert re.findall(r" node +(\S+)", shown) == ["poweroff", "poweroff-h", "terminate-"]
     assert "\nSTATE               : DONE\n" in shown
