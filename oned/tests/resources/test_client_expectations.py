@@ -74,3 +74,11 @@ def test_a_backup_datastore_is_a_dummy_and_stays_empty(inventory):
 def test_no_backup_datastore_is_stored_for_older_servers():
     with pytest.raises(Failure, match="A backup datastore"):
         Known(Level.VMS)(ONEADMIN, "one.datastore.allocate", TemplateArgument.parse(BACKUPS), -1)
+
+
+def test_terraform_adds_context_items_in_a_second_vector(inventory):
+    vm = inventory.vm("CONTEXT=[A=1, B=1]")
+    sent = TemplateArgument.parse("CONTEXT=[A=1, B=1] CONTEXT=[B=2, C=2]")
+    inventory(ALICE, "one.vm.updateconf", vm.oid, sent, 0)
+    shown = etree.fromstring(inventory(ALICE, "one.vm.info", vm.oid, False))
+    assert [shown.findtext(f"TEMPLATE/CONTEXT/{key}") for key in "ABC"] == ["1", "2", "2"]

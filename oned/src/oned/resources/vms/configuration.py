@@ -67,6 +67,10 @@ def update(run: Run, given: Template, *, appends: bool) -> None:
 def _relevant(run: Run, given: Template, shown: Template) -> Template:
     """Clients send a VM's whole TEMPLATE, and may have other changes in it for other methods."""
     kept = Template.stored(each for each in given if each.name in _CHECKED)
+    if len(contexts := kept.vectors("CONTEXT")) > 1:
+        # Terraform sends its first items in a second vector, after those from the VM's template.
+        kept.remove("CONTEXT")
+        kept.add("CONTEXT", Vector({key: it for each in contexts for key, it in each.items()}))
     others = [it for it in given.names() if it not in kept and given.values(it) != shown.values(it)]
     message = f"updateconf changes only {', '.join(NAMES)}"
     if given and not kept:
