@@ -150,3 +150,14 @@ def test_a_nic_without_leases_outlives_its_network(zone):
     zone.call("vn.delete", 0)
     zone.router("detachnic", 0)
     assert not PORTS.find(zone.known)
+
+
+def test_a_network_name_is_looked_up_among_the_callers_networks(zone):
+    zone.call("vrouter.allocate", parse("NAME=r"), caller=ALICE)
+    with pytest.raises(Failure, match="does not own a network"):
+        zone.router("attachnic", parse("NIC=[NETWORK=n]"))
+    zone.router("attachnic", parse("NIC=[NETWORK=n]"), caller=ONEADMIN)
+    assert zone.shown("vrouter", 0, "//NIC/NETWORK_ID") == ["0"]
+    zone.call("vn.delete", 0)
+    zone.router("detachnic", 0)
+    assert not zone.shown("vrouter", 0, "//NIC")

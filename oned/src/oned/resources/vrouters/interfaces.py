@@ -39,7 +39,10 @@ def add(draft: Draft, router: VirtualRouter, given: Items) -> Vector:
         raise internal_error("Virtual Router is incompatible with auto mode")
     if "NETWORK" not in nic and "NETWORK_ID" not in nic:
         raise internal_error("A NIC of a virtual router needs NETWORK or NETWORK_ID")
-    network = draft.edit(Network, references.find_id(call, Network.KIND, nic, router.uid))
+    # As in OpenNebula, a bare name means the caller's network if there is one.
+    own = objects.named(call.reader, Network.KIND, nic.get("NETWORK", ""), call.caller.uid)
+    uid = router.uid if own is None else call.caller.uid
+    network = draft.edit(Network, references.find_id(call, Network.KIND, nic, uid))
     call.authorize(needs(Right.USE, network, Network.KIND))
     number = max((int(it["NIC_ID"]) for it in router.nics), default=-1) + 1
     nic |= {"NIC_ID": str(number), "NETWORK": network.name, "NETWORK_ID": str(network.oid)}
