@@ -28,6 +28,7 @@
         name: web
         template: |
           CPU = 0.5
+          VCPU = 1
           MEMORY = 512
           DISK = [ IMAGE = web ]
           NIC = [ NETWORK = web ]
