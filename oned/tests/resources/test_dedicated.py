@@ -308,3 +308,10 @@ def test_nothing_is_accepted_until_all_servers_know_it():
         for text in (CORE, GPU):
             with pytest.raises(Failure, match="level"):
                 known(ONEADMIN, "one.vm.allocate", parse(f"CPU=1 MEMORY=64 {text}"), True)
+
+
+def test_a_dummy_host_gives_out_devices_without_a_filter(zone):
+    zone.admin("cluster.update", 0, parse('PCI_FILTER=""'), 1)
+    zone.set("IM_MAD=dummy VM_MAD=dummy")
+    zone.run(GPU)
+    assert zone.shown(".//PCI/VMID", "host") == ["0"]

@@ -3,6 +3,7 @@
 import pytest
 from test_life_cycle import Cloud
 
+from oned.controller.drivers import dummy
 from oned.model.calls.failures import Failure
 from oned.model.vm_states import State
 from oned.resources.vms import guest_commands
@@ -83,7 +84,25 @@ def test_recover_never_starts_a_command_again(cloud):
     ],
 )
 def test_bad_input_is_refused(cloud, command, stdin, message):
-    cloud.answer("exec")  # as a dummy host does
+    cloud.known.decide(guest_commands.record, started(cloud), ENDED)
     assert shown(cloud) == "DONE"
     with pytest.raises(Failure, match=message):
         cloud.admin("vm.exec", 0, command, stdin)
+
+
+async def test_a_command_on_a_dummy_host_can_be_cancelled_or_awaited(cloud, monkeypatch):
+    monkeypatch.setattr(dummy, "_COMMAND_SECONDS", 0)
+    host = dummy.DummyConnection("host")
+
+    async def run(action):
+        cloud.answer(action, details=(await host.run(cloud.order().order, print))["details"])
+
+    await run("exec")
+    cloud.admin("vm.cancelexec", 0)
+    await run("exec-cancel")
+    assert shown(cloud) == "CANCELLED"
+    cloud.admin("vm.retryexec", 0)
+    await run("exec")
+    result = await host.ask({"query": "command"})
+    cloud.known.decide(guest_commands.record, RUNNING.get(cloud.known, 0), result)
+    assert (shown(cloud), shown(cloud, "RETURN_CODE")) == ("DONE", "0")

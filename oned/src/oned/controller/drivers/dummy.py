@@ -9,11 +9,17 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Callable
 
+from oned.agent.actions.guest_commands import Ending
 from oned.agent.inventory import Device, Inventory, Node
 from oned.agent.protocol import Order, Query, Report, Result, Space, Token
 from oned.agent.usage import Usage
 
 IMAGE_MB = 1024
+_REMOVE_SECONDS = 0.3
+"""Ansible's one_image crashes unless its first poll still finds a deleted image, in DELETE."""
+_COMMAND_SECONDS = 2.0
+"""Long enough for a client to cancel a command in a guest."""
+_DETAILS: dict[str, dict[str, int]] = {"exec": {"pid": 1}, "exec-cancel": {"killed": True}}
 _CPU = 8 * 100
 _MEMORY_KB = 16 * 1024 * 1024
 _SPACE = Space(total_mb=1024 * 1024, used_mb=0, free_mb=1024 * 1024)
@@ -65,11 +71,19 @@ class DummyConnection:
             return Result(outcome="done", format=disk["format"], size_mb=disk["size_mb"])
         if work["action"] in {"boot", "shutdown", "destroy"}:
             return Result(outcome="done", running=work["action"] == "boot")
+        if work["action"] == "remove":
+            await asyncio.sleep(_REMOVE_SECONDS)
+        if details := _DETAILS.get(work["action"]):
+            return Result(outcome="done", details={**details})
         return Result(outcome="done")
 
     async def ask(self, query: Query) -> Result:
         if query["query"] == "stat":
             return Result(outcome="done", size_mb=IMAGE_MB)
+        if query["query"] == "command":
+            await asyncio.sleep(_COMMAND_SECONDS)
+            ending = Ending(code="0", stdout=[], stderr=[], is_truncated=False)
+            return Result(outcome="done", details={**ending})
         return Result(outcome="done", space=_SPACE.copy())
 
     async def reports(

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
+from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
 from oned.resources.clusters import Cluster
 from oned.resources.dedication_settings import Settings, is_for_pinned_vms
@@ -95,6 +96,8 @@ def _fit(
     others, wanted = {row.vm: row for row in rows}, numa.topology(vm)
     own = Booking.parse(others.pop(vm.oid).body if vm.oid in others else "")
     settings = Settings.read(host.template, call.view(Cluster, host.cluster_id).template)
+    if host.vm_mad == DUMMY and not settings.filters:  # It has no device of its own to protect.
+        settings = settings._replace(filters=((),))
     free = Occupancy(inventory.load(call, host.oid), settings, others.values())
     if fixed:
         fitting.claim_cells(free, wanted, fixed.cells)

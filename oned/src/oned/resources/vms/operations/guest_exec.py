@@ -69,8 +69,8 @@ class Exec(Operation):
         if isinstance(pid := result.get("details", {}).get("pid"), int):
             guest_commands.show(vm, PID=str(pid))
             draft.put(RUNNING, RunningCommand(vm.oid, run.call.fresh[-12:], pid))
-        else:  # a dummy host
-            guest_commands.end(draft, vm, "DONE", RETURN_CODE="0", STDOUT="", STDERR="")
+        else:
+            guest_commands.fail(draft, vm, "The host's answer is invalid")
         return COMMIT
 
     def retry(self, _run: Run) -> Next:
