@@ -330,6 +330,42 @@ spec:
                 default:
                   enabled: false
                   authorityOverlapSeconds: 3600
+              ldap:
+                description: Logins with the passwords and groups of an LDAP directory.
+                required:
+                - secretRef
+                type: object
+                properties:
+                  secretRef:
+                    description: A Secret with the key ldap_auth.conf and any CA files that it names.
+                      The chart's allowed.secrets must list it. Changes apply without a restart.
+                    required:
+                    - name
+                    type: object
+                    properties:
+                      name:
+                        description: Its name.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                  createUsers:
+                    default: true
+                    description: Create a user at the first login. DEFAULT_AUTH in spec.config overrides
+                      this.
+                    type: boolean
+                  ports:
+                    default:
+                    - 389
+                    - 636
+                    description: The directory's TCP ports, which spec.networkPolicy lets the servers
+                      reach at any address.
+                    maxItems: 8
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    items:
+                      maximum: 65535
+                      minimum: 1
+                      type: integer
               hooks:
                 description: Scripts for hooks.
                 type: object
@@ -357,6 +393,22 @@ spec:
                     type: boolean
                 default:
                   enabled: false
+              oneGate:
+                description: Serve OneGate on port 5030, which CONTEXT/TOKEN needs.
+                required:
+                - endpoint
+                type: object
+                properties:
+                  endpoint:
+                    description: The URL that guests call. It must lead to port 5030 of the zone's Service.
+                    maxLength: 255
+                    pattern: ^https?://[-A-Za-z0-9._:/\[\]]+$
+                    type: string
+                  nodePort:
+                    maximum: 65535
+                    minimum: 1
+                    type: integer
+                    description: A fixed node port, unless spec.endpoint.type is ClusterIP.
               networkPolicy:
                 description: Who may reach the servers.
                 type: object
@@ -638,6 +690,141 @@ spec:
                                 type: string
                   eventsFrom:
                     description: 'Who may subscribe to events, if spec.events is enabled. Empty: nobody.'
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    items:
+                      description: Pods by their labels and their namespaces', or addresses.
+                      type: object
+                      x-kubernetes-validations:
+                      - message: a peer needs ipBlock alone, or podSelector and namespaceSelector or one
+                          of them
+                        rule: has(self.ipBlock) != (has(self.podSelector) || has(self.namespaceSelector))
+                      properties:
+                        podSelector:
+                          description: 'Pods: of the OneZone''s namespace, or of those that namespaceSelector
+                            selects.'
+                          type: object
+                          properties:
+                            matchLabels:
+                              description: Labels with exactly these values.
+                              maxProperties: 32
+                              type: object
+                              additionalProperties:
+                                maxLength: 63
+                                pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                type: string
+                            matchExpressions:
+                              description: Other conditions.
+                              maxItems: 32
+                              type: array
+                              x-kubernetes-list-type: atomic
+                              items:
+                                description: One condition on labels.
+                                required:
+                                - key
+                                - operator
+                                type: object
+                                x-kubernetes-validations:
+                                - message: In and NotIn need values, Exists and DoesNotExist have none
+                                  rule: (self.operator == 'In' || self.operator == 'NotIn') == (has(self.values)
+                                    && size(self.values) > 0)
+                                properties:
+                                  key:
+                                    description: Key of the label.
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  operator:
+                                    description: How its value is compared.
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                    type: string
+                                  values:
+                                    description: Values of In and NotIn.
+                                    maxItems: 32
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      maxLength: 63
+                                      pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                      type: string
+                        namespaceSelector:
+                          description: 'Namespaces: all their pods, or those that podSelector selects.'
+                          type: object
+                          properties:
+                            matchLabels:
+                              description: Labels with exactly these values.
+                              maxProperties: 32
+                              type: object
+                              additionalProperties:
+                                maxLength: 63
+                                pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                type: string
+                            matchExpressions:
+                              description: Other conditions.
+                              maxItems: 32
+                              type: array
+                              x-kubernetes-list-type: atomic
+                              items:
+                                description: One condition on labels.
+                                required:
+                                - key
+                                - operator
+                                type: object
+                                x-kubernetes-validations:
+                                - message: In and NotIn need values, Exists and DoesNotExist have none
+                                  rule: (self.operator == 'In' || self.operator == 'NotIn') == (has(self.values)
+                                    && size(self.values) > 0)
+                                properties:
+                                  key:
+                                    description: Key of the label.
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  operator:
+                                    description: How its value is compared.
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                    type: string
+                                  values:
+                                    description: Values of In and NotIn.
+                                    maxItems: 32
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      maxLength: 63
+                                      pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                      type: string
+                        ipBlock:
+                          description: Addresses.
+                          required:
+                          - cidr
+                          type: object
+                          properties:
+                            cidr:
+                              description: The network, 192.0.2.0/24 or 2001:db8::/64.
+                              format: cidr
+                              maxLength: 43
+                              type: string
+                            except:
+                              description: Networks within it that are left out.
+                              maxItems: 32
+                              type: array
+                              x-kubernetes-list-type: atomic
+                              items:
+                                format: cidr
+                                maxLength: 43
+                                type: string
+                  oneGateFrom:
+                    description: 'Who may call OneGate, if spec.oneGate is set: the guests'' networks.
+                      Empty: everybody.'
                     maxItems: 32
                     type: array
                     x-kubernetes-list-type: atomic
