@@ -73,6 +73,17 @@ def unconnected(vm: Vm) -> list[Vector]:
     return [nic for nic in vm.spec.vectors("NIC") if "NETWORK_ID" not in nic]
 
 
+def is_automatic(vm: Vm, given: Mapping[str, str]) -> bool:
+    """Whether the scheduler is to choose a NIC's network."""
+    nic = {**hardware.section(vm, "NIC_DEFAULT"), **given}
+    return nic.get("NETWORK_MODE") == "auto" and not (nic.get("NETWORK") or nic.get("NETWORK_ID"))
+
+
+def add_unconnected(draft: Draft, vm: Vm, given: dict[str, str]) -> None:
+    """Add an automatic NIC to a VM whose other NICs are connected."""
+    vm.spec.add("NIC", Vector(_first(draft, vm, _next_id(with_aliases(vm), "NIC_ID"), given)))
+
+
 def connect(draft: Draft, vm: Vm, number: int, network_id: int) -> Vector:
     """Give an unconnected NIC its network and lease, and return it."""
     old = next((nic for nic in unconnected(vm) if nic["NIC_ID"] == str(number)), None)
@@ -128,7 +139,7 @@ def _alias(  # noqa: PLR0917
 def _first(draft: Draft, vm: Vm, number: int, given: dict[str, str]) -> dict[str, str]:
     """Resolve a NIC of a new VM, unless the scheduler is to choose its network."""
     nic = {**hardware.section(vm, "NIC_DEFAULT"), **given}
-    if nic.get("NETWORK_MODE") != "auto" or nic.get("NETWORK") or nic.get("NETWORK_ID"):
+    if not is_automatic(vm, given):
         return _nic(draft, vm, number, given)
     with checks.within(f"NIC {number}"):
         bandwidth.check(nic)
@@ -173,7 +184,9 @@ def networks(call: Call, vm: Vm) -> list[Network]:
 def _network(draft: Draft, vm: Vm, nic: dict[str, str]) -> Network:
     if "NETWORK" not in nic and "NETWORK_ID" not in nic:
         if nic.get("NETWORK_MODE") == "auto":
-            raise action_error("NETWORK_MODE = auto is only for a new VM's NIC. Name a network")
+            raise action_error(
+                "NETWORK_MODE = auto is not for aliases or PCI devices. Name a network"
+            )
         raise not_supported("A NIC without NETWORK or NETWORK_ID")
     network = draft.edit(Network, references.find_id(draft.call, Network.KIND, nic, vm.uid))
     draft.call.authorize(needs(Right.USE, network, Network.KIND))

@@ -7,7 +7,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.registry import Registry, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.vm_states import State
-from oned.resources.vms import attributes, context, routers
+from oned.resources.vms import attributes, context, nics, routers
 from oned.resources.vms.dedicated import pci
 from oned.resources.vms.hotplug import devices, methods, orders
 from oned.resources.vms.lifecycle import (
@@ -21,6 +21,7 @@ from oned.resources.vms.lifecycle import (
     step,
 )
 from oned.resources.vms.operations import pci_devices
+from oned.resources.vms.scheduler import networks
 from oned.template import Vector
 
 _HISTORY_ACTIONS = {"NIC": 23, "NIC_ALIAS": 46}
@@ -36,6 +37,9 @@ class AttachNic(Operation):
     nic_id: int = -1
 
     def begin(self, run: Run) -> Next:
+        nic = attributes.items(self.name, self.given)
+        if self.name == "NIC" and nics.is_automatic(run.vm, nic):
+            self.given["NETWORK_ID"] = str(networks.choose_for_hotplug(run.call, run.vm, nic))
         self.nic_id = devices.add_nic(run.draft, run.vm, self.name, Vector(self.given))
         self.given = {}  # It may have secrets, and the operation is stored.
         devices.mark(run.vm, self.name, self.nic_id)

@@ -1,4 +1,4 @@
-"""Chooses networks for the NICs with NETWORK_MODE = auto, at a VM's first deployment."""
+"""Chooses networks for the NICs with NETWORK_MODE = auto, at deployment and hotplug."""
 
 from __future__ import annotations
 
@@ -119,14 +119,26 @@ def complete(draft: Draft, vm: Vm, cluster: int, connections: Connections) -> No
             raise action_error(f"Virtual network [{oid}] is not in the host's cluster [{cluster}]")
     connect(draft, vm, connections)
     if nics.unconnected(vm):
-        candidates = Candidates(draft.call, vm)
-        list(candidates.search())
-        try:
-            connect(draft, vm, candidates.choose(cluster))
-        except NoPlacement as reason:
-            raise action_error(str(reason)) from None
+        connect(draft, vm, _choose(draft.call, vm, cluster))
     spec.set_automatic_requirements(vm, sorted(spec.clusters(draft.call, vm) or ()))
     spec.check_size(vm)
+
+
+def choose_for_hotplug(call: Call, vm: Vm, nic: dict[str, str]) -> int:
+    """Return the best network for another NIC of a deployed VM, without taking a lease."""
+    copy = replace(vm, spec=vm.spec.copy())
+    nics.add_unconnected(Draft(call.again()), copy, nic)
+    ((_, oid),) = _choose(call, copy, vm.current_history.cid)
+    return oid
+
+
+def _choose(call: Call, vm: Vm, cluster: int) -> Connections:
+    candidates = Candidates(call, vm)
+    list(candidates.search())
+    try:
+        return candidates.choose(cluster)
+    except NoPlacement as reason:
+        raise action_error(str(reason)) from None
 
 
 def read_connections(extra: str) -> Connections:
