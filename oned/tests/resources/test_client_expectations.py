@@ -10,6 +10,7 @@ from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.levels import Level
 from oned.resources.images import Image
+from oned.resources.vms import security
 
 BACKUPS = "NAME=backups TYPE=BACKUP_DS DS_MAD=dummy TM_MAD=dummy"
 
@@ -82,3 +83,23 @@ def test_terraform_adds_context_items_in_a_second_vector(inventory):
     inventory(ALICE, "one.vm.updateconf", vm.oid, sent, 0)
     shown = etree.fromstring(inventory(ALICE, "one.vm.info", vm.oid, False))
     assert [shown.findtext(f"TEMPLATE/CONTEXT/{key}") for key in "ABC"] == ["1", "2", "2"]
+
+
+def test_a_resize_to_the_default_of_one_vcpu_is_shown(inventory):
+    vm = inventory.vm()
+    assert "VCPU" not in vm.spec
+    inventory(ALICE, "one.vm.resize", vm.oid, TemplateArgument.parse("VCPU=1"), True)
+    shown = etree.fromstring(inventory(ALICE, "one.vm.info", vm.oid, False))
+    assert shown.findtext("TEMPLATE/VCPU") == "1"
+
+
+def test_unleased_ipv6_items_are_shown_but_not_usable(inventory):
+    static = "AR=[TYPE=IP6_STATIC, IP6=fd00::7, PREFIX_LENGTH=64, SIZE=4]"
+    text = TemplateArgument.parse(f"NAME=six VN_MAD=fw FILTER_IP_SPOOFING=YES {static}")
+    oid = inventory(ONEADMIN, "one.vn.allocate", text, -1)
+    vm = inventory.vm(f"CONTEXT=[NETWORK=YES] NIC=[NETWORK_ID={oid}, IP6_GLOBAL=2001:0db8::3]")
+    shown = etree.fromstring(inventory(ALICE, "one.vm.info", vm.oid, False))
+    assert shown.findtext("TEMPLATE/NIC/IP6_GLOBAL") == "2001:0db8::3"
+    assert shown.findtext("TEMPLATE/CONTEXT/ETH0_IP6") == "fd00::7"
+    assert "fd00::7" in security.ports(vm)
+    assert "2001:" not in security.ports(vm)

@@ -171,7 +171,7 @@ def _settings(draft: Draft, nic: Mapping[str, str]) -> dict[str, str]:
         return dict.fromkeys((*_OF_NIC, *_OF_NETWORK), "")
     network, range_id = draft.edit(Network, int(nic["NETWORK_ID"])), int(nic["AR_ID"])
     own = {key: nic.get(key, "") for key in _OF_NIC}
-    own["IP6"] = nic.get("IP6_GLOBAL", own["IP6"])
+    own["IP6"] = own["IP6"] or nic.get("IP6_GLOBAL", "")
     own["VROUTER_IP6"] = nic.get("VROUTER_IP6_GLOBAL", own["VROUTER_IP6"])
     return own | {
         key: nic.get(name) or network.attribute(range_id, name) for key, name in _OF_NETWORK.items()

@@ -207,6 +207,8 @@ def _leased(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dict
     inherited = {key: network.attribute(int(address["AR_ID"]), key) for key in _INHERITED}
     if network.is_reservation:
         inherited["PARENT_NETWORK_ID"] = str(network.parent_id)
+    if "IP6" in address:  # Terraform reads these back. They are not leased, and have no effect.
+        inherited |= {key: nic.get(key, "") for key in ranges.SLAAC}
     return {
         **checks.given(inherited),
         **checks.given(nic, without=ranges.ADDRESSES),

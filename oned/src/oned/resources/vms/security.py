@@ -15,6 +15,7 @@ from oned.model.pools import objects
 from oned.resources.networks import filtering
 from oned.resources.networks.filtering import FILTERS, GROUPS, GROUPS_MAX, IP_FILTER, MAC_FILTER
 from oned.resources.networks.model import Network
+from oned.resources.networks.ranges import SLAAC
 from oned.resources.secgroups.enforcement import IP_KEYS
 from oned.resources.secgroups.model import DEFAULT, MEMBERS, SecurityGroup
 from oned.resources.vms.model import Vm
@@ -70,7 +71,7 @@ def _port(vm: Vm, nic: Items) -> Port:
     ]
 
     def own(*keys: str) -> Iterator[str]:
-        yield from (it[key] for it in (nic, *aliases) for key in keys if key in it)
+        yield from (it[key] for it in map(_leased, (nic, *aliases)) for key in keys if key in it)
         if "VROUTER_ID" in vm.spec:  # In other VMs, these items are the user's own text.
             yield from filter(None, (nic.get(f"VROUTER_{key}") for key in keys))
 
@@ -81,6 +82,11 @@ def _port(vm: Vm, nic: Items) -> Port:
         macs=sorted(set(own("MAC"))) if checks.is_yes(nic, MAC_FILTER) else [],
         ips=sorted(ips) if checks.is_yes(nic, IP_FILTER) else [],
     )
+
+
+def _leased(nic: Items) -> Items:
+    """Beside a static IPv6 lease, the SLAAC items are the user's own text."""
+    return checks.given(nic, without=SLAAC) if "IP6" in nic else nic
 
 
 def _link_local(mac: str) -> str:

@@ -141,7 +141,10 @@ def _resize(call: Call, oid: int, given: TemplateArgument, enforce: bool) -> int
     with Draft(call) as draft:
         if not lifecycle.accepts(draft, vm, operation):
             raise action_error(f"Cannot resize a VM in state {vm.lifecycle_state.name}")
-        lifecycle.start(draft, draft.update(vm), operation)
+        draft.update(vm)
+        if "VCPU" in wanted and "VCPU" not in vm.spec:  # Clients read it back, even the default.
+            vm.spec.set("VCPU", str(old.vcpus))
+        lifecycle.start(draft, vm, operation)
     return oid
 
 
