@@ -34,7 +34,7 @@ def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[st
     leased = network.find_range(range_id := int(nic["AR_ID"]))
     found = dict(nic)
     for key in FILTERS:
-        if key not in given and types.BOOLEAN.read(network.attribute(range_id, key), None):
+        if key not in given and types.BOOLEAN.read(network.attribute(range_id, key), False):
             found[key] = "YES"
     named = filtering.group_ids(network.template)
     named |= filtering.group_ids(leased.attributes if leased else {})

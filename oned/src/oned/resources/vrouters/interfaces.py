@@ -60,7 +60,8 @@ def add(draft: Draft, router: VirtualRouter, given: Items) -> Vector:
 
 
 def quota_usage(nics: Iterable[Items]) -> usage.Usage:
-    return Counter(("NETWORK", it["NETWORK_ID"], "LEASES") for it in nics if "VROUTER_AR_ID" in it)
+    keys = (("NETWORK", it["NETWORK_ID"], "LEASES") for it in nics if "VROUTER_AR_ID" in it)
+    return {**Counter(keys)}
 
 
 def for_vm(nic: Items) -> dict[str, str]:
