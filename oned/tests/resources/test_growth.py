@@ -1,5 +1,6 @@
 """The cost of a call does not depend on the size of the cloud, and answers not on the level."""
 
+import re
 from contextlib import closing
 from dataclasses import replace
 
@@ -85,7 +86,8 @@ class Recording(Inventory):
             for noun in ("image", "vn"):
                 found.append(self.listed(caller, f"one.{noun}pool.info", -2, -1, -1))
                 found.append(self(caller, f"one.{noun}.info", 0, False))
-        return found
+        # Security groups exist only from level 4 on.
+        return [re.sub(r"<(SECURITY_GROUP_RULE)>.*?</\1>", "", each) for each in found]
 
 
 def touched(change) -> set:
