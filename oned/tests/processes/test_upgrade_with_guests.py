@@ -34,6 +34,8 @@ PADDING = "x" * 70_000
 
 MEASURED = {"MONITORING", "LAST_POLL", "TOTAL_MB", "FREE_MB", "USED_MB", "FREE_DISK", "USED_DISK"}
 """Elements that follow a host's reports."""
+ADDED = {"NUMA_NODES", "GUEST_ARCHS", "SWTPM", "UEFI_FIRMWARE", "SECURITY_GROUP_RULE", "SHARED"}
+"""Elements that 0.2 left out or empty."""
 
 
 @pytest.fixture
@@ -69,7 +71,7 @@ def connect(zone, lab) -> Cloud:
 
 def leaves(element, path=""):
     path = f"{path}/{element.tag}"
-    if element.tag in MEASURED:
+    if element.tag in MEASURED | ADDED:
         return []
     if not len(element):
         return [f"{path}={(element.text or '').replace(PADDING, 'padding')}"]
