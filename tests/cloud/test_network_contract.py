@@ -12,7 +12,7 @@ import pytest
 
 from lab.hostlab import openvswitch
 from lab.hostlab.processes import LabError
-from oned.agent.protocol import Order
+from oned.agent.protocol import Nic, Order
 from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH
 from oned.resources.vms import nic_links, work
 from proof.orders import Vm
@@ -40,6 +40,10 @@ class Guest(Vm):
         self.tap, mac = f"one-{self.oid}-0", f"02:00:00:00:00:{self.oid % 256:02x}"
         self.items = items | {"TARGET": self.tap, "MAC": mac}
 
+    def nic(self) -> Nic:
+        """It is unfiltered, since no leader sends rules here."""
+        return work.nic(self.items) | {"is_filtered": False}
+
     def order(self, action: str, seconds: int = 600, **arguments: Any) -> Order:
         if action == "boot":
             port = "<virtualport type='openvswitch'/>" if nic_links.tags(self.items) else ""
@@ -48,13 +52,13 @@ class Guest(Vm):
                 <model type='virtio'/><rom enabled='no'/></interface></devices>"""
             arguments["xml"] = arguments["xml"].replace("</devices>", nic)
         order = super().order(action, seconds, **arguments)
-        order["work"]["machine"]["nics"] = [work.nic(self.items)]
+        order["work"]["machine"]["nics"] = [self.nic()]
         return order
 
     def relink(self, version: int, **changes: str) -> Order:
         former = {self.tap: nic_links.uplink(self.items)}
         self.items |= changes | {nic_links.VERSION: str(version)}
-        return self.order("relink", nics=[work.nic(self.items)], former=former)
+        return self.order("relink", nics=[self.nic()], former=former)
 
 
 class Net:

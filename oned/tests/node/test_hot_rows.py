@@ -17,9 +17,9 @@ CLIENTS, CALLS = 12, 10
 async def test_calls_under_one_group_quota_are_not_decided_repeatedly(tmp_path, monkeypatch, users):
     decide, decisions = Changes._decide, []
 
-    def counted(self, method, *arguments):
+    def counted(self, method, *arguments, **options):
         decisions.append(method.name)
-        return decide(self, method, *arguments)
+        return decide(self, method, *arguments, **options)
 
     async def allocate(client):
         for _ in range(CALLS):
