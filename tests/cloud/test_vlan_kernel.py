@@ -33,7 +33,7 @@ def test_frames_leave_with_the_networks_tag(tmp_path: Path) -> None:
     run("qemu-img", "dd", f"if={image}", f"of={head}", "bs=1M", "count=65")
     run("mcopy", "-i", f"{head}@@1M", "::vmlinuz", "::initrd", tmp_path)
     nics = [work.nic(NIC), work.nic(NIC | {"VLAN_ID": "6", "NETWORK_VERSION": "1"})]
-    (tmp_path / "nics").write_text(json.dumps(nics))
+    (tmp_path / "nics").write_text(json.dumps([nic | {"is_filtered": False} for nic in nics]))
     with tarfile.open(tmp_path / "files", "w") as files:
         files.add(Path(agent.__file__).parent, "oned/agent")
         files.add(Path(__file__).with_name("vlan_probe.py"), "probe.py")

@@ -3,13 +3,9 @@
 from __future__ import annotations
 
 from oned.agent.protocol import Result, Work
-from oned.model.calls.call import Call
-from oned.model.calls.registry import Registry, template
-from oned.model.calls.template_argument import TemplateArgument
 from oned.model.vm_states import State
-from oned.resources.vms import attributes, context, nics, routers
-from oned.resources.vms.dedicated import pci
-from oned.resources.vms.hotplug import devices, methods, orders
+from oned.resources.vms import context
+from oned.resources.vms.hotplug import devices, orders
 from oned.resources.vms.lifecycle import (
     ABORT,
     COMMIT,
@@ -20,8 +16,6 @@ from oned.resources.vms.lifecycle import (
     Run,
     step,
 )
-from oned.resources.vms.operations import pci_devices
-from oned.resources.vms.scheduler import networks
 from oned.template import Vector
 
 _HISTORY_ACTIONS = {"NIC": 23, "NIC_ALIAS": 46}
@@ -37,9 +31,6 @@ class AttachNic(Operation):
     nic_id: int = -1
 
     def begin(self, run: Run) -> Next:
-        nic = attributes.items(self.name, self.given)
-        if self.name == "NIC" and nics.is_automatic(run.vm, nic):
-            self.given["NETWORK_ID"] = str(networks.choose_for_hotplug(run.call, run.vm, nic))
         self.nic_id = devices.add_nic(run.draft, run.vm, self.name, Vector(self.given))
         self.given = {}  # It may have secrets, and the operation is stored.
         devices.mark(run.vm, self.name, self.nic_id)
@@ -93,19 +84,3 @@ class AttachNic(Operation):
 
     def abandon(self, run: Run) -> None:
         self.commit(run)
-
-
-def register(registry: Registry) -> None:
-    """Declare the method."""
-    nic = template("template", secret=True)
-    methods.declare(registry, "one.vm.attachnic", _attach, nic, "Add a NIC to a virtual machine")
-
-
-def _attach(call: Call, oid: int, given: TemplateArgument) -> int:
-    vm = methods.load(call, oid, "NIC")
-    routers.refuse_member(vm)
-    if pci.is_nic(attributes.items("PCI", given.accept().vector("PCI") or {})):
-        return pci_devices.attach(call, oid, given)
-    name: devices.Name = "NIC_ALIAS" if "NIC_ALIAS" in given.accept() else "NIC"
-    nic = methods.read_device(call, vm, name, given)
-    return methods.start(call, oid, AttachNic(nic, name), "Could not add a new NIC to")
