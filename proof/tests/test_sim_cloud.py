@@ -52,6 +52,10 @@ def test_a_sample_of_the_sweep_reaches_every_step_and_breaks_no_rule() -> None:
     assert sum(map(int, re.findall(r"(\d+) runs\n", output))) > 70
 
 
+def test_a_guest_restarts_if_its_host_reboots_at_any_moment_of_its_deployment() -> None:
+    assert "0 violations" in python("-m", "proof.sim.cloud.sweep", "create/host-fenced")
+
+
 def test_the_sweep_prints_a_command_that_repeats_its_violation() -> None:
     output = python("-c", MUTATED_SWEEP, "reboot/agent-killed", "--jobs", "1", code=1)
     found = re.search(r": (no VM reboots more often .*)\nagain: python -m \S+ (.*)", output)

@@ -43,7 +43,9 @@ def start(call: Call, oid: int, host_id: int) -> None:
         engine.transition(run, cause, check=True),
     ):
         if not is_idle(run):
-            engine.restart_afterwards(run)
+            # The journal may report a boot as done that happened before the host's own.
+            is_booting = run.state.name.startswith("BOOT") and run.awaited is not None
+            engine.restart_afterwards(run, is_booting=is_booting)
         elif run.state in UP or (mode, run.state) == ("ALWAYS", State.POWEROFF):
             engine.impose(run, lifecycle.create("restart"))
         elif (mode, run.state) == ("ALWAYS", State.SUSPENDED):

@@ -79,9 +79,9 @@ def impose(run: Run, operation: Operation) -> None:
     _continue(run, operation, operation.begin(run))
 
 
-def restart_afterwards(run: Run) -> None:
+def restart_afterwards(run: Run, *, is_booting: bool = False) -> None:
     """Have the guest booted when the open operation ends, unless that is meant to stop it."""
-    if operation_of(run).wants_guest(run):
+    if is_booting or operation_of(run).wants_guest(run):
         run.open = run.current._replace(restarts_guest=1)
 
 
