@@ -31,7 +31,7 @@ class Leader:
                     return member.endpoint
             if self._now() >= deadline:
                 return None
-            # The database has no event for this; it happens once in a hand-over.
+            # The database has no event for this; it happens once per leadership transfer.
             await asyncio.sleep(_POLL_SECONDS)
 
     async def post(self, path: str, body: bytes, uid: int, *, is_slow: bool = False) -> bytes:

@@ -85,7 +85,7 @@ def _write(draft: Draft, vm: Vm, old: ScheduledAction, given: TemplateArgument) 
     vectors = new.vectors(NAME)
     if len(vectors) != 1:
         raise action_error(f"{'More than one' if vectors else 'No'} {NAME} attribute in template")
-    # Whoever changes an action runs it: nobody may redirect one that has another user's rights.
+    # An action runs as its last editor, so an edit cannot borrow another user's rights.
     own = old._replace(uid=caller.uid, egid=caller.gid if caller.restricted else NO_EGID)
     editing.write(draft, vm, own, vectors[0])
     transitions.log(draft, vm, "I", f"scheduled action {old.id} set by {caller.uname}")

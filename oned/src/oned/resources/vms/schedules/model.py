@@ -11,7 +11,7 @@ from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 
 OWNER = -1
-"""As ``uid``: whoever owns the VM when the action is due."""
+"""As ``uid``: the VM's owner when the action is due."""
 
 
 class Repeat(IntEnum):
