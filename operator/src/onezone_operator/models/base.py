@@ -7,11 +7,28 @@ from typing import Annotated, Any
 from pydantic import BaseModel, ConfigDict, Field
 from pydantic.alias_generators import to_camel
 
-__all__ = ["Model", "Moment", "Name", "Text", "map_list", "rules", "unchanged"]
+__all__ = [
+    "ATOMIC",
+    "HostName",
+    "Model",
+    "Moment",
+    "Name",
+    "SecretReference",
+    "StringMap",
+    "Text",
+    "map_list",
+    "rules",
+    "unchanged",
+]
 
 Name = Annotated[str, Field(max_length=253)]
 Text = Annotated[str, Field(max_length=1024)]
 Moment = Annotated[str, Field(json_schema_extra={"format": "date-time"})]
+HostName = Annotated[str, Field(max_length=253, pattern=r"^(\*\.)?[a-z0-9]([-a-z0-9.]*[a-z0-9])?$")]
+StringMap = dict[Annotated[str, Field(max_length=317)], Annotated[str, Field(max_length=4096)]]
+
+ATOMIC: dict[str, Any] = {"x-kubernetes-list-type": "atomic"}
+"""A list that is replaced as a whole."""
 
 
 class Model(BaseModel):
@@ -24,6 +41,13 @@ class Model(BaseModel):
         frozen=True,
         extra="ignore",
     )
+
+
+class SecretReference(Model):
+    """A Secret in the OneZone's namespace."""
+
+    name: Annotated[str, Field(min_length=1, max_length=253)]
+    """Name of the Secret."""
 
 
 def rules(*given: tuple[str, str]) -> dict[str, Any]:

@@ -5,15 +5,14 @@ Peers are spelled as in Kubernetes' own NetworkPolicy.
 
 from __future__ import annotations
 
-from typing import Annotated, Any, Literal
+from typing import Annotated, Literal
 
 from pydantic import ConfigDict, Field
 
-from onezone_operator.models.base import Model, rules
+from onezone_operator.models.base import ATOMIC, Model, rules
 
 __all__ = ["IpBlock", "LabelSelector", "NetworkPeer", "NetworkPolicy"]
 
-_ATOMIC: dict[str, Any] = {"x-kubernetes-list-type": "atomic"}
 _Value = Annotated[
     str, Field(max_length=63, pattern="^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$")
 ]
@@ -43,7 +42,7 @@ class LabelRequirement(Model):
     operator: Literal["In", "NotIn", "Exists", "DoesNotExist"]
     """How its value is compared."""
 
-    values: Annotated[list[_Value], Field(max_length=32, json_schema_extra=_ATOMIC)] = Field(
+    values: Annotated[list[_Value], Field(max_length=32, json_schema_extra=ATOMIC)] = Field(
         default_factory=list
     )
     """Values of In and NotIn."""
@@ -56,7 +55,7 @@ class LabelSelector(Model):
     """Labels with exactly these values."""
 
     match_expressions: Annotated[
-        list[LabelRequirement], Field(max_length=32, json_schema_extra=_ATOMIC)
+        list[LabelRequirement], Field(max_length=32, json_schema_extra=ATOMIC)
     ] = Field(default_factory=list)
     """Other conditions."""
 
@@ -69,7 +68,7 @@ class IpBlock(Model):
 
     except_: Annotated[
         list[_Network],
-        Field(alias="except", max_length=32, json_schema_extra=_ATOMIC),
+        Field(alias="except", max_length=32, json_schema_extra=ATOMIC),
     ] = Field(default_factory=list)
     """Networks within it that are left out."""
 
@@ -104,28 +103,28 @@ class NetworkPolicy(Model):
     enabled: bool = False
     """Create the policies. On a running zone this cuts off clients that are not allowed."""
 
-    clients_from: Annotated[list[NetworkPeer], Field(max_length=32, json_schema_extra=_ATOMIC)] = (
+    clients_from: Annotated[list[NetworkPeer], Field(max_length=32, json_schema_extra=ATOMIC)] = (
         Field(default_factory=list)
     )
     """Who may call the API. Empty: everyone, with valid credentials. Calls through a node port may
     come from the node's address."""
 
-    metrics_from: Annotated[list[NetworkPeer], Field(max_length=32, json_schema_extra=_ATOMIC)] = (
+    metrics_from: Annotated[list[NetworkPeer], Field(max_length=32, json_schema_extra=ATOMIC)] = (
         Field(default_factory=list)
     )
     """Who may read metrics and status beside the operator: Prometheus. Empty: nobody."""
 
-    events_from: Annotated[list[NetworkPeer], Field(max_length=32, json_schema_extra=_ATOMIC)] = (
+    events_from: Annotated[list[NetworkPeer], Field(max_length=32, json_schema_extra=ATOMIC)] = (
         Field(default_factory=list)
     )
     """Who may subscribe to events, if spec.events is enabled. Empty: nobody."""
 
-    one_gate_from: Annotated[list[NetworkPeer], Field(max_length=32, json_schema_extra=_ATOMIC)] = (
+    one_gate_from: Annotated[list[NetworkPeer], Field(max_length=32, json_schema_extra=ATOMIC)] = (
         Field(default_factory=list)
     )
     """Who may call OneGate, if spec.oneGate is set: the guests' networks. Empty: everybody."""
 
-    hook_ports: Annotated[list[_Port], Field(max_length=32, json_schema_extra=_ATOMIC)] = Field(
+    hook_ports: Annotated[list[_Port], Field(max_length=32, json_schema_extra=ATOMIC)] = Field(
         default_factory=list
     )
     """TCP ports that the scripts of spec.hooks may connect to, at any address."""

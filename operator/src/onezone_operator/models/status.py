@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Any, Literal
+from typing import Annotated, Literal
 
 from pydantic import Field
 
-from onezone_operator.models.base import Model, Moment, Name, map_list
+from onezone_operator.models.base import ATOMIC, Model, Moment, Name, map_list
 
 __all__ = [
     "BackupStatus",
@@ -18,8 +18,6 @@ __all__ = [
     "PlanStatus",
     "ServerStatus",
 ]
-
-_ATOMIC: dict[str, Any] = {"x-kubernetes-list-type": "atomic"}
 
 
 class Condition(Model):
@@ -102,7 +100,7 @@ class LevelStatus(Model):
     """The highest level that one of its servers knows."""
     held: bool = False
     """Whether it is kept from rising."""
-    lagging: Annotated[list[str], Field(json_schema_extra=_ATOMIC)] = Field(default_factory=list)
+    lagging: Annotated[list[str], Field(json_schema_extra=ATOMIC)] = Field(default_factory=list)
     """Servers that do not know the latest level: they run a former release."""
 
 
@@ -163,7 +161,7 @@ class OneZoneStatus(Model):
     """The zone in one word, and why."""
     plan: PlanStatus = Field(default_factory=PlanStatus)
     """What the operator does next."""
-    history: Annotated[list[PastStep], Field(json_schema_extra=_ATOMIC)] = Field(
+    history: Annotated[list[PastStep], Field(json_schema_extra=ATOMIC)] = Field(
         default_factory=list
     )
     """The last twenty steps that changed something, the latest last."""

@@ -1,0 +1,50 @@
+"""The servers' database and volumes: parts of a OneZone's spec."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from pydantic import Field
+
+from onezone_operator.models.base import (
+    Model,
+    Name,
+)
+from onezone_operator.models.quantity import Quantity
+
+__all__ = ["Database", "RetentionPolicy", "Storage"]
+
+
+class Database(Model):
+    """Where the zone's tables and log are kept."""
+
+    backend: Literal["sqlite"] = "sqlite"
+    """Kind of database. sqlite: embedded, one file on the server's own volume."""
+
+
+class RetentionPolicy(Model):
+    """What happens to a volume that no server needs any more."""
+
+    when_deleted: Literal["Retain", "Delete"] = "Retain"
+    """When the OneZone is deleted. Retain also keeps the Secret with oneadmin's credentials, and a
+    new OneZone with the same name uses the volumes again."""
+
+    when_scaled: Literal["Retain", "Delete"] = "Retain"
+    """When a server is removed because replicas was reduced."""
+
+
+class Storage(Model):
+    """The volume of each server."""
+
+    size: Quantity = "10Gi"
+    """Size of the volume. A larger size expands the volumes of running servers, one at a time; a
+    smaller one is refused."""
+
+    storage_class_name: Name | None = None
+    """StorageClass of the volume; the cluster's default when absent. When it changes, servers keep
+    their volumes until they are replaced (OneZoneTask ReplaceServer)."""
+
+    persistent_volume_claim_retention_policy: RetentionPolicy = Field(
+        default_factory=RetentionPolicy
+    )
+    """Whether volumes outlive their servers."""

@@ -1,0 +1,80 @@
+"""HTTPS for clients: a part of a OneZone's spec."""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal
+
+from pydantic import ConfigDict, Field
+
+from onezone_operator.models.base import (
+    ATOMIC,
+    HostName,
+    Model,
+    SecretReference,
+    rules,
+)
+
+__all__ = ["IssuerReference", "Tls"]
+
+
+class IssuerReference(Model):
+    """An issuer of cert-manager."""
+
+    name: Annotated[str, Field(min_length=1, max_length=253)]
+    """Name of the issuer."""
+
+    kind: Literal["Issuer", "ClusterIssuer"] = "Issuer"
+    """Issuer, in the OneZone's namespace, or ClusterIssuer."""
+
+
+class Tls(Model):
+    """HTTPS for clients. Servers always use TLS among each other."""
+
+    model_config = ConfigDict(
+        json_schema_extra=rules(
+            (
+                "!has(self.secretRef) || !has(self.issuerRef)",
+                "give the certificate's source once: tls.secretRef or tls.issuerRef",
+            ),
+            (
+                "self.enabled || (!has(self.secretRef) && !has(self.issuerRef))",
+                "tls.secretRef and tls.issuerRef need tls.enabled",
+            ),
+        )
+    )
+
+    enabled: bool = False
+    """Serve XML-RPC over HTTPS only. It cannot be changed once the zone exists: its servers
+    are registered with their URLs."""
+
+    secret_ref: SecretReference | None = None
+    """Secret with tls.crt, tls.key and ca.crt that you create and renew. Absent, and without
+    issuerRef: the zone's own CA issues the certificate."""
+
+    issuer_ref: IssuerReference | None = None
+    """cert-manager's issuer of the certificate."""
+
+    dns_names: Annotated[list[HostName], Field(max_length=32, json_schema_extra=ATOMIC)] = Field(
+        default_factory=list
+    )
+    """Names in clients' URLs, beside those of the Services and servers."""
+
+    ip_addresses: Annotated[
+        list[Annotated[str, Field(max_length=45, pattern="^[0-9a-fA-F.:]+$")]],
+        Field(max_length=16, json_schema_extra=ATOMIC),
+    ] = Field(default_factory=list)
+    """Addresses in clients' URLs, beside those of endpoint and of the load balancer."""
+
+    authority_overlap_seconds: Annotated[int, Field(ge=0, le=2_592_000)] = 3600
+    """When the zone's own CA is rotated: seconds for clients to trust the new CA, before servers
+    use its certificates."""
+
+    @property
+    def scheme(self) -> str:
+        """What the URLs of the zone begin with."""
+        return "https" if self.enabled else "http"
+
+    @property
+    def is_own(self) -> bool:
+        """Whether the zone's own CA issues the API's certificate."""
+        return self.enabled and self.secret_ref is None and self.issuer_ref is None
