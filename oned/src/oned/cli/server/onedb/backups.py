@@ -1,0 +1,225 @@
+"""Commands that write, verify, list and delete backups."""
+
+from __future__ import annotations
+
+import copy
+import json
+import os
+import tempfile
+import time
+from collections.abc import Mapping
+from dataclasses import asdict
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+import click
+
+from oned.cli.client import client_from_environment
+from oned.cli.command import argument
+from oned.cli.credentials import find_session
+from oned.cli.server.main import config_option
+from oned.cli.server.mysql import mysql_options
+from oned.cli.server.onedb.group import (
+    database_option,
+    database_path,
+    fetch_backup,
+    force_option,
+    onedb,
+    scratch_option,
+)
+from oned.cli.server.scratch import ends_in_order, examine
+from oned.cli.terminal import echo
+from oned.errors import OnedError, StorageError
+from oned.storage import backup, locations
+from oned.storage.snapshot import read_header
+
+FAILED = 1
+"""Exit code of ``onedb backup`` with a report that tells why."""
+
+REACH_SECONDS_MAX = 600.0
+
+
+@onedb.command("backup")
+@argument("location", required=False)
+@database_option
+@config_option
+@force_option("Replace the backup if it exists")
+@mysql_options
+@click.option(
+    "--server",
+    metavar="URL",
+    help="Back up the running server at this XML-RPC endpoint, with the credentials of ONE_AUTH",
+)
+@click.option(
+    "--to",
+    "destination",
+    metavar="LOCATION",
+    help="Where the backup is stored, instead of the argument",
+)
+@click.option(
+    "--verify",
+    "--start",
+    "verify",
+    is_flag=True,
+    help="Verify the backup before storing it: start a temporary server on it",
+)
+@click.option(
+    "--report",
+    type=click.Path(path_type=Path, dir_okay=False),
+    metavar="FILE",
+    help="Write the result to a file, as JSON",
+)
+@scratch_option
+def write_backup(  # noqa: PLR0917 - an option each
+    location: str | None,
+    database: Path | None,
+    config_path: Path,
+    server: str | None,
+    destination: str | None,
+    report: Path | None,
+    scratch: Path,
+    *,
+    force: bool,
+    verify: bool,
+) -> int:
+    """Write the content of the zone to a file.
+
+    LOCATION is a path, file:///folder/name.bck or s3://bucket/folder/name.bck. S3 takes
+    AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, AWS_ENDPOINT_URL and AWS_CA_BUNDLE
+    from the environment. With --report the exit code is 1 when the backup failed. A --server that
+    refuses connections is retried for ONE_REACH_SECONDS (default 0).
+
+    The server may be running, and any server of the zone will do: a follower's backup contains what
+    the follower has applied. The file contains password hashes; only its owner can read it.
+    """
+    started = time.monotonic()
+    try:
+        location = _once(location, destination)
+        with ends_in_order(), tempfile.TemporaryDirectory(prefix="backup-", dir=scratch) as made:
+            path = Path(made) / f"zone{locations.SUFFIX}"
+            if server is None:
+                source = str(database_path(database, config_path))
+                if location is None:
+                    stamp = f"{datetime.now(UTC).astimezone():%Y-%m-%d_%H:%M:%S}"
+                    location = f"{source}_{stamp}{locations.SUFFIX}"
+                place = locations.place(location)
+                written = backup.write(Path(source), path)
+                checksum, size = written.checksum, written.size
+            else:
+                source, location = server, location or _asked_for_a_location()
+                place = locations.place(location)
+                client = client_from_environment(os.environ, server, find_session(os.environ))
+                client.wait_until_reachable(_reach_seconds(os.environ))
+                fetched = client.fetch_backup(path)
+                checksum, size = fetched.checksum, fetched.size
+            header = examine(path, Path(made)).header if verify else read_header(path)
+            place.put(path, replace=force)
+    except (OnedError, OSError, click.ClickException) as error:
+        if report is None:
+            raise
+        said = error.format_message() if isinstance(error, click.ClickException) else str(error)
+        _report(
+            report, {"error": said.encode(errors="replace")[:_ERROR_BYTES].decode(errors="ignore")}
+        )
+        echo(said, err=True)
+        return FAILED
+    _report(
+        report,
+        {
+            "location": location,
+            "zone_uuid": header.zone_uuid,
+            "index": header.index,
+            "size": size,
+            "sha256": checksum,
+            "server": source,
+            "seconds": round(time.monotonic() - started, 3),
+            "verified": verify,
+            "completed": f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}",
+        },
+    )
+    echo(
+        f"Backup of {source} up to entry {header.index} stored in {location} ({size} bytes)\n"
+        f"Use 'onedb restore {location}' to make a database of it."
+    )
+    return 0
+
+
+def _reach_seconds(environ: Mapping[str, str]) -> float:
+    """ONE_REACH_SECONDS: how long a server that takes no connection is tried; 0 by default."""
+    text = environ.get("ONE_REACH_SECONDS", "0")
+    try:
+        seconds = float(text)
+    except ValueError:
+        seconds = -1.0
+    if not 0 <= seconds <= REACH_SECONDS_MAX:
+        raise click.ClickException(
+            f"ONE_REACH_SECONDS is {text!r}, not a number from 0 to {REACH_SECONDS_MAX:g}"
+        )
+    return seconds
+
+
+def _once(location: str | None, destination: str | None) -> str | None:
+    if destination is not None and location is not None:
+        raise click.UsageError("Give the location once: as the argument, or with --to")
+    return destination or location
+
+
+def _asked_for_a_location() -> str:
+    raise click.UsageError("With --server, say where the backup is to be stored")
+
+
+_ERROR_BYTES = 2000
+
+
+def _report(path: Path | None, content: dict[str, Any]) -> None:
+    if path is not None:
+        # Not by renaming: Kubernetes gives one file to write into.
+        path.write_text(f"{json.dumps(content, ensure_ascii=False)}\n", encoding="utf-8")
+
+
+@onedb.command("verify")
+@argument("location")
+@click.option("--start", is_flag=True, help="Start a temporary server on it, too")
+@scratch_option
+def verify_backup(location: str, scratch: Path, *, start: bool) -> None:
+    """Verify a backup by restoring it into a temporary database."""
+    with ends_in_order(), tempfile.TemporaryDirectory(prefix="verify-", dir=scratch) as made:
+        path = fetch_backup(location, made)
+        header = examine(path, Path(made)).header if start else backup.verify(path)
+    echo(
+        f"{location} is whole{', and a server works with it' if start else ''}:"
+        f" zone {header.zone_uuid or 'solo'}, entry {header.index}"
+    )
+
+
+@onedb.command("backup-list")
+@argument("folder")
+@click.option("-j", "--json", "as_json", is_flag=True, help="Print JSON")
+def list_backups(folder: str, *, as_json: bool) -> None:
+    """List the backups in a folder, the oldest first."""
+    found = locations.place(folder).listed()
+    if as_json:
+        rows = [asdict(each) | {"modified": each.modified.isoformat()} for each in found]
+        echo(json.dumps(rows, indent=2))
+        return
+    echo(f"{'SIZE':>14}  {'STORED':<20}  LOCATION")
+    for each in found:
+        echo(f"{each.size:>14}  {each.modified:%Y-%m-%d %H:%M:%SZ}  {each.location}")
+
+
+@onedb.command("backup-delete")
+@argument("location")
+def delete_backup(location: str) -> None:
+    """Delete a backup. It is no error if it does not exist."""
+    if not location.endswith(locations.SUFFIX):
+        raise StorageError(f"{location} is no backup: its name does not end in {locations.SUFFIX}")
+    locations.place(location).delete()
+    echo(f"{location} deleted.")
+
+
+for _name, _command in (("list", list_backups), ("delete", delete_backup)):
+    # What a client wrote for one release is understood by the next.
+    _second = copy.copy(_command)
+    _second.hidden = True
+    onedb.add_command(_second, _name)

@@ -1,0 +1,60 @@
+"""The ``onedb`` command group, and the options that its commands share."""
+
+from __future__ import annotations
+
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, TypeVar
+
+import click
+
+from oned import private
+from oned.cli.command import ResourceGroup
+from oned.cli.server.mysql import refuse_dump
+from oned.cli.settings import settings
+from oned.storage import locations
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+
+@click.group(cls=ResourceGroup, name="onedb")
+def onedb() -> None:
+    """Manage the OpenNebula database."""
+    private.begin()
+
+
+database_option = click.option(
+    "-s",
+    "--sqlite",
+    "database",
+    type=click.Path(path_type=Path, dir_okay=False),
+    metavar="FILE",
+    help="The database; that of the server that oned.conf describes unless given",
+)
+
+
+def force_option(what: str) -> Callable[[F], F]:
+    return click.option("-f", "--force", is_flag=True, help=what)
+
+
+def database_path(given: Path | None, config_path: Path) -> Path:
+    return given or settings(config_path)[1].var / "one.db"
+
+
+scratch_option = click.option(
+    "--scratch",
+    type=click.Path(path_type=Path, file_okay=False, exists=True),
+    default=lambda: Path(tempfile.gettempdir()),
+    show_default="TMPDIR",
+    metavar="DIR",
+    help="Directory for temporary copies",
+)
+
+
+def fetch_backup(location: str, directory: str) -> Path:
+    """Bring a backup here, under its own name: errors tell it."""
+    path = Path(directory) / (Path(location).name or f"zone{locations.SUFFIX}")
+    locations.place(location).fetch(path)
+    refuse_dump(location, path)
+    return path
