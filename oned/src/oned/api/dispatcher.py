@@ -374,7 +374,7 @@ class Dispatcher:
         with suppress(Failure, TimeoutError):  # reads work without a leader
             async with asyncio.timeout(_REPORT_SECONDS):
                 await self.changes.report(event, caller)
-                if is_follower and method.name in self.changes.outbox.hooks.value:
+                if is_follower and method.name in self.changes.outbox.triggers:
                     await self._forward(method, envelope, wait=0)
 
     async def _forward(self, method: Method, envelope: Envelope, *, wait: float) -> bytes:

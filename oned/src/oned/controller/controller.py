@@ -20,8 +20,9 @@ from oned.controller.sender import Sender
 from oned.controller.tasks import Tasks
 from oned.controller.timetable import Timetable
 from oned.errors import NotLeader
+from oned.model.activation import Phase
 from oned.model.calls.migrations import PROGRESS
-from oned.model.tables import levels, orders, rows, zone_history
+from oned.model.tables import attributes, levels, orders, rows, zone_history
 from oned.model.tables.entry import Value
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder, Target
@@ -46,6 +47,7 @@ _IMAGES = Image.KIND.table
 
 FOLLOWED = frozenset(
     {
+        attributes.TABLE,
         orders.TABLE,
         _HOSTS,
         _DATASTORES,
@@ -193,9 +195,11 @@ class Controller:
         """Entries were applied that changed these rows."""
         if self._leadership is not None:
             for change in changes:
-                self._leadership.changed(change)
+                if change.table != attributes.TABLE:
+                    self._leadership.changed(change)
         elif self._term is not None:
-            self._tasks.start("begin", self._begin)  # the zone's level may have been raised
+            # The zone's level may have been raised, or the zone activated.
+            self._tasks.start("begin", self._begin)
         else:
             self._prepare_drivers()
 
@@ -220,6 +224,9 @@ class Controller:
     async def _begin(self) -> None:
         reader = self._services.database.reader
         if self._term is None or levels.of(reader) < Level.VMS:
+            return
+        if self._services.phase is not Phase.ACTIVE:
+            Migrator(self._changes, self._tasks).resume()
             return
         token = Token(history=zone_history.read(reader), term=self._term)
         links = Links(self._drivers, token, self._tasks)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from oned import __version__
+from oned.model import activation
 from oned.node.corruption import CorruptionCheck
 from oned.node.levels import Levels
 from oned.node.membership import Membership
@@ -119,5 +120,6 @@ class Report:
             "staleness_seconds": None if staleness is None else round(staleness, 3),
             "snapshots": self._snapshots.report(now),
             "level": self._levels.report(serves=serves),
+            "activation": activation.phase(self._replica.store).value if serves else None,
             "members": self._membership.report(now),
         }

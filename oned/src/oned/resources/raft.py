@@ -6,6 +6,7 @@ with an error that says this.
 
 from __future__ import annotations
 
+from oned.model import activation
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error, unauthorized
@@ -61,10 +62,12 @@ def _status(call: Call) -> str:
         call.load_authorized(Zone, call.zone_id, Right.ADMIN)
     elif not call.caller.is_admin:
         raise unauthorized(call.caller.uid, word=Zone.KIND.word)
-    return status_xml(call.servers.status(), call.servers.troubles())
+    return status_xml(call.servers.status(), call.servers.troubles(), activation.phase(call.reader))
 
 
-def status_xml(status: RaftStatus, troubles: list[str]) -> str:
+def status_xml(
+    status: RaftStatus, troubles: list[str], phase: activation.Phase = activation.Phase.ACTIVE
+) -> str:
     """The answer of ``raftstatus``; a solo server has no id, and no log to speak of."""
     solo = status.role is Role.SOLO
     values = {
@@ -80,4 +83,6 @@ def status_xml(status: RaftStatus, troubles: list[str]) -> str:
     inner = "".join(f"<{name}>{value}</{name}>" for name, value in values.items())
     if troubles:
         inner += f"<TROUBLE>{xml.escape('; '.join(troubles))}</TROUBLE>"
+    if phase is not activation.Phase.ACTIVE:
+        inner += f"<ACTIVATION>{phase}</ACTIVATION>"
     return f"<RAFT>{inner}</RAFT>"

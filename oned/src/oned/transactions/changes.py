@@ -17,13 +17,13 @@ from msgspec import Struct
 
 from oned.agent.protocol import Query, Result
 from oned.errors import Busy, NotLeader, ProposalError, TemplateError
-from oned.model import zones
+from oned.model import activation, zones
 from oned.model.access.callers import SERVER, Caller
 from oned.model.accounts import users
 from oned.model.calls.call import Call
 from oned.model.calls.failures import ZONE_DISABLED, Failure, internal_error
 from oned.model.calls.registry import Method
-from oned.model.tables import rows
+from oned.model.tables import orders, rows
 from oned.model.tables.entry import Change
 from oned.model.tables.orders import Target
 from oned.model.tables.rows import Key
@@ -144,7 +144,7 @@ class Changes:
     async def report(self, event: CallEvent, caller: Caller) -> None:
         """Publish a call that changed nothing. The leader queues its hooks in a separate entry."""
         self.outbox.publish(event)
-        if event.name in self.outbox.hooks.value:
+        if event.name in self.outbox.triggers:
             method = Method.internal("report", partial(self.outbox.add, event=event))
             with suppress(Failure, ProposalError):  # the caller is owed its own answer
                 await self.carry_out(method, [], caller, lambda: caller)
@@ -235,6 +235,7 @@ class Changes:
             if services.zone_disabled and not method.when_disabled:
                 raise internal_error(ZONE_DISABLED)
             result = method.handler(call, *arguments)
+            _check_orders(call, services.phase)
             answer = services.encode(result)
             size = sum([characters(each.parameters) for each in call.changes])
             if size > CHANGE_MAX and size > (limit := change_limit(facts.sizes())):
@@ -243,12 +244,17 @@ class Changes:
                     " object's template with a shorter one"
                 )
             event = request.succeeded(self.outbox.view(), result, call.changes) if request else None
-            if call.changes and self.outbox.hooks.value:
+            if call.changes and self.outbox.triggers:
                 size += self.outbox.add(call, event)
         except Contended as contended:
             return contended.key
         except NeedsHostQuery as needed:
-            return needed
+            if (
+                services.phase is activation.Phase.ACTIVE
+                or needed.query["query"] == activation.SURVEY
+            ):
+                return needed
+            return Decision(call.again(), term, error=activation.refusal(services.phase))
         except Bulky as bulky:
             return bulky.with_traceback(None)  # the traceback would keep the object alive
         except (Failure, TemplateError, ProposalError) as error:
@@ -277,6 +283,13 @@ class Changes:
         touched = {key: None for each in call.changes for key in rows.written(each)}
         self._pending.touch(touched, change)
         return change
+
+
+def _check_orders(call: Call, phase: activation.Phase) -> None:
+    """Refuse a change that has work for a host, in a zone that is not activated."""
+    is_early = phase is not activation.Phase.ACTIVE and call.caller is not SERVER
+    if is_early and any(Key(orders.TABLE) in rows.written(each) for each in call.changes):
+        raise activation.refusal(phase)
 
 
 def _kind(method: Method, arguments: list[Any], caller: Caller) -> Hashable:

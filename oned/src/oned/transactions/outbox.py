@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Collection
 from typing import Protocol
 
 import structlog
 
+from oned.model.activation import Phase
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.resources.hooks import bodies, queue
@@ -43,9 +45,15 @@ class Outbox:
         self.backlog: Counter[int] = Counter()
         self.listener: CallListener | None = None
 
+    @property
+    def triggers(self) -> Collection[str]:
+        """The events that run a hook: none until an imported zone is activated."""
+        hooks = self.hooks.value
+        return hooks if not hooks or self._services.phase is Phase.ACTIVE else ()
+
     def wants(self, method: str) -> bool:
         """Whether a hook or the listener needs the event of a call."""
-        return method in self.hooks.value or bool(self.listener and self.listener.wants(method))
+        return method in self.triggers or bool(self.listener and self.listener.wants(method))
 
     def view(self) -> Call:
         """Return a call for rendering events. Its reads make no decision wait."""

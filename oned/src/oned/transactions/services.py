@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Generic, TypeVar
 
 from oned.config import Config
-from oned.model import zones
+from oned.model import activation, zones
 from oned.model.access import rules
 from oned.model.access.callers import Caller
 from oned.model.access.rules import Rules
@@ -85,6 +85,7 @@ class TransactionServices:
             database, zones.KIND.table, lambda tables: zones.is_disabled(tables, zone_id)
         )
         self._level = Followed(database, attributes.TABLE, levels.of)
+        self._phase = Followed(database, attributes.TABLE, activation.phase)
 
     @property
     def rules(self) -> Rules:
@@ -99,6 +100,11 @@ class TransactionServices:
     @property
     def level(self) -> int:
         return self._level.value
+
+    @property
+    def phase(self) -> activation.Phase:
+        """ACTIVE, unless the zone was imported and may not contact its hosts yet."""
+        return self._phase.value
 
     def check_level(self, method: Method) -> None:
         """Refuse a call that not all servers of the zone could carry out yet.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from oned.model import activation
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
@@ -38,6 +39,7 @@ class Destination(NamedTuple):
 def resolve(call: Call, wanted: Wanted) -> Destination:
     """Check rights and state, or raise ``Failure``."""
     vm = call.load_authorized(Vm, wanted.vm, lifecycle.right(call, "console"))
+    activation.require_active(call.reader)
     if vm.state != ACTIVE or not vm.lifecycle_state.is_on_host:
         raise action_error(f"VM {vm.oid} is not running: its state is {vm.lifecycle_state.name}")
     request: dict[str, object] = {

@@ -23,6 +23,10 @@ if TYPE_CHECKING:
     from lxml.etree import _Element
 
 _ROLES = {"0": "solo", "1": "candidate", "2": "follower", "3": "leader"}
+_PHASES = {
+    "inactive": "Not activated: it contacts no host. See 'onezone activate --help'",
+    "activating": "Being activated",
+}
 _SERVERS = "SERVER_POOL/SERVER"
 
 
@@ -55,6 +59,12 @@ PROGRAM = Program(
                 ("STATE", word("STATE", {"0": "ENABLED", "1": "DISABLED"})),
             ),
             18,
+        ),
+        Section(
+            "",
+            rows="ACTIVATION",
+            columns=(Column("IMPORTED ZONE", "", 13, word(".", _PHASES), left=True, adjusts=True),),
+            optional=True,
         ),
         Section(
             "ZONE SERVERS",

@@ -69,6 +69,8 @@ def _say_of_servers(session: Session, zones: Sequence[_Element]) -> None:
     """Put into a zone what each of its servers says of itself."""
     for zone in zones:
         add_status(session.client, zone.findall("SERVER_POOL/SERVER"))
+        if phase := raft_status(session.client, session.client.endpoint).get("ACTIVATION"):
+            _add(zone, "ACTIVATION", phase)
 
 
 def _add(element: _Element, name: str, text: str) -> None:
