@@ -4,6 +4,7 @@
 # What is installed is pinned by hash. It comes from the package index, or, where a build container cannot
 # reach one (no registry, a proxy with its own CA), from the wheels that `make image` has put into dist/wheels:
 # then the index is not asked at all. A plain `docker build` with no such folder works too.
+# The same goes for Debian's package of noVNC, in dist/debs.
 ARG BASE_IMAGE=python:3.13-slim
 
 FROM ${BASE_IMAGE} AS build
@@ -22,12 +23,22 @@ COPY oned/src /src/src
 RUN /opt/build/bin/pip wheel --no-build-isolation --no-deps -w /src/dist /src \
     && /opt/build/bin/pip --python /opt/onezone/bin/python install --no-deps /src/dist/*.whl
 
+# The console needs only noVNC's JavaScript modules. Installing the package would add Node.js and websockify.
+FROM ${BASE_IMAGE} AS novnc
+WORKDIR /packages
+COPY requirements/build.txt dist/deb[s]/ ./
+RUN if ! ls novnc_*.deb >/dev/null 2>&1; then apt-get update && apt-get download novnc; fi \
+    && dpkg-deb --extract novnc_*.deb /unpacked \
+    && cd /unpacked && mkdir /novnc \
+    && cp -RL --parents usr/share/novnc/core usr/share/novnc/vendor usr/share/doc/novnc/copyright /novnc
+
 FROM ${BASE_IMAGE} AS oned
 # Bytecode was compiled above: the root filesystem is read-only in a pod, and no start pays for it again.
 ENV PATH=/opt/onezone/bin:$PATH PYTHONDONTWRITEBYTECODE=1 PYTHONUNBUFFERED=1
 RUN groupadd --gid 10001 oneadmin \
     && useradd --uid 10001 --gid 10001 --home-dir /var/lib/one --no-create-home --shell /usr/sbin/nologin oneadmin \
     && install -d -o oneadmin -g oneadmin -m 0750 /var/lib/one
+COPY --from=novnc /novnc/usr/share /usr/share
 COPY --from=oned-build /opt/onezone /opt/onezone
 USER 10001:10001
 EXPOSE 2633 2635 2636

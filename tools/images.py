@@ -22,6 +22,7 @@ REPOSITORY = "localhost/onezone"
 """Where local images live: a name that no engine and no node tries to pull from elsewhere."""
 TARGETS = ("oned", "operator")
 WHEELS = commands.ROOT / "dist" / "wheels"
+DEBS = commands.ROOT / "dist" / "debs"
 KINDLAB = commands.ROOT / "lab" / "kindlab" / "kindlab"
 PULL_SECONDS = 300
 
@@ -92,6 +93,17 @@ def collect_wheels(base: str) -> None:
     wheels.collect(version, [commands.ROOT / "requirements" / name for name in names], WHEELS)
 
 
+def collect_novnc() -> None:
+    """Put Debian's package of noVNC into dist/debs, for the same reason as the wheels.
+
+    On other systems, or if this fails, the build downloads it itself.
+    """
+    if any(DEBS.glob("novnc_*.deb")) or not Path("/etc/debian_version").exists():
+        return
+    DEBS.mkdir(parents=True, exist_ok=True)
+    subprocess.run(["apt-get", "download", "-qq", "novnc"], cwd=DEBS, check=False)
+
+
 def build() -> dict[str, str]:
     """Build what is not there, and return the name of each target's image."""
     if not commands.answers("docker", "info"):
@@ -105,6 +117,7 @@ def build() -> dict[str, str]:
     ]
     if missing:
         collect_wheels(base)
+        collect_novnc()
     for target in missing:
         commands.say(f"building {names[target]} on {base}")
         commands.run(

@@ -103,6 +103,7 @@ def how_to_reach(name: str, exports: str) -> str:
     direct = f"{url} (inside of the cluster)" if ".svc:" in url else url
     return f"""
 The zone is Ready. Its leader, through the leader Service: {direct}
+The web console: {direct.replace("/RPC2", "/console/")}
 
   {exports}
   kubectl get onezone {name}
@@ -114,6 +115,7 @@ The zone is Ready. Its leader, through the leader Service: {direct}
 The servers, as they see each other:    kubectl exec {name}-0 -- onezone show 0
 Where that address cannot be reached:   kubectl port-forward service/{name}-any 2633
                                         export ONE_XMLRPC=http://localhost:2633/RPC2
+                                        .venv/bin/kubectl-onezone console {name}
 
 Kill the leader and look again:         kubectl delete pod --force --grace-period=0 \\
                                     $(kubectl get onezone {name} -o jsonpath='{{.status.leader}}')

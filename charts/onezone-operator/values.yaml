@@ -51,6 +51,12 @@ allowed:
   addresses: []
   # allowed.serviceAnnotations: annotations of the leader Service, as <key>=<value>.
   serviceAnnotations: []
+  # allowed.ingressHosts: DNS names at which an Ingress may expose a zone's console. Empty: no zone gets an Ingress.
+  ingressHosts: []
+  # allowed.ingressClasses: IngressClasses that a zone asks for by name. The cluster's default needs no entry.
+  ingressClasses: []
+  # allowed.ingressAnnotations: annotations of the console's Ingress, as <key>=<value>.
+  ingressAnnotations: []
   # allowed.priorityClasses: PriorityClasses of servers.
   priorityClasses: []
   # allowed.taints: keys of taints that servers may tolerate.

@@ -244,7 +244,7 @@ class Cluster:
             self.check_delete_backup(name)
             self.writes += 1
         else:
-            assert kind in {naming.TASK_KIND, "NetworkPolicy"}
+            assert kind in {naming.TASK_KIND, "NetworkPolicy", "Ingress", "Service"}
             del self.objects[(kind, name)]
             self.writes += 1
         self._end()

@@ -8,7 +8,7 @@ import pickle
 from collections.abc import Callable
 
 from operator_cluster import ZONE, ViolationError
-from operator_operations import DELETED, HTTPS, Operation
+from operator_operations import DELETED, EXPOSED, HTTPS, Operation
 from operator_world import World
 
 from onezone_operator import naming
@@ -50,6 +50,9 @@ async def prepare(
         await _settle(world)
     if operation.has_policies:
         world.declare(networkPolicy={"enabled": True})
+        await _settle(world)
+    if operation.has_ingress:
+        world.declare(console=EXPOSED)
         await _settle(world)
     if operation.is_asleep:
         world.declare(hibernated=True)
@@ -183,7 +186,8 @@ async def check_end(world: World, operation: Operation | None = None) -> None:
     pods = set() if is_asleep else names
     secrets = {("Secret", "onezone-db"), ("Secret", "zone-oned-conf")}
     configured = secrets if world.zone().spec.config else set()
-    assert objects == _objects(names, pods) | configured | _https_objects(world) | _policies(world)
+    optional = configured | _https_objects(world) | _policies(world) | _console(world)
+    assert objects == _objects(names, pods) | optional
     assert set(world.disks) == names
     assert all(disk.initialised for disk in world.disks.values())
     if is_asleep:
@@ -220,6 +224,12 @@ def _objects(names: set[str], pods: set[str]) -> set[tuple[str, str]]:
 
 def _https_objects(world: World) -> set[tuple[str, str]]:
     return {("Secret", "zone-tls")} if world.zone().spec.tls.enabled else set()
+
+
+def _console(world: World) -> set[tuple[str, str]]:
+    console = world.zone().spec.console
+    kinds = {"Service": console.enabled, "Ingress": console.ingress}
+    return {(kind, "zone-console") for kind, is_wanted in kinds.items() if is_wanted}
 
 
 def _policies(world: World) -> set[tuple[str, str]]:

@@ -18,6 +18,7 @@ from onezone_operator.models.observed import (
 )
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.resources.children import Shape, build_children
+from onezone_operator.resources.console import build_console
 
 NOW = datetime(2026, 3, 1, 12, 0, tzinfo=UTC)
 UUID = "7e1f2f5c-5a3f-4a0a-9c3e-0d8a5a0f3b11"
@@ -105,9 +106,8 @@ def build_observed(zone: OneZone, servers: int = 3, **changes: Any) -> ObservedZ
         voters=len({each.name for each in voters}) or servers,
         bootstrap="",
     )
-    objects = {
-        (each["kind"], each["metadata"]["name"]): each for each in build_children(zone, shape)
-    }
+    children = (*build_children(zone, shape), *build_console(zone))
+    objects = {(each["kind"], each["metadata"]["name"]): each for each in children}
     owners = objects[("Service", "zone")]["metadata"]["ownerReferences"]
     labels = objects[("Service", "zone")]["metadata"]["labels"]
     for name in ("zone-auth", "zone-ssh"):

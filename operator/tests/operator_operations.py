@@ -34,6 +34,8 @@ class Operation:
     """It starts with this server fenced."""
     has_policies: bool = False
     """It starts with NetworkPolicies."""
+    has_ingress: bool = False
+    """It starts with an Ingress for the console."""
 
 
 def _declare(**spec: object) -> Callable[[World], None]:
@@ -61,6 +63,7 @@ def _hold_level(world: World) -> None:
     world.declare(updateStrategy={"holdLevel": True})
 
 
+EXPOSED = {"ingress": {"host": "cloud.example"}}
 HTTPS = {"tls": {"enabled": True, "authorityOverlapSeconds": 3}}
 
 
@@ -245,6 +248,8 @@ OPERATIONS = (
         has_policies=True,
         is_done=_reaches(9000),
     ),
+    Operation("expose the console", 1, _declare(console=EXPOSED)),
+    Operation("remove the Ingress", 1, _declare(console={}), has_ingress=True),
     Operation("repair the route", 3, _fail_over_without_hook),
     Operation("roll without a hook", 3, _roll_without_hook),
     Operation("make a new zone of https", 0, _declare(replicas=1, **DELETED, **HTTPS)),

@@ -22,6 +22,7 @@ S3 = {
     "endpoint": "https://s3.example.org",
     "credentialsSecretRef": {"name": "onezone-s3"},
 }
+HOST = {"host": "www.example.org"}
 
 NAMED = {
     "images": {"image": "example.org/other:1"},
@@ -35,6 +36,9 @@ NAMED = {
     },
     "addresses": {"endpoint": {"type": "LoadBalancer", "metallb": {"address": "192.0.2.10"}}},
     "serviceAnnotations": {"endpoint": {"annotations": {"external-dns/hostname": "www"}}},
+    "ingressHosts": {"console": {"ingress": HOST}},
+    "ingressClasses": {"console": {"ingress": HOST | {"className": "public"}}},
+    "ingressAnnotations": {"console": {"ingress": HOST | {"annotations": {"snippet": "x"}}}},
     "priorityClasses": {"scheduling": {"priorityClassName": "system-node-critical"}},
     "taints": {"scheduling": {"tolerations": [{"operator": "Exists"}]}},
     "config": {"config": {"AUTH_MAD": {"EXECUTABLE": "other"}}},
@@ -134,6 +138,7 @@ def test_no_field_that_names_something_is_forgotten():
         "spec.credentialsSecretRef",
         "spec.hooks.configMapRef",
         "spec.ldap.secretRef",
+        "spec.console.ingress.tlsSecretRef",
         "spec.tls.secretRef",
         "spec.tls.issuerRef",
         "spec.scheduling.priorityClassName",

@@ -299,3 +299,19 @@ def test_installed_programs_are_these():
         assert importlib.import_module(module) is plugin
         assert attribute == function
         assert callable(getattr(plugin, attribute))
+
+
+async def test_console_opens_the_ingress(run, server):
+    server.world.declare(console={"ingress": {"host": "cloud.example"}})
+    for _ in range(2):
+        await server.world.run_pass()
+    answer = await run("console", "zone", "--no-browser")
+    assert (answer.exit_code, answer.stdout) == (0, "http://cloud.example/console/\n")
+
+
+async def test_console_says_why_there_is_none(run, server):
+    answer = await run("console", "zone", "--no-browser")
+    assert (answer.exit_code, "no server of zone zone is running" in answer.output) == (3, True)
+    server.world.declare(console={"enabled": False})
+    answer = await run("console", "zone", "--no-browser")
+    assert (answer.exit_code, "spec.console.enabled" in answer.output) == (1, True)

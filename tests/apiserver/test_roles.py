@@ -131,6 +131,17 @@ def enlarge(lab: Lab, namespace: str) -> None:
     assert lab.api.request("GET", pod)["metadata"]["uid"] == before[1]
 
 
+def expose(lab: Lab, namespace: str) -> None:
+    """The console gets an Ingress, and is then switched off."""
+    ingress = f"/apis/networking.k8s.io/v1/namespaces/{namespace}/ingresses/zone-console"
+    service = f"/api/v1/namespaces/{namespace}/services/zone-console"
+    spec = {"replicas": 1, "image": "example.org/oned:other"}
+    lab.declare(namespace, "zone", **spec, console={"ingress": {"host": "cloud.example"}})
+    wait_until(lambda: lab.api.find(ingress), "the Ingress exists", 20)
+    lab.declare(namespace, "zone", **spec, console={"enabled": False})
+    wait_until(lambda: not lab.api.find(ingress) and not lab.api.find(service), "both are gone", 30)
+
+
 def exercise(lab: Lab, namespace: str) -> None:
     """Every kind of work: make a zone, grow, roll, hand over, replace, shrink, back up, repair."""
     lab.make_storage_class("growing-by-default", expandable=True, is_default=True)
@@ -168,6 +179,7 @@ def exercise(lab: Lab, namespace: str) -> None:
             "there, or not, as declared: the NetworkPolicy",
             20,
         )
+    expose(lab, namespace)
     policy = f"/apis/policy/v1/namespaces/{namespace}/poddisruptionbudgets/zone"
     lab.api.request("DELETE", policy)
     wait_until(lambda: lab.api.find(policy), "back: the budget", 10)

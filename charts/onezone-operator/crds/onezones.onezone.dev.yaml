@@ -330,6 +330,59 @@ spec:
                 default:
                   enabled: false
                   authorityOverlapSeconds: 3600
+              console:
+                description: The web console.
+                type: object
+                x-kubernetes-validations:
+                - message: console.ingress needs console.enabled
+                  rule: self.enabled || !has(self.ingress)
+                properties:
+                  enabled:
+                    default: true
+                    description: Serve the console, and create the Service <zone>-console. A change restarts
+                      the servers one by one.
+                    type: boolean
+                  ingress:
+                    description: Expose the console outside the cluster.
+                    required:
+                    - host
+                    type: object
+                    properties:
+                      host:
+                        description: DNS name in the browser's URL. The chart's allowed.ingressHosts must
+                          list it.
+                        maxLength: 253
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
+                      className:
+                        maxLength: 253
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
+                        description: IngressClass, which allowed.ingressClasses must list; the cluster's
+                          default when absent.
+                      tlsSecretRef:
+                        description: 'Secret with the certificate for host, which allowed.secrets must
+                          list. Absent: browsers use HTTP, unless the ingress controller has a certificate
+                          of its own.'
+                        required:
+                        - name
+                        type: object
+                        properties:
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                      annotations:
+                        description: Annotations of the Ingress. allowed.ingressAnnotations must list
+                          each.
+                        maxProperties: 32
+                        type: object
+                        additionalProperties:
+                          maxLength: 4096
+                          type: string
+                default:
+                  enabled: true
               ldap:
                 description: Logins with the passwords and groups of an LDAP directory.
                 required:
@@ -421,6 +474,141 @@ spec:
                   clientsFrom:
                     description: 'Who may call the API. Empty: everyone, with valid credentials. Calls
                       through a node port may come from the node''s address.'
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    items:
+                      description: Pods by their labels and their namespaces', or addresses.
+                      type: object
+                      x-kubernetes-validations:
+                      - message: a peer needs ipBlock alone, or podSelector and namespaceSelector or one
+                          of them
+                        rule: has(self.ipBlock) != (has(self.podSelector) || has(self.namespaceSelector))
+                      properties:
+                        podSelector:
+                          description: 'Pods: of the OneZone''s namespace, or of those that namespaceSelector
+                            selects.'
+                          type: object
+                          properties:
+                            matchLabels:
+                              description: Labels with exactly these values.
+                              maxProperties: 32
+                              type: object
+                              additionalProperties:
+                                maxLength: 63
+                                pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                type: string
+                            matchExpressions:
+                              description: Other conditions.
+                              maxItems: 32
+                              type: array
+                              x-kubernetes-list-type: atomic
+                              items:
+                                description: One condition on labels.
+                                required:
+                                - key
+                                - operator
+                                type: object
+                                x-kubernetes-validations:
+                                - message: In and NotIn need values, Exists and DoesNotExist have none
+                                  rule: (self.operator == 'In' || self.operator == 'NotIn') == (has(self.values)
+                                    && size(self.values) > 0)
+                                properties:
+                                  key:
+                                    description: Key of the label.
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  operator:
+                                    description: How its value is compared.
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                    type: string
+                                  values:
+                                    description: Values of In and NotIn.
+                                    maxItems: 32
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      maxLength: 63
+                                      pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                      type: string
+                        namespaceSelector:
+                          description: 'Namespaces: all their pods, or those that podSelector selects.'
+                          type: object
+                          properties:
+                            matchLabels:
+                              description: Labels with exactly these values.
+                              maxProperties: 32
+                              type: object
+                              additionalProperties:
+                                maxLength: 63
+                                pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                type: string
+                            matchExpressions:
+                              description: Other conditions.
+                              maxItems: 32
+                              type: array
+                              x-kubernetes-list-type: atomic
+                              items:
+                                description: One condition on labels.
+                                required:
+                                - key
+                                - operator
+                                type: object
+                                x-kubernetes-validations:
+                                - message: In and NotIn need values, Exists and DoesNotExist have none
+                                  rule: (self.operator == 'In' || self.operator == 'NotIn') == (has(self.values)
+                                    && size(self.values) > 0)
+                                properties:
+                                  key:
+                                    description: Key of the label.
+                                    maxLength: 317
+                                    minLength: 1
+                                    type: string
+                                  operator:
+                                    description: How its value is compared.
+                                    enum:
+                                    - In
+                                    - NotIn
+                                    - Exists
+                                    - DoesNotExist
+                                    type: string
+                                  values:
+                                    description: Values of In and NotIn.
+                                    maxItems: 32
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                    items:
+                                      maxLength: 63
+                                      pattern: ^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$
+                                      type: string
+                        ipBlock:
+                          description: Addresses.
+                          required:
+                          - cidr
+                          type: object
+                          properties:
+                            cidr:
+                              description: The network, 192.0.2.0/24 or 2001:db8::/64.
+                              format: cidr
+                              maxLength: 43
+                              type: string
+                            except:
+                              description: Networks within it that are left out.
+                              maxItems: 32
+                              type: array
+                              x-kubernetes-list-type: atomic
+                              items:
+                                format: cidr
+                                maxLength: 43
+                                type: string
+                  consoleFrom:
+                    description: 'Who may reach the console beside clientsFrom: the ingress controller.
+                      The console shares the API''s port.'
                     maxItems: 32
                     type: array
                     x-kubernetes-list-type: atomic
@@ -1486,6 +1674,8 @@ spec:
               tls:
                 enabled: false
                 authorityOverlapSeconds: 3600
+              console:
+                enabled: true
               events:
                 enabled: false
               networkPolicy:
@@ -1571,6 +1761,16 @@ spec:
               endpoint:
                 type: string
                 description: XML-RPC URL of the leader Service.
+              console:
+                description: Where the web console is; absent while it is disabled.
+                type: object
+                properties:
+                  url:
+                    type: string
+                    description: Its address at the Ingress, or else inside the cluster.
+                  ingress:
+                    type: string
+                    description: Name of the Ingress, from before it is created until it is deleted.
               diagnosis:
                 description: The zone in one word, and why.
                 type: object
@@ -1781,4 +1981,8 @@ spec:
     - name: Reason
       type: string
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      priority: 1
+    - name: Console
+      type: string
+      jsonPath: .status.console.url
       priority: 1

@@ -85,6 +85,15 @@
   - configmaps
   - secrets
   - serviceaccounts
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+- apiGroups:
+  - ''
+  resources:
   - services
   verbs:
   - get
@@ -92,6 +101,7 @@
   - watch
   - create
   - patch
+  - delete
 - apiGroups:
   - discovery.k8s.io
   resources:
@@ -141,6 +151,15 @@
   - events
   verbs:
   - create
+- apiGroups:
+  - networking.k8s.io
+  resources:
+  - ingresses
+  verbs:
+  - get
+  - create
+  - patch
+  - delete
 - apiGroups:
   - cert-manager.io
   resources:

@@ -34,6 +34,18 @@ compares the two. spec.config is left out: a zone whose configuration is refused
 - [serviceAnnotations, {{ printf "%s=%s" $key $value | toJson }}]
 {{- end }}
 {{- end }}
+{{- with ($spec.console).ingress }}
+- [ingressHosts, {{ toJson .host }}]
+{{- with .className }}
+- [ingressClasses, {{ toJson . }}]
+{{- end }}
+{{- with .tlsSecretRef }}
+- [secrets, {{ toJson .name }}]
+{{- end }}
+{{- range $key, $value := .annotations }}
+- [ingressAnnotations, {{ printf "%s=%s" $key $value | toJson }}]
+{{- end }}
+{{- end }}
 {{- with ($spec.scheduling).priorityClassName }}
 - [priorityClasses, {{ toJson . }}]
 {{- end }}

@@ -62,6 +62,15 @@ class Allowed(BaseModel):
     """Annotations of the leader Service, as key=value: load balancers and DNS controllers obey
     them."""
 
+    ingress_hosts: Patterns = ()
+    """DNS names at which an Ingress may expose a zone's console."""
+
+    ingress_classes: Patterns = ()
+    """IngressClasses that a zone asks for by name. The cluster's default needs no entry."""
+
+    ingress_annotations: Patterns = ()
+    """Annotations of the console's Ingress, as key=value: ingress controllers obey them."""
+
     priority_classes: Patterns = ()
     """PriorityClasses of servers."""
 

@@ -133,6 +133,8 @@ ADMIN_PORT: Final = 2636
 EVENTS_PORT: Final = 2101
 ONEGATE_PORT: Final = 5030
 
+CONSOLE_PATH: Final = "/console"
+
 ANY_ADDRESS: Final = {"IPv4": "0.0.0.0", "IPv6": "::"}  # noqa: S104 - in a pod's own network
 """The address to listen on, by address family."""
 
@@ -198,6 +200,11 @@ def any_service_name(zone: str) -> str:
 
 def servers_service_name(zone: str) -> str:
     return f"{zone}-servers"
+
+
+def console_name(zone: str) -> str:
+    """The Service and the Ingress of the web console."""
+    return f"{zone}-console"
 
 
 def leader_slice_name(zone: str) -> str:
@@ -304,9 +311,11 @@ RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
     {"apiGroups": ["batch"], "resources": ["jobs"], "verbs": ["list", "watch", "create"]},
     {
         "apiGroups": [""],
-        "resources": ["configmaps", "secrets", "serviceaccounts", "services"],
+        "resources": ["configmaps", "secrets", "serviceaccounts"],
         "verbs": [*_CHILD],
     },
+    # Deleted when a zone's console is switched off.
+    {"apiGroups": [""], "resources": ["services"], "verbs": [*_CHILD, "delete"]},
     # "update" is not the operator's own: it may grant to the pods only what it holds itself.
     {
         "apiGroups": ["discovery.k8s.io"],
@@ -326,6 +335,12 @@ RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
         "verbs": [*_CHILD, "delete"],
     },
     {"apiGroups": [""], "resources": ["events"], "verbs": ["create"]},
+    # Only for zones whose console has an Ingress.
+    {
+        "apiGroups": ["networking.k8s.io"],
+        "resources": ["ingresses"],
+        "verbs": ["get", "create", "patch", "delete"],
+    },
     # Only for zones whose certificate cert-manager issues.
     {
         "apiGroups": ["cert-manager.io"],

@@ -134,3 +134,10 @@
   spec: {replicsa: 3}
   message: 'unknown field "spec.replicsa"'
   model: false
+- title: an Ingress without a console
+  spec: {console: {enabled: false, ingress: {host: cloud.example}}}
+  message: console.ingress needs console.enabled
+  model: false
+- title: a URL as the host of an Ingress
+  spec: {console: {ingress: {host: "https://cloud.example"}}}
+  message: spec.console.ingress.host

@@ -38,6 +38,7 @@ from onezone_operator.models.observed import (
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.models.onezonetask import OneZoneTask
+from onezone_operator.resources.console import INGRESS
 from onezone_operator.resources.metadata import has_zone_label, is_foreign
 from onezone_operator.resources.policies import POLICY, policy_names
 from onezone_operator.resources.tls import api_secret_name
@@ -236,8 +237,11 @@ def _object_keys(zone: OneZone) -> list[ObjectKey]:
     name = zone.name
     tls = [("Secret", api_secret_name(zone))] if zone.spec.tls.enabled else []
     policies = policy_names(name) if zone.spec.network_policy.enabled else ()
+    console = zone.status.console
+    has_ingress = zone.spec.console.ingress or (console and console.ingress)
     return [
         *tls,
+        *([(INGRESS, naming.console_name(name))] if has_ingress else []),
         *((POLICY, each) for each in policies),
         ("Secret", naming.authority_secret_name(name)),
         ("Secret", naming.peers_secret_name(name)),
@@ -250,6 +254,7 @@ def _object_keys(zone: OneZone) -> list[ObjectKey]:
         ("Service", naming.leader_service_name(name)),
         ("Service", naming.any_service_name(name)),
         ("Service", naming.servers_service_name(name)),
+        ("Service", naming.console_name(name)),
         ("EndpointSlice", naming.leader_slice_name(name)),
         ("PodDisruptionBudget", name),
         ("StatefulSet", name),

@@ -104,6 +104,7 @@ ONEZONE = Definition(
         ("Desired", "integer", ".spec.replicas", 1),
         ("Endpoint", "string", ".status.endpoint", 1),
         ("Reason", "string", '.status.conditions[?(@.type=="Ready")].reason', 1),
+        ("Console", "string", ".status.console.url", 1),
     ),
     rules=(
         (

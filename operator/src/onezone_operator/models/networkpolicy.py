@@ -109,6 +109,12 @@ class NetworkPolicy(Model):
     """Who may call the API. Empty: everyone, with valid credentials. Calls through a node port may
     come from the node's address."""
 
+    console_from: Annotated[list[NetworkPeer], Field(max_length=32, json_schema_extra=ATOMIC)] = (
+        Field(default_factory=list)
+    )
+    """Who may reach the console beside clientsFrom: the ingress controller. The console shares the
+    API's port."""
+
     metrics_from: Annotated[list[NetworkPeer], Field(max_length=32, json_schema_extra=ATOMIC)] = (
         Field(default_factory=list)
     )

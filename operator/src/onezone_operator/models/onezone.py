@@ -12,6 +12,7 @@ from pydantic import ConfigDict, Field, WithJsonSchema
 
 from onezone_operator.models.backups import BackupSchedule, Bootstrap
 from onezone_operator.models.base import Model, SecretReference, map_list, rules, unchanged
+from onezone_operator.models.console import Console
 from onezone_operator.models.endpoint import Endpoint
 from onezone_operator.models.hooks import Events, Hooks
 from onezone_operator.models.ldap import Ldap
@@ -100,6 +101,9 @@ class OneZoneSpec(Model):
 
     tls: Tls = Field(default_factory=Tls)
     """HTTPS for clients."""
+
+    console: Console = Field(default_factory=Console)
+    """The web console."""
 
     ldap: Ldap | None = None
     """Logins with the passwords and groups of an LDAP directory."""

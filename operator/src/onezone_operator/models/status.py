@@ -7,6 +7,7 @@ from typing import Annotated, Literal
 from pydantic import Field
 
 from onezone_operator.models.base import ATOMIC, Model, Moment, Name, map_list
+from onezone_operator.models.console import ConsoleStatus
 
 __all__ = [
     "BackupStatus",
@@ -157,6 +158,8 @@ class OneZoneStatus(Model):
     """Term of the leader."""
     endpoint: str | None = None
     """XML-RPC URL of the leader Service."""
+    console: ConsoleStatus | None = None
+    """Where the web console is; absent while it is disabled."""
     diagnosis: DiagnosisStatus = Field(default_factory=DiagnosisStatus)
     """The zone in one word, and why."""
     plan: PlanStatus = Field(default_factory=PlanStatus)

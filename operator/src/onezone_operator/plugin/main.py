@@ -29,6 +29,7 @@ from onezone_operator.errors import (
 from onezone_operator.kube import KubeReader
 from onezone_operator.models.observed import Manifest
 from onezone_operator.plugin import acts, completion, gather, report, ssh, view
+from onezone_operator.plugin.console import console
 from onezone_operator.plugin.files import name_of, read_text
 from onezone_operator.plugin.session import (
     EXIT_UNREAD,
@@ -296,7 +297,7 @@ async def _all_shown(shown: list[Any]) -> int:
     return code
 
 
-for act in (*acts.COMMANDS, *ssh.COMMANDS):
+for act in (*acts.COMMANDS, *ssh.COMMANDS, console):
     main.add_command(act)
 
 

@@ -99,6 +99,7 @@ def _uses(spec: OneZoneSpec, default_image: str) -> Iterator[Use]:
         yield Use("spec.hooks.configMapRef", spec.hooks.config_map_ref.name, "config_maps")
     yield from _tls_uses(spec)
     yield from _endpoint_uses(spec)
+    yield from _console_uses(spec)
     if spec.scheduling.priority_class_name is not None:
         name = spec.scheduling.priority_class_name
         yield Use("spec.scheduling.priorityClassName", name, "priority_classes")
@@ -146,6 +147,19 @@ def _endpoint_uses(spec: OneZoneSpec) -> Iterator[Use]:
             yield Use("spec.endpoint.metallb.pool", endpoint.metallb.pool, "addresses")
     for key, value in endpoint.annotations.items():
         yield Use("spec.endpoint.annotations", f"{key}={value}", "service_annotations")
+
+
+def _console_uses(spec: OneZoneSpec) -> Iterator[Use]:
+    if (ingress := spec.console.ingress) is None:
+        return
+    path = "spec.console.ingress"
+    yield Use(f"{path}.host", ingress.host, "ingress_hosts")
+    if ingress.class_name is not None:
+        yield Use(f"{path}.className", ingress.class_name, "ingress_classes")
+    if ingress.tls_secret_ref is not None:
+        yield Use(f"{path}.tlsSecretRef", ingress.tls_secret_ref.name, "secrets")
+    for key, value in ingress.annotations.items():
+        yield Use(f"{path}.annotations", f"{key}={value}", "ingress_annotations")
 
 
 def _storage_uses(path: str, storage: BackupStorage) -> Iterator[Use]:

@@ -7,6 +7,7 @@ said by the step that is.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from datetime import datetime
 
 from onezone_operator import naming
@@ -24,6 +25,7 @@ from onezone_operator.reconcile.configuration import (
     plan_config_secret,
     plan_spare_config_secret,
 )
+from onezone_operator.reconcile.console import is_dispensable, plan_spare_console
 from onezone_operator.reconcile.diagnosis import explain
 from onezone_operator.reconcile.fencing import explain_fences, fenced_servers, plan_fence
 from onezone_operator.reconcile.forced_bootstrap import (
@@ -67,6 +69,7 @@ from onezone_operator.reconcile.volumes import (
     releases_volumes,
 )
 from onezone_operator.resources.children import Shape, build_children
+from onezone_operator.resources.console import build_console
 from onezone_operator.resources.drift import find_drift
 from onezone_operator.resources.metadata import has_zone_label, is_foreign
 from onezone_operator.resources.tls import api_secret_name
@@ -112,6 +115,8 @@ def plan(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
     if refusal is None and (secret := plan_config_secret(observed)) is not None:
         return secret
     step = _plan_configured(zone, observed, now)
+    if isinstance(step, Rest):
+        step = _plan_console(zone, observed) or step
     if isinstance(step, Nothing):
         step = refusal or plan_spare_config_secret(observed) or step
     return step
@@ -186,16 +191,30 @@ def _plan_objects(
     secrets = plan_secrets(zone, observed, servers=servers, now=now)
     if secrets is not None:
         return secrets
+    children = build_children(zone, _shape(zone, observed, diagnosis))
+    return _plan_drift(zone, observed, children) or plan_spare_policy(zone, observed)
+
+
+def _plan_console(zone: OneZone, observed: ObservedZone) -> Step | None:
+    """Last of all: a quota or a webhook that refuses these objects must hold up no repair."""
+    if not is_bootstrapped(zone, observed):
+        return None
+    return _plan_drift(zone, observed, build_console(zone)) or plan_spare_console(zone, observed)
+
+
+def _plan_drift(zone: OneZone, observed: ObservedZone, wanted: Iterable[Manifest]) -> Step | None:
+    """Write the objects that differ from their manifests."""
     differing, reasons = [], []
-    for manifest in build_children(zone, _shape(zone, observed, diagnosis)):
+    for manifest in wanted:
         kind, name = manifest["kind"], manifest["metadata"]["name"]
-        drift = find_drift(manifest, observed.objects.get((kind, name)))
+        live = observed.objects.get((kind, name))
+        if live is not None and is_dispensable(zone, (kind, name)) and is_foreign(zone, live):
+            continue
+        drift = find_drift(manifest, live)
         if drift and (kind, name) not in observed.contested:
             differing.append(manifest)
             reasons.append(f"{kind}/{name}: {drift[0]}")
-    if differing:
-        return ApplyObjects(tuple(differing), tuple(reasons))
-    return plan_spare_policy(zone, observed)
+    return ApplyObjects(tuple(differing), tuple(reasons)) if differing else None
 
 
 def _servers(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> int:
@@ -242,6 +261,8 @@ def _shape(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Shape
 def _plan_foreign(zone: OneZone, observed: ObservedZone) -> Step | None:
     for (kind, name), live in observed.objects.items():
         if (kind == "Secret" and _is_provided(zone, name, live)) or not is_foreign(zone, live):
+            continue
+        if is_dispensable(zone, (kind, name)):
             continue
         if live.get("metadata", {}).get("deletionTimestamp"):
             return Wait("OldObjectTerminating", f"Waiting until an older {kind} {name} is gone")

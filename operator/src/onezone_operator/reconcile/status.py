@@ -23,6 +23,7 @@ from onezone_operator.models.status import (
 from onezone_operator.reconcile.backup_status import build_backup_status
 from onezone_operator.reconcile.certificates import certificate_ends
 from onezone_operator.reconcile.conditions import Verdict, judge
+from onezone_operator.reconcile.console import build_console_status
 from onezone_operator.reconcile.diagnosis import explain
 from onezone_operator.reconcile.level import build_level_status
 from onezone_operator.reconcile.quorum import CONTACT_SECONDS, Diagnosis, diagnose
@@ -66,6 +67,7 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
         leader=leader.name if leader is not None else None,
         term=leader.term if leader is not None else None,
         endpoint=_endpoint(zone, observed),
+        console=build_console_status(zone, observed),
         diagnosis=DiagnosisStatus(health=str(finding.health), message=finding.message),
         plan=planned,
         history=_history(zone.status, planned, now)

@@ -61,7 +61,7 @@ class Shape:
 
 
 def build_children(zone: OneZone, shape: Shape) -> tuple[Manifest, ...]:
-    """Everything but Secrets. The StatefulSet is last: its pods need all the rest."""
+    """All but Secrets and the console. The StatefulSet is last: its pods need all the rest."""
     children = (
         *build_access(zone),
         build_config_map(zone, bootstrap=shape.bootstrap, forced_bootstrap=shape.forced_bootstrap),

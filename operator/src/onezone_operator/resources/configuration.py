@@ -56,6 +56,8 @@ def render_oned_conf(
             escaped = setting.value.replace('"', '\\"')
             target = vectors.setdefault((name, setting.position), []) if item else plain
             target.append(f'{item or name} = "{escaped}"')
+    if not zone.spec.console.enabled:
+        vectors.setdefault(("CONSOLE", 0), []).append('ENABLED = "NO"')
     # oned reads only the first vector of a name, so these items join the operator's.
     shared = {
         name: "".join(f", {item}" for item in vectors.pop((name, 0), ()))

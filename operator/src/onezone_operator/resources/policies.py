@@ -107,6 +107,7 @@ def _into_servers(zone: OneZone) -> list[dict[str, Any]]:
     if clients:
         backups = {"podSelector": {"matchLabels": _backup_labels(zone)}}
         clients = [_servers(zone), backups, operator, *clients]
+        clients += [_peer(each) for each in policy.console_from if zone.spec.console.enabled]
     subscribers = [_peer(each) for each in policy.events_from if zone.spec.events.enabled]
     guests = [_peer(each) for each in policy.one_gate_from]
     watchers = [operator, *(_peer(each) for each in policy.metrics_from)]

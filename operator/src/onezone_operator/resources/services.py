@@ -12,6 +12,7 @@ from onezone_operator.resources.metadata import build_metadata
 __all__ = [
     "build_access",
     "build_any_service",
+    "build_console_service",
     "build_leader_service",
     "build_leader_slice",
     "build_servers_service",
@@ -95,6 +96,24 @@ def build_servers_service(zone: OneZone) -> Manifest:
                 _port("admin", naming.ADMIN_PORT),
                 *_events(zone),
             ],
+        },
+    }
+
+
+def build_console_service(zone: OneZone) -> Manifest:
+    """The Service of the web console, which is needed most when no server is ready."""
+    scheme = zone.spec.tls.scheme
+    return {
+        "apiVersion": "v1",
+        "kind": "Service",
+        "metadata": build_metadata(zone, naming.console_name(zone.name)),
+        "spec": {
+            "type": "ClusterIP",
+            **_family(zone),
+            "publishNotReadyAddresses": True,
+            "selector": naming.selector_labels(zone.name),
+            # Ingress controllers take the protocol from the port's name or its appProtocol.
+            "ports": [{**_port(scheme, naming.API_PORT, target="api"), "appProtocol": scheme}],
         },
     }
 

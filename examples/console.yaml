@@ -1,0 +1,14 @@
+# A zone whose web console is at https://cloud.example.org/console/. The chart's values must allow it:
+#   allowed: {ingressHosts: [cloud.example.org], ingressClasses: [nginx]}
+apiVersion: onezone.dev/v1alpha1
+kind: OneZone
+metadata:
+  name: visible
+spec:
+  replicas: 3
+  console:
+    ingress:
+      host: cloud.example.org
+      className: nginx
+      tlsSecretRef:
+        name: onezone-console-tls

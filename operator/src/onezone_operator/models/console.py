@@ -1,0 +1,57 @@
+"""The web console: a part of a OneZone's spec, and its address in the status."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pydantic import ConfigDict, Field
+
+from onezone_operator.models.base import Model, SecretReference, StringMap, rules
+
+__all__ = ["Console", "ConsoleIngress", "ConsoleStatus"]
+
+_LABEL = "[a-z0-9]([-a-z0-9]*[a-z0-9])?"
+_DnsName = Annotated[str, Field(max_length=253, pattern=rf"^{_LABEL}(\.{_LABEL})*$")]
+
+
+class ConsoleIngress(Model):
+    """An Ingress for the path /console. It does not expose the XML-RPC endpoint."""
+
+    host: _DnsName
+    """DNS name in the browser's URL. The chart's allowed.ingressHosts must list it."""
+
+    class_name: _DnsName | None = None
+    """IngressClass, which allowed.ingressClasses must list; the cluster's default when absent."""
+
+    tls_secret_ref: SecretReference | None = None
+    """Secret with the certificate for host, which allowed.secrets must list. Absent: browsers use
+    HTTP, unless the ingress controller has a certificate of its own."""
+
+    annotations: Annotated[StringMap, Field(max_length=32)] = Field(default_factory=dict)
+    """Annotations of the Ingress. allowed.ingressAnnotations must list each."""
+
+
+class Console(Model):
+    """The web console, which every server serves at /console/ on the API's port."""
+
+    model_config = ConfigDict(
+        json_schema_extra=rules(
+            ("self.enabled || !has(self.ingress)", "console.ingress needs console.enabled")
+        )
+    )
+
+    enabled: bool = True
+    """Serve the console, and create the Service <zone>-console. A change restarts the servers one
+    by one."""
+
+    ingress: ConsoleIngress | None = None
+    """Expose the console outside the cluster."""
+
+
+class ConsoleStatus(Model):
+    """Where the web console is."""
+
+    url: str | None = None
+    """Its address at the Ingress, or else inside the cluster."""
+    ingress: str | None = None
+    """Name of the Ingress, from before it is created until it is deleted."""

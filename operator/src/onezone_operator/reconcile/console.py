@@ -1,0 +1,55 @@
+"""The console's Service and Ingress: when they are deleted, and what the status says of them.
+
+Ingresses are not watched, so that only zones that have one need access to them. The status is
+written before each step, and names the Ingress for as long as it may exist.
+"""
+
+from __future__ import annotations
+
+from onezone_operator import naming
+from onezone_operator.models.console import ConsoleStatus
+from onezone_operator.models.observed import Manifest, ObjectKey, ObservedZone
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.steps import DeleteObject, Step
+from onezone_operator.resources.console import INGRESS, console_url
+from onezone_operator.resources.metadata import is_foreign
+
+__all__ = ["build_console_status", "is_dispensable", "plan_spare_console"]
+
+
+def is_dispensable(zone: OneZone, key: ObjectKey) -> bool:
+    """Whether the zone can leave this name to a foreign object.
+
+    Zones of earlier releases never asked for a console, and must not stop because of its Service.
+    """
+    kind, name = key
+    is_console = kind in {"Service", INGRESS} and name == naming.console_name(zone.name)
+    return is_console and zone.spec.console.ingress is None
+
+
+def plan_spare_console(zone: OneZone, observed: ObservedZone) -> Step | None:
+    """Delete the Ingress or the Service that spec.console no longer asks for."""
+    console = zone.spec.console
+    for kind, is_wanted in ((INGRESS, console.ingress is not None), ("Service", console.enabled)):
+        live = _own(zone, observed, kind)
+        if live is not None and not is_wanted and not live["metadata"].get("deletionTimestamp"):
+            metadata = live["metadata"]
+            return DeleteObject(kind, metadata["name"], metadata["uid"], "which is disabled")
+    return None
+
+
+def build_console_status(zone: OneZone, observed: ObservedZone) -> ConsoleStatus | None:
+    """The console's address once it exists, and the Ingress that may."""
+    is_exposed = zone.spec.console.ingress is not None
+    is_there = _own(zone, observed, INGRESS if is_exposed else "Service") is not None
+    has_ingress = is_exposed or _own(zone, observed, INGRESS) is not None
+    status = ConsoleStatus(
+        url=console_url(zone) if zone.spec.console.enabled and is_there else None,
+        ingress=naming.console_name(zone.name) if has_ingress else None,
+    )
+    return None if status == ConsoleStatus() else status
+
+
+def _own(zone: OneZone, observed: ObservedZone, kind: str) -> Manifest | None:
+    live = observed.objects.get((kind, naming.console_name(zone.name)))
+    return None if live is None or is_foreign(zone, live) else live

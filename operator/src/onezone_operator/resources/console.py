@@ -1,0 +1,56 @@
+"""The Service and the Ingress of the web console."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from onezone_operator import naming
+from onezone_operator.models.console import ConsoleIngress
+from onezone_operator.models.observed import Manifest
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.resources.metadata import build_metadata, with_digest
+from onezone_operator.resources.services import build_console_service
+
+__all__ = ["INGRESS", "build_console", "console_url"]
+
+INGRESS = "Ingress"
+
+_HTTPS_BACKEND = {"nginx.ingress.kubernetes.io/backend-protocol": "HTTPS"}
+"""ingress-nginx reads neither the name of a Service's port nor its appProtocol."""
+
+
+def build_console(zone: OneZone) -> tuple[Manifest, ...]:
+    """The objects that spec.console asks for."""
+    console = zone.spec.console
+    if not console.enabled:
+        return ()
+    ingress = () if console.ingress is None else (_ingress(zone, console.ingress),)
+    return tuple(map(with_digest, (build_console_service(zone), *ingress)))
+
+
+def console_url(zone: OneZone) -> str:
+    """The address at the Ingress if there is one, else inside the cluster."""
+    if (ingress := zone.spec.console.ingress) is not None:
+        origin = f"{'https' if ingress.tls_secret_ref else 'http'}://{ingress.host}"
+    else:
+        host = f"{naming.console_name(zone.name)}.{zone.namespace}.svc"
+        origin = f"{zone.spec.tls.scheme}://{host}:{naming.API_PORT}"
+    return f"{origin}{naming.CONSOLE_PATH}/"
+
+
+def _ingress(zone: OneZone, ingress: ConsoleIngress) -> Manifest:
+    name = naming.console_name(zone.name)
+    backend = {"service": {"name": name, "port": {"number": naming.API_PORT}}}
+    path = {"path": naming.CONSOLE_PATH, "pathType": "Prefix", "backend": backend}
+    spec: dict[str, Any] = {"rules": [{"host": ingress.host, "http": {"paths": [path]}}]}
+    if ingress.class_name is not None:
+        spec["ingressClassName"] = ingress.class_name
+    if ingress.tls_secret_ref is not None:
+        spec["tls"] = [{"hosts": [ingress.host], "secretName": ingress.tls_secret_ref.name}]
+    annotations = (_HTTPS_BACKEND if zone.spec.tls.enabled else {}) | ingress.annotations
+    return {
+        "apiVersion": "networking.k8s.io/v1",
+        "kind": INGRESS,
+        "metadata": build_metadata(zone, name, annotations=annotations),
+        "spec": spec,
+    }
