@@ -18,6 +18,7 @@ from oned.model.vm_states import State
 from oned.resources.catalogue import MIGRATIONS, MODELS
 from oned.resources.datastores import model as datastores
 from oned.resources.images import model as images
+from oned.resources.markets import model as markets
 from oned.resources.vms import actions, lifecycle
 from oned.resources.vms.model import HistoryRecord
 from oned.storage import tables
@@ -43,6 +44,8 @@ def _groups() -> Iterator[tuple[str, Iterable[str]]]:
     for group, numbers in (
         ("image states", images.State),
         ("image types", images.Type),
+        ("app states", markets.AppState),
+        ("app types", markets.AppType),
         ("datastore types", datastores.Type),
     ):
         yield group, (f"{each.name}={each.value}" for each in numbers)

@@ -11,6 +11,7 @@ from proof.tenants.census import Census, Element, number, numbers
 
 _RUNNING = (1, 2, 3, 10, 11)
 _ON_HOST = (3, 5, 8)
+_APP_LOCKED = 2
 _VM_METRICS = [prefix + name for prefix in ("", "RUNNING_") for name in ("VMS", "CPU", "MEMORY")]
 _METRICS = {"VM": _VM_METRICS, "NETWORK": ["LEASES"], "IMAGE": ["RVMS"], "DATASTORE": ["IMAGES"]}
 
@@ -22,6 +23,7 @@ LINKS = (
     ("vm", "TEMPLATE/NIC/SECURITY_GROUPS", "secgroup", "{status}_VMS/ID"),
     ("vrouter", "TEMPLATE/NIC/NETWORK_ID", "vn", "VROUTERS/ID"),
     ("image", "DATASTORE_ID", "datastore", "IMAGES/ID"),
+    ("marketapp", "MARKETPLACE_ID", "market", "MARKETPLACEAPPS/ID"),
     ("host", "CLUSTER_ID", "cluster", "HOSTS/ID"),
     ("vn", "CLUSTERS/ID", "cluster", "VNETS/ID"),
     ("datastore", "CLUSTERS/ID", "cluster", "DATASTORES/ID"),
@@ -36,7 +38,7 @@ _STATUSES = ("UPDATED", "OUTDATED", "UPDATING", "ERROR")
 
 
 def violations(census: Census) -> Iterator[str]:
-    for check in (_quotas, _leases, _vlan_ids, _references, _hosts, _routers):
+    for check in (_quotas, _leases, _vlan_ids, _references, _hosts, _routers, _apps):
         yield from check(census)
 
 
@@ -177,3 +179,13 @@ def _routers(census: Census) -> Iterator[str]:
         for vm in numbers(router, "VMS/ID") & census["vm"].keys():
             if numbers(census["vm"][vm], "TEMPLATE/NIC/VROUTER_NIC_ID") != wanted:
                 yield f"VM {vm} has other NICs than its router {oid}"
+
+
+def _apps(census: Census) -> Iterator[str]:
+    """At rest no app is being copied, and none holds its image."""
+    for oid, app in census["marketapp"].items():
+        if number(app, "STATE") == _APP_LOCKED:
+            yield f"app {oid} stays LOCKED"
+    for oid, image in census["image"].items():
+        if held := numbers(image, "APP_CLONES/ID"):
+            yield f"image {oid} stays held by the apps {held}"

@@ -36,6 +36,7 @@ _NETWORKS = [
     for driver, each in zip(("vxlan", "802.1Q", "vxlan"), _RANGES, strict=True)
 ]
 _NOTE = "DESCRIPTION={name}"
+_PUBLISHED = "NAME={name} ORIGIN_ID={image}"
 _RULE = "RULE=[PROTOCOL=TCP, RULE_TYPE=inbound, RANGE=2{n}]"
 _PEERS = "RULE=[PROTOCOL=ALL, RULE_TYPE=inbound, NETWORK_ID={vn}]"
 
@@ -43,7 +44,13 @@ TEMPLATES: dict[str, Sequence[str]] = {
     "allocate": ["NAME={name}"],
     "datastore.allocate": ["NAME={name} DS_MAD=dummy TM_MAD=dummy"],
     "hook.allocate": ["NAME={name} TYPE=api CALL=one.zone.rename COMMAND=absent"],
-    "image.allocate": ["NAME={name} TYPE=DATABLOCK SIZE=8", "NAME={name} SIZE=8 PERSISTENT=YES"],
+    "image.allocate": [
+        *("NAME={name} TYPE=DATABLOCK SIZE=8", "NAME={name} SIZE=8 PERSISTENT=YES") * 2,
+        "NAME={name} FROM_APP={marketapp}",
+    ],
+    # Without BRIDGE_LIST, nothing is contacted.
+    "market.allocate": ["NAME={name} MARKET_MAD=http BASE_URL=http://127.0.0.1 PUBLIC_DIR=/srv"],
+    "marketapp.allocate": ["NAME={name} TYPE=VMTEMPLATE ORIGIN_ID=-1", *[_PUBLISHED] * 3],
     "secgroup.allocate": ["NAME={name} " + rule for rule in (_RULE, _PEERS)],
     "secgroup.update": [_RULE, _PEERS],
     "template.allocate": [f"{_VM} VROUTER=YES", f"{_VMS[0]} VROUTER=YES", *_VMS],

@@ -30,6 +30,7 @@ _OWNED = {
         noun: ObjectType[noun.upper()]
         for noun in "image secgroup vntemplate vmgroup template document vrouter vm".split()  # noqa: SIM905
     },
+    "marketapp": ObjectType.MARKETPLACEAPP,
 }
 _NOT_FOR_ONEADMIN = ("zone.", "acl.", "userquota.", "groupquota.")
 """These would change what tenants may do. Tenants try them, and must be refused."""
@@ -112,6 +113,10 @@ class Workload:
         for noun in ("vn", "vntemplate"):
             oid = await self._must(f"{noun}.allocate", network)
             await self._allow(_ALL, _OWNED[noun].value | _USER | oid, 0b1)
+        market = await self._must(
+            "market.allocate", TEMPLATES["market.allocate"][0].format(name="a")
+        )
+        await self._allow(_ALL, ObjectType.MARKETPLACE.value | _USER | market, 0b1)
         self._public = await census.take(self._must)
         self._learn(self._public)
 
@@ -127,7 +132,7 @@ class Workload:
         await self._allow(_GROUP | tenant, ObjectType.USER.value | _GROUP | tenant, 0b11)
         for noun in _OWNED:
             text = users[0].fill(TEMPLATES.get(f"{noun}.allocate", TEMPLATES["allocate"])[0])
-            rest = {"image": [1], "document": [0]}.get(noun, [])
+            rest = {"image": [1], "document": [0], "marketapp": [100]}.get(noun, [])
             creator = self._admin if noun in ("vn", "vntemplate") else users[0]
             oid = await self._must(f"{noun}.allocate", text, *rest, user=creator)
             await self._must(f"{noun}.chown", oid, uid, tenant)

@@ -24,6 +24,8 @@ IDS = {
     "user_id": 2,
     "group_id": 101,
     "uid": 2,
+    "market": 100,
+    "market_id": 100,
     "secgroup": 100,
     "secgroup_id": 100,
 }
@@ -64,6 +66,10 @@ def filled(known):
     known(ONEADMIN, "one.vmgroup.allocate", TemplateArgument.parse("NAME=a ROLE=[NAME=a]"))
     known(ONEADMIN, "one.vrouter.allocate", TemplateArgument.parse("NAME=a"))
     known(ONEADMIN, "one.secgroup.allocate", TemplateArgument.parse("NAME=a"))
+    market = "NAME=a MARKET_MAD=http BASE_URL=http://127.0.0.1 PUBLIC_DIR=/srv/apps"
+    known(ONEADMIN, "one.market.allocate", TemplateArgument.parse(market))
+    app = "NAME=a TYPE=VMTEMPLATE ORIGIN_ID=-1"
+    known(ONEADMIN, "one.marketapp.allocate", TemplateArgument.parse(app), 100)
     hook = "NAME=a\nTYPE=api\nCALL=one.vm.action\nCOMMAND=a"
     known(ONEADMIN, "one.hook.allocate", TemplateArgument.parse(hook))
     for rule in known.rules.rules:  # by which groups see zones, hosts, networks and datastores
@@ -91,4 +97,5 @@ def test_others_are_for_everybody():
     refused = {
         f"one.zone.{name}" for name in ("replicate", "voterequest", "fedreplicate", "updatedb")
     }
+    refused |= {name for name in free if name.startswith("one.market") and name.endswith("db")}
     assert free - lists - refused == {"one.system.version", "one.system.config", "one.zone.level"}

@@ -1,4 +1,4 @@
-"""Every XML-RPC method of OpenNebula exists, but for backups, marketplaces and raw SQL."""
+"""Every XML-RPC method of OpenNebula exists, but for backups and raw SQL."""
 
 import re
 
@@ -82,7 +82,7 @@ VERBS = {
     "zonepool": "info",
 }
 OPENNEBULA = {f"one.{noun}.{verb}" for noun, verbs in VERBS.items() for verb in verbs.split()}
-LEFT_OUT = {name for name in OPENNEBULA if re.search(r"\.(backup|restore|market|sql)", name)}
+LEFT_OUT = {name for name in OPENNEBULA if re.search(r"\.(backup|restore|sql)", name)}
 
 
 def test_all_other_methods_are_registered():

@@ -17,7 +17,7 @@ from oned.template.schema import near_miss
 
 RESOURCES = (
     *("CLUSTER", "DATASTORE", "DOCUMENT", "GROUP", "HOST"),
-    *("IMAGE", "USER", "VM", "VNET", "ZONE"),
+    *("IMAGE", "MARKETPLACE", "USER", "VM", "VNET", "ZONE"),
 )
 LIST_NAMES = tuple(
     resource + suffix for resource in RESOURCES for suffix in (RESTRICTED_SUFFIX, ENCRYPTED_SUFFIX)

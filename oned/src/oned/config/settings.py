@@ -271,6 +271,7 @@ DEFAULT_ENCRYPTED = {
     "VM": ("CONTEXT/PASSWORD", "ONEAPP_ONEKS_CLUSTER_SPEC"),
     "HOST": ("FENCE_IP", "FENCE_PASSWORD"),
     "DOCUMENT": ("PROVISION_BODY",),
+    "MARKETPLACE": ("ACCESS_KEY_ID", "SECRET_ACCESS_KEY"),
     "DATASTORE": ("RESTIC_PASSWORD", "NETAPP_PASS", "PUREFA_API_TOKEN"),
 }
 """Attributes that are stored encrypted, by resource."""
@@ -319,6 +320,9 @@ class Config:
     monitoring_interval_host_seconds: int = single("MONITORING_INTERVAL_HOST", types.Integer(1), 30)
     monitoring_interval_datastore_seconds: int = single(
         "MONITORING_INTERVAL_DATASTORE", types.Integer(1), 300
+    )
+    monitoring_interval_market_seconds: int = lenient(
+        "MONITORING_INTERVAL_MARKET", types.Integer(1), 600
     )
     shutdown_timeout_seconds: int = single("SHUTDOWN_TIMEOUT", types.Integer(1), 180)
     context_allow_eth_updates: bool = lenient("CONTEXT_ALLOW_ETH_UPDATES", types.BOOLEAN, False)

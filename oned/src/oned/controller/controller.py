@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Mapping, Sequence
 
 from oned.agent.protocol import Query, Result, Token
-from oned.controller import firewalls, network_updater, planner
+from oned.controller import firewalls, markets, network_updater, planner
 from oned.controller.drivers.interface import Driver
 from oned.controller.fencer import Fencer, Summary
 from oned.controller.guest_commands import GuestCommands
@@ -55,6 +55,7 @@ FOLLOWED = frozenset(
         _VMS,
         PROGRESS.name,
         MARKS.name,
+        markets.TABLE,
         planner.TABLE,
         FENCES.name,
         RUNNING.name,
@@ -84,6 +85,7 @@ class _Leadership:
         self._commands = GuestCommands(changes, links, tasks)
         self._networks = network_updater.NetworkUpdater(changes)
         self._hooks = HookRunner(changes, tasks, execute)
+        self._markets = markets.Markets(changes, links, tasks)
         self.links = links
         self._firewalls = firewalls.Firewalls(changes, links, tasks)
         self.sender = Sender(changes, links, tasks, self._firewalls, self._monitor.order_closed)
@@ -108,6 +110,7 @@ class _Leadership:
         self._tasks.start("network updates", self._networks.run)
         self._commands.load()
         self._hooks.load()
+        self._markets.load()
         self._planner.load()
         self._migrator.resume()
 
@@ -134,6 +137,8 @@ class _Leadership:
                 self._follow_fence(str(fence["body"]), exists=bool(after))
         elif change.table == planner.TABLE:
             self._planner.follow(int(change.key or 0))
+        elif change.table == markets.TABLE:
+            self._markets.follow(int(change.key or 0))
         elif change.table == MARKS.name:
             self._rescheduler.marks_changed()
         elif change.table == PROGRESS.name:

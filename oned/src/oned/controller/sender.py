@@ -28,6 +28,8 @@ GRACE_SECONDS = 30
 COPIES_PER_USER = 4
 """Images of one user that a host writes to one datastore at once. The others stay LOCKED."""
 
+_COPIES = ("import", "create", "await-upload", "publish")
+
 
 class Sender:
     """The open orders of one term; ``closed`` is told the host of each that ends.
@@ -97,7 +99,7 @@ class Sender:
     def _slot(self, row: OpenOrder) -> AbstractAsyncContextManager[None]:
         """Only new images wait. Orders of VMs, and those that cancel a copy, never do."""
         work = row.order["work"]
-        if (work.get("work") or work)["action"] not in ("import", "create", "await-upload"):
+        if (work.get("work") or work)["action"] not in _COPIES:
             return nullcontext()
         return self._copies.hold(row.target, self._changes.read(results.copy_account, row))
 

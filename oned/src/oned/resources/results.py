@@ -11,11 +11,13 @@ from oned.model.common import sealing
 from oned.model.pools import xml
 from oned.model.tables import orders
 from oned.model.tables.orders import OpenOrder
-from oned.resources import images
+from oned.resources import apps, images
 from oned.resources.fencing import jobs
 from oned.resources.hosts.fences import POWER_OFF
 from oned.resources.hosts.model import Host
 from oned.resources.images import snapshots
+from oned.resources.markets import keys
+from oned.resources.markets.model import App
 from oned.resources.vms import gate_tokens
 from oned.resources.vms.lifecycle import engine
 from oned.resources.vms.model import Vm
@@ -43,11 +45,14 @@ def _finish_image(draft: Draft, sent: OpenOrder, result: Result) -> None:
     if stored and (row := OpenOrder.parse(stored.body)).order["id"] == sent.order["id"]:
         draft.delete(orders.ROWS, stored.name)
         apply = snapshots.finish if row.purpose in snapshots.PURPOSES else images.finish
-        apply(draft, row, result)
+        (apps.finish if row.kind == App.KIND.root else apply)(draft, row, result)
 
 
 def copy_account(call: Call, row: OpenOrder) -> tuple[int, int]:
     """Owner and datastore of an order's image: a hanging datastore must not hold up another."""
+    if row.kind == App.KIND.root:
+        app = call.load(App, row.oid)
+        return app.uid, call.load(images.Image, app.origin_id).datastore_id
     image = call.load(images.Image, row.oid)
     return image.uid, image.datastore_id
 
@@ -61,6 +66,8 @@ def decrypted(call: Call, order: Order) -> Order:
     work = order["work"]
     if work["action"] == POWER_OFF:
         return {**order, "work": jobs.with_device(call, work)}
+    if "bucket" in work:
+        return {**order, "work": keys.for_host(call, work)}
     if "context" not in work:
         return order
     template = Template.stored([Attribute("CONTEXT", Vector(work["context"]))])

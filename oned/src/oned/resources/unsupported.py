@@ -1,10 +1,10 @@
-"""Methods of OpenNebula that answer "not supported yet": backups, marketplaces and raw SQL."""
+"""Methods of OpenNebula that answer "not supported yet": backups and raw SQL."""
 
 from __future__ import annotations
 
 from oned.model.calls.registry import Registry
 
-RESOURCES = ("backupjob", "market", "marketapp")
+RESOURCES = ("backupjob",)
 
 METHODS = {
     "image": "restore",

@@ -30,6 +30,8 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "secgroup_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "vdc_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "vrouter_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
+    "marketplace_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
+    "marketplaceapp_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "vmgroup_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "vn_template_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "hook_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
@@ -163,6 +165,8 @@ LEVELS: dict[str, int] = {
     "secgroup_pool": 4,
     "vdc_pool": 4,
     "vrouter_pool": 4,
+    "marketplace_pool": 4,
+    "marketplaceapp_pool": 4,
     "vmgroup_pool": 4,
     "vn_template_pool": 4,
     "hook_pool": 4,
@@ -491,6 +495,34 @@ CREATE: tuple[str, ...] = (
     checksum INTEGER NOT NULL,
     PRIMARY KEY (log_index)
 )""",
+    """CREATE TABLE IF NOT EXISTS marketplace_pool (
+    oid INTEGER NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body TEXT NOT NULL,
+    uid INTEGER NOT NULL,
+    gid INTEGER NOT NULL,
+    owner_u INTEGER NOT NULL,
+    group_u INTEGER NOT NULL,
+    other_u INTEGER NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT marketplace_name UNIQUE (name)
+)""",
+    """CREATE INDEX IF NOT EXISTS marketplace_pool_access
+    ON marketplace_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
+    """CREATE TABLE IF NOT EXISTS marketplaceapp_pool (
+    oid INTEGER NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body TEXT NOT NULL,
+    uid INTEGER NOT NULL,
+    gid INTEGER NOT NULL,
+    owner_u INTEGER NOT NULL,
+    group_u INTEGER NOT NULL,
+    other_u INTEGER NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT marketplaceapp_name UNIQUE (name, uid)
+)""",
+    """CREATE INDEX IF NOT EXISTS marketplaceapp_pool_access
+    ON marketplaceapp_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
     """CREATE TABLE IF NOT EXISTS migration_routes (
     vm INTEGER NOT NULL,
     source_id INTEGER NOT NULL,
@@ -1059,6 +1091,30 @@ MYSQL: tuple[str, ...] = (
     group_u BIGINT NOT NULL,
     other_u BIGINT NOT NULL,
     PRIMARY KEY (oid)
+)""",
+    """CREATE TABLE IF NOT EXISTS marketplace_pool (
+    oid BIGINT NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body LONGTEXT NOT NULL,
+    uid BIGINT NOT NULL,
+    gid BIGINT NOT NULL,
+    owner_u BIGINT NOT NULL,
+    group_u BIGINT NOT NULL,
+    other_u BIGINT NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT marketplace_name UNIQUE (name)
+)""",
+    """CREATE TABLE IF NOT EXISTS marketplaceapp_pool (
+    oid BIGINT NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body LONGTEXT NOT NULL,
+    uid BIGINT NOT NULL,
+    gid BIGINT NOT NULL,
+    owner_u BIGINT NOT NULL,
+    group_u BIGINT NOT NULL,
+    other_u BIGINT NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT marketplaceapp_name UNIQUE (name, uid)
 )""",
     """CREATE TABLE IF NOT EXISTS vmgroup_pool (
     oid BIGINT NOT NULL,

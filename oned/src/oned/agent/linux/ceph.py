@@ -118,6 +118,9 @@ class _Cluster:
         except ProgramFailed as error:
             raise _explained(error) from error
 
+    async def export(self, image: str, path: str) -> None:
+        await self._rbd("export", "--no-progress", image, path, seconds=None)
+
     async def roll_back(self, snapshot: str) -> None:
         await self._rbd("snap", "rollback", "--no-progress", snapshot, seconds=None)
 
@@ -161,6 +164,11 @@ class _Cluster:
             return await programs.run(program, *settings, *arguments, **options)
         except ProgramFailed as error:
             raise _explained(error) from error
+
+
+async def export(ceph: Ceph, image: str, path: str, lock: Lock) -> None:
+    """Copy an image to a new raw file, with its holes."""
+    await _Cluster(ceph, lock).export(image, path)
 
 
 def facet() -> Clusters:

@@ -11,6 +11,7 @@ from collections.abc import AsyncIterator, Callable
 
 from oned.agent.actions.guest_commands import Ending
 from oned.agent.inventory import Device, Inventory, Node
+from oned.agent.market_protocol import PRETENDED_MD5
 from oned.agent.protocol import Order, Query, Report, Result, Space, Token
 from oned.agent.usage import Usage
 
@@ -19,7 +20,11 @@ _REMOVE_SECONDS = 0.3
 """Ansible's one_image crashes unless its first poll still finds a deleted image, in DELETE."""
 _COMMAND_SECONDS = 2.0
 """Long enough for a client to cancel a command in a guest."""
-_DETAILS: dict[str, dict[str, int]] = {"exec": {"pid": 1}, "exec-cancel": {"killed": True}}
+_DETAILS: dict[str, dict[str, object]] = {
+    "exec": {"pid": 1},
+    "exec-cancel": {"killed": True},
+    "publish": {"md5": PRETENDED_MD5},
+}
 _CPU = 8 * 100
 _MEMORY_KB = 16 * 1024 * 1024
 _SPACE = Space(total_mb=1024 * 1024, used_mb=0, free_mb=1024 * 1024)
@@ -71,7 +76,7 @@ class DummyConnection:
             return Result(outcome="done", format=disk["format"], size_mb=disk["size_mb"])
         if work["action"] in {"boot", "shutdown", "destroy"}:
             return Result(outcome="done", running=work["action"] == "boot")
-        if work["action"] == "remove":
+        if work["action"] in {"remove", "publish"}:
             await asyncio.sleep(_REMOVE_SECONDS)
         if details := _DETAILS.get(work["action"]):
             return Result(outcome="done", details={**details})

@@ -70,6 +70,7 @@ class _Bandwidth(types.Size):
 BANDWIDTH = _Bandwidth(1024, 1 << 40, "B")
 COMPATIBLE, IDS = "COMPATIBLE_SYS_DS", types.ListOf(types.Integer(), ",", most=64)
 ADDRESSES = types.ListOf(_Subnet(), " ", most=64)
+STORAGE_HOSTS = _StorageHosts()
 MOVED = "IMAGES_MOVED"
 
 _GUARDS = ("LIMIT_MB", "SAFE_DIRS", "RESTRICTED_DIRS", "BRIDGE_LIST")
@@ -80,7 +81,7 @@ SCHEMA = Schema(
         **dict.fromkeys(("SAFE_DIRS", "RESTRICTED_DIRS"), _Directories()),
         **dict.fromkeys(_LATER, types.UNSUPPORTED),
         "SAFE_ADDRESSES": ADDRESSES,
-        "BRIDGE_LIST": _StorageHosts(),
+        "BRIDGE_LIST": STORAGE_HOSTS,
         "LIMIT_MB": LIMIT,
         "QCOW2_STANDALONE": types.BOOLEAN,
         "DRIVER": types.Choice("raw", "qcow2"),

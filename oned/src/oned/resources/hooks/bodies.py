@@ -16,6 +16,7 @@ from oned.model.tables.row_changes import subject
 from oned.model.tables.table import Layout
 from oned.resources.hosts.methods import RESOURCE as HOSTS
 from oned.resources.images.model import RESOURCE as IMAGES
+from oned.resources.markets.methods import RESOURCE as MARKETS
 from oned.resources.networks.methods import RESOURCE as NETWORKS
 from oned.resources.vms import display
 from oned.resources.vms.model import Vm
@@ -42,6 +43,7 @@ _VIEWS: dict[type[PoolObject], Callable[[Call, int, str], str]] = {
     User: _user,
     HOSTS.model: HOSTS.show,
     IMAGES.model: IMAGES.show,
+    MARKETS.model: MARKETS.show,
     NETWORKS.model: NETWORKS.show,
 }
 

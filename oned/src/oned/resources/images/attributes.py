@@ -37,7 +37,7 @@ OF_DISKS = Schema(
 )
 """What a VM's disk inherits."""
 
-_LATER = ("FROM_APP", "FROM_BACKUP_DS", "LUKS_SECRET")
+_LATER = ("FROM_BACKUP_DS", "LUKS_SECRET")
 
 MEMBER, UPLOAD = "ARCHIVE_MEMBER", "UPLOAD_BYTES"
 UPLOAD_BYTES = types.Integer(0, SIZE.most << 20)
@@ -52,6 +52,7 @@ TEMPLATE = Schema(
         **OF_DISKS.fields,
         **dict.fromkeys(_LATER, types.NEVER),
         "DISK_TYPE": types.Unsupported("FILE"),
+        "FROM_APP": types.Integer(),
         "PERSISTENT": types.BOOLEAN,
         "PERSISTENT_TYPE": _PERSISTENT_TYPE,
         # How these are read depends on where the image comes from.

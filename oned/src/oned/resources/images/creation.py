@@ -15,10 +15,16 @@ from oned.model.accounts.users import User
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action_error, internal_error, not_supported, unauthorized
+from oned.model.calls.failures import (
+    Failure,
+    action_error,
+    internal_error,
+    not_supported,
+    unauthorized,
+)
 from oned.model.common import checks, sealing, usage, verbs
 from oned.model.tables.levels import Level
-from oned.model.tables.orders import Target
+from oned.model.tables.orders import DUMMY, Target
 from oned.resources import datastores
 from oned.resources.datastores import Datastore, ceph
 from oned.resources.images import attributes, files, origins, uploads
@@ -32,6 +38,7 @@ from oned.resources.images.model import (
     check_count,
     parse_type,
 )
+from oned.resources.markets import exports
 from oned.template import Template, types
 
 _IN_BODY = ("NAME", "TYPE", "PERSISTENT", "SIZE", "FS", "DRIVER", "PATH", "SOURCE", "FORMAT")
@@ -48,14 +55,19 @@ def allocate(draft: Draft, template: Template, datastore_id: int, *, check_space
     if template.get("SOURCE") and not call.caller.is_admin:
         # Whatever oned.conf says: it gives access to any file of the storage host.
         raise unauthorized(call.caller.uid, "Template includes a restricted attribute SOURCE")
+    export = exports.begin(draft, template)
     given = Template.stored(template)
     with verbs.creating(Image.KIND):
-        image = _from_template(call, template, datastore)
+        image = _from_template(call, template, datastore, is_app=export is not None)
         target = datastores.required_target(call, datastore)
     _check_quotas(call, datastore, max(image.size, 1))
     origin = origins.origin(call, datastore, image)
     length = checks.optional(given, UPLOAD, attributes.UPLOAD_BYTES, None)
-    if image.path:
+    if export:
+        export.complete(origin)
+        image.size = max(_app_size(call, target, origin, export), 1)
+        _check_quotas(call, datastore, image.size)
+    elif image.path:
         image.size = max(
             _ask_size(call, target, origin) if length is None else megabytes(length), 1
         )
@@ -72,7 +84,7 @@ def allocate(draft: Draft, template: Template, datastore_id: int, *, check_space
         files.order(draft, image, target, wait, "" if check_space else uploads.UNCHECKED)
     elif image.path:
         work = Import(action="import", path=image.source, origin=origin, size_mb=image.size)
-        files.order(draft, image, target, work)
+        files.order(draft, image, target, {**work, **(export.place() if export else {})})
     elif image.is_locked:
         files.order(draft, image, target, _create(image, None))
     return image
@@ -85,6 +97,18 @@ def _ask_size(call: Call, target: Target, origin: Origin) -> int:
         raise internal_error(f"Cannot determine Image SIZE on host {target.host}: {reason}")
     attributes.check_size(result["size_mb"])
     return result["size_mb"]
+
+
+def _app_size(call: Call, target: Target, origin: Origin, export: exports.Export) -> int:
+    """Other apps may state the size of their file, which is less than that of their disk."""
+    if export.is_exact or target.driver == DUMMY:
+        return export.app.size
+    try:
+        return _ask_size(call, target, export.readable(call, origin))
+    except Failure:
+        if export.app.size <= 0:
+            raise
+        return export.app.size  # A slow download is no error, and the import reports others.
 
 
 def clone(
@@ -200,7 +224,7 @@ def _without_effect(image: Image, given: Template) -> Iterator[str]:
         yield "FS has no effect with PATH."
 
 
-def _from_template(call: Call, template: Template, datastore: Datastore) -> Image:
+def _from_template(call: Call, template: Template, datastore: Datastore, *, is_app: bool) -> Image:
     settings = call.config.images
     if datastore.type not in (datastores.Type.IMAGE_DS, datastores.Type.FILE_DS):
         raise internal_error("New images can only be allocated in a files or image datastore.")
@@ -221,7 +245,7 @@ def _from_template(call: Call, template: Template, datastore: Datastore) -> Imag
     if types.bare(template.get(UPLOAD)):
         _check_upload(image)
     elif image.path:
-        _check_import(image)
+        _check_import(image, is_app=is_app)
     else:
         _describe_file(image, datastore)
     for name in (*_IN_BODY, UPLOAD):
@@ -252,12 +276,12 @@ def _check_upload(image: Image) -> None:
         raise internal_error(f"{UPLOAD} needs the file's checksum in SHA256.")
 
 
-def _check_import(image: Image) -> None:
+def _check_import(image: Image, *, is_app: bool) -> None:
     """Only the host can resolve links, so it is the one that checks SAFE_DIRS."""
     if image.source:
         raise internal_error("PATH and SOURCE cannot be both set.")
     scheme = _SCHEME.match(image.path)
-    if scheme and scheme[1] not in ("http", "https"):
+    if scheme and scheme[1] not in ("http", "https") and not is_app:
         raise not_supported(f"A PATH that begins with {scheme[0]}")
     if not (_is_line(image.path) and (scheme or image.path.startswith("/"))):
         raise internal_error("PATH must be an HTTP URL, or an absolute path on the storage host.")

@@ -103,9 +103,9 @@ def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
 def _check_unused(image: Image, *, force: bool) -> None:
     if image.vms:
         raise action_error(f"Cannot delete image. There are {len(image.vms)} VMs using it.")
-    if image.clones:
+    if image.copies:
         raise action_error(
-            f"Cannot delete image. There are {len(image.clones)} active clone operations."
+            f"Cannot delete image. There are {image.copies} active clone operations."
         )
     if image.fs == SAVE_AS:
         raise action_error(

@@ -100,7 +100,7 @@ def _enable(call: Call, oid: int, enable: bool) -> int:
 def _persistent(call: Call, oid: int, persistent: bool) -> int:
     image = call.load_authorized(Image, oid, Right.MANAGE)
     refused = f"Could not make image {'persistent' if persistent else 'non-persistent'}"
-    if image.vms or image.clones:
+    if image.vms or image.copies:
         raise internal_error(f"{refused}: Image cannot be in state {image.state_name}.")
     if persistent and not image.may_persist:
         raise internal_error(f"{refused}: a {Type(image.type).name} is read-only.")

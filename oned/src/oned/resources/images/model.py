@@ -74,9 +74,6 @@ _RUNNING_VMS = references("vms")._replace(
     write=lambda vms: f"<RUNNING_VMS>{len(vms.inline)}</RUNNING_VMS>",
     has_rows=False,
 )
-_CLONING_OPS = ids("clones")._replace(
-    tag="CLONING_OPS", write=lambda clones: f"<CLONING_OPS>{len(clones)}</CLONING_OPS>"
-)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -90,6 +87,8 @@ class Image(PoolObject):
         size: in MB, as a guest sees it.
         cloning_id: the image that it is being copied from.
         clones: the images that are being copied from it.
+        app_clones: the marketplace apps that are being copied from it.
+        cloning_ops: counts both. ``body`` sets it.
         target_snapshot: the snapshot that its open order is about.
     """
 
@@ -101,9 +100,9 @@ class Image(PoolObject):
             *(flag("persistent"), number("regtime"), number("modtime")),
             *(quoted("source"), quoted("path"), quoted("format"), quoted("fs"), number("size")),
             *(number("state"), number("state", "PREV_STATE")),
-            *(_RUNNING_VMS, _CLONING_OPS, number("cloning_id")),
+            *(_RUNNING_VMS, number("cloning_ops"), number("cloning_id")),
             *(number("target_snapshot"), number("datastore_id"), text("datastore")),
-            *(references("vms"), ids("clones"), constant("APP_CLONES"), TEMPLATE),
+            *(references("vms"), ids("clones"), ids("app_clones"), TEMPLATE),
             OF_IMAGE,
             *(constant("BACKUP_INCREMENTS"), constant("BACKUP_DISK_IDS")),
         ),
@@ -129,11 +128,22 @@ class Image(PoolObject):
     datastore: str = ""
     vms: ReferenceSet = field(default_factory=ReferenceSet)
     clones: set[int] = field(default_factory=set)
+    app_clones: set[int] = field(default_factory=set)
+    cloning_ops: int = field(default=0, compare=False)
     snapshots: Tree = EMPTY
     target_snapshot: int = NONE
 
     def __post_init__(self) -> None:
         self.clean_template()
+
+    def body(self) -> str:
+        self.cloning_ops = self.copies
+        return PoolObject.body(self)
+
+    @property
+    def copies(self) -> int:
+        """How many images and apps are being copied from it."""
+        return len(self.clones) + len(self.app_clones)
 
     def clean_template(self) -> None:
         """Remove the secrets from a PATH that an update has put into the template.
@@ -186,7 +196,7 @@ class Image(PoolObject):
         if self.is_locked:
             used = State.LOCKED_USED_PERS if self.persistent else State.LOCKED_USED
             self.state = used if self.vms else State.LOCKED
-        elif not (self.vms or self.clones):
+        elif not (self.vms or self.copies):
             self.state = State.READY
         elif self.persistent:
             self.state = State.USED_PERS if self.vms else State.CLONE

@@ -1,0 +1,105 @@
+"""Copies an image to a marketplace, and deletes it there. An app's file is complete or absent."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import suppress
+from posixpath import dirname
+
+from oned.agent import disks
+from oned.agent.action import Action
+from oned.agent.attempt import Attempt
+from oned.agent.errors import Failed, Superseded, Unavailable
+from oned.agent.facets.marketplaces import MARKETPLACES
+from oned.agent.market_protocol import Publish, Unpublish
+from oned.agent.protocol import Location, Result
+
+
+async def publish(attempt: Attempt, work: Publish) -> Result:
+    try:
+        if not attempt.noted("published"):
+            await _copy(attempt, work)
+            await attempt.note("published", True)
+    except (Failed, Superseded):
+        with suppress(Failed, Unavailable):
+            await _remove_staged(attempt, work["staged"])
+        raise
+    await _remove_staged(attempt, work["staged"])
+    return {"outcome": "done", "details": {"md5": attempt.noted("md5")}}
+
+
+async def _copy(attempt: Attempt, work: Publish) -> None:
+    markets = attempt.system.facet(MARKETPLACES)
+    path = await _local_file(attempt, work)
+    if not attempt.noted("md5"):
+        await attempt.say(f"Computing the checksum of {path}")
+        await attempt.note("md5", await attempt.interruptible(markets.md5(path)))
+    await attempt.say(f"Publishing {path}")
+    if "file" in work:
+        await _copy_to_server(attempt, path, work["file"])
+    else:
+        await attempt.check()
+        await attempt.interruptible(markets.upload(path, work["bucket"], work["key"], attempt.lock))
+
+
+async def _local_file(attempt: Attempt, work: Publish) -> str:
+    system, source, staged = attempt.system, work["source"], work["staged"]
+    if not staged:
+        return await system.real_path(source["path"])
+    if not await disks.is_published(system, staged):
+        await system.make_directory(dirname(staged))
+        export = system.facet(MARKETPLACES).export_rbd
+        await disks.publish(
+            attempt, disks.local(staged), lambda it: export(source, it, attempt.lock)
+        )
+    return staged
+
+
+async def _copy_to_server(attempt: Attempt, path: str, file: Location) -> None:
+    system, host, directory = attempt.system, file["host"], dirname(file["path"])
+
+    async def write(temporary: str) -> None:
+        target = Location(host=host, path=temporary)
+        await system.copy(disks.local(path), target, attempt.lock)
+        await system.facet(MARKETPLACES).make_public(target)
+
+    if await system.exists(file["path"], host):
+        await system.sync(directory, host)
+    elif await system.exists(directory, host):
+        await disks.publish(attempt, file, write)
+    else:
+        raise Failed(
+            f"PUBLIC_DIR does not exist. Run on {host}: sudo install -d -o oneadmin {directory}"
+        )
+
+
+async def unpublish(attempt: Attempt, work: Unpublish) -> Result:
+    system = attempt.system
+    await attempt.check()
+    await _remove_staged(attempt, work["staged"])
+    if "file" not in work:
+        delete = system.facet(MARKETPLACES).delete
+        await attempt.interruptible(delete(work["bucket"], work["key"], attempt.lock))
+        return {"outcome": "done"}
+    host, path = work["file"]["host"], work["file"]["path"]
+    if await system.names(path, host):
+        raise Failed(f"{path} is a directory, not the file of an app")
+    if await system.exists(dirname(path), host):
+        await disks.remove_partial(system, work["file"])
+        await system.remove(path, host)
+        await system.sync(dirname(path), host)
+    return {"outcome": "done"}
+
+
+async def _remove_staged(attempt: Attempt, staged: str) -> None:
+    if staged and await attempt.system.exists(dirname(staged)):
+        await disks.remove_partial(attempt.system, disks.local(staged))
+        await attempt.system.remove(staged)
+        await attempt.system.sync(dirname(staged))
+
+
+def _mounts(work: Publish) -> Iterable[str]:
+    return [dirname(work["staged"] or work["source"]["path"])]
+
+
+ACTIONS = {"publish": Action(publish, _mounts), "unpublish": Action(unpublish)}

@@ -1,0 +1,41 @@
+"""``oned.agent.facets.marketplaces`` on a real host."""
+
+from __future__ import annotations
+
+import json
+import sys
+
+from oned.agent.facets.marketplaces import Marketplaces
+from oned.agent.linux import ceph, programs, remote
+from oned.agent.market_protocol import Bucket
+from oned.agent.protocol import Location
+from oned.agent.system import Lock
+
+_S3 = "import sys; sys.path[:] = sys.argv[1:]; from oned.agent.s3_objects import main; main()"
+
+
+class _Marketplaces:
+    async def md5(self, path: str) -> str:
+        # md5sum starts its line with a backslash if it has escaped the name.
+        return (await programs.run("md5sum", "--", path)).lstrip("\\")[:32]
+
+    async def export_rbd(self, image: Location, path: str, lock: Lock) -> None:
+        await ceph.export(image["ceph"], image["path"], path, lock)
+
+    async def make_public(self, file: Location) -> None:
+        command = ("chmod", "644", "--", file["path"])
+        if await remote.is_remote(file["host"]):
+            await remote.run(file["host"], *command)
+        else:
+            await programs.run(*command)
+
+    async def upload(self, path: str, bucket: Bucket, key: str, lock: Lock) -> None:
+        request = json.dumps({"path": path, "bucket": bucket, "key": key})
+        await programs.run(sys.executable, "-IS", "-c", _S3, *sys.path, text=request, lock=lock)
+
+    async def delete(self, bucket: Bucket, key: str, lock: Lock) -> None:
+        await self.upload("", bucket, key, lock)
+
+
+def facet() -> Marketplaces:
+    return _Marketplaces()

@@ -1,0 +1,140 @@
+"""Lists and measures the enabled marketplaces. Nothing else contacts one from a server."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from functools import partial
+from typing import TypeVar
+
+from oned.agent import s3
+from oned.agent.formats import megabytes
+from oned.agent.protocol import Measure, Space
+from oned.controller.links import Links
+from oned.controller.tasks import Tasks
+from oned.model.access.callers import SERVER
+from oned.model.calls.failures import Failure
+from oned.model.pools.objects import NO_OID
+from oned.model.tables.orders import SSH, Target
+from oned.net.fetching import FetchError, fetch
+from oned.resources.markets import attributes, keys, listing, monitoring
+from oned.resources.markets.model import HTTP, ONE, Marketplace
+from oned.transactions.changes import Changes
+
+TABLE = Marketplace.KIND.table
+
+REQUEST_SECONDS = 60.0
+
+RETRY_SECONDS = 60.0
+"""The longest pause after a round that failed."""
+
+MISSING_ROUNDS = 3
+"""An app is removed when so many lists in a row have lacked it."""
+
+_BATCH = 16
+_PAGES_MAX = 100
+"""Of a bucket's listing, with 1000 objects each."""
+
+T = TypeVar("T")
+
+
+class Markets:
+    """The marketplaces of one term. A new leader begins with a round, so none is left half done."""
+
+    def __init__(self, changes: Changes, links: Links, tasks: Tasks) -> None:
+        self._changes = changes
+        self._links = links
+        self._tasks = tasks
+        self._watched: dict[int, monitoring.Settings] = {}
+
+    def load(self) -> None:
+        for (oid,) in self._changes.services.database.reader.rows(f"SELECT oid FROM {TABLE}"):  # noqa: S608
+            self.follow(int(oid or 0))
+
+    def follow(self, oid: int) -> None:
+        """A marketplace was written or deleted. It is asked at once if its settings are new."""
+        settings = monitoring.settings(self._load(oid))
+        if settings is None:
+            self._watched.pop(oid, None)
+            self._tasks.cancel(("marketplace", oid))
+        elif self._watched.get(oid) != settings:
+            self._watched[oid] = settings
+            self._tasks.start(("marketplace", oid), partial(self._watch, oid))
+
+    def _load(self, oid: int) -> Marketplace | None:
+        return Marketplace.load(self._changes.services.database.reader, oid)
+
+    async def _watch(self, oid: int) -> None:
+        missing: Counter[int] = Counter()
+        while (market := self._load(oid)) and market.is_enabled:
+            pause: float = self._changes.services.config.monitoring_interval_market_seconds
+            space, problem, skipped = None, "", []
+            try:
+                if market.market_mad == ONE:
+                    skipped = await self._mirror(market, await _list(market), missing)
+                elif market.market_mad == HTTP:
+                    space = await self._measure_directory(market)
+                else:
+                    space = await self._measure_bucket(market)
+            except (FetchError, listing.BadListing) as error:
+                problem, pause = f"Cannot read the marketplace: {error}", min(pause, RETRY_SECONDS)
+            await self._changes.decide(monitoring.record, market, space, problem, skipped)
+            await asyncio.sleep(pause)
+
+    async def _mirror(
+        self, market: Marketplace, listed: listing.Listing, missing: Counter[int]
+    ) -> list[str]:
+        stored: dict[int, str] = {}
+        for oids in _batches(list(market.marketplaceapps)):
+            stored |= self._changes.read(monitoring.import_ids, oids)
+            await asyncio.sleep(0)
+        ids = {import_id: oid for oid, import_id in stored.items()}
+        if listed.apps:  # An empty list is more likely the site's fault.
+            absent = [oid for oid, import_id in stored.items() if import_id not in listed.apps]
+            counts = {oid: missing[oid] + 1 for oid in absent}
+            missing.clear()
+            missing.update(counts)
+            for oids in _batches([oid for oid in absent if missing[oid] >= MISSING_ROUNDS]):
+                await self._changes.decide(monitoring.forget, market, oids)
+        skipped = list(listed.skipped)
+        for apps in _batches([(ids.get(key, NO_OID), app) for key, app in listed.apps.items()]):
+            skipped += await self._changes.decide(monitoring.take, market, apps)
+            await asyncio.sleep(0)
+        return skipped
+
+    async def _measure_directory(self, market: Marketplace) -> Space | None:
+        if not (host := attributes.bridge(market)):
+            return None
+        query = Measure(query="measure", directory=market.template.get("PUBLIC_DIR"))
+        result = await self._links.ask(Target(SSH, host), query, SERVER.uid)
+        if "space" not in result:
+            raise FetchError(result.get("message", ""))
+        return result["space"]
+
+    async def _measure_bucket(self, market: Marketplace) -> Space:
+        try:
+            bucket = self._changes.read(keys.opened, attributes.bucket(market.template))
+        except Failure as failure:
+            raise FetchError(failure.text) from None
+        used, query = 0, {"list-type": "2"}
+        for _ in range(_PAGES_MAX):
+            url = s3.signed_url(bucket, "GET", query=query, now=self._changes.services.now())
+            page = await fetch(url, listing.BYTES_MAX, REQUEST_SECONDS, explain=s3.error_code)
+            if b"<ListBucketResult" not in page:
+                raise FetchError("ENDPOINT does not answer like S3")
+            used += sum(int(it[:18]) for it in s3.values(page, "Size") if it.isdecimal())
+            if not (tokens := s3.values(page, "NextContinuationToken")) or not tokens[0]:
+                return monitoring.bucket_space(market, min(megabytes(used), 10**15))
+            query["continuation-token"] = tokens[0]
+        raise FetchError(f"the bucket has more than {_PAGES_MAX} pages of objects")
+
+
+async def _list(market: Marketplace) -> listing.Listing:
+    site = attributes.site(market)
+    content = await fetch(f"{site}/appliance", listing.BYTES_MAX, REQUEST_SECONDS)
+    return await asyncio.to_thread(listing.parse, content, site)
+
+
+def _batches(items: Sequence[T]) -> Iterator[Sequence[T]]:
+    return (items[start : start + _BATCH] for start in range(0, len(items), _BATCH))

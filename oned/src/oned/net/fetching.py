@@ -1,0 +1,75 @@
+"""Fetches a small document from a site that an administrator has named."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import Callable
+
+import aiohttp
+from yarl import URL
+
+from oned.constants import OPENNEBULA_VERSION
+
+_REDIRECTS_MAX = 3
+_HEADERS = {
+    # In the form of OpenNebula's driver, so that a site can choose appliances by the version.
+    "User-Agent": f"OpenNebula {OPENNEBULA_VERSION} (Market Driver)",
+    "Accept": "application/json, application/xml",
+}
+
+
+class FetchError(Exception):
+    """The text has nothing of the URL, which may be signed, or of the site's answer."""
+
+
+async def fetch(
+    url: str, bytes_max: int, seconds: float, *, explain: Callable[[bytes], str] = lambda _: ""
+) -> bytes:
+    """GET a URL, through the environment's proxy. ``explain`` names the cause in an error's body.
+
+    Raises:
+        FetchError: also beyond either limit, and for a redirect to another site.
+    """
+    try:
+        async with (
+            asyncio.timeout(seconds),
+            aiohttp.ClientSession(headers=_HEADERS, trust_env=True) as session,
+        ):
+            status, body = await _follow(session, URL(url, encoded=True), bytes_max)
+    except TimeoutError:
+        raise FetchError(f"no complete answer within {seconds:g} seconds") from None
+    except aiohttp.ClientSSLError:
+        raise FetchError("the site's TLS or certificate is not accepted") from None
+    except aiohttp.ClientConnectorError as error:
+        cause = error.os_error
+        reason = os.strerror(cause.errno) if (cause.errno or 0) > 0 else cause.strerror
+        raise FetchError(f"cannot connect to {error.host}:{error.port}: {reason}") from None
+    except (aiohttp.ClientError, OSError, ValueError) as error:
+        raise FetchError(f"the request failed with {type(error).__name__}") from None
+    if status != 200:  # noqa: PLR2004
+        raise FetchError(f"the site answered {status} {explain(body)}".rstrip())
+    return body
+
+
+async def _follow(session: aiohttp.ClientSession, url: URL, bytes_max: int) -> tuple[int, bytes]:
+    for _ in range(_REDIRECTS_MAX + 1):
+        async with session.get(url, allow_redirects=False) as response:
+            location = response.headers.get("Location")
+            if location is None or response.status // 100 != 3:  # noqa: PLR2004
+                return response.status, await _read(response, bytes_max)
+        following = url.join(URL(location))
+        secured = URL.build(scheme="https", host=url.host or "")
+        if following.origin() not in (url.origin(), secured):
+            raise FetchError("the site redirects to another one. Put that into ENDPOINT")
+        url = following
+    raise FetchError(f"the site redirects more than {_REDIRECTS_MAX} times")
+
+
+async def _read(response: aiohttp.ClientResponse, bytes_max: int) -> bytes:
+    body = bytearray()
+    async for block in response.content.iter_chunked(1 << 16):
+        body += block
+        if len(body) > bytes_max:
+            raise FetchError(f"the answer has more than {bytes_max >> 20} MiB")
+    return bytes(body)

@@ -1,0 +1,171 @@
+"""The orders that write and delete the file of an app, and what their results change.
+
+The image's storage host does the copying, so no byte passes through a server. Each order names
+its destination in full: it does not depend on what becomes of the marketplace meanwhile.
+"""
+
+from __future__ import annotations
+
+from posixpath import basename
+
+from oned.agent.market_protocol import PRETENDED_MD5, Place, Publish, Unpublish
+from oned.agent.protocol import Location, Result, Work
+from oned.model.access.permissions import Right
+from oned.model.calls import ordering
+from oned.model.calls.access import needs
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error, dated
+from oned.model.pools import objects
+from oned.model.tables import orders, rows
+from oned.model.tables.orders import DUMMY, SSH, OpenOrder, Target
+from oned.resources import datastores, images
+from oned.resources.datastores import Datastore
+from oned.resources.images import Image
+from oned.resources.markets import attributes, exports, keys, records
+from oned.resources.markets.model import HTTP, App, AppState, Marketplace
+from oned.resources.markets.records import CANCEL, PUBLISH, REMOVE
+
+_FORCED = "forced"
+"""Removes an app in ERROR, even if its file cannot be deleted."""
+_TIMEOUT_SECONDS = 3600
+"""For an order, with one more second for each megabyte, and a week at most."""
+_TIMEOUT_MAX_SECONDS = 7 * 24 * 3600
+_DATASTORES = rows.loose(Datastore.KIND.table, "SELECT body FROM datastore_pool ORDER BY oid")
+_READABLE = (images.State.READY, images.State.USED, images.State.CLONE)
+
+
+def publish(draft: Draft, app: App, market: Marketplace) -> None:
+    """Begin to copy a new app's image. The image cannot be changed or deleted until that ends."""
+    call = draft.call
+    if app.origin_id < 0:
+        raise action_error("An app of TYPE IMAGE needs the id of an image in ORIGIN_ID")
+    image = draft.edit(Image, app.origin_id)
+    call.authorize(needs(Right.USE, image, Image.KIND))
+    if image.state not in _READABLE:
+        raise action_error(f"Cannot publish image {image.oid} in state {image.state_name}")
+    if image.snapshots.ids:
+        raise action_error("Cannot publish an image with snapshots. See: oneimage snapshot-flatten")
+    datastore = call.load(Datastore, image.datastore_id)
+    target = datastores.required_target(call, datastore)
+    if market.market_mad == HTTP:
+        if not (attributes.bridge(market) or datastore.is_dummy):
+            raise action_error(
+                f"Marketplace {market.oid} has no host for its files, and front-ends keep none."
+                f" Name its web server: echo BRIDGE_LIST=HOST | onemarket update {market.oid}"
+                " --append"
+            )
+        base, prefix = market.template.get("BASE_URL").rstrip("/"), "app"
+    else:
+        base = f"s3://{market.template.get('BUCKET')}"
+        prefix = market.template.get("APP_PREFIX") or "marketapp"
+    app.source = f"{base}/{exports.file_name(call, app, prefix)}"
+    app.size, app.format = image.size, image.format
+    image.app_clones.add(app.oid)
+    image.update_state()
+    work = Publish(
+        action="publish",
+        source=images.location(call, image),
+        staged=f"{datastore.base_path}/app-{app.oid}.staged" if image.is_pooled else "",
+    )
+    _order(draft, app, target, {**work, **_place(draft, app, market)}, PUBLISH)
+
+
+def is_being_deleted(call: Call, app: App) -> bool:
+    row = orders.load(call.reader, App.KIND.root, app.oid)
+    return row is not None and row.purpose != PUBLISH
+
+
+def delete(draft: Draft, app: App, market: Marketplace) -> None:
+    """Delete an app's file, and the app when a host has confirmed that."""
+    call = draft.call
+    if copying := orders.load(call.reader, App.KIND.root, app.oid):
+        # Only the host that copies can cancel the copy.
+        work = {**copying.order["work"], "action": "unpublish"}
+        _order(draft, draft.update(app), copying.target, work, CANCEL)
+    elif (place := _place(draft, app, market)) and (target := _remover(call, app, market)):
+        work = {**Unpublish(action="unpublish", staged=""), **place}
+        purpose = _FORCED if app.state == AppState.ERROR else REMOVE
+        _order(draft, draft.update(app), target, work, purpose)
+    else:
+        records.drop(draft, app)
+
+
+def abandon(draft: Draft, app: App) -> None:
+    """Stop waiting for the host that deletes an app's file. The file may stay."""
+    draft.delete(orders.ROWS, orders.name(App.KIND.root, app.oid))
+    _release_image(draft, app)
+    records.drop(draft, app)
+
+
+def finish(draft: Draft, row: OpenOrder, result: Result) -> None:
+    """Apply the result of an app's open order."""
+    call, app = draft.call, draft.edit(App, row.oid)
+    is_done, reason = result["outcome"] == "done", result.get("message") or result["outcome"]
+    _release_image(draft, app)
+    if row.purpose == PUBLISH and is_done:
+        app.md5, app.state = result["details"]["md5"], AppState.READY
+    elif row.purpose == PUBLISH:
+        _fail(call, app, f"Error importing app into marketplace: {reason}")
+    elif is_done or row.purpose == _FORCED or not _has_market(call, app):
+        records.drop(draft, app)
+    else:
+        _fail(call, app, f"Error removing app from marketplace: {reason}")
+
+
+def _has_market(call: Call, app: App) -> bool:
+    return objects.exists(call.reader, Marketplace.KIND, app.market_id)
+
+
+def _fail(call: Call, app: App, message: str) -> None:
+    app.template.set("ERROR", dated(message, call.now))
+    app.state = AppState.ERROR
+
+
+def _release_image(draft: Draft, app: App) -> None:
+    image = Image.load(draft.call.reader, app.origin_id) if app.origin_id >= 0 else None
+    if image and app.oid in image.app_clones:
+        image = draft.edit(Image, image.oid)
+        image.app_clones.discard(app.oid)
+        image.update_state()
+
+
+def _place(draft: Draft, app: App, market: Marketplace) -> Place:
+    """Where an app's file is; empty if it has none."""
+    if market.market_mad != HTTP:
+        found = exports.object_of(app)
+        return Place(bucket=keys.sealed(draft, market, found[0]), key=found[1]) if found else {}
+    if not (name := basename(app.source)).strip("."):
+        return {}
+    path = f"{market.template.get('PUBLIC_DIR').rstrip('/')}/{name}"
+    return Place(file=Location(host=attributes.bridge(market), path=path))
+
+
+def _remover(call: Call, app: App, market: Marketplace) -> Target | None:
+    """A host that reaches an app's file; None if no host can have written it."""
+    if app.md5 == PRETENDED_MD5:
+        return None
+    if bridge := attributes.bridge(market):
+        return Target(SSH, bridge)
+    if market.market_mad == HTTP:
+        return None
+    origin = Image.load(call.reader, app.origin_id) if app.origin_id >= 0 else None
+    stores = [Datastore.parse(str(body)) for (body,) in call.reader.rows(*_DATASTORES())]
+    stores.sort(key=lambda store: origin is None or store.oid != origin.datastore_id)
+    for store in stores:
+        found = None if store.is_system else datastores.target(call, store)
+        if found and found.driver != DUMMY:
+            return found
+    raise action_error(
+        f"No storage host can delete the file of app {app.oid}. Name a host that reaches the"
+        f" bucket: echo BRIDGE_LIST=HOST | onemarket update {market.oid} --append"
+    )
+
+
+def _order(draft: Draft, app: App, target: Target, work: Work, purpose: str) -> None:
+    seconds = min(_TIMEOUT_SECONDS + app.size * (purpose == PUBLISH), _TIMEOUT_MAX_SECONDS)
+    new = ordering.build(
+        draft, app, target, work, created=app.regtime, timeout_seconds=seconds, purpose=purpose
+    )
+    app.state = AppState.LOCKED
+    draft.put(orders.ROWS, new.row(orders.name(new.kind, new.oid)))

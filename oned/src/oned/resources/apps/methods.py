@@ -1,0 +1,137 @@
+"""``one.marketapp.*``."""
+
+from __future__ import annotations
+
+from oned.model.access.permissions import Right
+from oned.model.calls.access import create, needs
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft, save
+from oned.model.calls.failures import action_error, internal_error
+from oned.model.calls.registry import Registry, boolean, integer, template
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import checks, ownership, sealing, verbs
+from oned.model.tables.levels import Level
+from oned.resources.apps import files
+from oned.resources.markets import attributes
+from oned.resources.markets.model import APPS_MAX, App, AppState, AppType, Marketplace
+from oned.resources.markets.records import APPS
+from oned.template import Template, types
+
+_TYPE = types.Choice("IMAGE", "VMTEMPLATE", "SERVICE_TEMPLATE")
+_MANAGE = verbs.needed(Right.MANAGE, App.KIND)
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods of apps."""
+    with registry.since(Level.OPERATIONS):
+        registry.write(
+            "one.marketapp.allocate",
+            _allocate,
+            *(template("template", secret=True), integer("market_id")),
+            rights=("CREATE MARKETPLACEAPP", "USE MARKETPLACE"),
+            summary="Publish a VM template, or an image with USE on it; LOCKED during the copy",
+        )
+        registry.write(
+            "one.marketapp.delete",
+            _delete,
+            integer("id"),
+            rights=_MANAGE,
+            summary="Delete an app and its file; with ADMIN, a second call stops waiting",
+        )
+        registry.write(
+            "one.marketapp.enable",
+            _enable,
+            *(integer("id"), boolean("enable")),
+            rights=_MANAGE,
+            summary="Enable or disable an app for exports",
+        )
+        registry.write(
+            "one.marketapp.chown",
+            _chown,
+            *(integer("id"), integer("user_id"), integer("group_id")),
+            rights=_MANAGE,
+            summary="Give an app of an http or s3 marketplace to another user or group",
+        )
+        verbs.register_info(registry, APPS)
+        verbs.register_filtered_pool_info(registry, APPS)
+        verbs.register_update(registry, APPS)
+        verbs.register_rename(registry, APPS)
+        ownership.register_chmod(registry, APPS)
+        ownership.register_lock(registry, APPS)
+
+
+def _allocate(call: Call, given: TemplateArgument, market_id: int) -> int:
+    market = call.load(Marketplace, market_id)
+    call.authorize(create(App.KIND), needs(Right.USE, market, Marketplace.KIND))
+    if not market.is_writable:
+        raise action_error(f"Create disabled for market: {market.name}")
+    if not market.is_enabled:
+        raise action_error(f"Marketplace {market_id} is disabled")
+    with verbs.creating(App.KIND):
+        app = _from_template(call, given.accept(), market)
+    with Draft(call) as draft:
+        sealing.seal(draft, App.KIND, app.template, old=Template())
+        draft.update(market).marketplaceapps.add(draft.insert(call.own(app)).oid)
+        if app.type == AppType.IMAGE:
+            files.publish(draft, app, market)
+    return app.oid
+
+
+def _from_template(call: Call, new: Template, market: Marketplace) -> App:
+    checks.accept(attributes.APP, new)
+    verbs.check_free_name(call, APPS, new.get("NAME"))
+    if not new.get("ORIGIN_ID"):
+        raise internal_error("Missing ORIGIN_ID for the MARKETPLACEAPP")
+    if len(market.marketplaceapps) >= APPS_MAX:
+        raise internal_error(f"A marketplace has {APPS_MAX} apps at most")
+    app = App(
+        name=new.get("NAME"),
+        type=AppType[checks.optional(new, "TYPE", _TYPE, "IMAGE")],
+        origin_id=checks.required(new, "ORIGIN_ID", types.Integer(-1)),
+        version="0.0",
+        regtime=call.now,
+        zone_id=call.zone_id,
+        market_id=market.oid,
+        market=market.name,
+        template=new,
+    )
+    new.remove("NAME")
+    app.follow_template()
+    APPS.quota(call, call.caller.uid, app.oid)(app)
+    return app
+
+
+def _delete(call: Call, oid: int) -> int:
+    app = call.load_authorized(App, oid, Right.MANAGE)
+    with Draft(call) as draft:
+        if files.is_being_deleted(call, app):
+            call.authorize(needs(Right.ADMIN, app, App.KIND))
+            files.abandon(draft, app)
+        elif (market := call.load(Marketplace, app.market_id)).is_writable:
+            files.delete(draft, app, market)
+        else:
+            raise action_error(
+                f"Cannot delete {App.KIND.word}. Delete disabled for market: {market.name}"
+            )
+    return oid
+
+
+def _enable(call: Call, oid: int, enable: bool) -> int:
+    """In other states than these two, OpenNebula answers with success and does nothing."""
+    app = call.load_authorized(App, oid, Right.MANAGE)
+    if app.state in (AppState.READY, AppState.DISABLED):
+        app.state = AppState.READY if enable else AppState.DISABLED
+    save(call, app)
+    return oid
+
+
+def _chown(call: Call, oid: int, uid: int, gid: int) -> int:
+    with Draft(call) as draft:
+        app = ownership.set_owner(draft, APPS, oid, uid, gid)
+        market = Marketplace.load(call.reader, app.market_id)
+        if market and not market.is_writable:
+            raise internal_error(
+                f"App {oid}: Changing the ownership for an App from the public Marketplace is not"
+                " permitted"
+            )
+    return oid

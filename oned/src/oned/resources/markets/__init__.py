@@ -1,0 +1,5 @@
+"""Marketplaces, and their apps as they are stored. ``oned.resources.apps`` publishes images."""
+
+from oned.resources.markets.methods import register
+
+__all__ = ["register"]

@@ -1,0 +1,68 @@
+"""The keys of a bucket: encrypted in the database and in the log, and hidden from tenants."""
+
+from __future__ import annotations
+
+from oned.agent import s3
+from oned.agent.market_protocol import Bucket
+from oned.agent.protocol import Work
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.common import sealing
+from oned.resources.markets import attributes
+from oned.resources.markets.attributes import KEYS
+from oned.resources.markets.model import Marketplace
+from oned.template import Template
+
+_URL_SECONDS = 24 * 3600
+"""How long a signed URL works. An order that is sent again gets a new one."""
+
+
+def shown(call: Call, _oid: int, body: str) -> str:
+    """Only ``one.market.info`` by oneadmin's group has the keys: Terraform compares them."""
+    if not any(f"<{name}>" in body for name in KEYS):
+        return body
+    if call.caller.is_admin and call.method == "one.market.info":
+        return sealing.shown(call, Marketplace, body, clear=True)
+    market = Marketplace.parse(body)
+    for name in KEYS:
+        market.template.remove(name)
+    return market.body()
+
+
+def keep_hidden(call: Call, new: Template, old: Template) -> None:
+    """Put back the keys that the caller could not see when it wrote a whole new template."""
+    for name in () if call.caller.is_admin else KEYS:
+        if name not in new and old.get(name):
+            new.set(name, old.get(name))
+
+
+def sealed(draft: Draft, market: Marketplace, name: str = "") -> Bucket:
+    """A bucket for an order, which is stored in the log."""
+    template = market.template.copy()
+    sealing.seal(draft, Marketplace.KIND, template, old=Template())
+    return attributes.bucket(template, name)
+
+
+def opened(call: Call, bucket: Bucket) -> Bucket:
+    """The bucket with its keys in clear text.
+
+    Raises:
+        Failure: this server does not have the zone's key.
+    """
+    template = Template()
+    template.set(KEYS[0], bucket["access_key"])
+    template.set(KEYS[1], bucket["secret_key"])
+    sealing.unseal(call, Marketplace.KIND, template)
+    return {**bucket, "access_key": template.get(KEYS[0]), "secret_key": template.get(KEYS[1])}
+
+
+def signed_url(call: Call, bucket: Bucket, key: str) -> str:
+    return s3.signed_url(opened(call, bucket), "GET", key, now=call.now, seconds=_URL_SECONDS)
+
+
+def for_host(call: Call, work: Work) -> Work:
+    """The work of an order with a ``bucket``, as it is sent. An import only gets a signed URL."""
+    if work["action"] != "import":
+        return {**work, "bucket": opened(call, work["bucket"])}
+    origin = {**work["origin"], "path": signed_url(call, work["bucket"], work["key"])}
+    return {name: value for name, value in work.items() if name != "bucket"} | {"origin": origin}

@@ -1,0 +1,193 @@
+"""Reads the list of appliances of a ``one`` marketplace. All of it is untrusted."""
+
+from __future__ import annotations
+
+import base64
+import json
+import math
+import re
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from oned.errors import TemplateError
+from oned.model.access.permissions import Permissions
+from oned.model.pools import names, xml
+from oned.resources.markets import attributes
+from oned.resources.markets.model import APP_CHARACTERS_MAX, APPS_MAX, App, AppType
+from oned.template import Template, Vector, types
+
+BYTES_MAX = 8 << 20
+IMPORT_ID = "IMPORT_ID"
+
+_ID = types.Pattern(r"[\w-]{1,128}", "up to 128 letters, digits and _-")
+_MD5 = types.Pattern("([0-9a-f]{32})?", "32 hexadecimal digits", lower=True)
+_BYTES = types.Integer(0, types.INT_MAX << 20)
+_TYPES = types.Choice("IMAGE", "VMTEMPLATE", "SERVICE_TEMPLATE")
+_ARCHITECTURES = {"amd64": "x86_64", "arm64": "aarch64", "": "all"}
+_ARM = {
+    "ARCH": "aarch64",
+    "FIRMWARE": "/usr/share/AAVMF/AAVMF_CODE.fd",
+    "FIRMWARE_SECURE": "no",
+    "MACHINE": "virt",
+}
+
+_Json = Mapping[str, Any]
+
+
+class BadListing(ValueError):
+    """The text says what is wrong, without quoting the site's answer."""
+
+
+class Listing(NamedTuple):
+    """The usable apps by their IMPORT_ID, and a line for each entry that is left out."""
+
+    apps: dict[str, App]
+    skipped: list[str]
+
+
+def parse(content: bytes, site: str) -> Listing:
+    """Read the answer to ``GET /appliance``.
+
+    Raises:
+        BadListing: it is no such list.
+    """
+    try:
+        entries = json.loads(content)["appliances"]
+    except (ValueError, LookupError, TypeError, RecursionError):
+        entries = None
+    if not isinstance(entries, list):
+        raise BadListing("the answer is no JSON with a list of appliances. Check ENDPOINT")
+    if len(entries) > APPS_MAX:
+        raise BadListing(f"it lists {len(entries)} appliances, and {APPS_MAX} are allowed")
+    found = Listing({}, [])
+    for number, entry in enumerate(entries, 1):
+        try:
+            app = _app(_of(dict, entry, "the entry"), site)
+            if found.apps.setdefault(app.template.get(IMPORT_ID), app) is not app:
+                found.skipped.append(f"appliance {number}: its _id is listed twice")
+        except (BadListing, TemplateError) as error:
+            found.skipped.append(f"appliance {number}: {xml.printable(str(error), 200)}")
+    return found
+
+
+def _app(entry: _Json, site: str) -> App:
+    import_id = _typed(_of(dict, entry.get("_id"), "_id"), "$oid", _ID)
+    link = f"{site}/appliance/{import_id}"
+    if fault := names.check_name(name := _text(entry, "name")):
+        raise BadListing(fault)
+    hypervisor = _text(entry, "hypervisor").lower()
+    architecture = _text(entry, "os-arch")
+    app = App(
+        name=name,
+        uname="oneadmin",
+        gname="oneadmin",
+        permissions=Permissions(0o644),
+        type=AppType[_typed(entry, "type", _TYPES, "IMAGE")],
+        source=f"{link}/download/0",
+        format=_text(entry, "format"),
+        regtime=types.Integer(0, 2**32).read(_text(entry, "creation_time"), 0),
+    )
+    values = {
+        IMPORT_ID: import_id,
+        "LINK": link,
+        "PUBLISHER": _text(entry, "publisher"),
+        "DESCRIPTION": _text(entry, "short_description"),
+        "VERSION": _text(entry, "version"),
+        "TAGS": ", ".join(_plain(tag, "tags") for tag in _of(list, entry.get("tags"), "tags")),
+        "ARCHITECTURE": _ARCHITECTURES.get(architecture, architecture),
+        "HYPERVISOR": "kvm" if hypervisor in ("", "all") else hypervisor,
+    }
+    _fill(app.template, values)
+    _add_content(app, entry)
+    app.follow_template()
+    if len(app.body()) > APP_CHARACTERS_MAX:
+        raise BadListing(f"it has more than {APP_CHARACTERS_MAX >> 10} KiB")
+    return app
+
+
+def _add_content(app: App, entry: _Json) -> None:
+    template, given = app.template, _text(entry, "opennebula_template")
+    if app.type == AppType.SERVICE_TEMPLATE:
+        for role, name in _of(dict, entry.get("roles"), "roles").items():
+            template.add("ROLE", Vector({"NAME": _plain(role, "roles"), "APP": _plain(name, role)}))
+        _fill(template, {"APPTEMPLATE64": _encoded(given)})
+        return
+    vm_template = _encoded(_vm_template(given, template).to_text()) if given else ""
+    if app.type == AppType.VMTEMPLATE:
+        for number, name in enumerate(_of(list, entry.get("disks"), "disks")):
+            template.add("DISK", Vector({"NAME": f"disk{number}", "APP": _plain(name, "disks")}))
+        _fill(template, {"APPTEMPLATE64": vm_template})
+        return
+    files = _of(list, entry.get("files"), "files")
+    file = _of(dict, files[0], "files") if files else {}
+    checksums = {**_of(dict, file.get("checksum"), "checksum"), **file}
+    app.size = math.ceil(_typed(file, "size", _BYTES, "0") / 2**20)
+    app.md5 = _typed(checksums, "md5", _MD5)
+    image = Template()
+    _fill(image, {"DEV_PREFIX": _text(file, "dev_prefix"), "TYPE": _text(file, "type")})
+    image_template = _encoded(f"{image.to_text()}\n") if image else ""
+    _fill(template, {"APPTEMPLATE64": image_template, "VMTEMPLATE64": vm_template})
+    if checksums.get("sha256"):
+        template.set("SHA256", _typed(checksums, "sha256", attributes.SHA256))
+
+
+def _vm_template(text: str, app: Template) -> Template:
+    """Translate an appliance's JSON, and limit the VM to hosts that can run it."""
+    try:
+        given = _of(dict, json.loads(text), "opennebula_template")
+    except (ValueError, RecursionError):
+        raise BadListing("opennebula_template is no JSON object") from None
+    template = Template()
+    for name, values in given.items():
+        for value in values if isinstance(values, list) else [values]:
+            if isinstance(value, dict):
+                items = {key.upper(): _plain(item, name) for key, item in value.items()}
+                if items := {key: item for key, item in items.items() if item}:
+                    template.add(name.upper(), Vector(items))
+            elif plain := _plain(value, name):
+                template.add(name.upper(), plain)
+    hypervisor, own = app.get("HYPERVISOR"), template.get("SCHED_REQUIREMENTS")
+    wanted = [f"({own})" if "|" in own else own, f"HYPERVISOR={hypervisor}"]
+    if app.get("ARCHITECTURE") == "aarch64":
+        wanted.append("ARCH=aarch64")
+        template.set("OS", Vector({**(template.vector("OS") or {}), **_ARM}))
+    template.set("SCHED_REQUIREMENTS", " & ".join(filter(None, wanted)))
+    template.set("HYPERVISOR", hypervisor)
+    return template
+
+
+def _fill(template: Template, values: Mapping[str, str]) -> None:
+    for name, value in values.items():
+        if value:
+            template.set(name, value)
+
+
+def _encoded(text: str) -> str:
+    return base64.b64encode(text.encode()).decode()
+
+
+def _of(kind: type[Any], value: object, name: str) -> Any:
+    """A JSON list or object; an empty one for null."""
+    if value is not None and not isinstance(value, kind):
+        raise BadListing(f"{name} is no JSON {'list' if kind is list else 'object'}")
+    return value or kind()
+
+
+def _plain(value: object, name: str) -> str:
+    if isinstance(value, dict | list):
+        raise BadListing(f"{name} is nested too deeply")
+    text = "" if value is None else str(value)
+    if re.search("[\0-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]", text):
+        raise BadListing(f"{name} has a character that XML does not allow")
+    return text
+
+
+def _text(entry: _Json, name: str) -> str:
+    return _plain(entry.get(name), name)
+
+
+def _typed(entry: _Json, name: str, kind: types.Type[Any], default: str = "") -> Any:
+    try:
+        return kind.parse(_text(entry, name) or default)
+    except types.BadValue as error:
+        raise BadListing(f"{name} must be {error}") from None

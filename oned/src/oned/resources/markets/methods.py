@@ -1,0 +1,160 @@
+"""``one.market.*``."""
+
+from __future__ import annotations
+
+from oned.model.access.permissions import Right
+from oned.model.calls.access import create
+from oned.model.calls.call import Call
+from oned.model.calls.draft import RENAMED, Draft
+from oned.model.calls.failures import action_error, internal_error, not_supported, unauthorized
+from oned.model.calls.registry import Registry, boolean, integer, template
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import checks, ownership, sealing, verbs
+from oned.model.common.resource import Resource, at_most
+from oned.model.pools.reference_sets import REFERENCES
+from oned.model.tables import orders
+from oned.resources.markets import attributes, federation, keys, records
+from oned.resources.markets.model import DISABLED, ENABLED, App, Marketplace
+from oned.template import Template
+
+
+def _check_places(call: Call, new: Template, old: Template, *also: str) -> None:
+    """Whatever oned.conf says: these attributes make servers and hosts connect to an address."""
+    for name in () if call.caller.is_admin else (*attributes.PLACES, *also):
+        if new.values(name) != old.values(name):
+            raise unauthorized(call.caller.uid, f"Template includes a restricted attribute {name}")
+
+
+def _before_update(call: Call, market: Marketplace, new: Template) -> None:
+    keys.keep_hidden(call, new, market.template)
+    driver = new.get("MARKET_MAD") or market.market_mad
+    new.set("MARKET_MAD", driver)
+    _check_places(call, new, market.template, "MARKET_MAD")
+
+
+def _updated(_call: Call, market: Marketplace, _former: Template) -> None:
+    driver = market.template.get("MARKET_MAD")
+    if driver != market.market_mad:
+        if market.marketplaceapps:
+            raise internal_error(
+                f"Cannot update template. MARKET_MAD must stay while marketplace {market.oid} has"
+                " apps."
+            )
+        market.market_mad = driver
+        market.total_mb = market.free_mb = market.used_mb = 0
+    if market.is_supported:
+        attributes.check_required(driver, market.template)
+    state = attributes.STATE.read(market.template.get("STATE"), "")
+    if state and (state == "ENABLED") != (market.state == ENABLED):
+        raise internal_error(
+            f"An update cannot change STATE. Run: onemarket {state[:-1].lower()} {market.oid}"
+        )
+    market.template.remove("STATE")
+
+
+def _delete_blocker(call: Call, market: Marketplace) -> str | None:
+    """As in OpenNebula, apps that are being deleted do not count: their orders need no market."""
+    for oid in market.marketplaceapps if market.is_writable else ():
+        row = orders.load(call.reader, App.KIND.root, oid)
+        if row is None or row.purpose == records.PUBLISH:
+            return f"marketplace  {market.oid} is not empty."  # OpenNebula's two blanks
+    return None
+
+
+def _cascade(draft: Draft, market: Marketplace) -> None:
+    for app in () if market.is_writable else _apps(draft, market):
+        verbs.remove(draft, records.APPS, app)
+    for relation in Marketplace.KIND.relations:
+        draft.clear(REFERENCES, relation, market.oid)
+
+
+def _apps(draft: Draft, market: Marketplace) -> list[App]:
+    return App.load_all(draft.call.reader, market.marketplaceapps)
+
+
+RESOURCE: Resource[Marketplace] = Resource(
+    noun="market",
+    model=Marketplace,
+    schema=attributes.MARKETPLACE,
+    before_update=_before_update,
+    after_update=_updated,
+    delete_blocker=_delete_blocker,
+    cascade=_cascade,
+    quota=at_most(64 << 10),
+    show=keys.shown,
+)
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods of marketplaces."""
+    registry.write(
+        "one.market.allocate",
+        _allocate,
+        template("template", secret=True),
+        rights=("CREATE MARKETPLACE",),
+        summary="Create a marketplace with the driver one, http or s3",
+    )
+    registry.write(
+        "one.market.enable",
+        _enable,
+        *(integer("id"), boolean("enable")),
+        rights=verbs.needed(Right.MANAGE, Marketplace.KIND),
+        summary="Enable or disable a marketplace; a disabled one is never contacted",
+    )
+    federation.register(registry)
+    verbs.register_info(registry, RESOURCE)
+    verbs.register_pool_info(registry, RESOURCE)
+    verbs.register_update(registry, RESOURCE)
+    verbs.register_rename(registry, RESOURCE)
+    verbs.register_delete(registry, RESOURCE)
+    ownership.register_chmod(registry, RESOURCE)
+    ownership.register_chown(registry, RESOURCE)
+
+
+@RENAMED.of(Marketplace)
+def _rename_in_apps(draft: Draft, market: Marketplace) -> None:
+    for app in _apps(draft, market):
+        draft.update(app).market = market.name
+
+
+def _allocate(call: Call, given: TemplateArgument) -> int:
+    call.authorize(create(Marketplace.KIND))
+    new = given.accept()
+    verbs.check_restricted(call, RESOURCE, new)
+    _check_places(call, new, Template())
+    with verbs.creating(Marketplace.KIND):
+        checks.accept(attributes.MARKETPLACE, new)
+        verbs.check_free_name(call, RESOURCE, new.get("NAME"))
+        if not (driver := new.get("MARKET_MAD")):
+            raise internal_error("No marketplace driver (MARKET_MAD) in template.")
+        attributes.check_required(driver, new)
+        market = Marketplace(
+            name=new.get("NAME"),
+            state=DISABLED
+            if attributes.STATE.read(new.get("STATE"), "") == "DISABLED"
+            else ENABLED,
+            market_mad=driver,
+            zone_id=call.zone_id,
+            template=new,
+        )
+        for name in ("NAME", "STATE", "ZONE_ID"):
+            new.remove(name)
+        RESOURCE.quota(call, call.caller.uid, market.oid)(market)
+    with Draft(call) as draft:
+        sealing.seal(draft, Marketplace.KIND, new, old=Template())
+        return draft.insert(call.own(market)).oid
+
+
+def _enable(call: Call, oid: int, enable: bool) -> int:
+    """OpenNebula also forgets the apps of a disabled http or s3 marketplace, for good."""
+    market = call.load_authorized(Marketplace, oid, Right.MANAGE)
+    if enable and not market.is_supported:
+        reason = not_supported(f"MARKET_MAD {market.market_mad}").text
+        raise action_error(f"{reason}, so marketplace {oid} stays disabled")
+    with Draft(call) as draft:
+        was_enabled = draft.update(market).is_enabled
+        market.state = ENABLED if enable else DISABLED
+        if was_enabled and not enable and not market.is_writable:
+            for app in _apps(draft, market):
+                records.drop(draft, app)
+    return oid

@@ -1,0 +1,122 @@
+"""Records what the leader finds in a marketplace. Only changes reach the log."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from oned.agent.protocol import Space
+from oned.model.access.callers import ONEADMIN
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft, save
+from oned.model.pools import objects, xml
+from oned.model.pools.objects import NO_OID
+from oned.resources.markets import attributes, records
+from oned.resources.markets.listing import IMPORT_ID
+from oned.resources.markets.model import APPS_MAX, App, AppState, Marketplace
+
+_S3_TOTAL_MB = 1 << 20
+_SKIPPED_SHOWN = 5
+
+Settings = tuple[str, ...]
+
+
+def settings(market: Marketplace | None) -> Settings | None:
+    """What a result depends on; None if the marketplace must not be contacted."""
+    if market is None or not market.is_enabled:
+        return None
+    return market.market_mad, *map(market.template.get, (*attributes.PLACES, "TOTAL_MB"))
+
+
+def bucket_space(market: Marketplace, used_mb: int) -> Space:
+    total_mb = attributes.TOTAL_MB.read(market.template.get("TOTAL_MB"), 0) or _S3_TOTAL_MB
+    return Space(total_mb=total_mb, used_mb=used_mb, free_mb=max(total_mb - used_mb, 0))
+
+
+def record(
+    call: Call, asked: Marketplace, space: Space | None, error: str, skipped: Sequence[str] = ()
+) -> None:
+    """Store the outcome of a round in the marketplace, if it differs from the last."""
+    if (market := _unchanged(call, asked)) is None:
+        return
+    before = market.body()
+    if space:
+        market.total_mb = space["total_mb"]
+        market.used_mb, market.free_mb = space["used_mb"], space["free_mb"]
+    warning = f"{len(skipped)} left out: {'; '.join(skipped[:_SKIPPED_SHOWN])}" if skipped else ""
+    for name, text in (("ERROR", error), ("WARNING", warning)):
+        if text:
+            market.template.set(name, xml.printable(text))
+        else:
+            market.template.remove(name)
+    if market.body() != before:
+        save(call, market)
+
+
+def import_ids(call: Call, oids: Sequence[int]) -> dict[int, str]:
+    return {app.oid: app.template.get(IMPORT_ID) for app in App.load_all(call.reader, oids)}
+
+
+def take(call: Call, asked: Marketplace, listed: Sequence[tuple[int, App]]) -> list[str]:
+    """Add or refresh apps. Each comes with the id that it has in the zone, or ``NO_OID``.
+
+    Returns:
+        A line for each app that cannot be added.
+    """
+    if _unchanged(call, asked) is None:
+        return []
+    draft, skipped, added = Draft(call), [], set[str]()
+    for oid, app in listed:
+        if oid != NO_OID:
+            _refresh(draft, App.load(call.reader, oid), app)
+        elif (
+            app.name in added
+            or objects.named(call.reader, App.KIND, app.name, ONEADMIN) is not None
+        ):
+            skipped.append(f"{app.name}: another app has this name")
+        elif len(call.view(Marketplace, asked.oid).marketplaceapps) + len(added) >= APPS_MAX:
+            skipped.append(f"{app.name}: a marketplace has {APPS_MAX} apps at most")
+        else:
+            market = draft.edit(Marketplace, asked.oid)
+            new = replace(app, market_id=market.oid, market=market.name, zone_id=call.zone_id)
+            market.marketplaceapps.add(draft.insert(new).oid)
+            added.add(app.name)
+    if draft.changes():
+        draft.commit()
+    return skipped
+
+
+def _refresh(draft: Draft, stored: App | None, listed: App) -> None:
+    """As in OpenNebula, an administrator's edits last until there is a new version or file."""
+    if stored is None or _edition(stored) == _edition(listed):
+        return
+    app = draft.update(stored)
+    app.source, app.md5, app.size, app.format = (
+        listed.source,
+        listed.md5,
+        listed.size,
+        listed.format,
+    )
+    app.regtime, app.type, app.template = listed.regtime, listed.type, listed.template
+    app.version = listed.version
+    app.follow_template()
+    if app.state != AppState.DISABLED:
+        app.state = AppState.READY
+
+
+def _edition(app: App) -> tuple[str, ...]:
+    return app.version, app.md5, app.source, app.template.get("SHA256")
+
+
+def forget(call: Call, asked: Marketplace, oids: Sequence[int]) -> None:
+    """Remove the apps that the site no longer lists."""
+    if _unchanged(call, asked) and (apps := App.load_all(call.reader, oids)):
+        with Draft(call) as draft:
+            for app in apps:
+                records.drop(draft, app)
+
+
+def _unchanged(call: Call, asked: Marketplace) -> Marketplace | None:
+    """The marketplace, unless it was deleted, disabled or moved since it was asked."""
+    market = Marketplace.load(call.reader, asked.oid)
+    return market if settings(market) == settings(asked) else None

@@ -1,0 +1,28 @@
+"""What the common verbs need to know about apps, and how an app's record is removed."""
+
+from __future__ import annotations
+
+from oned.model.calls.draft import Draft
+from oned.model.common import verbs
+from oned.model.common.resource import Resource, at_most
+from oned.model.pools import objects
+from oned.resources.markets import attributes
+from oned.resources.markets.model import APP_CHARACTERS_MAX, App, Marketplace
+
+PUBLISH, CANCEL, REMOVE = "publish", "cancel", "remove"
+"""The purposes of an app's order. ``CANCEL`` removes a file that is still being written."""
+
+APPS: Resource[App] = Resource(
+    noun="marketapp",
+    model=App,
+    schema=attributes.APP,
+    normalize_template=App.follow_template,
+    quota=at_most(APP_CHARACTERS_MAX),
+)
+
+
+def drop(draft: Draft, app: App) -> None:
+    """Remove an app from the zone. Its marketplace may be gone already."""
+    if objects.exists(draft.call.reader, Marketplace.KIND, app.market_id):
+        draft.edit(Marketplace, app.market_id).marketplaceapps.discard(app.oid)
+    verbs.remove(draft, APPS, app)
