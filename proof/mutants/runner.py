@@ -7,10 +7,12 @@ import json
 import sys
 import time
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
+from lab.processes import cpu_seconds
 from proof.mutants.mutant import CLOUD, SCENARIO, ZONE, Mutant
 from proof.mutants.trial import CONTROL
 
@@ -24,7 +26,10 @@ FIRST_CONTROL_SEEDS = 10
 """Seeds that the shipped source must pass before any mutant is tried."""
 
 SEED_SECONDS = 120.0
-"""A seed that takes longer hangs: a hundred times what one takes on a busy machine."""
+"""A seed that needs more CPU time hangs. By the clock, a busy machine would kill mutants."""
+
+POLLS_MAX = 300
+"""A seed also hangs after this many tenths of SEED_SECONDS by the clock."""
 
 STDERR_LINES = 5
 TEXT_CHARACTERS = 120
@@ -90,6 +95,29 @@ class Report:
         )
 
 
+async def _next_line(output: asyncio.StreamReader, pid: int) -> bytes:
+    """Wait for the result of a seed.
+
+    Raises:
+        TimeoutError: it hangs.
+    """
+    begun = _cpu_seconds(pid)
+    for _ in range(POLLS_MAX):
+        with suppress(TimeoutError):
+            async with asyncio.timeout(SEED_SECONDS / 10):
+                return await output.readline()
+        if _cpu_seconds(pid) - begun > SEED_SECONDS:
+            break
+    raise TimeoutError
+
+
+def _cpu_seconds(pid: int) -> float:
+    try:
+        return cpu_seconds([pid])
+    except OSError:  # It has ended, and its output is still to be read.
+        return 0
+
+
 async def attempt(name: str, first: int, end: int, runs: str = ZONE) -> Trial:
     """Run seeds ``first`` … ``end - 1`` in a process of their own until one breaks a rule."""
     started = time.monotonic()
@@ -107,8 +135,7 @@ async def attempt(name: str, first: int, end: int, runs: str = ZONE) -> Trial:
     seeds, rule, text = 0, "", ""
     try:
         while not rule and seeds < end - first:
-            async with asyncio.timeout(SEED_SECONDS):
-                line = await process.stdout.readline()
+            line = await _next_line(process.stdout, process.pid)
             seeds += 1
             if not line:
                 rule = "crash"
