@@ -9,7 +9,7 @@ import tempfile
 from pathlib import Path
 
 from benchmarks import machine
-from benchmarks.large_zone import workload
+from benchmarks.large_zone import paired, workload
 from benchmarks.systems.oned import Oned
 from benchmarks.tables import Table
 from benchmarks.targets import Values
@@ -58,6 +58,18 @@ def judge(table: Table, old: Values, new: Values) -> None:
         table.add(title, *(f"{float(f'{it[name]:.3g}'):,g}" for it in (old, new)), *verdict)
 
 
+def compare_cpu(commit: str, *, hosts: int, vms: int) -> Table:
+    """Give this code and an earlier commit the same work, and compare their CPU time."""
+    with tempfile.TemporaryDirectory(prefix="oned-earlier-") as folder:
+        history.extract(commit, Path(folder), "oned/src")
+        old, new = paired.run((Path(folder), history.ROOT), hosts=hosts, vms=vms)
+    title = f"CPU ms of three servers for each call, {hosts:,} hosts and {vms:,} VMs"
+    table = Table(title, ("call", commit, "this code", "ratio"))
+    for name, cost in new.items():
+        table.add(name, f"{old[name]:.3g}", f"{cost:.3g}", f"{cost / old[name]:.2f}")
+    return table
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.large_zone", description=__doc__)
     parser.add_argument("--hosts", type=int, default=1250, help="on both sides: %(default)s")
@@ -65,8 +77,13 @@ def main() -> None:
     parser.add_argument("--against", default="e20b589", help="the earlier commit: %(default)s")
     parser.add_argument("--old-vms", type=int, default=workload.PAGE, help="its VMs: %(default)s")
     parser.add_argument("--kills", type=int, default=5, help="for each failover: %(default)s")
-    parser.add_argument("--write-table", action="store_true", help="update the performance page")
+    how = parser.add_mutually_exclusive_group()
+    how.add_argument("--write-table", action="store_true", help="update the performance page")
+    how.add_argument("--cpu", action="store_true", help="compare CPU time, on a busy machine")
     asked = parser.parse_args()
+    if asked.cpu and asked.vms >= paired.TURNS and asked.hosts > 0:
+        print(compare_cpu(asked.against, hosts=asked.hosts, vms=asked.vms))
+        return
     if min(asked.vms, asked.old_vms) < workload.PAGE or min(asked.hosts, asked.kills) < 1:
         parser.error(f"each side needs at least {workload.PAGE} VMs, one host and one kill")
     with tempfile.TemporaryDirectory(prefix="oned-earlier-") as folder:

@@ -85,7 +85,7 @@ def run(zone: Oned, *, hosts: int, vms: int, kills: int) -> dict[str, float]:
     """Return the figures of a zone that has just been started."""
     values = {"empty failover": _failover_seconds(zone, kills)}
     term, leader = _term(zone), Leader(zone)
-    _add_infrastructure(leader, hosts)
+    add_infrastructure(leader, hosts)
     values |= _start_vms(leader, vms)
     values |= {
         "page": leader.milliseconds(7, "vmpool.info", -2, 0, PAGE - 1, -1),
@@ -99,7 +99,8 @@ def run(zone: Oned, *, hosts: int, vms: int, kills: int) -> dict[str, float]:
     return values | {"failover": _failover_seconds(zone, kills)}
 
 
-def _add_infrastructure(leader: Leader, hosts: int) -> None:
+def add_infrastructure(leader: Leader, hosts: int) -> None:
+    """Create dummy hosts, and the image and network that every VM uses."""
     say(f"adding {hosts} hosts")
     leader.calls("datastore.allocate", [("NAME=store DS_MAD=dummy TM_MAD=dummy", 0)])
     leader.calls("vn.allocate", [(_NETWORK, 0)])
@@ -110,18 +111,27 @@ def _add_infrastructure(leader: Leader, hosts: int) -> None:
     leader.wait_for(hosts, "host_pool", "body LIKE '%<STATE>2<%'")
 
 
+def allocate(leader: Leader, count: int) -> float:
+    """Create VMs on hold, and return how many a second."""
+    return leader.rate("vm.allocate", [(_VM, True)] * count)
+
+
+def release(leader: Leader, ids: range) -> None:
+    """Release VMs, and wait until they and all with lower IDs are running."""
+    leader.rate("vm.action", [("release", oid) for oid in ids])
+    leader.wait_for(ids.stop, "vm_pool INDEXED BY vm_pool_access", "state = 3 AND lcm_state = 3")
+
+
 def _start_vms(leader: Leader, vms: int) -> dict[str, float]:
-    on_hold = (_VM, True)
-    leader.calls("vm.allocate", [on_hold])
+    allocate(leader, 1)
     values = {"first entry": leader.entry_kb()}
     for fifth in range(5):
         count = len(range(1, vms)[fifth::5])
-        rate = values[f"fifth {fifth + 1}"] = leader.rate("vm.allocate", [on_hold] * count)
+        rate = values[f"fifth {fifth + 1}"] = allocate(leader, count)
         say(f"created {count} VMs, {rate:.0f} a second")
     values["last entry"] = leader.entry_kb()
     started = time.monotonic()
-    leader.rate("vm.action", [("release", oid) for oid in range(vms)])
-    leader.wait_for(vms, "vm_pool INDEXED BY vm_pool_access", "state = 3 AND lcm_state = 3")
+    release(leader, range(vms))
     values["running"] = vms / (time.monotonic() - started)
     say(f"started {vms} VMs, {values['running']:.0f} a second")
     return values

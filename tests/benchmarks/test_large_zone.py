@@ -2,6 +2,7 @@
 
 import pytest
 
+from benchmarks.large_zone import paired
 from benchmarks.large_zone.__main__ import judge, measure
 from benchmarks.tables import Table
 from lab.history import ROOT
@@ -16,3 +17,11 @@ def test_a_small_run_fills_the_table(monkeypatch):
     assert 9.5 < values["body"] < 12
     assert verdicts["log entry of the last VM, kB"] == "met"
     assert verdicts["release to RUNNING, VMs/s"] == "**missed**"
+
+
+@pytest.mark.integration
+def test_cpu_time_is_measured_for_each_call(monkeypatch):
+    monkeypatch.setenv("PYTHONPATH", "")
+    (costs,) = paired.run([ROOT], hosts=5, vms=paired.TURNS)
+    assert len(costs) == 5
+    assert all(cost > 0 for cost in costs.values())
