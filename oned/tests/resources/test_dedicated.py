@@ -5,6 +5,7 @@ Node 0 has the cores 0+4 and 1+5 and a GPU. Node 1 has 2+6, 3+7 and two virtual 
 
 from contextlib import closing
 from copy import deepcopy
+from dataclasses import replace
 
 import pytest
 import test_fencing
@@ -12,6 +13,7 @@ from decisions import ALICE, ONEADMIN, Known, new_call
 from test_hotplug import Zone
 from test_vm_hardware import schema
 
+from oned.api import listings
 from oned.controller.drivers.dummy import INVENTORY
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
@@ -315,3 +317,16 @@ def test_a_dummy_host_gives_out_devices_without_a_filter(zone):
     zone.set("IM_MAD=dummy VM_MAD=dummy")
     zone.run(GPU)
     assert zone.shown(".//PCI/VMID", "host") == ["0"]
+
+
+@pytest.mark.parametrize("order", ["ASC", "DESC"])
+def test_a_list_shows_each_host_as_its_info_does(zone, order):
+    zone.admin("host.allocate", "unreported", "dummy", "dummy", -1)
+    zone.set("ISOLCPUS=7", host=1)
+    zone.run(f"{CORE} {GPU}", host=0)
+    zone.run(THREAD, host=1)
+    listing = zone(replace(ONEADMIN, list_order=order), "one.hostpool.info")
+    hosts = [zone.admin("host.info", oid, False) for oid in range(3)]
+    assert "7:-2" in hosts[1]
+    expected = "".join(hosts if order == "ASC" else hosts[::-1])
+    assert "".join(listings.read(listing, zone)) == f"<HOST_POOL>{expected}</HOST_POOL>"

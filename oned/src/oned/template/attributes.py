@@ -24,6 +24,9 @@ NAME_LENGTH_MAX = 256
 _LONG_VALUE = 1024
 """From this length on it pays to look at a value's bytes first."""
 
+_MAPPINGS = (dict, Mapping)
+"""The check for the abstract class is slow."""
+
 _CONTROLS = bytes(set(range(0x20)) - set(b"\t\n\r"))
 _UNREPRESENTABLE = re.compile(r"[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 
@@ -43,7 +46,7 @@ class Vector(Mapping[str, str]):
         *,
         lines: Mapping[str, int] | None = None,
     ) -> None:
-        pairs = values.items() if isinstance(values, Mapping) else values
+        pairs = values.items() if isinstance(values, _MAPPINGS) else values
         self._values: dict[str, str] = {}
         for name, value in pairs:
             check_value(value)

@@ -142,12 +142,15 @@ class Template:
 
     def vector(self, name: str) -> Vector | None:
         """The first vector of ``name``, if there is one."""
-        vectors = self.vectors(name)
-        return vectors[0] if vectors else None
+        for _, value, _ in self._named(name):
+            if not isinstance(value, str):
+                return value
+        return None
 
     def vectors(self, name: str) -> list[Vector]:
         """All vectors of ``name``."""
-        return [value for _, value, _ in self._named(name) if not isinstance(value, str)]
+        found = self._named(name)
+        return [value for _, value, _ in found if not isinstance(value, str)] if found else []
 
     def line(self, name: str) -> int:
         """Line where ``name`` first stands in the parsed text, 0 when it is not known."""

@@ -124,6 +124,7 @@ class Resource(Generic[T]):
         quota: reads the usage for an owner and object id, and returns a check of the final object.
         usage: the object's usage in the quotas of its user and group; ``chown`` moves it.
         show: renders the part of a stored body that the caller may read.
+        show_all: does the same for the ids and bodies of a list, if that saves queries.
         side_table: data from other tables that is shown with the object.
     """
 
@@ -144,6 +145,7 @@ class Resource(Generic[T]):
     quota: Callable[[Call, int, int], Callable[[T], None]] = _no_quota
     usage: Callable[[T], Usage] = _no_usage
     show: Callable[[Call, int, str], str] = _as_stored
+    show_all: Callable[[Call, list[int], list[str]], list[str]] | None = None
     side_table: SideTable | None = None
 
     @property

@@ -113,7 +113,10 @@ def show_pool(call: Call, resource: Resource[T], found: list[Row]) -> str:
     kind, shown = resource.kind, [str(body) for _, body in found]
     if sealing.may_have_secrets(call, kind, shown):
         shown = [sealing.shown(call, resource.model, body) for body in shown]
-    shown = list(map(partial(resource.show, call), oids, shown))
+    if resource.show_all and oids:
+        shown = resource.show_all(call, oids, shown)
+    else:
+        shown = list(map(partial(resource.show, call), oids, shown))
     if kind.relations:
         shown = list(map(partial(joins.joined, call.reader, kind), oids, shown))
     if resource.side_table is not None:

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
+from collections.abc import Sequence
 from functools import lru_cache
 
 from oned.agent.inventory import Device, Node
@@ -11,26 +13,64 @@ from oned.model.pools import xml
 from oned.resources.clusters import Cluster
 from oned.resources.dedication_settings import FIELDS, Settings
 from oned.resources.hosts import inventory
-from oned.resources.hosts.inventory import BOOKINGS, BookingRow, Occupancy
+from oned.resources.hosts.inventory import BOOKINGS, INVENTORIES, BookingRow, Occupancy
 from oned.resources.hosts.model import NO_INVENTORY
 from oned.template import Template
 
 _FREE, _ISOLATED = -1, -2
 _SETTING = re.compile(f"<(?:{'|'.join(FIELDS)})>")
-_CLUSTER = re.compile(r"<CLUSTER_ID>([0-9]+)</CLUSTER_ID><CLUSTER>")
+_INVENTORIES = "SELECT host_id, body FROM host_inventories WHERE host_id BETWEEN ? AND ?"
+_BOOKINGS = (
+    "SELECT host_id, vm, body FROM host_bookings WHERE host_id BETWEEN ? AND ? ORDER BY 1, 2"
+)
 
 
 def fill(call: Call, oid: int, body: str) -> str:
-    """Complete a host's body. It is parsed only if it has settings, to keep long lists fast."""
-    if not (stored := inventory.load(call, oid)) or not (cluster := _CLUSTER.search(body)):
+    """Complete a host's body."""
+    if not (stored := inventory.load(call, oid)):
         return body
-    head, _, tail = body.partition(NO_INVENTORY)
-    own = xml.Body(body).template() if _SETTING.search(tail) else Template()
-    settings = Settings.read(own, call.view(Cluster, int(cluster[1])).template)
-    return head + _render(stored, settings, *BOOKINGS.find(call.reader, host_id=oid)) + tail
+    return _Filler(call).fill(body, stored, BOOKINGS.find(call.reader, host_id=oid))
 
 
-@lru_cache(maxsize=512)
+def fill_all(call: Call, oids: Sequence[int], bodies: list[str]) -> list[str]:
+    """Complete the bodies of a list, with two queries for all of them. Not for decisions."""
+    if not call.has(INVENTORIES.level):
+        return bodies
+    span, filler = (min(oids), max(oids)), _Filler(call)
+    stored = {row[0]: str(row[1]) for row in call.reader.rows(_INVENTORIES, span)}
+    bookings = defaultdict[int, list[BookingRow]](list)
+    for booking in map(BookingRow._make, call.reader.rows(_BOOKINGS, span)):
+        bookings[booking.host_id].append(booking)
+    return [
+        filler.fill(body, stored[oid], bookings.get(oid, ())) if oid in stored else body
+        for oid, body in zip(oids, bodies, strict=True)
+    ]
+
+
+class _Filler:
+    """Reads each cluster's settings once, and parses a host only if it has its own."""
+
+    def __init__(self, call: Call) -> None:
+        self._call = call
+        self._of_clusters: dict[str, Settings] = {}
+
+    def fill(self, body: str, stored: str, bookings: Sequence[BookingRow]) -> str:
+        head, _, tail = body.partition(NO_INVENTORY)
+        start = head.rindex("<CLUSTER_ID>") + len("<CLUSTER_ID>")
+        cluster = head[start : head.index("<", start)]
+        if _SETTING.search(tail):
+            settings = self._settings(xml.Body(body).template(), cluster)
+        elif (known := self._of_clusters.get(cluster)) is not None:
+            settings = known
+        else:
+            settings = self._of_clusters[cluster] = self._settings(Template(), cluster)
+        return f"{head}{_render(stored, settings, *bookings)}{tail}"
+
+    def _settings(self, own: Template, cluster: str) -> Settings:
+        return Settings.read(own, self._call.view(Cluster, int(cluster)).template)
+
+
+@lru_cache(maxsize=2048)  # A list reads every host, so a cache that is too small never hits.
 def _render(stored: str, settings: Settings, *bookings: BookingRow) -> str:
     host = Occupancy(stored, settings, bookings)
     shown = {address: (it, _FREE) for address, it in host.devices.items()} | host.holders

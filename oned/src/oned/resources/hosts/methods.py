@@ -72,6 +72,11 @@ def _show(call: Call, oid: int, body: str) -> str:
     return inventory_xml.fill(call, oid, reports.with_sample(call, oid, body))
 
 
+def _show_all(call: Call, oids: list[int], bodies: list[str]) -> list[str]:
+    filled = inventory_xml.fill_all(call, oids, bodies)
+    return [reports.with_sample(call, *each) for each in zip(oids, filled, strict=True)]
+
+
 RESOURCE: Resource[Host] = Resource(
     noun="host",
     model=Host,
@@ -84,6 +89,7 @@ RESOURCE: Resource[Host] = Resource(
     cascade=_cascade,
     after_update=_updated,
     show=_show,
+    show_all=_show_all,
     normalize_template=Host.normalize_template,
 )
 

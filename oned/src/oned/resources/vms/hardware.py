@@ -38,6 +38,8 @@ The default CPU model cannot be stored as CPU_MODEL/MODEL: Terraform would plan 
 ADDRESSES, BOOT_DISKS = "BUS_ADDRESSES", "BOOT_DISKS"
 """Items of OS that preserve the bus addresses and the boot order when devices come and go."""
 
+_EMPTY = Vector()
+
 _DEFAULTS = "HARDWARE_DEFAULTS"
 """The item of OS with the defaults that host, cluster and zone had at the first deployment."""
 
@@ -89,7 +91,8 @@ def resolve(vm: Vm, fresh: str) -> None:
 
 def section(vm: Vm, name: str) -> Vector:
     """A vector of a resolved VM; empty when it has none."""
-    return vm.spec.vector(name) or Vector()
+    found = vm.spec.vector(name)
+    return _EMPTY if found is None else found
 
 
 def effective(vm: Vm, name: str) -> dict[str, str]:
