@@ -57,16 +57,15 @@ def test_the_short_vm_pool_has_the_order_of_the_schema(inventory):
     assert names == ["CPU", "MEMORY", "VCPU", "DISK", "NIC", "GRAPHICS"]
 
 
-def test_a_backup_datastore_is_a_dummy_and_stays_empty(inventory):
+def test_a_backup_datastore_takes_no_other_images(inventory):
     oid = inventory(ONEADMIN, "one.datastore.allocate", TemplateArgument.parse(BACKUPS), -1)
     shown = etree.fromstring(inventory(ONEADMIN, "one.datastore.info", oid, False))
     assert shown.findtext("TYPE") == "3"
-    assert "backups are not supported" in shown.findtext("TEMPLATE/TEMPLATE_WARNING")
     image = TemplateArgument.parse("NAME=empty TYPE=DATABLOCK SIZE=1")
     with pytest.raises(Failure, match="only be allocated in a files or image datastore"):
         inventory(ONEADMIN, "one.image.allocate", image, oid, True)
-    for driver in ("fs", "restic"):
-        with pytest.raises(Failure, match="A backup datastore is not supported"):
+    for driver in ("fs", "interactive"):
+        with pytest.raises(Failure, match="BACKUP_DS takes restic, rsync, dummy"):
             inventory(
                 ONEADMIN, "one.datastore.update", oid, TemplateArgument.parse(f"DS_MAD={driver}"), 1
             )

@@ -64,7 +64,7 @@ def test_no_host_is_asked_for_a_caller_without_rights(zone):
         pytest.param(f"SIZE={'9' * 5000}", "positive integer", id="huge"),
         ("SIZE=1\nFORMAT=vmdk", "raw or qcow2"),
         ('SIZE=1\nFS="ext4 -d /etc"', "not supported yet"),
-        ("SIZE=1\nTYPE=BACKUP", "not supported yet"),
+        ("SIZE=1\nTYPE=BACKUP", "created by: onevm backup"),
         ("SIZE=1\nPERSISTENT_TYPE=SHAREABLE", "not supported yet"),
     ],
 )

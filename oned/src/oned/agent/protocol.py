@@ -10,6 +10,7 @@ import re
 from collections.abc import Mapping
 from typing import Any, Literal, TypedDict, Union
 
+from oned.agent.backups.repository import Describe
 from oned.agent.inventory import Inventory
 from oned.agent.link_protocol import Link, Tags
 from oned.agent.rulesets import Enforce
@@ -346,7 +347,7 @@ class CommandStatus(TypedDict):
     pid: int
 
 
-Query = Union[Stat, Measure, CommandStatus, Enforce]
+Query = Union[Stat, Measure, CommandStatus, Describe, Enforce]
 """Safe to repeat, and in no journal. Only ``Enforce`` changes anything."""
 
 

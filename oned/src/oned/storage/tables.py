@@ -35,6 +35,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "vmgroup_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "vn_template_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "hook_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
+    "backupjob_pool": ("oid", "name", "body", "uid", "gid", "owner_u", "group_u", "other_u"),
     "acl": ("oid", "userset", "resource", "rights", "zone"),
     "group_quotas": ("group_oid", "body"),
     "user_quotas": ("user_oid", "body"),
@@ -42,6 +43,22 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "open_orders": ("name", "body"),
     "vm_history": ("oid", "body"),
     "vm_log": ("oid", "body"),
+    "backupjob_schedules": (
+        "vm",
+        "id",
+        "action",
+        "args",
+        "time",
+        "period",
+        "days",
+        "end_type",
+        "end_value",
+        "done",
+        "message",
+        "warning",
+        "uid",
+        "egid",
+    ),
     "cluster_plans": ("cluster_id", "state"),
     "data_migrations": ("name", "last_key", "done", "total"),
     "firewall_errors": ("host_id", "message"),
@@ -144,6 +161,18 @@ REPLICATED: dict[str, tuple[str, ...]] = {
         "traffic",
         "summary",
     ),
+    "vm_backups": (
+        "vm",
+        "datastore",
+        "reset",
+        "job",
+        "turn",
+        "interruptions",
+        "image",
+        "host",
+        "label",
+        "reserved_mb",
+    ),
     "vm_short_forms": ("oid", "body"),
     "vm_spellings": ("oid", "stored_xml", "shown_xml"),
     "vmgroup_members": ("group_id", "vm", "role", "host_id", "target_id"),
@@ -170,10 +199,12 @@ LEVELS: dict[str, int] = {
     "vmgroup_pool": 4,
     "vn_template_pool": 4,
     "hook_pool": 4,
+    "backupjob_pool": 4,
     "group_vlans": 2,
     "open_orders": 3,
     "vm_history": 3,
     "vm_log": 3,
+    "backupjob_schedules": 4,
     "cluster_plans": 4,
     "data_migrations": 4,
     "firewall_errors": 4,
@@ -209,6 +240,7 @@ LEVELS: dict[str, int] = {
     "vdc_grants": 4,
     "vlan_claims": 4,
     "vm_accounting": 4,
+    "vm_backups": 4,
     "vm_short_forms": 4,
     "vm_spellings": 4,
     "vmgroup_members": 4,
@@ -217,6 +249,7 @@ LEVELS: dict[str, int] = {
 """From which level on a zone has a table, if that is not the first one."""
 
 KEY_WIDTHS: dict[str, int] = {
+    "backupjob_schedules": 2,
     "firewall_generations": 2,
     "firewall_ports": 2,
     "hook_log": 2,
@@ -250,6 +283,40 @@ CREATE: tuple[str, ...] = (
     PRIMARY KEY (oid),
     CONSTRAINT acl_rule UNIQUE (userset, resource, rights, zone)
 )""",
+    """CREATE TABLE IF NOT EXISTS backupjob_pool (
+    oid INTEGER NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body TEXT NOT NULL,
+    uid INTEGER NOT NULL,
+    gid INTEGER NOT NULL,
+    owner_u INTEGER NOT NULL,
+    group_u INTEGER NOT NULL,
+    other_u INTEGER NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT backupjob_name UNIQUE (name, uid)
+)""",
+    """CREATE INDEX IF NOT EXISTS backupjob_pool_access
+    ON backupjob_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
+    """CREATE INDEX IF NOT EXISTS backupjob_pool_size
+    ON backupjob_pool (uid, length(CAST(body AS BLOB)))""",
+    """CREATE TABLE IF NOT EXISTS backupjob_schedules (
+    vm INTEGER NOT NULL,
+    id INTEGER NOT NULL,
+    action TEXT NOT NULL,
+    args TEXT NOT NULL,
+    time INTEGER NOT NULL,
+    period INTEGER NOT NULL,
+    days TEXT NOT NULL,
+    end_type INTEGER NOT NULL,
+    end_value INTEGER NOT NULL,
+    done INTEGER NOT NULL,
+    message TEXT NOT NULL,
+    warning INTEGER NOT NULL,
+    uid INTEGER NOT NULL,
+    egid INTEGER NOT NULL,
+    PRIMARY KEY (vm, id)
+)
+ WITHOUT ROWID""",
     """CREATE TABLE IF NOT EXISTS cluster_plans (
     cluster_id INTEGER NOT NULL,
     state INTEGER NOT NULL,
@@ -808,6 +875,19 @@ CREATE: tuple[str, ...] = (
     ON vm_accounting (scale, stime)""",
     """CREATE INDEX IF NOT EXISTS vm_accounting_uid_scale_stime
     ON vm_accounting (uid, scale, stime)""",
+    """CREATE TABLE IF NOT EXISTS vm_backups (
+    vm INTEGER NOT NULL,
+    datastore INTEGER NOT NULL,
+    reset INTEGER NOT NULL,
+    job INTEGER NOT NULL,
+    turn INTEGER NOT NULL,
+    interruptions INTEGER NOT NULL,
+    image INTEGER NOT NULL,
+    host INTEGER NOT NULL,
+    label TEXT NOT NULL,
+    reserved_mb INTEGER NOT NULL,
+    PRIMARY KEY (vm)
+)""",
     """CREATE TABLE IF NOT EXISTS vm_history (
     oid INTEGER NOT NULL,
     body TEXT NOT NULL,
@@ -1152,6 +1232,18 @@ MYSQL: tuple[str, ...] = (
     PRIMARY KEY (oid),
     CONSTRAINT hook_name UNIQUE (name)
 )""",
+    """CREATE TABLE IF NOT EXISTS backupjob_pool (
+    oid BIGINT NOT NULL,
+    name VARCHAR(128) NOT NULL,
+    body LONGTEXT NOT NULL,
+    uid BIGINT NOT NULL,
+    gid BIGINT NOT NULL,
+    owner_u BIGINT NOT NULL,
+    group_u BIGINT NOT NULL,
+    other_u BIGINT NOT NULL,
+    PRIMARY KEY (oid),
+    CONSTRAINT backupjob_name UNIQUE (name, uid)
+)""",
     """CREATE TABLE IF NOT EXISTS acl (
     oid BIGINT NOT NULL,
     userset BIGINT NOT NULL,
@@ -1190,6 +1282,23 @@ MYSQL: tuple[str, ...] = (
     oid BIGINT NOT NULL,
     body LONGTEXT NOT NULL,
     PRIMARY KEY (oid)
+)""",
+    """CREATE TABLE IF NOT EXISTS backupjob_schedules (
+    vm BIGINT NOT NULL,
+    id BIGINT NOT NULL,
+    action LONGTEXT NOT NULL,
+    args LONGTEXT NOT NULL,
+    time BIGINT NOT NULL,
+    period BIGINT NOT NULL,
+    days LONGTEXT NOT NULL,
+    end_type BIGINT NOT NULL,
+    end_value BIGINT NOT NULL,
+    done BIGINT NOT NULL,
+    message LONGTEXT NOT NULL,
+    warning BIGINT NOT NULL,
+    uid BIGINT NOT NULL,
+    egid BIGINT NOT NULL,
+    PRIMARY KEY (vm, id)
 )""",
     """CREATE TABLE IF NOT EXISTS cluster_plans (
     cluster_id BIGINT NOT NULL,
@@ -1457,6 +1566,19 @@ MYSQL: tuple[str, ...] = (
     traffic LONGTEXT NOT NULL,
     summary LONGTEXT NOT NULL,
     PRIMARY KEY (oid)
+)""",
+    """CREATE TABLE IF NOT EXISTS vm_backups (
+    vm BIGINT NOT NULL,
+    datastore BIGINT NOT NULL,
+    reset BIGINT NOT NULL,
+    job BIGINT NOT NULL,
+    turn BIGINT NOT NULL,
+    interruptions BIGINT NOT NULL,
+    image BIGINT NOT NULL,
+    host BIGINT NOT NULL,
+    label LONGTEXT NOT NULL,
+    reserved_mb BIGINT NOT NULL,
+    PRIMARY KEY (vm)
 )""",
     """CREATE TABLE IF NOT EXISTS vm_short_forms (
     oid BIGINT NOT NULL,

@@ -15,7 +15,7 @@ from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.resources.clusters import DEFAULT
-from oned.resources.datastores import ceph
+from oned.resources.datastores import ceph, repositories
 from oned.resources.datastores.backends import BY_TM_MAD, DERIVED, LOCAL
 from oned.resources.datastores.model import LIMIT, NO_DRIVER, Datastore, Type
 from oned.template import Template, types
@@ -143,9 +143,11 @@ def apply_template(datastore: Datastore, has_level: Callable[[int], bool]) -> No
     """
     template = datastore.template
     datastore.type = kind = _type(types.bare(template.get("TYPE")) or Type(datastore.type).name)
-    if kind == Type.BACKUP_DS:
-        _check_backup_driver(datastore)
-    if datastore.is_system:
+    if datastore.is_backup:
+        datastore.ds_mad = _driver(datastore, "DS_MAD", datastore.ds_mad, repositories.DRIVERS)
+        datastore.tm_mad, derived = NO_DRIVER, {}
+        repositories.check(datastore)
+    elif datastore.is_system:
         if template.get("DS_MAD") not in ("", NO_DRIVER):
             raise internal_error("SYSTEM datastores cannot have DS_MAD defined.")
         datastore.ds_mad = NO_DRIVER
@@ -173,13 +175,6 @@ def apply_template(datastore: Datastore, has_level: Callable[[int], bool]) -> No
         template.set("SAFE_DIRS", template.get("SAFE_DIRS") or "/var/tmp")  # noqa: S108
 
 
-def _check_backup_driver(datastore: Datastore) -> None:
-    """Accept only the dummy driver, with which the test suites of clients set themselves up."""
-    if (types.bare(datastore.template.get("DS_MAD")).lower() or datastore.ds_mad) != DUMMY:
-        raise not_supported("A backup datastore")
-    checks.warn(datastore.template, "This datastore stays empty: VM backups are not supported yet.")
-
-
 def _apply_backend(datastore: Datastore) -> None:
     template, disk_type = datastore.template, datastore.backend.disk_type
     if datastore.backend.has_pool:
@@ -191,7 +186,7 @@ def _apply_backend(datastore: Datastore) -> None:
             checks.warn(
                 template, f"STAGING_DIR has no effect: imports are staged in {datastore.base_path}."
             )
-    elif len(datastore.bridges) > 1:
+    elif len(datastore.bridges) > 1 and not datastore.is_backup:
         raise not_supported("Without Ceph, a BRIDGE_LIST other than one host")
     elif (
         datastore.disk_type == disk_type and types.bare(template.get("DISK_TYPE")).upper() == "RBD"
@@ -214,7 +209,7 @@ def _driver(datastore: Datastore, attribute: str, current: str, supported: tuple
     if name in supported:
         datastore.template.set(attribute, name)
         return name
-    if name in _OTHER_DRIVERS:
+    if name in _OTHER_DRIVERS or (datastore.is_backup and name in ("fs", "ceph")):
         choices = f"{Type(datastore.type).name} takes {', '.join(supported)}"
         raise not_supported(f"{choices}: {attribute} {name}")
     raise internal_error(f'{attribute} named "{name[:64]}" is not defined in oned.conf')

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from oned.agent.backups.repository import Describe
 from oned.agent.protocol import Measure, Result, vm_of_volume
 from oned.model.calls.call import Call
 from oned.model.calls.draft import save
 from oned.model.pools import xml
 from oned.model.tables import rows
 from oned.model.vm_states import State
-from oned.resources.datastores import ceph
+from oned.resources.datastores import ceph, repositories
 from oned.resources.datastores.model import Datastore
 from oned.template import Template
 
@@ -25,7 +26,9 @@ def settings(datastore: Datastore) -> Template:
     return template
 
 
-def query(call: Call, datastore: Datastore) -> Measure:
+def query(call: Call, datastore: Datastore) -> Measure | Describe:
+    if datastore.is_backup:
+        return Describe(query="backup", repository=repositories.repository(datastore), source="")
     asked = Measure(query="measure", directory=datastore.base_path)
     if datastore.backend.has_pool:
         asked["directory"], asked["ceph"] = ceph.pool(datastore), ceph.connection(datastore)
@@ -35,14 +38,14 @@ def query(call: Call, datastore: Datastore) -> Measure:
 
 
 def record(call: Call, oid: int, result: Result) -> None:
-    """Store the space, and the error and orphans of a system or Ceph datastore, if changed."""
+    """Store the space, and for some kinds of datastore the error and orphans, if changed."""
     datastore = Datastore.load(call.reader, oid)
     if datastore is None or not datastore.has_own_space:
         return
     before = datastore.body()
     if "space" in result:
         datastore.set_space(result["space"])
-    if datastore.is_system or datastore.backend.has_pool:
+    if datastore.is_system or datastore.is_backup or datastore.backend.has_pool:
         if orphans := set(result.get("orphans", ())):
             live = set(map(str, _live_vms(call)))  # They may be newer than the query.
             orphans = {it for it in orphans if (vm_of_volume(it) or it) not in live}

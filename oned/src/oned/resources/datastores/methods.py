@@ -16,7 +16,7 @@ from oned.model.tables import orders, rows
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources import clusters
-from oned.resources.datastores import attributes, ceph, model
+from oned.resources.datastores import attributes, ceph, model, repositories
 from oned.resources.datastores.attributes import BANDWIDTH, COMPATIBLE, IDS, MOVED
 from oned.resources.datastores.backends import CEPH
 from oned.resources.datastores.model import DISABLED, READY, Datastore
@@ -54,8 +54,13 @@ def _check_level(call: Call, datastore: Datastore) -> None:
         call.require(CEPH.level, "A Ceph datastore")
 
 
-def _check_ceph_rights(call: Call, datastore: Datastore, former: dict[str, str]) -> None:
-    changed = ceph.settings(datastore).items() ^ former.items()
+def _places(datastore: Datastore) -> dict[str, str]:
+    """Return the settings that tell hosts where to connect with their own credentials."""
+    return repositories.places(datastore) if datastore.is_backup else ceph.settings(datastore)
+
+
+def _check_place_rights(call: Call, datastore: Datastore, former: dict[str, str]) -> None:
+    changed = _places(datastore).items() ^ former.items()
     if changed and not call.caller.is_admin:
         name, _ = min(changed)
         raise unauthorized(call.caller.uid, f"Template includes a restricted attribute {name}")
@@ -68,12 +73,14 @@ def _updated(call: Call, datastore: Datastore, former: Template) -> None:
     datastore.template.remove(MOVED)
     attributes.apply_template(datastore, call.has)
     _check_level(call, datastore)
-    _check_ceph_rights(call, datastore, ceph.settings(old))
+    _check_place_rights(call, datastore, _places(old))
     if datastore.oid == 0 and not datastore.is_system:
         raise internal_error("Cannot update template. Datastore 0 must be a SYSTEM_DS.")
     is_replaced = (datastore.type, datastore.is_dummy) != (old.type, old.is_dummy)
     is_moved = datastore.storage_host != old.storage_host or datastore.backend != old.backend
     is_replaced |= datastore.is_system and datastore.backend != old.backend
+    is_replaced |= datastore.is_backup and datastore.ds_mad != old.ds_mad
+    is_moved |= repositories.address(datastore)[1] != repositories.address(old)[1]
     is_replaced |= ceph.pool(datastore) != ceph.pool(old)
     if is_replaced and (reason := _in_use(call, old)):
         kept = "POOL_NAME, TYPE" if old.backend.has_pool else "TYPE"
@@ -100,7 +107,7 @@ def _check_no_dependents(call: Call, datastore: Datastore) -> None:
 
 def _check_move(call: Call, datastore: Datastore, *, is_confirmed: bool) -> None:
     path = datastore.base_path
-    if not (datastore.bridge or datastore.backend.is_shared):
+    if not (datastore.bridge or datastore.backend.is_shared or datastore.is_backup):
         raise internal_error(
             "Cannot update template. A datastore with images needs its BRIDGE_LIST."
         )
@@ -162,7 +169,7 @@ def _allocate(call: Call, given: TemplateArgument, cluster_id: int) -> int:
         datastore = draft.insert(call.own(Datastore(name=template.get("NAME"))))
         attributes.initialize(datastore, template, call.config, call.has)
         _check_level(call, datastore)
-        _check_ceph_rights(call, datastore, {})
+        _check_place_rights(call, datastore, {})
         RESOURCE.quota(call, datastore.uid, datastore.oid)(datastore)
         sealing.seal(draft, Datastore.KIND, template, old=Template())
         clusters.join(draft, datastore, cluster_id)

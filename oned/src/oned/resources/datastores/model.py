@@ -24,7 +24,7 @@ from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables import orders
 from oned.model.tables.levels import Level
 from oned.resources.clusters import Member
-from oned.resources.datastores.backends import BY_TM_MAD, Backend, DiskType
+from oned.resources.datastores.backends import BY_TM_MAD, LOCAL, Backend, DiskType
 from oned.template import types
 
 READY, DISABLED = 0, 1
@@ -83,6 +83,10 @@ class Datastore(Member):
         return self.type == Type.SYSTEM_DS
 
     @property
+    def is_backup(self) -> bool:
+        return self.type == Type.BACKUP_DS
+
+    @property
     def is_enabled(self) -> bool:
         return self.state == READY
 
@@ -93,7 +97,7 @@ class Datastore(Member):
 
     @property
     def backend(self) -> Backend:
-        return BY_TM_MAD[self.tm_mad]
+        return LOCAL if self.is_backup else BY_TM_MAD[self.tm_mad]
 
     @property
     def has_own_space(self) -> bool:
@@ -107,13 +111,13 @@ class Datastore(Member):
 
     @property
     def bridges(self) -> list[str]:
-        """All such hosts. Only Ceph can have several."""
+        """All such hosts. Only Ceph and backup datastores can have several."""
         return self.template.get("BRIDGE_LIST").split()
 
     @property
     def storage_host(self) -> str:
         """The host from which others copy its images; empty when each host has them."""
-        return "" if self.backend.is_central or self.is_dummy else self.bridge
+        return "" if self.backend.is_central or self.is_dummy or self.is_backup else self.bridge
 
     @property
     def available_mb(self) -> int:

@@ -10,7 +10,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.tables import rows
 from oned.model.tables.orders import DUMMY, SSH, Target
-from oned.resources.datastores import measurements
+from oned.resources.datastores import measurements, repositories
 from oned.resources.datastores.model import Datastore
 from oned.resources.hosts.model import MONITORED, Host
 from oned.template import types
@@ -31,7 +31,10 @@ def target(call: Call, datastore: Datastore, turn: int = 0) -> Target | None:
         return _DUMMY
     if datastore.bridge:
         return Target(SSH, _choose_bridge(call, datastore.bridges, turn))
-    if not datastore.backend.is_central:
+    user, server = repositories.address(datastore)
+    if server and user == repositories.LOGIN:
+        return Target(SSH, server)
+    if not (server or datastore.backend.is_central):
         return None
     working: list[Target] = []
     drivers = set()
@@ -62,7 +65,7 @@ def required_target(call: Call, datastore: Datastore) -> Target:
     if found := target(call, datastore):
         return found
     update = f"echo BRIDGE_LIST=HOST | onedatastore update {datastore.oid} --append"
-    if datastore.backend.is_central:
+    if datastore.backend.is_central or datastore.is_backup:
         raise action_error(
             f"No host in the clusters of datastore {datastore.oid} is MONITORED. See"
             f' "onehost list", or name a host that reaches its storage: {update}'

@@ -129,6 +129,8 @@ def clone(
     )
     if original.is_file:
         raise action_error("KERNEL, RAMDISK and CONTEXT images cannot be cloned.")
+    if original.is_backup:
+        raise action_error(f"BACKUP images cannot be cloned. See: oneimage restore {oid}")
     if original.snapshots.ids:
         raise action_error("Cannot clone images with snapshots")
     if datastore.type != datastores.Type.IMAGE_DS:

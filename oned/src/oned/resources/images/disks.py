@@ -42,6 +42,8 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
         raise internal_error(
             f"Image {image.oid} is of type {Type(image.type).name}, so it cannot be used as a DISK"
         )
+    if image.is_backup:
+        raise internal_error(f"Image {image.oid} is a BACKUP. See: oneimage restore {image.oid}")
     if uploads.waiting_order(call, image):
         raise internal_error(
             f"Cannot acquire image {image.oid}, its size is unknown until it is uploaded"

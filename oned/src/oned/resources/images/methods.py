@@ -85,6 +85,8 @@ def _delete(call: Call, oid: int, force: bool) -> int:
 def _enable(call: Call, oid: int, enable: bool) -> int:
     image = call.load_authorized(Image, oid, Right.MANAGE)
     refused = f"Could not {'enable' if enable else 'disable'} image"
+    if image.is_backup:
+        raise internal_error(f"{refused}: it is a BACKUP.")
     if image.state not in (State.READY, State.DISABLED, State.ERROR):
         raise internal_error(f"{refused}: Image cannot be in state {image.state_name}.")
     if not image.format:
@@ -100,6 +102,8 @@ def _enable(call: Call, oid: int, enable: bool) -> int:
 def _persistent(call: Call, oid: int, persistent: bool) -> int:
     image = call.load_authorized(Image, oid, Right.MANAGE)
     refused = f"Could not make image {'persistent' if persistent else 'non-persistent'}"
+    if image.is_backup:
+        raise internal_error(f"{refused}: it is a BACKUP.")
     if image.vms or image.copies:
         raise internal_error(f"{refused}: Image cannot be in state {image.state_name}.")
     if persistent and not image.may_persist:
@@ -114,7 +118,7 @@ def _persistent(call: Call, oid: int, persistent: bool) -> int:
 def _change_type(call: Call, oid: int, name: str) -> int:
     image = call.load_authorized(Image, oid, Right.MANAGE)
     was_file, former, image.type = image.is_file, image.type, parse_type(name)
-    if image.is_file != was_file:
+    if image.is_file != was_file or former == Type.BACKUP:
         raise internal_error(
             "Cannot change image type to an incompatible type for the current datastore."
         )

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import IntEnum
 from typing import ClassVar, TypeVar
@@ -20,7 +19,6 @@ from oned.model.pools.elements import (
     OWNER,
     PERMISSIONS,
     TEMPLATE,
-    constant,
     flag,
     ids,
     number,
@@ -33,6 +31,7 @@ from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables.levels import Level
 from oned.resources.datastores.backends import DiskType
 from oned.resources.images import attributes, urls
+from oned.resources.images.increments import DISK_IDS, INCREMENTS, Increment
 from oned.resources.images.snapshot_tree import EMPTY, NONE, OF_IMAGE, Tree
 from oned.template import Template, types
 
@@ -42,6 +41,9 @@ ATTRIBUTES_MAX = 128
 """Of its template. Creating a VM reads all its images, and nobody else is answered meanwhile."""
 
 _MAY_HAVE_URL = re.compile(r"<PATH><!\[CDATA\[[^/\]]")
+
+_OF_BACKUPS = ("BACKUP_JOB_ID", "BACKUP_SELECTED_DISKS")
+"""These say where a backup is and what it holds, so an update keeps them."""
 
 SAVE_AS = "save_as"
 """The FS of an image that an operation of a VM is still writing."""
@@ -54,6 +56,7 @@ class Type(IntEnum):
     KERNEL = 3
     RAMDISK = 4
     CONTEXT = 5
+    BACKUP = 6
 
 
 class State(IntEnum):
@@ -90,6 +93,8 @@ class Image(PoolObject):
         app_clones: the marketplace apps that are being copied from it.
         cloning_ops: counts both. ``body`` sets it.
         target_snapshot: the snapshot that its open order is about.
+        vms: those that use it. For a backup, the VM that was saved, which may no longer exist.
+        increments: of a backup that was made in the mode INCREMENT.
     """
 
     KIND: ClassVar[Kind] = Kind(
@@ -104,7 +109,7 @@ class Image(PoolObject):
             *(number("target_snapshot"), number("datastore_id"), text("datastore")),
             *(references("vms"), ids("clones"), ids("app_clones"), TEMPLATE),
             OF_IMAGE,
-            *(constant("BACKUP_INCREMENTS"), constant("BACKUP_DISK_IDS")),
+            *(INCREMENTS, DISK_IDS),
         ),
         is_read_mostly=True,
         taken_by="IMAGE",
@@ -132,6 +137,8 @@ class Image(PoolObject):
     cloning_ops: int = field(default=0, compare=False)
     snapshots: Tree = EMPTY
     target_snapshot: int = NONE
+    increments: tuple[Increment, ...] = ()
+    backup_disk_ids: set[int] = field(default_factory=set)
 
     def __post_init__(self) -> None:
         self.clean_template()
@@ -174,6 +181,10 @@ class Image(PoolObject):
         return self.type in (Type.KERNEL, Type.RAMDISK, Type.CONTEXT)
 
     @property
+    def is_backup(self) -> bool:
+        return self.type == Type.BACKUP
+
+    @property
     def may_persist(self) -> bool:
         return self.type in (Type.OS, Type.DATABLOCK)
 
@@ -191,7 +202,7 @@ class Image(PoolObject):
 
     def update_state(self) -> None:
         """Call this when its VMs or its clones have changed."""
-        if self.state in (State.DISABLED, State.ERROR, State.DELETE):
+        if self.is_backup or self.state in (State.DISABLED, State.ERROR, State.DELETE):
             return
         if self.is_locked:
             used = State.LOCKED_USED_PERS if self.persistent else State.LOCKED_USED
@@ -216,11 +227,14 @@ class Image(PoolObject):
 def parse_type(name: str) -> Type:
     """The type with this name, or a ``Failure``."""
     name = types.bare(name)
-    with suppress(KeyError):
+    names = [each.name for each in Type if each != Type.BACKUP]
+    if name.upper() in names:
         return Type[name.upper()]
-    if name.upper() in ("BACKUP", "FILESYSTEM"):
-        raise not_supported(f"An image of type {name.upper()}")
-    raise internal_error(f"Unknown type {name[:64]}. Use one of {', '.join(Type.__members__)}.")
+    if name.upper() == Type.BACKUP.name:
+        raise internal_error("An image of type BACKUP is created by: onevm backup")
+    if name.upper() == "FILESYSTEM":
+        raise not_supported("An image of type FILESYSTEM")
+    raise internal_error(f"Unknown type {name[:64]}. Use one of {', '.join(names)}.")
 
 
 def check_count(template: Template, stored: int = 0) -> None:
@@ -231,6 +245,10 @@ def check_count(template: Template, stored: int = 0) -> None:
 def _updated(call: Call, image: Image, former: Template) -> None:
     """Refuse values that look like a change of the image, which an update cannot make."""
     check_count(image.template, former.count())
+    for name in _OF_BACKUPS if image.is_backup else ():
+        image.template.remove(name)
+        if name in former:
+            image.template.set(name, former.get(name))
     attributes.check_level(call, image.template, former)
     if image.type != Type.CDROM:
         attributes.check_read_only([image.template], [former])

@@ -23,6 +23,7 @@ from oned.model.pools.objects import Kind, PoolObject
 from oned.model.pools.xml import Body
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
+from oned.resources import backup_settings
 from oned.resources.images import snapshot_tree
 from oned.template import Template
 
@@ -115,7 +116,7 @@ class Vm(PoolObject):
             *(_template("spec", "TEMPLATE"), _template("template", "USER_TEMPLATE")),
             Element("record", "HISTORY_RECORDS", _write_record, _read_record),
             snapshot_tree.OF_DISKS,
-            constant("BACKUPS", "<BACKUP_CONFIG/><BACKUP_IDS/>"),
+            backup_settings.ELEMENT,
         ),
         called="virtual machine",
         level=Level.VMS,
@@ -131,6 +132,7 @@ class Vm(PoolObject):
     spec: Template = field(default_factory=Template)
     record: HistoryRecord | None = None
     snapshots: dict[int, snapshot_tree.Tree] = field(default_factory=dict)
+    backups: backup_settings.Backups = backup_settings.NO_BACKUPS
 
     @property
     def lifecycle_state(self) -> State:

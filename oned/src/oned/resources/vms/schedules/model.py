@@ -64,11 +64,11 @@ class ScheduledAction(NamedTuple):
         )
         return self.time > self.done and (self.period == Repeat.NONE or not has_ended)
 
-    def to_xml(self) -> str:
+    def to_xml(self, parent: str = "VM") -> str:
         fields = {
             "ID": self.id,
             "PARENT_ID": self.vm,
-            "TYPE": "VM",
+            "TYPE": parent,
             "ACTION": self.action,
             "ARGS": self.args,
             "TIME": self.time,
@@ -86,6 +86,8 @@ class ScheduledAction(NamedTuple):
 SCHEDULES = Table(
     "scheduled_actions", ScheduledAction, key=2, level=Level.OPERATIONS, has_counter=True
 )
+JOB_SCHEDULES = Table("backupjob_schedules", ScheduledAction, key=2, level=Level.OPERATIONS)
+"""Those of backup jobs: ``vm`` is the job. Their ids come from the counter of ``SCHEDULES``."""
 
 
 def to_xml(reader: Reader, oid: int, body: str) -> str:

@@ -1,0 +1,38 @@
+"""Where backups are kept, and the query about them."""
+
+from __future__ import annotations
+
+from typing import Literal, TypedDict
+
+
+class _RepositoryOptions(TypedDict, total=False):
+    password: str
+
+
+class Repository(_RepositoryOptions):
+    """The directory with a VM's backups, on a host that is reached by SSH.
+
+    Attributes:
+        datastore: its id. The leader adds its ``password`` when it sends an order.
+        options: further arguments of the driver's program.
+        scratch: a directory for temporary copies.
+    """
+
+    datastore: int
+    driver: str
+    user: str
+    host: str
+    path: str
+    options: list[str]
+    scratch: str
+
+
+class Describe(TypedDict):
+    """Ask for the ``description`` of a backup and its ``disks``, in the result's details.
+
+    Without a ``source``, ask for the ``space`` of the repository.
+    """
+
+    query: Literal["backup"]
+    repository: Repository
+    source: str

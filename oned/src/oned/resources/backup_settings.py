@@ -1,0 +1,113 @@
+"""How a VM is backed up: the items of its BACKUP_CONFIG, which a backup job has too."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+
+from oned.model.pools import xml
+from oned.model.pools.elements import Element
+from oned.model.pools.xml import Body
+from oned.template import types
+
+INCREMENTS_MAX = 256
+"""In one chain. The next backup is a full one."""
+
+
+class _DiskIds(types.ListOf[int]):
+    def parse(self, text: str) -> tuple[int, ...]:
+        # Forms send -1 for all disks.
+        return () if types.bare(text) == "-1" else tuple(sorted(set(super().parse(text))))
+
+
+DISK_IDS = _DiskIds(types.Integer(), ",", most=64)
+KEEP_LAST = types.Integer()
+
+FIELDS = {
+    "MODE": types.Choice("FULL", "INCREMENT"),
+    "INCREMENT_MODE": types.Choice("CBT", "SNAPSHOT"),
+    "KEEP_LAST": KEEP_LAST,
+    "FS_FREEZE": types.Choice("NONE", "AGENT", "SUSPEND"),
+    "BACKUP_VOLATILE": types.BOOLEAN,
+    "DISK_IDS": DISK_IDS,
+    "INTERACTIVE": types.UNSUPPORTED,
+}
+"""The items that users set."""
+
+
+@dataclass(frozen=True, slots=True)
+class Backups:
+    """The element BACKUPS of a VM.
+
+    Attributes:
+        config: the items in ``FIELDS``, and those that the server keeps.
+        images: the ids of its complete backups.
+    """
+
+    config: dict[str, str] = field(default_factory=dict)
+    images: frozenset[int] = frozenset()
+
+    @property
+    def is_incremental(self) -> bool:
+        return self.config.get("MODE") == "INCREMENT"
+
+    @property
+    def keep_last(self) -> int:
+        """0 keeps all."""
+        return KEEP_LAST.read(self.config.get("KEEP_LAST", ""), 0)
+
+    @property
+    def has_volatile(self) -> bool:
+        return types.BOOLEAN.read(self.config.get("BACKUP_VOLATILE", ""), False)
+
+    @property
+    def disk_ids(self) -> tuple[int, ...]:
+        """Empty for all disks."""
+        return DISK_IDS.read(self.config.get("DISK_IDS", ""), ())
+
+    @property
+    def job(self) -> int:
+        return int(self.config.get("BACKUP_JOB_ID") or -1)
+
+    @property
+    def chain(self) -> int:
+        """The image that gets the next increment; -1 if the next backup is a full one."""
+        return int(self.config.get("INCREMENTAL_BACKUP_ID") or -1)
+
+    @property
+    def checkpoint(self) -> str:
+        """The label of the last increment, under which the disks track their changes."""
+        return self.config.get("LAST_BACKUP_ID", "")
+
+    def configured(self, **items: object) -> Backups:
+        """Return a copy with these items. An empty value removes its item."""
+        merged = self.config | {name: str(value) for name, value in items.items()}
+        return replace(self, config={name: value for name, value in merged.items() if value})
+
+    def without_chain(self) -> Backups:
+        """Return a copy whose next backup is a full one."""
+        if self.chain < 0:
+            return self
+        return self.configured(INCREMENTAL_BACKUP_ID=-1, LAST_INCREMENT_ID=-1, LAST_BACKUP_ID="")
+
+
+NO_BACKUPS = Backups()
+
+
+def _write(backups: Backups) -> str:
+    items = [f"<{name}>{xml.cdata(it)}</{name}>" for name, it in sorted(backups.config.items())]
+    config = f"<BACKUP_CONFIG>{''.join(items)}</BACKUP_CONFIG>" if items else "<BACKUP_CONFIG/>"
+    images = xml.ids("BACKUP_IDS", backups.images) if backups.images else "<BACKUP_IDS/>"
+    return f"<BACKUPS>{config}{images}</BACKUPS>"
+
+
+def _read(body: Body) -> Backups:
+    for element in body.elements("BACKUPS"):
+        if any(map(len, element)):
+            return Backups(
+                {str(it.tag): it.text or "" for it in element.iterfind("BACKUP_CONFIG/*")},
+                frozenset(int(it.text or 0) for it in element.iterfind("BACKUP_IDS/ID")),
+            )
+    return NO_BACKUPS
+
+
+ELEMENT = Element("backups", "BACKUPS", _write, _read, is_immutable=True)

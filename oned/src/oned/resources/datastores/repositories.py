@@ -1,0 +1,138 @@
+"""The settings of backup datastores, and what hosts are told about them."""
+
+from __future__ import annotations
+
+from oned.agent.backups.repository import Repository
+from oned.config.kinds import is_host
+from oned.model.calls.call import Call
+from oned.model.calls.failures import internal_error
+from oned.model.common import checks, sealing
+from oned.model.tables.orders import DUMMY
+from oned.resources.datastores.model import Datastore
+from oned.template import types
+from oned.template.schema import Schema
+
+DRIVERS = ("restic", "rsync", DUMMY)
+LOGIN = "oneadmin"
+
+
+class _Host(types.Type[str]):
+    def parse(self, text: str) -> str:
+        if "%" in text or not is_host(types.bare(text)):
+            raise types.BadValue("a host name or an IP address")
+        return types.bare(text)
+
+
+_USER = types.Pattern(r"\w[\w.-]{0,31}", "the name of a user")
+_DIRECTORY = types.Pattern(r"/[\w./+-]{0,1024}", "an absolute path")
+_RSYNC_ARGS = types.ListOf(
+    # Other options could run a program, or leave out a file.
+    types.Pattern(
+        r"-[aSzWcvqhP]+|--(archive|sparse|compress|whole-file|checksum|verbose|quiet|partial"
+        r"|inplace|progress|stats|(bwlimit|timeout|compress-level|compress-choice)=[\w.]{1,16})",
+        "an option for speed or compression, such as -z or --bwlimit=10M",
+    ),
+    " ",
+    most=16,
+)
+_RESTIC_OPTIONS: dict[str, tuple[types.Type[object], tuple[str, ...]]] = {
+    "RESTIC_BWLIMIT": (types.Integer(-1), ("--limit-upload=", "--limit-download=")),
+    "RESTIC_COMPRESSION": (types.Choice("auto", "off", "max"), ("--compression=",)),
+    "RESTIC_CONNECTIONS": (types.Integer(1, 64), ("--option=sftp.connections=",)),
+    "RESTIC_PRUNE_MAX_UNUSED": (
+        types.Pattern(r"\d{1,15}[kKmMgGtT%]?|unlimited", "a size, a percentage or unlimited"),
+        ("--max-unused=",),
+    ),
+    "RESTIC_PRUNE_MAX_REPACK": (
+        types.Pattern(r"\d{1,15}[kKmMgGtT]?", "a size such as 10G"),
+        ("--max-repack-size=",),
+    ),
+}
+_ADDRESSES = {
+    "restic": ("RESTIC_SFTP_USER", "RESTIC_SFTP_SERVER"),
+    "rsync": ("RSYNC_USER", "RSYNC_HOST"),
+}
+_REQUIRED = {"restic": ("RESTIC_PASSWORD", "RESTIC_SFTP_SERVER"), "rsync": _ADDRESSES["rsync"]}
+_PLACES = {
+    **{user: _USER for user, _ in _ADDRESSES.values()},
+    **{host: _Host() for _, host in _ADDRESSES.values()},
+    **{f"{driver.upper()}_TMP_DIR": _DIRECTORY for driver in _ADDRESSES},
+}
+_SCHEMA = Schema(
+    {
+        **_PLACES,
+        **{name: kind for name, (kind, _) in _RESTIC_OPTIONS.items()},
+        "RESTIC_PASSWORD": types.Text(1024),
+        "RESTIC_BACKEND": types.Unsupported("SFTP"),
+        "RSYNC_ARGS": _RSYNC_ARGS,
+    },
+    guarded=(*_PLACES, "RESTIC_BWLIMIT"),
+    ignored={
+        f"{driver.upper()}_{name}": types.Unsupported("-1", "0", "NO")
+        for driver in _ADDRESSES
+        for name in ("NICE", "IONICE", "MAX_RIOPS", "MAX_WIOPS", "CPU_QUOTA", "MAXPROC", "SPARSIFY")
+    },
+)
+
+
+def check(datastore: Datastore) -> None:
+    """Validate the whole template of a backup datastore."""
+    template = datastore.template
+    checks.validate(_SCHEMA, template)
+    for name in _REQUIRED.get(datastore.ds_mad, ()):
+        if not types.bare(template.get(name)):
+            raise internal_error(f'Datastore template is missing the "{name}" attribute.')
+    for warning in _SCHEMA.warnings(template):
+        checks.warn(template, warning)
+
+
+def places(datastore: Datastore) -> dict[str, str]:
+    """Return the settings that direct hosts to a machine or a directory."""
+    return checks.given({name: datastore.template.get(name) for name in _PLACES})
+
+
+def address(datastore: Datastore) -> tuple[str, str]:
+    """Return the user and the name of the backup server; no name for other datastores."""
+    if datastore.ds_mad not in _ADDRESSES:
+        return LOGIN, ""
+    user, host = (types.bare(datastore.template.get(it)) for it in _ADDRESSES[datastore.ds_mad])
+    return user or LOGIN, host
+
+
+def repository(datastore: Datastore, name: str = "") -> Repository:
+    """Describe a directory of the datastore, without the password."""
+    user, host = address(datastore)
+    scratch = datastore.template.get(f"{datastore.ds_mad.upper()}_TMP_DIR")
+    return Repository(
+        datastore=datastore.oid,
+        driver=datastore.ds_mad,
+        user=user,
+        host=host,
+        path=f"{datastore.base_path}/{name}".rstrip("/"),
+        options=_options(datastore),
+        scratch=_DIRECTORY.read(scratch, "/var/tmp"),  # noqa: S108
+    )
+
+
+def with_password(call: Call, given: Repository) -> Repository:
+    """Add the password in clear text, which the log must not have."""
+    datastore = Datastore.load(call.reader, given["datastore"])
+    if datastore is None or given["driver"] != "restic":
+        return given
+    sealing.unseal(call, Datastore.KIND, datastore.template)
+    password = datastore.template.get("RESTIC_PASSWORD")
+    # OpenNebula's driver drops quotes around it, so its repositories have the password without.
+    if len(password) > 1 and {password[0], password[-1]} <= {"'", '"'}:
+        password = password[1:-1]
+    return {**given, "password": password}
+
+
+def _options(datastore: Datastore) -> list[str]:
+    if datastore.ds_mad == "rsync":
+        return list(_RSYNC_ARGS.read(datastore.template.get("RSYNC_ARGS"), ()))
+    return [
+        f"{option}{value}"
+        for name, (kind, options) in _RESTIC_OPTIONS.items()
+        if (value := kind.read(datastore.template.get(name), -1)) != -1
+        for option in options
+    ]

@@ -1,0 +1,12 @@
+"""Backups of VMs.
+
+A backup has two parts. The operation ``backup`` copies the disks to a staging directory on their
+host. An order of the backup's image then moves that copy to the datastore, so the VM is free again.
+
+settings  BACKUP_CONFIG, and the disks that it selects
+rows      a row for each backup that waits or runs
+queue     which waiting backup starts next
+images    reserves the image or increment, and gives it back
+storing   follows the image's orders: store, merge, delete
+copies    ``one.image.restore``; ``blueprint`` derives its VM template
+"""

@@ -1,0 +1,78 @@
+"""The backups that wait or run. A VM has at most one. Its job's lists change with it."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import dated
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+from oned.resources.backupjobs.model import BackupJob
+
+
+class Backup(NamedTuple):
+    """One backup of a VM.
+
+    Attributes:
+        datastore: as it was asked for; an increment goes to that of its chain.
+        reset: 1 to begin a new chain.
+        job: its backup job, or -1.
+        turn: lower ones start first, among those of the same priority.
+        interruptions: how often another operation has made it start again.
+        image: -1 while it waits. Then ``host`` has its staging directory.
+        label: its name on hosts and in the repository.
+        reserved_mb: the part of the image's size that is an estimate for this backup.
+    """
+
+    vm: int
+    datastore: int
+    reset: int = 0
+    job: int = -1
+    turn: int = 0
+    interruptions: int = 0
+    image: int = -1
+    host: int = -1
+    label: str = ""
+    reserved_mb: int = 0
+
+    @property
+    def is_waiting(self) -> bool:
+        return self.image < 0
+
+    def waiting(self) -> Backup:
+        return self._replace(image=-1, host=-1, label="", reserved_mb=0)
+
+
+BACKUPS = Table("vm_backups", Backup, level=Level.OPERATIONS, has_counter=True)
+
+
+def put(draft: Draft, backup: Backup) -> None:
+    """Store a backup that waits or runs."""
+    draft.put(BACKUPS, backup)
+    if job := _job(draft, backup):
+        (job.outdated_vms if backup.is_waiting else job.backing_up_vms).add(backup.vm)
+
+
+def end(draft: Draft, backup: Backup, error: str | None) -> None:
+    """Delete a backup's row. ``error`` is empty after a success, and None if it was cancelled."""
+    draft.delete(BACKUPS, backup.vm)
+    if (job := _job(draft, backup)) and error is not None:
+        record(draft, job, backup.vm, error)
+
+
+def record(draft: Draft, job: BackupJob, vm: int, error: str) -> None:
+    """Show in a job how the backup of one of its VMs has ended."""
+    now = draft.call.now
+    (job.error_vms if error else job.updated_vms).add(vm)
+    job.last_backup_duration = max(now - job.last_backup_time, 0)
+    if error:
+        job.template.set("ERROR", dated(f"VM {vm}: {error}", now))
+
+
+def _job(draft: Draft, backup: Backup) -> BackupJob | None:
+    if backup.job < 0:
+        return None
+    job = draft.edit(BackupJob, backup.job)
+    job.forget(backup.vm)
+    return job
