@@ -63,6 +63,22 @@ def test_the_owner_of_a_template_cannot_choose_its_link(inventory):
             inventory(ALICE, "one.vntemplate.update", 0, TemplateArgument.parse(text), 1)
 
 
+def test_a_tenant_cannot_raise_the_mtu_of_a_shared_bridge(inventory):
+    offer(inventory, "VN_MAD=bridge BRIDGE=br0 MTU=4000")
+    oid = instantiate(inventory, "MTU=3000")
+    for refused in (
+        lambda: instantiate(inventory, "MTU=9000"),
+        lambda: vn(inventory, "update", oid, "MTU=9000", 1, caller=ALICE),
+        lambda: vn(inventory, "add_ar", oid, "AR=[TYPE=ETHER, SIZE=1, MTU=9000]", caller=ALICE),
+        lambda: inventory(ALICE, "one.vntemplate.update", 0, TemplateArgument.parse("MTU=9000"), 1),
+    ):
+        with pytest.raises(Failure, match="may raise the MTU"):
+            refused()
+    vn(inventory, "update", oid, "MTU=9000", 1)
+    vn(inventory, "update", oid, "DNS=9.9.9.9", 1, caller=ALICE)
+    assert shown(inventory, oid, "TEMPLATE/MTU") == ["9000"]
+
+
 def test_a_template_needs_a_driver_and_can_be_cloned(inventory):
     with pytest.raises(Failure, match="VN_MAD is mandatory"):
         offer(inventory, "")

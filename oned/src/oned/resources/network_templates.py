@@ -19,7 +19,7 @@ from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLA
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.model.tables.levels import Level
 from oned.resources import clusters
-from oned.resources.networks import attributes, definitions, methods, vlan_ids
+from oned.resources.networks import attributes, definitions, links, methods, vlan_ids
 from oned.resources.networks.model import SIZE_MAX, Network
 from oned.template import Template, types
 from oned.template.schema import Schema
@@ -55,6 +55,7 @@ def _check(call: Call, found: NetworkTemplate, old: Template) -> None:
     _clusters(new)
     for vector in definitions.vectors_of(new):
         checks.validate(attributes.RANGE, vector)
+    links.check_mtu(call, [new, *new.vectors("AR")], [old, *old.vectors("AR")])
     # Instances get a template's VLAN IDs without any rule of their owner's groups.
     if not call.caller.is_admin and vlan_ids.tagging(new) != vlan_ids.tagging(old):
         raise unauthorized(

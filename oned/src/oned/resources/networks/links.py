@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
+from oned.agent.link_protocol import ETHERNET_MTU
 from oned.config.restricted import BANDWIDTH_LIMITS
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import internal_error, not_supported
+from oned.model.calls.failures import internal_error, not_supported, unauthorized
 from oned.model.common import checks
 from oned.model.pools import xml
 from oned.model.tables import rows
@@ -98,10 +99,14 @@ def apply(draft: Draft, network: Network, preset: Template | None = None) -> Non
     links = by_range(network)
     for link in links.values():
         _check(link)
+    before = by_range(former) if former else {}
+    if call.has(Level.OPERATIONS) and not network.is_reservation:
+        offered = [preset, *preset.vectors("AR")] if preset else []
+        check_mtu(call, filter(_may_share_bridge, links.values()), [*before.values(), *offered])
     _warn(network, links)
     if call.has(Level.OPERATIONS):
         if former:
-            _update_vms(draft, network, by_range(former), links)
+            _update_vms(draft, network, before, links)
         vlan_ids.claim(draft, network, links.values())
 
 
@@ -160,6 +165,22 @@ def _check(link: Link) -> None:
     if "CVLANS" in link and ("VLAN_ID" not in link or "VLAN_TAGGED_ID" in link):
         raise internal_error("CVLANS needs a VLAN_ID, and cannot be combined with VLAN_TAGGED_ID")
     bandwidth.check(link)
+
+
+def check_mtu(call: Call, new: Iterable[checks.Values], allowed: Iterable[checks.Values]) -> None:
+    """Keep tenants from raising the MTU of a bridge that other networks, or the host, may use."""
+    if not call.caller.is_admin and _highest_mtu(new) > (most := _highest_mtu(allowed)):
+        raise unauthorized(call.caller.uid, f"Only group oneadmin may raise the MTU above {most}")
+
+
+def _highest_mtu(parts: Iterable[checks.Values]) -> int:
+    given = (_canonical({"MTU": each.get("MTU", "")}).get("MTU", 0) for each in parts)
+    return max((ETHERNET_MTU, *map(int, given)))
+
+
+def _may_share_bridge(link: Link) -> bool:
+    driver = DRIVERS[link["VN_MAD"]]
+    return link["VN_MAD"] != "dummy" and (not driver.uplink or driver.bridge_type == OPEN_VSWITCH)
 
 
 def _warn(network: Network, links: Mapping[int, Link]) -> None:
