@@ -42,9 +42,18 @@ conditions:
   Hibernated:
     healthy: 'False'
     means: '`spec.hibernated` is set, and no server runs.'
+  Activated:
+    healthy: 'True'
+    means: An imported zone manages its hosts. Other zones do not have this condition.
 
 # Reason of a condition, of waiting, or of a task -> what it means, and what to do.
 reasons:
+  Activating:
+    means: The imported zone is adopting its hosts and VMs.
+    do: Wait.
+  Active:
+    means: The imported zone has been activated.
+    do: Nothing.
   AllReady:
     means: All servers are ready.
     do: Nothing.
@@ -129,6 +138,21 @@ reasons:
   Hibernating:
     means: The servers are being stopped.
     do: Nothing.
+  ImportApproval:
+    means: The dry run of `spec.bootstrap.import` passed, and the import waits for approval.
+    do: Read `status.import`, then run the command in the message.
+  ImportChecking:
+    means: The dry run of the import is running.
+    do: Wait. If its pod cannot start, the message says why.
+  ImportFailed:
+    means: The source cannot be read, or has changed since the approved dry run.
+    do: Correct what the message names, delete the Job to repeat the dry run, and approve its result.
+  ImportRefused:
+    means: The dry run found objects that cannot be imported.
+    do: Follow `status.import.findings`, then delete the Job to repeat the dry run.
+  ImportSecretUnusable:
+    means: A Secret of the import is missing, or the zone already has a different `one_key`.
+    do: Correct the Secret that the message names.
   InvalidConfig:
     means: '`spec.config`, or a Secret that it refers to, is invalid. The servers keep their oned.conf.'
     do: Correct the attribute or the Secret that the message names.
@@ -162,6 +186,9 @@ reasons:
   NoStorage:
     means: The backup has no storage.
     do: Set `spec.storage` of the backup, or `spec.backup.storage` of the zone.
+  NotActivated:
+    means: The imported zone contacts no host, and runs no hook or scheduled action.
+    do: 'Stop OpenNebula, then run `onezone activate 0`: see [Import on Kubernetes](../how-to/import-on-kubernetes.md).'
   NotAllowed:
     means: The spec names something that the chart's value `allowed` does not list.
     do: 'Let an administrator add the entry in the message, or remove it from the spec: [Install](../how-to/install.md#what-a-onezone-may-name).'
@@ -345,4 +372,4 @@ events:
   ZoneRecovered: The zone is no longer degraded.
 
 # Words in the source that look like reasons and are none.
-other: [Auto, ConfigMap, Delete, "False", FileSystemResizePending, HandOver, Normal, PersistentVolumeClaim, RecoverQuorum, ReplaceServer, Restore, Retain, Secret, Service, StatefulSet, Succeeded, "True", Warning]
+other: [Auto, AwaitingApproval, Checking, ConfigMap, Delete, "False", FileSystemResizePending, HandOver, Imported, Importing, Normal, PersistentVolumeClaim, RecoverQuorum, Refused, ReplaceServer, Restore, Retain, Secret, Service, StatefulSet, Succeeded, "True", Warning]

@@ -34,15 +34,17 @@ watchNamespaces: []
 allowed:
   # allowed.images: images of servers, beside onedImage in every version.
   images: []
-  # allowed.secrets: Secrets of the zone's namespace, for certificates, passwords, spec.config, LDAP, S3 and SSH keys and pulling images.
+  # allowed.secrets: Secrets of the zone's namespace, for certificates, passwords, spec.config, LDAP, imports, S3 and SSH keys and pulling images.
   secrets: ["onezone-*"]
   # allowed.configMaps: ConfigMaps of the zone's namespace with hook scripts, which run in the servers' pods.
   configMaps: ["onezone-*"]
-  # allowed.persistentVolumeClaims: PVCs of the zone's namespace that store backups.
+  # allowed.persistentVolumeClaims: PVCs of the zone's namespace that store backups, or a database to import.
   persistentVolumeClaims: ["onezone-*"]
   # allowed.buckets: S3 buckets that store backups, which hold all password hashes of a zone: <URL of the store>/<bucket>.
   # Amazon's store is https://s3.amazonaws.com.
   buckets: []
+  # allowed.databases: MySQL servers that zones may import from, as <host>:<port>.
+  databases: []
   # allowed.issuers: issuers of cert-manager, as Issuer/<name> or ClusterIssuer/<name>.
   issuers: []
   # allowed.certificateNames: DNS names and IP addresses in certificates of these issuers, beside the zone's own Services.

@@ -16,6 +16,7 @@ BACKUP_SPEC = {
     "storage": {"volume": {"claimName": "backups"}},
     "deletionPolicy": "Delete",
 }
+FOUND = {"digest": "0123456789abcdef", "version": "7.0.0", "objects": {"VM": 3, "HOST": 2}}
 
 
 @dataclass
@@ -30,6 +31,8 @@ class Backups(Servers):
     """Ticks that a Job runs."""
     job_failures: int = 0
     """The next so many Jobs fail."""
+    import_report: dict[str, Any] = field(default_factory=lambda: {"status": "ready", **FOUND})
+    """What a dry run finds."""
 
     def run_jobs(self) -> None:
         """One second in the life of the Jobs and of what owns them."""
@@ -54,6 +57,9 @@ class Backups(Servers):
         if self.job_failures:
             self.job_failures -= 1
             words = {"error": "no space left"}
+        elif command[:2] == ["onedb", "import"]:
+            assert "--dry-run" in command
+            words = self.import_report
         elif command[:2] == ["onedb", "backup"]:
             words = self._back_up(command)
         else:

@@ -186,6 +186,8 @@ async def check_end(world: World, operation: Operation | None = None) -> None:
     pods = set() if is_asleep else names
     secrets = {("Secret", "onezone-db"), ("Secret", "zone-oned-conf")}
     configured = secrets if world.zone().spec.config else set()
+    if world.zone().status.import_:
+        configured.add(("Secret", "onezone-old"))
     optional = configured | _https_objects(world) | _policies(world) | _console(world)
     assert objects == _objects(names, pods) | optional
     assert set(world.disks) == names
@@ -296,6 +298,7 @@ def _check_status(world: World) -> None:
         assert status.condition("Degraded").reason == "ServersFenced"
         assert (conditions["Quorate"], status.leader) == ("True", world.leader)
         return
+    assert conditions.pop("Activated", None) == ("True" if status.import_ else None)
     assert conditions == {
         "Ready": "True",
         "Quorate": "True",

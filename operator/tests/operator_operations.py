@@ -184,6 +184,31 @@ FROM_BACKUP = {
 }
 
 
+OLD_KEY = {"one_key": "b2xkLWtleQ=="}
+IMPORT = {
+    "storage": {"volume": {"claimName": "onezone-old"}},
+    "file": "one.db",
+    "oneKeySecretRef": {"name": "onezone-old"},
+}
+
+
+def _import(world: World) -> None:
+    world.approves_imports = True
+    world.put("Secret", "onezone-old", {"data": OLD_KEY})
+    world.declare(replicas=1, bootstrap={"import": IMPORT})
+
+
+def _is_imported(world: World) -> bool:
+    """After one dry run, with the old key, and the source is no longer mounted."""
+    return (
+        _is_from_backup(world)
+        and len(world.job_pods) == 1
+        and OLD_KEY.items() <= world.objects["Secret", "zone-peers"]["data"].items()
+        and "onezone-old" not in json.dumps(world.objects["StatefulSet", ZONE])
+        and world.zone().status.import_.phase == "Imported"
+    )
+
+
 def _hibernate_under_a_follower(world: World) -> None:
     """The last server leads when it all begins."""
     world.kill_pod(f"{ZONE}-0")
@@ -311,6 +336,7 @@ OPERATIONS = (
         is_outage=True,
         is_done=_is_from_backup,
     ),
+    Operation("import an OpenNebula", 0, _import, is_outage=True, is_done=_is_imported),
     Operation("grow the volumes", 3, _declare(**LARGER), is_done=_keeps_pods),
     Operation(
         "grow the volumes that go with their StatefulSet",

@@ -17,7 +17,7 @@ from datetime import timedelta
 from typing import Any
 
 from operator_backups import Backups
-from operator_cluster import NAMESPACE, ZONE, CutOffError
+from operator_cluster import NAMESPACE, ZONE, CutOffError, ViolationError
 
 from onezone_operator import naming
 from onezone_operator.config import Allowed, Settings
@@ -67,6 +67,8 @@ class World(Backups):
 
     pods_before: dict[str, str] = field(default_factory=dict)
     """Uids of the pods when ``note_pods`` looked."""
+    approves_imports: bool = False
+    """A user approves every dry run that passes."""
     _reconciler: Reconciler | None = None
 
     def note_pods(self) -> None:
@@ -96,6 +98,23 @@ class World(Backups):
         self.run_raft()
         self.run_pods(self.ready_servers())
         self.run_jobs()
+        if self.approves_imports:
+            self.approve_import()
+        self._check_import()
+
+    def approve_import(self) -> None:
+        """Annotate the OneZone if its status asks for that."""
+        live = self.objects[(naming.KIND, ZONE)]
+        found = (live.get("status") or {}).get("import") or {}
+        if found.get("phase") == "AwaitingApproval":
+            live["metadata"]["annotations"] = {naming.APPROVE_IMPORT_ANNOTATION: found["digest"]}
+            self.touch(live, spec=False)
+
+    def _check_import(self) -> None:
+        live = self.objects.get((naming.KIND, ZONE), {"spec": {}})
+        if "import" in live["spec"].get("bootstrap", {}) and self.disks:
+            if naming.APPROVE_IMPORT_ANNOTATION not in live["metadata"].get("annotations", {}):
+                raise ViolationError("a server starts before the import was approved")
 
     def declare(self, **spec: Any) -> None:
         """Create the OneZone, or change its spec."""

@@ -22,6 +22,10 @@ S3 = {
     "endpoint": "https://s3.example.org",
     "credentialsSecretRef": {"name": "onezone-s3"},
 }
+MYSQL = {
+    "mysql": {"host": "payments", "passwordSecretRef": {"name": "onezone-old"}},
+    "oneKeySecretRef": {"name": "onezone-old"},
+}
 HOST = {"host": "www.example.org"}
 
 NAMED = {
@@ -30,6 +34,7 @@ NAMED = {
     "persistentVolumeClaims": {"backup": {"storage": {"volume": {"claimName": "payments"}}}},
     "configMaps": {"hooks": {"configMapRef": {"name": "scripts"}}},
     "buckets": {"backup": {"storage": {"s3": S3}}},
+    "databases": {"bootstrap": {"import": MYSQL}},
     "issuers": {"tls": {"enabled": True, "issuerRef": {"kind": "ClusterIssuer", "name": "public"}}},
     "certificateNames": {
         "tls": {"enabled": True, "issuerRef": {"name": "own"}, "dnsNames": ["www.example.org"]}
@@ -138,13 +143,21 @@ def test_no_field_that_names_something_is_forgotten():
         "spec.credentialsSecretRef",
         "spec.hooks.configMapRef",
         "spec.ldap.secretRef",
+        "spec.bootstrap.import.oneKeySecretRef",
+        "spec.bootstrap.import.onedConfSecretRef",
+        "spec.bootstrap.import.mysql.passwordSecretRef",
+        "spec.bootstrap.import.mysql.caSecretRef",
         "spec.console.ingress.tlsSecretRef",
         "spec.tls.secretRef",
         "spec.tls.issuerRef",
         "spec.scheduling.priorityClassName",
         *(
             f"{path}.{field}"
-            for path in ("spec.backup.storage", "spec.bootstrap.restore.storage")
+            for path in (
+                "spec.backup.storage",
+                "spec.bootstrap.restore.storage",
+                "spec.bootstrap.import.storage",
+            )
             for field in ("volume.claimName", "s3.credentialsSecretRef", "s3.caSecretRef")
         ),
     }

@@ -54,6 +54,21 @@ SPECS: dict[str, dict[str, Any]] = {
         "endpoint": {"type": "LoadBalancer", "loadBalancerIP": "192.0.2.2"},
         "scheduling": {"tolerations": [{"operator": "Exists"}]},
         "backup": {"storage": {"s3": {"bucket": "new", "credentialsSecretRef": {"name": "aws"}}}},
+        "console": {
+            "ingress": {
+                "host": "cloud.example.org",
+                "className": "public",
+                "tlsSecretRef": {"name": "console-tls"},
+                "annotations": {"example.org/limit": "10"},
+            }
+        },
+        "bootstrap": {
+            "import": {
+                "mysql": {"host": "2001:db8::3", "passwordSecretRef": {"name": "db"}},
+                "oneKeySecretRef": {"name": "old-key"},
+                "onedConfSecretRef": {"name": "old-conf"},
+            }
+        },
     },
 }
 EVERYTHING = Allowed.everything().model_dump(by_alias=True)

@@ -39,7 +39,7 @@ spec:
               rule: self.allowEven || self.replicas % 2 == 1
             - message: 'bootstrap cannot be changed: it is how the zone began'
               rule: has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap) || self.bootstrap
-                == oldSelf.bootstrap)
+                == oldSelf.bootstrap || has(self.bootstrap.__import__) && has(oldSelf.bootstrap.__import__))
             - message: 'tls.enabled cannot be changed once the zone exists: its servers are registered
                 with http or https URLs'
               rule: self.tls.enabled == oldSelf.tls.enabled
@@ -1489,8 +1489,12 @@ spec:
                     description: Suspend scheduled backups, and the deletion of old ones.
                     type: boolean
               bootstrap:
-                description: What a new zone starts from; empty when absent. It cannot be changed later.
+                description: What a new zone starts from; empty when absent. Only the fields of import
+                  can be changed later.
                 type: object
+                x-kubernetes-validations:
+                - message: bootstrap takes only one of restore and import
+                  rule: '!has(self.restore) || !has(self.__import__)'
                 properties:
                   restore:
                     description: The backup to start from.
@@ -1600,6 +1604,188 @@ spec:
                                     maxLength: 253
                                     minLength: 1
                                     type: string
+                  import:
+                    description: The OpenNebula to start from. The operator stops after a dry run, with
+                      the result in status.import, until the annotation onezone.dev/approve-import has
+                      its digest. A change of these fields repeats the dry run.
+                    required:
+                    - oneKeySecretRef
+                    type: object
+                    x-kubernetes-validations:
+                    - message: bootstrap.import needs one of file and mysql
+                      rule: has(self.file) != has(self.mysql)
+                    - message: bootstrap.import.file and bootstrap.import.storage need each other
+                      rule: has(self.file) == has(self.storage)
+                    properties:
+                      storage:
+                        description: The PVC or S3 bucket that holds the file. It is only read.
+                        type: object
+                        x-kubernetes-validations:
+                        - message: storage needs one of volume and s3
+                          rule: has(self.volume) != has(self.s3)
+                        properties:
+                          volume:
+                            description: PersistentVolumeClaim (PVC) to store backups in.
+                            required:
+                            - claimName
+                            type: object
+                            properties:
+                              claimName:
+                                description: Name of the PVC. The operator never creates or deletes it.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                              path:
+                                default: ''
+                                description: Folder in it; each zone has a folder of its own below.
+                                maxLength: 256
+                                pattern: ^[A-Za-z0-9._~/-]*$
+                                type: string
+                          s3:
+                            description: S3 bucket to store backups in.
+                            required:
+                            - bucket
+                            - credentialsSecretRef
+                            type: object
+                            properties:
+                              bucket:
+                                description: Name of the bucket, which must exist.
+                                maxLength: 63
+                                minLength: 3
+                                pattern: ^[a-z0-9.-]+$
+                                type: string
+                              prefix:
+                                default: ''
+                                description: Put before the names of objects; each zone has a folder of
+                                  its own below.
+                                maxLength: 256
+                                pattern: ^[A-Za-z0-9._~/-]*$
+                                type: string
+                              endpoint:
+                                maxLength: 512
+                                pattern: ^https?://.+$
+                                type: string
+                                description: URL of the store; Amazon's when absent.
+                              region:
+                                maxLength: 63
+                                type: string
+                                description: Region of the bucket.
+                              credentialsSecretRef:
+                                description: Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+                                required:
+                                - name
+                                type: object
+                                properties:
+                                  name:
+                                    description: Its name.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                              caSecretRef:
+                                description: CA certificate of the store; the CAs of the image when absent.
+                                required:
+                                - name
+                                type: object
+                                properties:
+                                  name:
+                                    description: Name of the Secret.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                  key:
+                                    default: ca.crt
+                                    description: Key in the Secret.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                      file:
+                        maxLength: 512
+                        pattern: ^[A-Za-z0-9_~-][A-Za-z0-9._~-]*(/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)*$
+                        type: string
+                        description: An SQLite file or an SQL dump, relative to the storage's path or
+                          prefix.
+                      mysql:
+                        description: A running database server.
+                        required:
+                        - host
+                        - passwordSecretRef
+                        type: object
+                        properties:
+                          host:
+                            description: DNS name or IP address. The chart's allowed.databases must list
+                              host:port.
+                            maxLength: 253
+                            pattern: ^[A-Za-z0-9:][A-Za-z0-9.:-]*$
+                            type: string
+                          port:
+                            default: 3306
+                            description: TCP port.
+                            maximum: 65535
+                            minimum: 1
+                            type: integer
+                          database:
+                            default: opennebula
+                            description: Name of the database.
+                            maxLength: 64
+                            minLength: 1
+                            type: string
+                          user:
+                            default: oneadmin
+                            description: User with the SELECT privilege.
+                            maxLength: 128
+                            minLength: 1
+                            type: string
+                          passwordSecretRef:
+                            description: Secret with the key password.
+                            required:
+                            - name
+                            type: object
+                            properties:
+                              name:
+                                description: Name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                          caSecretRef:
+                            description: Secret with the key ca.crt. With it, the connection requires
+                              TLS.
+                            required:
+                            - name
+                            type: object
+                            properties:
+                              name:
+                                description: Name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                      oneKeySecretRef:
+                        description: 'Secret with the key one_key: OpenNebula''s /var/lib/one/.one/one_key.
+                          It becomes the zone''s key.'
+                        required:
+                        - name
+                        type: object
+                        properties:
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                      onedConfSecretRef:
+                        description: 'Secret with the key oned.conf: OpenNebula''s /etc/one/oned.conf.
+                          The dry run reports on its settings; copy those that you need to spec.config.'
+                        required:
+                        - name
+                        type: object
+                        properties:
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                      keepUnsupported:
+                        default: false
+                        description: Keep unsupported objects read-only, instead of refusing the import.
+                        type: boolean
               credentialsSecretRef:
                 description: 'Secret whose key one_auth holds oneadmin:<password>. Absent: the operator
                   creates one. The operator adds the key one_key, which encrypts attributes, unless the
@@ -1870,6 +2056,78 @@ spec:
                   failures:
                     description: Scheduled backups that failed since the last successful one.
                     type: integer
+              import:
+                description: The progress of spec.bootstrap.import, and the result of its dry run.
+                required:
+                - phase
+                type: object
+                properties:
+                  phase:
+                    description: Checking while the dry run runs; Failed if it could not read the source;
+                      Refused if findings prevent the import. After Imported, see the condition Activated.
+                    enum:
+                    - Checking
+                    - Failed
+                    - Refused
+                    - AwaitingApproval
+                    - Importing
+                    - Imported
+                    type: string
+                  job:
+                    type: string
+                    description: The dry run's Job. Its log has all findings; delete it to repeat the
+                      dry run.
+                  digest:
+                    type: string
+                    description: 'Identifies the source''s content and the result: the value of onezone.dev/approve-import.'
+                  version:
+                    type: string
+                    description: OpenNebula's version.
+                  objects:
+                    description: What the source holds.
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    items:
+                      description: How many objects of one kind the source has.
+                      required:
+                      - kind
+                      - count
+                      type: object
+                      properties:
+                        kind:
+                          description: The kind, such as VM.
+                          type: string
+                        count:
+                          description: Their number.
+                          type: integer
+                  findings:
+                    description: The most severe findings.
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    items:
+                      description: Something that cannot be imported as it is.
+                      required:
+                      - severity
+                      - object
+                      - problem
+                      type: object
+                      properties:
+                        severity:
+                          description: error always refuses the import, unsupported does so without keepUnsupported,
+                            and note never does.
+                          type: string
+                        object:
+                          description: The object or setting.
+                          type: string
+                        problem:
+                          description: What is wrong.
+                          type: string
+                        action:
+                          description: What to do about it.
+                          type: string
+                  omitted:
+                    description: Findings that are only in the Job's log.
+                    type: integer
               certificates:
                 description: When the zone's certificates expire.
                 type: array
@@ -1894,7 +2152,8 @@ spec:
                       type: string
               conditions:
                 description: Ready, Quorate, LeaderElected, RoutingInSync, AllServersReady, Progressing,
-                  Degraded, ConfigInSync, VolumesInSync, CertificatesReady, BackupReady, Paused and Hibernated.
+                  Degraded, ConfigInSync, VolumesInSync, CertificatesReady, BackupReady, Paused and Hibernated;
+                  in an imported zone also Activated.
                 type: array
                 x-kubernetes-list-map-keys:
                 - type

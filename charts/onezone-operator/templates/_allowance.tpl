@@ -52,7 +52,15 @@ compares the two. spec.config is left out: a zone whose configuration is refused
 {{- range ($spec.scheduling).tolerations }}
 - [taints, {{ .key | default "*" | toJson }}]
 {{- end }}
-{{- range list $spec.backup ($spec.bootstrap).restore | compact }}
+{{- with ($spec.bootstrap).import }}
+{{- range list .oneKeySecretRef .onedConfSecretRef (.mysql).passwordSecretRef (.mysql).caSecretRef | compact }}
+- [secrets, {{ toJson .name }}]
+{{- end }}
+{{- with .mysql }}
+- [databases, {{ printf (ternary "[%s]:%d" "%s:%d" (contains ":" .host)) .host (int .port) | toJson }}]
+{{- end }}
+{{- end }}
+{{- range list $spec.backup ($spec.bootstrap).import ($spec.bootstrap).restore | compact }}
 {{- $store := regexReplaceAll "/+$" (((.storage).s3).endpoint | default "https://s3.amazonaws.com") "" }}
 {{- with (.storage).volume }}
 - [persistentVolumeClaims, {{ toJson .claimName }}]

@@ -41,11 +41,14 @@ class Allowed(BaseModel):
     """ConfigMaps of the same namespace with hook scripts, which run in the servers' pods."""
 
     persistent_volume_claims: Patterns = ("onezone-*",)
-    """PVCs of the same namespace that store backups."""
+    """PVCs of the same namespace that store backups, or a database to import."""
 
     buckets: Patterns = ()
     """S3 buckets that store backups, as URL of the store, slash, name of the bucket. Amazon's store
     is https://s3.amazonaws.com. A backup holds all password hashes of its zone."""
+
+    databases: Patterns = ()
+    """MySQL servers that zones may import from, as host:port."""
 
     issuers: Patterns = ()
     """Issuers of cert-manager, as Issuer/name or ClusterIssuer/name."""

@@ -69,6 +69,9 @@ LEADER_ANNOTATION: Final = f"{GROUP}/leader"
 APPROVE_LEADER_ANNOTATION: Final = f"{GROUP}/approve-leader"
 """On the OneZone, set by users: the template revision whose rollout may replace the leader."""
 
+APPROVE_IMPORT_ANNOTATION: Final = f"{GROUP}/approve-import"
+"""On the OneZone, set by users: the digest of the dry run whose source may be imported."""
+
 ALLOW_VERSION_ANNOTATION: Final = f"{GROUP}/allow-version"
 """On the OneZone, set by users: a version to roll out although no upgrade path leads to it."""
 
@@ -79,7 +82,7 @@ FENCE_ANY_ANNOTATION: Final = f"{GROUP}/fence-beyond-quorum"
 """On the OneZone, set by users: true fences servers even if the quorum is lost by that."""
 
 BACKUP_ZONE_LABEL: Final = f"{GROUP}/backup-of"
-"""On the pods of backup Jobs, in place of the zone's own label: they are no servers."""
+"""On the pods of backup and import Jobs, in place of the zone's own label: they are no servers."""
 
 BACKUP_LABEL: Final = f"{GROUP}/backup"
 """On a backup's Jobs and their pods: its uid."""
@@ -100,6 +103,7 @@ CONTAINER: Final = "oned"
 PREPARATION: Final = "prepare"
 """The container that runs before the server: it carries out a rebuild."""
 
+IMPORT_CONTAINER: Final = "import"
 BACKUP_CONTAINER: Final = "onedb"
 DATA_VOLUME: Final = "data"
 CONFIG_KEY: Final = "oned.conf"
@@ -223,6 +227,11 @@ def backup_job_name(backup: str, attempt: int) -> str:
 def delete_job_name(backup: str) -> str:
     """The Job that deletes a backup's file."""
     return f"{backup}-drop"
+
+
+def import_job_name(zone: str, digest: str) -> str:
+    """The Job of an import's dry run: another one for each spec."""
+    return f"{zone}-import-{digest}"
 
 
 def servers_policy_name(zone: str) -> str:

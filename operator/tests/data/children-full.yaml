@@ -511,7 +511,6 @@ spec:
       serviceAccountName: zone
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 30
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -520,6 +519,15 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
+      imagePullSecrets:
+      - name: registry
+      nodeSelector:
+        role: front-end
+      tolerations:
+      - key: role
+        operator: Exists
+        effect: NoSchedule
+      terminationGracePeriodSeconds: 30
       initContainers:
       - name: prepare
         image: example.org/oned:1
@@ -796,14 +804,6 @@ spec:
       - name: tmp
         emptyDir:
           sizeLimit: 64Mi
-      imagePullSecrets:
-      - name: registry
-      nodeSelector:
-        role: front-end
-      tolerations:
-      - key: role
-        operator: Exists
-        effect: NoSchedule
       priorityClassName: important
       topologySpreadConstraints:
       - maxSkew: 1

@@ -342,7 +342,6 @@ spec:
       serviceAccountName: zone
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 30
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -351,6 +350,7 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
+      terminationGracePeriodSeconds: 30
       initContainers:
       - name: prepare
         image: example.org/oned:1

@@ -141,3 +141,24 @@
 - title: a URL as the host of an Ingress
   spec: {console: {ingress: {host: "https://cloud.example"}}}
   message: spec.console.ingress.host
+- title: an import without a source
+  spec: {bootstrap: {import: {oneKeySecretRef: {name: old}}}}
+  message: bootstrap.import needs one of file and mysql
+  model: false
+- title: an import of a file without its storage
+  spec: {bootstrap: {import: {file: one.db, oneKeySecretRef: {name: old}}}}
+  message: need each other
+  model: false
+- title: an import of a file outside its storage
+  spec: {bootstrap: {import: {file: ../one.db, storage: {volume: {claimName: old}}, oneKeySecretRef: {name: old}}}}
+  message: spec.bootstrap.import.file
+- title: an import without the old key
+  spec: {bootstrap: {import: {file: one.db, storage: {volume: {claimName: old}}}}}
+  message: spec.bootstrap.import.oneKeySecretRef
+- title: both an import and a restore
+  spec:
+    bootstrap:
+      restore: {backupRef: {name: old}}
+      import: {file: one.db, storage: {volume: {claimName: old}}, oneKeySecretRef: {name: old}}
+  message: only one of restore and import
+  model: false

@@ -44,6 +44,7 @@ from onezone_operator.kube.authority import (
 )
 from onezone_operator.kube.backups import create_object, write_backup_status
 from onezone_operator.kube.configuration import write_config_secret
+from onezone_operator.kube.importing import read_imported_key
 from onezone_operator.kube.observe import Credentials, secret_data
 from onezone_operator.kube.ports import KubeApi
 from onezone_operator.kube.ssh import create_ssh_files
@@ -265,7 +266,11 @@ class Executor:
         kept = secret_data(secret).get(naming.ONE_KEY)
         if kept:
             return kept
-        key = peers.get(naming.ONE_KEY) or secrets.token_hex(_ONE_KEY_BYTES).encode()
+        key = (
+            peers.get(naming.ONE_KEY)
+            or await read_imported_key(self.kube, self.zone)
+            or secrets.token_hex(_ONE_KEY_BYTES).encode()
+        )
         if secret is not None and not secret.get("immutable"):
             await add_to_secret(self.kube, self.zone, secret, {naming.ONE_KEY: key})
         return key

@@ -208,6 +208,9 @@ class Reconciler:
                     | "ShrinkRefused"
                     | "ExpansionRefused"
                     | "InvalidConfig"
+                    | "ImportApproval"
+                    | "ImportRefused"
+                    | "ImportFailed"
                 )
             ):
                 # Hours, and a user's word is a wake-up.

@@ -44,15 +44,16 @@ async def read_backup_facts(
 async def _jobs(
     kube: KubeApi, zone: OneZone, backups: Sequence[OneZoneBackup]
 ) -> tuple[ObservedJob, ...]:
-    """The Jobs of the zone's backups. The last words of their pods are read only while a backup
-    is under way: Jobs that are over stay for a day.
+    """The zone's Jobs. Their termination messages are read only during a backup or an import:
+    finished Jobs stay for a day or more.
     """
     selector = f"{naming.ZONE_LABEL}={zone.name}"
     jobs = await kube.list_objects("Job", zone.namespace, selector=selector)
     pods: list[Manifest] = []
-    if jobs and any(
+    is_backing_up = any(
         each.is_started and not each.is_finished for each in backups if each.zone == zone.name
-    ):
+    )
+    if jobs and (is_backing_up or zone.pending_import):
         selector = f"{naming.BACKUP_ZONE_LABEL}={zone.name}"
         pods = await kube.list_objects("Pod", zone.namespace, selector=selector)
     return tuple(_job(each, pods) for each in sorted(jobs, key=_name))

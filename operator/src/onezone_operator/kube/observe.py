@@ -25,6 +25,7 @@ from onezone_operator.kube.certificates import (
     parse_peers,
 )
 from onezone_operator.kube.configuration import observe_config
+from onezone_operator.kube.importing import find_secret_problem
 from onezone_operator.kube.ports import KubeApi
 from onezone_operator.models.observed import (
     Manifest,
@@ -138,6 +139,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         tasks=tasks,
         backups=_wanted(zone, tasks, backups),
         jobs=jobs,
+        import_problem=await find_secret_problem(kube, zone),
         lacks_cert_manager=lacks,
         config=await observe_config(kube, zone),
     )
@@ -297,7 +299,17 @@ def _pod(live: Manifest) -> ObservedPod:
         revision=(metadata.get("labels") or {}).get(naming.REVISION_LABEL),
         is_fenced=_annotations(live).get(naming.FENCED_ANNOTATION) == "true",
         trouble=_trouble(status, conditions),
+        import_failure=_import_failure(status),
     )
+
+
+def _import_failure(status: dict[str, Any]) -> str | None:
+    for container in status.get("initContainerStatuses") or []:
+        states = (container.get(each) or {} for each in ("state", "lastState"))
+        ended = next((each["terminated"] for each in states if "terminated" in each), None)
+        if container["name"] == naming.IMPORT_CONTAINER and ended and ended["exitCode"]:
+            return str(ended.get("message") or ended.get("reason") or "")
+    return None
 
 
 def _trouble(status: dict[str, Any], conditions: dict[str, dict[str, Any]]) -> str | None:

@@ -13,7 +13,6 @@ from onezone_operator.models.base import Model, rules
 __all__ = [
     "BackupSchedule",
     "BackupStorage",
-    "Bootstrap",
     "NameReference",
     "RestoreSource",
     "Retention",
@@ -161,10 +160,3 @@ class RestoreSource(Model):
 
     storage: BackupStorage | None = None
     """Where the location is; a backupRef brings its own."""
-
-
-class Bootstrap(Model):
-    """What a new zone starts from. It has no effect once the zone has a database."""
-
-    restore: RestoreSource | None = None
-    """The backup to start from."""

@@ -108,6 +108,8 @@ class ServerReport:
     """By port, peer and api; empty where it does not tell."""
     level: ReportedLevel | None = None
     """None of a release that knows no levels."""
+    activation: str = "active"
+    """inactive or activating in an imported zone; empty while the server does not know."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,6 +127,8 @@ class ObservedPod:
     is_fenced: bool = False
     trouble: str | None = None
     """Why it does not run, as Kubernetes says it: unschedulable, image, crash loop."""
+    import_failure: str | None = None
+    """The termination message of its import container, if that failed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -237,10 +241,10 @@ class ObservedRoute:
 
 @dataclass(frozen=True, slots=True)
 class ObservedJob:
-    """A Job of a backup.
+    """A Job of a backup, or the dry run of an import.
 
     Attributes:
-        backup: uid of the backup that it is of.
+        backup: uid of the backup that it is of; empty for a dry run.
         outcome: the last words of its pod, once it is over.
         reason: why it failed, as Kubernetes says it.
         trouble: why its pod does not run.
@@ -268,7 +272,8 @@ class ObservedZone:
         has_credentials: whether the Secret with oneadmin's credentials can be used.
         tasks: the zone's, the oldest first.
         backups: the zone's, the oldest first, and those that it or a task begins with.
-        jobs: of the zone's backups.
+        jobs: of the zone's backups, and of its import.
+        import_problem: why a pending import cannot use its Secrets.
         lacks_cert_manager: a Certificate is wanted, and the cluster does not know what that is.
         refusal: why Kubernetes does not let a volume grow, as it said right now.
         asks_again: whether what was refused before may be asked for once more.
@@ -291,6 +296,7 @@ class ObservedZone:
     tasks: tuple[OneZoneTask, ...] = ()
     backups: tuple[OneZoneBackup, ...] = ()
     jobs: tuple[ObservedJob, ...] = ()
+    import_problem: str = ""
     lacks_cert_manager: bool = False
     refusal: str = ""
     asks_again: bool = False

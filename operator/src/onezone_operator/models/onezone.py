@@ -10,8 +10,9 @@ from typing import Annotated, Any, Literal
 
 from pydantic import ConfigDict, Field, WithJsonSchema
 
-from onezone_operator.models.backups import BackupSchedule, Bootstrap
-from onezone_operator.models.base import Model, SecretReference, map_list, rules, unchanged
+from onezone_operator.models.backups import BackupSchedule
+from onezone_operator.models.base import Model, SecretReference, map_list, rules
+from onezone_operator.models.bootstrap import Bootstrap, ImportSource
 from onezone_operator.models.console import Console
 from onezone_operator.models.endpoint import Endpoint
 from onezone_operator.models.hooks import Events, Hooks
@@ -59,7 +60,14 @@ class OneZoneSpec(Model):
                     "no more failures than one server less; set allowEven to use it anyway"
                 ),
             ),
-            *unchanged("it is how the zone began", "bootstrap"),
+            (
+                (
+                    "has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap)"
+                    " || self.bootstrap == oldSelf.bootstrap"
+                    " || has(self.bootstrap.__import__) && has(oldSelf.bootstrap.__import__))"
+                ),
+                "bootstrap cannot be changed: it is how the zone began",
+            ),
             (
                 "self.tls.enabled == oldSelf.tls.enabled",
                 (
@@ -133,7 +141,8 @@ class OneZoneSpec(Model):
     """When backups are taken, and where they are stored."""
 
     bootstrap: Bootstrap | None = None
-    """What a new zone starts from; empty when absent. It cannot be changed later."""
+    """What a new zone starts from; empty when absent. Only the fields of import can be changed
+    later."""
 
     credentials_secret_ref: SecretReference | None = None
     """Secret whose key one_auth holds oneadmin:<password>. Absent: the operator creates one.
@@ -210,6 +219,12 @@ class OneZone(Model):
             }
         )
         return self.model_copy(update={"spec": spec, "address_type": address_type})
+
+    @property
+    def pending_import(self) -> ImportSource | None:
+        """spec.bootstrap.import, until the status says that the zone's database exists."""
+        bootstrap = self.spec.bootstrap
+        return None if bootstrap is None or self.status.bootstrapped else bootstrap.import_
 
     @property
     def is_deleted(self) -> bool:

@@ -7,6 +7,7 @@ from typing import Annotated, Literal
 from pydantic import Field
 
 from onezone_operator.models.base import ATOMIC, Model, Moment, Name, map_list
+from onezone_operator.models.bootstrap import ImportStatus
 from onezone_operator.models.console import ConsoleStatus
 
 __all__ = [
@@ -172,6 +173,8 @@ class OneZoneStatus(Model):
     """The zone's level; absent while a release without levels leads it."""
     backup: BackupStatus | None = None
     """The zone's backups; absent while there are none and none are configured."""
+    import_: Annotated[ImportStatus | None, Field(alias="import")] = None
+    """The progress of spec.bootstrap.import, and the result of its dry run."""
     certificates: Annotated[list[CertificateStatus], Field(json_schema_extra=map_list("name"))] = (
         Field(default_factory=list)
     )
@@ -180,7 +183,8 @@ class OneZoneStatus(Model):
         default_factory=list
     )
     """Ready, Quorate, LeaderElected, RoutingInSync, AllServersReady, Progressing, Degraded,
-    ConfigInSync, VolumesInSync, CertificatesReady, BackupReady, Paused and Hibernated."""
+    ConfigInSync, VolumesInSync, CertificatesReady, BackupReady, Paused and Hibernated; in an
+    imported zone also Activated."""
 
     def condition(self, kind: str) -> Condition | None:
         """The condition of one type, None before it was first written."""

@@ -15,11 +15,13 @@ from typing import NamedTuple
 from onezone_operator import naming
 from onezone_operator.config import Allowed
 from onezone_operator.models.backups import BackupStorage
+from onezone_operator.models.bootstrap import ImportSource
 from onezone_operator.models.config_rules import find_guard
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone, OneZoneSpec
 from onezone_operator.models.zone_config import Setting, secret_names
 from onezone_operator.reconcile.steps import Step, Wait
+from onezone_operator.resources.importing import secret_keys
 from onezone_operator.resources.metadata import is_foreign
 
 __all__ = [
@@ -107,6 +109,8 @@ def _uses(spec: OneZoneSpec, default_image: str) -> Iterator[Use]:
         yield Use("spec.scheduling.tolerations", toleration.key or "*", "taints")
     if spec.backup is not None and spec.backup.storage is not None:
         yield from _storage_uses("spec.backup.storage", spec.backup.storage)
+    if spec.bootstrap is not None and spec.bootstrap.import_ is not None:
+        yield from _import_uses(spec.bootstrap.import_)
     restore = spec.bootstrap.restore if spec.bootstrap is not None else None
     if restore is not None and restore.storage is not None:
         yield from _storage_uses("spec.bootstrap.restore.storage", restore.storage)
@@ -147,6 +151,16 @@ def _endpoint_uses(spec: OneZoneSpec) -> Iterator[Use]:
             yield Use("spec.endpoint.metallb.pool", endpoint.metallb.pool, "addresses")
     for key, value in endpoint.annotations.items():
         yield Use("spec.endpoint.annotations", f"{key}={value}", "service_annotations")
+
+
+def _import_uses(source: ImportSource) -> Iterator[Use]:
+    path = "spec.bootstrap.import"
+    for field, name, _ in secret_keys(source):
+        yield Use(f"{path}.{field}", name, "secrets")
+    if source.storage is not None:
+        yield from _storage_uses(f"{path}.storage", source.storage)
+    if source.mysql is not None:
+        yield Use(f"{path}.mysql", source.mysql.address, "databases")
 
 
 def _console_uses(spec: OneZoneSpec) -> Iterator[Use]:

@@ -8,6 +8,7 @@ from typing import Literal
 
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.activation import ADVICE
 from onezone_operator.reconcile.backup_status import judge_backups
 from onezone_operator.reconcile.certificates import certificate_trouble
 from onezone_operator.reconcile.configuration import choose_config
@@ -89,7 +90,26 @@ def judge(
         "Hibernated": _hibernated(zone, observed),
     }
     verdicts["Ready"] = _ready(quorate, routing, servers)
-    return {kind: verdicts[kind] for kind in CONDITIONS}
+    return {kind: verdicts[kind] for kind in CONDITIONS} | _activated(zone, diagnosis)
+
+
+def _activated(zone: OneZone, diagnosis: Diagnosis) -> dict[str, Verdict]:
+    """Only zones that were ever seen inactive, or are imported, have this condition."""
+    known = zone.status.condition("Activated")
+    phase = diagnosis.leader.activation if diagnosis.leader is not None else ""
+    if phase == "inactive":
+        verdict = Verdict("False", "NotActivated", f"The imported zone is {ADVICE}")
+    elif phase == "activating":
+        verdict = Verdict("False", "Activating", "The zone is adopting its hosts and VMs")
+    elif known is None and zone.pending_import is None:
+        return {}
+    elif phase == "active":
+        verdict = Verdict("True", "Active", "The zone manages its hosts")
+    elif known is not None:
+        verdict = Verdict(known.status, known.reason, known.message)
+    else:
+        verdict = Verdict("False", "NotActivated", "The zone has not been imported yet")
+    return {"Activated": verdict}
 
 
 def _ready(quorate: Verdict, routing: Verdict, servers: Verdict) -> Verdict:

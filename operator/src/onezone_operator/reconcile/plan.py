@@ -13,6 +13,7 @@ from datetime import datetime
 from onezone_operator import naming
 from onezone_operator.models.observed import Manifest, ObservedZone
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.activation import ADVICE, is_inactive
 from onezone_operator.reconcile.allowance import plan_not_allowed
 from onezone_operator.reconcile.backups import plan_backups, plan_waiting_backup
 from onezone_operator.reconcile.certificates import (
@@ -34,6 +35,7 @@ from onezone_operator.reconcile.forced_bootstrap import (
     plan_previews,
 )
 from onezone_operator.reconcile.hibernation import plan_hibernation
+from onezone_operator.reconcile.importing import approved_digest, plan_dry_run, plan_import_progress
 from onezone_operator.reconcile.level import plan_level
 from onezone_operator.reconcile.membership import (
     known_size,
@@ -72,6 +74,7 @@ from onezone_operator.resources.children import Shape, build_children
 from onezone_operator.resources.console import build_console
 from onezone_operator.resources.drift import find_drift
 from onezone_operator.resources.metadata import has_zone_label, is_foreign
+from onezone_operator.resources.policies import POLICY
 from onezone_operator.resources.tls import api_secret_name
 
 __all__ = ["plan"]
@@ -84,6 +87,8 @@ _AWAITED = {
     Health.UNKNOWN: "waiting for a server",
 }
 """What a zone without a confirmed leader waits for."""
+
+_NEEDED_BY_DRY_RUN = frozenset({"ConfigMap", POLICY})
 
 _FORCED_NEVER = frozenset({Health.SPLIT, Health.UNCERTAIN})
 """What may be better, or worse, than it looks: not even a pod that seems broken is deleted."""
@@ -140,6 +145,7 @@ def _plan_configured(zone: OneZone, observed: ObservedZone, now: datetime) -> St
     volumes = plan_volumes(zone, observed, diagnosis, shape)
     return (
         _plan_broken(zone, observed, diagnosis, now)
+        or plan_import_progress(zone, observed)
         or plan_bootstrap(zone, observed, shape)
         or plan_finished_tasks(observed, now)
         or plan_previews(zone, observed, diagnosis, now)
@@ -187,6 +193,10 @@ def _plan_objects(
     now: datetime,
 ) -> Step | None:
     """Secrets first, then all other objects: each is what its builder says, or is written."""
+    if (dry_run := plan_dry_run(zone, observed)) is not None:
+        children = build_children(zone, _shape(zone, observed, diagnosis))
+        needed = (each for each in children if each["kind"] in _NEEDED_BY_DRY_RUN)
+        return _plan_drift(zone, observed, needed) or dry_run
     servers = _servers(zone, observed, diagnosis)
     secrets = plan_secrets(zone, observed, servers=servers, now=now)
     if secrets is not None:
@@ -250,6 +260,7 @@ def _shape(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Shape
         live_stateful_set=observed.objects.get(("StatefulSet", zone.name)),
         forced_bootstrap=forced_bootstrap_text(zone, observed),
         restore_storage=restore_storage(zone, observed),
+        import_digest=approved_digest(zone, observed),
         backup_storages=backup_storages(zone, observed),
         keeps_volumes=(
             keeps_volumes(observed) or zone.spec.hibernated or lacks_pods(zone, diagnosis, replicas)
@@ -336,4 +347,5 @@ def _plan_steady(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) ->
     if fences is not None:
         return fences
     servers = len(diagnosis.members)
-    return Nothing("AsDesired", f"{servers} of {zone.spec.replicas} servers, all healthy")
+    note = f"; {ADVICE}" if is_inactive(diagnosis) else ""
+    return Nothing("AsDesired", f"{servers} of {zone.spec.replicas} servers, all healthy{note}")

@@ -23,8 +23,9 @@ __all__ = ["forced_bootstrap_text", "is_restored", "plan_missing_backup", "resto
 
 
 def is_restored(zone: OneZone) -> bool:
-    """Whether the zone shall begin with a backup."""
-    return zone.spec.bootstrap is not None and zone.spec.bootstrap.restore is not None
+    """Whether the zone shall begin with a backup, which may be an import's result."""
+    bootstrap = zone.spec.bootstrap
+    return bootstrap is not None and (bootstrap.restore or bootstrap.import_) is not None
 
 
 def plan_missing_backup(zone: OneZone, observed: ObservedZone) -> Step | None:
@@ -35,7 +36,7 @@ def plan_missing_backup(zone: OneZone, observed: ObservedZone) -> Step | None:
         return Wait(
             "VolumesKept",
             "Volumes of an earlier OneZone with this name exist. Delete them, or use another name,"
-            " to restore the backup",
+            " to start from spec.bootstrap",
             is_trouble=True,
         )
     if source_of_zone(zone, observed) is not None:

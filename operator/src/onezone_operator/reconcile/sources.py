@@ -8,6 +8,7 @@ from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask
+from onezone_operator.resources.importing import CONVERTED
 
 __all__ = ["Source", "source_of_task", "source_of_zone"]
 
@@ -21,7 +22,9 @@ class Source:
 
 
 def source_of_zone(zone: OneZone, observed: ObservedZone) -> Source | None:
-    """What spec.bootstrap.restore says; None while the backup that it names has not succeeded."""
+    """What spec.bootstrap says; None while the backup that it names has not succeeded."""
+    if zone.pending_import is not None:
+        return Source(CONVERTED, None)
     restore = zone.spec.bootstrap.restore if zone.spec.bootstrap is not None else None
     if restore is None:
         return None

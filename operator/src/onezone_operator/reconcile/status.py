@@ -25,6 +25,7 @@ from onezone_operator.reconcile.certificates import certificate_ends
 from onezone_operator.reconcile.conditions import Verdict, judge
 from onezone_operator.reconcile.console import build_console_status
 from onezone_operator.reconcile.diagnosis import explain
+from onezone_operator.reconcile.importing import build_import_status
 from onezone_operator.reconcile.level import build_level_status
 from onezone_operator.reconcile.quorum import CONTACT_SECONDS, Diagnosis, diagnose
 from onezone_operator.reconcile.seed import is_bootstrapped, zone_uuid
@@ -75,6 +76,7 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
         else zone.status.history,
         level=build_level_status(observed, diagnosis),
         backup=build_backup_status(zone, observed, now),
+        import_=build_import_status(zone, observed),
         certificates=certificate_ends(observed),
         conditions=[_condition(zone, kind, verdict, now) for kind, verdict in verdicts.items()],
     )

@@ -13,7 +13,7 @@ from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup
-from onezone_operator.resources.pod import USER_ID
+from onezone_operator.resources.containers import build_confinement, build_job_pod
 from onezone_operator.resources.storages import build_access_to
 from onezone_operator.resources.tls import api_secret_name
 
@@ -153,79 +153,51 @@ def _template(
     has_tls = zone.spec.tls.scheme == "https"
     reference = zone.spec.credentials_secret_ref
     auth = reference.name if reference else naming.auth_secret_name(zone.name)
-    pod: dict[str, Any] = {
-        "restartPolicy": "Never",
-        "automountServiceAccountToken": False,
-        "enableServiceLinks": False,
-        "securityContext": {
-            "runAsNonRoot": True,
-            "runAsUser": USER_ID,
-            "runAsGroup": USER_ID,
-            "fsGroup": USER_ID,
-            "fsGroupChangePolicy": "OnRootMismatch",
-            "seccompProfile": {"type": "RuntimeDefault"},
-        },
-        "containers": [
-            {
-                "name": naming.BACKUP_CONTAINER,
-                "image": zone.spec.image,
-                "imagePullPolicy": zone.spec.image_pull_policy,
-                "command": command,
-                "env": [
-                    {"name": "ONE_AUTH", "value": f"/etc/one/auth/{naming.AUTH_KEY}"},
-                    {"name": "TMPDIR", "value": _SCRATCH},
-                    {"name": "ONE_REACH_SECONDS", "value": str(REACH_SECONDS)},
-                    *([_TRUST] if has_tls else []),
-                    *access.environment,
-                ],
-                "terminationMessagePolicy": "FallbackToLogsOnError",
-                "resources": {
-                    "requests": {"cpu": "100m", "memory": "128Mi"},
-                    "limits": {"memory": "1Gi"},
-                },
-                "securityContext": {
-                    "allowPrivilegeEscalation": False,
-                    "readOnlyRootFilesystem": True,
-                    "capabilities": {"drop": ["ALL"]},
-                },
-                "volumeMounts": [
-                    {"name": "auth", "mountPath": "/etc/one/auth", "readOnly": True},
-                    {"name": "scratch", "mountPath": _SCRATCH},
-                    *([_TRUST_MOUNT] if has_tls else []),
-                    *access.mounts,
-                ],
-            }
+    container = {
+        "name": naming.BACKUP_CONTAINER,
+        "image": zone.spec.image,
+        "imagePullPolicy": zone.spec.image_pull_policy,
+        "command": command,
+        "env": [
+            {"name": "ONE_AUTH", "value": f"/etc/one/auth/{naming.AUTH_KEY}"},
+            {"name": "TMPDIR", "value": _SCRATCH},
+            {"name": "ONE_REACH_SECONDS", "value": str(REACH_SECONDS)},
+            *([_TRUST] if has_tls else []),
+            *access.environment,
         ],
-        "volumes": [
-            {
-                "name": "auth",
-                "secret": {
-                    "secretName": auth,
-                    "defaultMode": 0o440,
-                    "items": [{"key": naming.AUTH_KEY, "path": naming.AUTH_KEY}],
-                },
-            },
-            {"name": "scratch", "emptyDir": {}},
-            *([_trust_volume(zone)] if has_tls else []),
-            *access.volumes,
+        "terminationMessagePolicy": "FallbackToLogsOnError",
+        "resources": {
+            "requests": {"cpu": "100m", "memory": "128Mi"},
+            "limits": {"memory": "1Gi"},
+        },
+        "securityContext": build_confinement(),
+        "volumeMounts": [
+            {"name": "auth", "mountPath": "/etc/one/auth", "readOnly": True},
+            {"name": "scratch", "mountPath": _SCRATCH},
+            *([_TRUST_MOUNT] if has_tls else []),
+            *access.mounts,
         ],
     }
-    scheduling = zone.spec.scheduling
-    if zone.spec.image_pull_secrets:
-        pod["imagePullSecrets"] = [{"name": each.name} for each in zone.spec.image_pull_secrets]
-    if scheduling.node_selector:
-        pod["nodeSelector"] = dict(scheduling.node_selector)
-    if scheduling.tolerations:
-        pod["tolerations"] = [
-            each.model_dump(by_alias=True, exclude_none=True) for each in scheduling.tolerations
-        ]
+    volumes = [
+        {
+            "name": "auth",
+            "secret": {
+                "secretName": auth,
+                "defaultMode": 0o440,
+                "items": [{"key": naming.AUTH_KEY, "path": naming.AUTH_KEY}],
+            },
+        },
+        {"name": "scratch", "emptyDir": {}},
+        *([_trust_volume(zone)] if has_tls else []),
+        *access.volumes,
+    ]
     labels = {
         "app.kubernetes.io/name": "onezone-backup",
         "app.kubernetes.io/part-of": "opennebula",
         naming.BACKUP_ZONE_LABEL: zone.name,
         naming.BACKUP_LABEL: backup.uid,
     }
-    return {"metadata": {"labels": labels}, "spec": pod}
+    return {"metadata": {"labels": labels}, "spec": build_job_pod(zone, container, volumes)}
 
 
 def _trust_volume(zone: OneZone) -> dict[str, Any]:

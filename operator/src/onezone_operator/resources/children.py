@@ -42,6 +42,7 @@ class Shape:
             for those of servers that are removed.
         backup_storages: where backups of the zone are stored, or are to be.
         releases_volumes: the StatefulSet is about to be deleted, and no volume may go with it.
+        import_digest: of the approved import, while the first server is to carry it out.
     """
 
     zone_uuid: str
@@ -54,6 +55,7 @@ class Shape:
     keeps_volumes: bool = False
     backup_storages: tuple[BackupStorage, ...] = ()
     releases_volumes: bool = False
+    import_digest: str = ""
 
     def with_new_claims(self) -> Shape:
         """The shape of a StatefulSet that is recreated, with the PVCs that the spec asks for."""
@@ -110,6 +112,7 @@ def build_sized_stateful_set(zone: OneZone, shape: Shape) -> Manifest:
         keeps_volumes=shape.keeps_volumes,
         releases_volumes=shape.releases_volumes,
         restore_storage=shape.restore_storage,
+        import_digest=shape.import_digest,
     )
     # Claims are taken over as the API server spells them, which is no change of the operator's.
     hashed = {key: value for key, value in manifest["spec"].items() if key != _CLAIMS}

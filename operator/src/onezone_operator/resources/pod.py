@@ -6,16 +6,25 @@ from typing import Any
 
 from onezone_operator import naming
 from onezone_operator.models.backups import BackupStorage
-from onezone_operator.models.onezone import Amounts, OneZone
-from onezone_operator.resources.configuration import config_digest, is_config_secret
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.resources.configuration import config_digest
+from onezone_operator.resources.containers import (
+    CONFIG_MOUNT,
+    build_config_volume,
+    build_confinement,
+    build_pod_basics,
+    build_resources,
+)
+from onezone_operator.resources.importing import (
+    SCRATCH_MOUNT,
+    build_import_container,
+    build_import_volumes,
+)
 from onezone_operator.resources.services import service_account_name
 from onezone_operator.resources.storages import Access, build_access_to
 from onezone_operator.resources.tls import api_secret_name
 
 __all__ = ["build_pod_template"]
-
-USER_ID = 10001
-"""User and group of the image."""
 
 GRACE_SECONDS = 30
 """A leader transfers leadership when it is asked to stop; this is far more than it needs."""
@@ -28,42 +37,30 @@ TOKEN_SECONDS = 3600
 
 
 def build_pod_template(
-    zone: OneZone, restore_storage: BackupStorage | None = None
+    zone: OneZone, restore_storage: BackupStorage | None = None, *, import_digest: str = ""
 ) -> dict[str, Any]:
     """Template of the StatefulSet. ``zone.spec.image`` must be set.
 
     A change of anything here makes servers be replaced one by one, so nothing may be in it that
     differs from pass to pass. A storage of backups is there only while a server is to begin with
-    one: a PVC that one node alone can mount must not hold the servers together.
+    one: a PVC that one node alone can mount must not hold the servers together. The same goes for
+    the source of an import, which ``import_digest`` approves.
     """
     access = build_access_to(restore_storage, read_only=True)
     assert zone.spec.image is not None, "the default image is filled in before planning"
     scheduling = zone.spec.scheduling
     spec: dict[str, Any] = {
         "serviceAccountName": service_account_name(zone),
-        "automountServiceAccountToken": False,
-        "enableServiceLinks": False,
+        **build_pod_basics(zone),
         "terminationGracePeriodSeconds": GRACE_SECONDS,
-        "securityContext": {
-            "runAsNonRoot": True,
-            "runAsUser": USER_ID,
-            "runAsGroup": USER_ID,
-            "fsGroup": USER_ID,
-            "fsGroupChangePolicy": "OnRootMismatch",
-            "seccompProfile": {"type": "RuntimeDefault"},
-        },
         "initContainers": [_preparation(zone, access)],
         "containers": [_container(zone)],
         "volumes": [*_volumes(zone), *access.volumes],
     }
-    if zone.spec.image_pull_secrets:
-        spec["imagePullSecrets"] = [{"name": each.name} for each in zone.spec.image_pull_secrets]
-    if scheduling.node_selector:
-        spec["nodeSelector"] = dict(scheduling.node_selector)
-    if scheduling.tolerations:
-        spec["tolerations"] = [
-            each.model_dump(by_alias=True, exclude_none=True) for each in scheduling.tolerations
-        ]
+    if import_digest and (source := zone.pending_import) is not None:
+        spec["initContainers"][0]["volumeMounts"].append(SCRATCH_MOUNT)
+        spec["initContainers"].insert(0, build_import_container(zone, source, import_digest))
+        spec["volumes"] += build_import_volumes(source)
     if scheduling.priority_class_name:
         spec["priorityClassName"] = scheduling.priority_class_name
     if scheduling.spread != "Off":
@@ -115,8 +112,8 @@ def _container(zone: OneZone) -> dict[str, Any]:
         "startupProbe": _probe("/livez", period=2, timeout=2, failures=150),
         "livenessProbe": _probe("/livez", period=10, timeout=5, failures=3),
         "readinessProbe": _probe("/readyz", period=2, timeout=2, failures=2),
-        "resources": _resources(zone),
-        "securityContext": _confined(),
+        "resources": build_resources(zone),
+        "securityContext": build_confinement(),
         "volumeMounts": [
             *_mounts(),
             *_tls_mounts(zone),
@@ -144,30 +141,17 @@ def _preparation(zone: OneZone, access: Access) -> dict[str, Any]:
         "imagePullPolicy": zone.spec.image_pull_policy,
         "command": ["onedb", "prepare", "--config", f"/etc/one/{naming.CONFIG_KEY}"],
         "env": [*_environment(zone), forced_bootstrap, *access.environment],
-        "resources": _resources(zone),
-        "securityContext": _confined(),
+        "resources": build_resources(zone),
+        "securityContext": build_confinement(),
         "terminationMessagePolicy": "FallbackToLogsOnError",
         "volumeMounts": [*_mounts(), *access.mounts],
-    }
-
-
-def _confined() -> dict[str, Any]:
-    return {
-        "allowPrivilegeEscalation": False,
-        "readOnlyRootFilesystem": True,
-        "capabilities": {"drop": ["ALL"]},
     }
 
 
 def _mounts() -> list[dict[str, Any]]:
     return [
         {"name": naming.DATA_VOLUME, "mountPath": "/var/lib/one"},
-        {
-            "name": "config",
-            "mountPath": f"/etc/one/{naming.CONFIG_KEY}",
-            "subPath": naming.CONFIG_KEY,
-            "readOnly": True,
-        },
+        CONFIG_MOUNT,
         {"name": "auth", "mountPath": "/etc/one/auth", "readOnly": True},
         {"name": "peers", "mountPath": "/etc/one/peers", "readOnly": True},
         {"name": "pod", "mountPath": "/etc/one/pod", "readOnly": True},
@@ -219,7 +203,7 @@ def _volumes(zone: OneZone) -> list[dict[str, Any]]:
     auth = reference.name if reference else naming.auth_secret_name(zone.name)
     ssh = naming.ssh_secret_name(zone.name)
     return [
-        _config_volume(zone),
+        build_config_volume(zone),
         {
             "name": "auth",
             "secret": {
@@ -241,13 +225,6 @@ def _volumes(zone: OneZone) -> list[dict[str, Any]]:
         {"name": "pod", "downwardAPI": {"defaultMode": 0o440, "items": [_fence_file()]}},
         {"name": "tmp", "emptyDir": {"sizeLimit": "64Mi"}},
     ]
-
-
-def _config_volume(zone: OneZone) -> dict[str, Any]:
-    if is_config_secret(zone):
-        secret = {"secretName": naming.config_secret_name(zone.name), "defaultMode": 0o440}
-        return {"name": "config", "secret": secret}
-    return {"name": "config", "configMap": {"name": naming.config_map_name(zone.name)}}
 
 
 def _fence_file() -> dict[str, Any]:
@@ -304,15 +281,6 @@ def _token_sources() -> list[dict[str, Any]]:
         {"configMap": {"name": "kube-root-ca.crt", "items": [{"key": "ca.crt", "path": "ca.crt"}]}},
         {"downwardAPI": {"items": [namespace]}},
     ]
-
-
-def _resources(zone: OneZone) -> dict[str, Any]:
-    resources = zone.spec.resources
-    return {
-        name: amounts.model_dump(by_alias=True, exclude_none=True)
-        for name, amounts in (("requests", resources.requests), ("limits", resources.limits))
-        if amounts != Amounts()
-    }
 
 
 def _probe(path: str, *, period: int, timeout: int, failures: int) -> dict[str, Any]:

@@ -71,6 +71,7 @@ def build_policies(
             # Hosts are registered in the zone: the operator does not know their addresses.
             _rule((_SSH_PORT,)),
             *_to_stores(restored_from),
+            *_to_import(zone),
             *_from_hooks(zone),
             *([_rule(tuple(zone.spec.ldap.ports))] if zone.spec.ldap else []),
         ],
@@ -82,6 +83,7 @@ def build_policies(
             _dns(),
             _rule((naming.API_PORT,), to=[_servers(zone)]),
             *_to_stores(backup_storages),
+            *_to_import(zone),
         ],
     }
     return (
@@ -118,6 +120,15 @@ def _into_servers(zone: OneZone) -> list[dict[str, Any]]:
         *([_rule((naming.EVENTS_PORT,), origin=subscribers)] if subscribers else []),
         *([_rule((naming.ONEGATE_PORT,), origin=guests)] if zone.spec.one_gate else []),
     ]
+
+
+def _to_import(zone: OneZone) -> list[dict[str, Any]]:
+    """The dry run's Job and the first server read the source."""
+    if (source := zone.pending_import) is None:
+        return []
+    if source.mysql is not None:
+        return [_rule((source.mysql.port,))]
+    return _to_stores([source.storage] if source.storage else [])
 
 
 def _from_hooks(zone: OneZone) -> list[dict[str, Any]]:

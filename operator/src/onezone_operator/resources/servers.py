@@ -23,6 +23,7 @@ def build_stateful_set(
     keeps_volumes: bool = False,
     releases_volumes: bool = False,
     restore_storage: BackupStorage | None = None,
+    import_digest: str = "",
 ) -> Manifest:
     """The StatefulSet.
 
@@ -34,6 +35,7 @@ def build_stateful_set(
             as they are; ``reconcile.volumes`` sees to what this leaves undone.
         restore_storage: mounted in front of the servers, while one of them is to begin with a
             backup that is there.
+        import_digest: of the approved import, while the first server is to carry it out.
         keeps_volumes: a pod that goes leaves its volume behind, whatever the policy says.
         releases_volumes: the StatefulSet itself leaves them behind.
     """
@@ -58,7 +60,7 @@ def build_stateful_set(
             },
             "revisionHistoryLimit": 5,
             "selector": {"matchLabels": naming.selector_labels(zone.name)},
-            "template": build_pod_template(zone, restore_storage),
+            "template": build_pod_template(zone, restore_storage, import_digest=import_digest),
             "volumeClaimTemplates": claims,
         },
     }

@@ -78,6 +78,7 @@ def parse_report(data: Any) -> ServerReport:
                 for which, each in (data.get("certificates") or {}).items()
             },
             level=_parse_level(data["level"]) if data.get("level") else None,
+            activation=_typed(data.get("activation", "active") or "", str),
         )
     except (KeyError, TypeError, AttributeError) as error:
         raise ZoneError(f"/status is not as agreed: {error}") from error

@@ -1,0 +1,49 @@
+"""Checks the Secrets of an import. Their values stay here."""
+
+from __future__ import annotations
+
+from onezone_operator import naming
+from onezone_operator.errors import FactsChanged
+from onezone_operator.kube.apply import read_secret, secret_data
+from onezone_operator.kube.ports import KubeApi
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.resources.importing import secret_keys
+
+__all__ = ["find_secret_problem", "read_imported_key"]
+
+
+async def find_secret_problem(kube: KubeApi, zone: OneZone) -> str:
+    """Why a pending import cannot use its Secrets; empty if it can, or if there is none."""
+    if (source := zone.pending_import) is None:
+        return ""
+    for field, name, key in secret_keys(source):
+        if not await _value(kube, zone, name, key):
+            return f"Waiting for Secret {name} with key {key} (spec.bootstrap.import.{field})"
+    imported = await _value(kube, zone, source.one_key_secret_ref.name, naming.ONE_KEY)
+    reference = zone.spec.credentials_secret_ref
+    auth = reference.name if reference else naming.auth_secret_name(zone.name)
+    for name in (auth, naming.peers_secret_name(zone.name)):
+        if await _value(kube, zone, name, naming.ONE_KEY) not in {b"", imported}:
+            return (
+                f"Secret {name} already has a different {naming.ONE_KEY}, which cannot decrypt the"
+                " imported values. Remove that key if no other zone needs it"
+            )
+    return ""
+
+
+async def read_imported_key(kube: KubeApi, zone: OneZone) -> bytes | None:
+    """OpenNebula's ``one_key``, if the zone has a pending import.
+
+    Raises:
+        FactsChanged: its Secret is gone.
+    """
+    if (source := zone.pending_import) is None:
+        return None
+    name = source.one_key_secret_ref.name
+    if key := await _value(kube, zone, name, naming.ONE_KEY):
+        return key
+    raise FactsChanged(f"Secret {name} has no {naming.ONE_KEY} any more")
+
+
+async def _value(kube: KubeApi, zone: OneZone, name: str, key: str) -> bytes:
+    return secret_data(await read_secret(kube, zone, name)).get(key, b"").strip()

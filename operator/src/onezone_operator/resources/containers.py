@@ -1,0 +1,92 @@
+"""What the pods of servers and of Jobs have in common."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from onezone_operator import naming
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.scheduling import Amounts
+from onezone_operator.resources.configuration import is_config_secret
+
+__all__ = [
+    "CONFIG_MOUNT",
+    "USER_ID",
+    "build_config_volume",
+    "build_confinement",
+    "build_job_pod",
+    "build_pod_basics",
+    "build_resources",
+]
+
+USER_ID = 10001
+"""User and group of the image."""
+
+CONFIG_MOUNT = {
+    "name": "config",
+    "mountPath": f"/etc/one/{naming.CONFIG_KEY}",
+    "subPath": naming.CONFIG_KEY,
+    "readOnly": True,
+}
+
+
+def build_pod_basics(zone: OneZone) -> dict[str, Any]:
+    """A pod's user, its access to the image, and the nodes that it may use."""
+    pod: dict[str, Any] = {
+        "automountServiceAccountToken": False,
+        "enableServiceLinks": False,
+        "securityContext": {
+            "runAsNonRoot": True,
+            "runAsUser": USER_ID,
+            "runAsGroup": USER_ID,
+            "fsGroup": USER_ID,
+            "fsGroupChangePolicy": "OnRootMismatch",
+            "seccompProfile": {"type": "RuntimeDefault"},
+        },
+    }
+    scheduling = zone.spec.scheduling
+    if zone.spec.image_pull_secrets:
+        pod["imagePullSecrets"] = [{"name": each.name} for each in zone.spec.image_pull_secrets]
+    if scheduling.node_selector:
+        pod["nodeSelector"] = dict(scheduling.node_selector)
+    if scheduling.tolerations:
+        pod["tolerations"] = [
+            each.model_dump(by_alias=True, exclude_none=True) for each in scheduling.tolerations
+        ]
+    return pod
+
+
+def build_job_pod(
+    zone: OneZone, container: dict[str, Any], volumes: Sequence[dict[str, Any]]
+) -> dict[str, Any]:
+    """The spec of a pod that runs one container once."""
+    own = {"restartPolicy": "Never", "containers": [container], "volumes": list(volumes)}
+    return build_pod_basics(zone) | own
+
+
+def build_confinement() -> dict[str, Any]:
+    """A container's securityContext."""
+    return {
+        "allowPrivilegeEscalation": False,
+        "readOnlyRootFilesystem": True,
+        "capabilities": {"drop": ["ALL"]},
+    }
+
+
+def build_resources(zone: OneZone) -> dict[str, Any]:
+    """A container's requests and limits, from spec.resources."""
+    resources = zone.spec.resources
+    return {
+        name: amounts.model_dump(by_alias=True, exclude_none=True)
+        for name, amounts in (("requests", resources.requests), ("limits", resources.limits))
+        if amounts != Amounts()
+    }
+
+
+def build_config_volume(zone: OneZone) -> dict[str, Any]:
+    """The volume with oned.conf, for ``CONFIG_MOUNT``."""
+    if is_config_secret(zone):
+        secret = {"secretName": naming.config_secret_name(zone.name), "defaultMode": 0o440}
+        return {"name": "config", "secret": secret}
+    return {"name": "config", "configMap": {"name": naming.config_map_name(zone.name)}}

@@ -1,0 +1,143 @@
+"""``onedb import`` in a pod: as the dry run's Job, and as the first server's init container.
+
+The init container writes a backup to a scratch volume, from which ``onedb prepare`` starts the zone
+as from any other.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+from urllib.parse import quote
+
+from onezone_operator import naming
+from onezone_operator.models.bootstrap import ImportSource
+from onezone_operator.models.observed import Manifest
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.resources.configuration import config_digest
+from onezone_operator.resources.containers import (
+    CONFIG_MOUNT,
+    build_config_volume,
+    build_confinement,
+    build_job_pod,
+    build_resources,
+)
+from onezone_operator.resources.metadata import build_metadata, digest
+from onezone_operator.resources.storages import build_access_to, file_location
+
+__all__ = [
+    "CONVERTED",
+    "SCRATCH_MOUNT",
+    "build_dry_run_job",
+    "build_import_container",
+    "build_import_volumes",
+    "dry_run_name",
+    "secret_keys",
+]
+
+SCRATCH_MOUNT = {"name": "import-scratch", "mountPath": "/import"}
+CONVERTED = "file:///import/zone.bck"
+
+DRY_RUN_SECONDS = 3600
+KEPT_SECONDS = 7 * 86400
+"""A finished Job is kept this long. A dry run that is still not approved is then repeated."""
+
+_FILES = "/etc/one/import"
+_PASSWORD_KEY = "password"  # noqa: S105 - the name of a key
+
+
+def secret_keys(source: ImportSource) -> Iterator[tuple[str, str, str]]:
+    """Field, Secret and key of each value that an import reads, apart from its storage's."""
+    yield "oneKeySecretRef", source.one_key_secret_ref.name, naming.ONE_KEY
+    if source.oned_conf_secret_ref is not None:
+        yield "onedConfSecretRef", source.oned_conf_secret_ref.name, naming.CONFIG_KEY
+    if source.mysql is not None:
+        yield "mysql.passwordSecretRef", source.mysql.password_secret_ref.name, _PASSWORD_KEY
+        if source.mysql.ca_secret_ref is not None:
+            yield "mysql.caSecretRef", source.mysql.ca_secret_ref.name, naming.AUTHORITY_KEY
+
+
+def dry_run_name(zone: OneZone, source: ImportSource) -> str:
+    """The Job's name, which changes with everything in the spec that can change its result."""
+    inputs = [zone.metadata.uid, source.model_dump(), zone.spec.image, config_digest(zone)]
+    return naming.import_job_name(zone.name, digest([*inputs, build_resources(zone)])[:8])
+
+
+def build_dry_run_job(zone: OneZone, source: ImportSource) -> Manifest:
+    """The Job whose termination message is the dry run's result."""
+    volumes = [build_config_volume(zone), *build_import_volumes(source)]
+    pod = build_job_pod(zone, _container(zone, source, "--dry-run"), volumes)
+    # With the label of backups, their NetworkPolicy applies, and no Service selects the pod.
+    labels = {"app.kubernetes.io/name": "onezone-import", naming.BACKUP_ZONE_LABEL: zone.name}
+    evicted = {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]}
+    return {
+        "apiVersion": "batch/v1",
+        "kind": "Job",
+        "metadata": build_metadata(zone, dry_run_name(zone, source)),
+        "spec": {
+            "backoffLimit": 0,
+            "podFailurePolicy": {"rules": [evicted]},
+            "activeDeadlineSeconds": DRY_RUN_SECONDS,
+            "ttlSecondsAfterFinished": KEPT_SECONDS,
+            "template": {"metadata": {"labels": labels}, "spec": pod},
+        },
+    }
+
+
+def build_import_container(zone: OneZone, source: ImportSource, approved: str) -> dict[str, Any]:
+    """The init container. It fails unless the source still has the approved digest."""
+    return _container(zone, source, f"--approve={approved}", f"--to={CONVERTED}", "--force")
+
+
+def build_import_volumes(source: ImportSource) -> list[dict[str, Any]]:
+    """The volumes that the container mounts, apart from oned.conf."""
+    files = [
+        {"secret": {"name": name, "items": [{"key": key, "path": key}]}}
+        for _, name, key in secret_keys(source)
+        if key != _PASSWORD_KEY
+    ]
+    return [
+        {"name": SCRATCH_MOUNT["name"], "emptyDir": {}},
+        {"name": "import-files", "projected": {"defaultMode": 0o440, "sources": files}},
+        *build_access_to(source.storage, read_only=True).volumes,
+    ]
+
+
+def _container(zone: OneZone, source: ImportSource, *options: str) -> dict[str, Any]:
+    access = build_access_to(source.storage, read_only=True)
+    command = ["onedb", "import", _location(source), *options]
+    command += [f"--config={CONFIG_MOUNT['mountPath']}", f"--one-key={_FILES}/{naming.ONE_KEY}"]
+    if source.oned_conf_secret_ref is not None:
+        command.append(f"--old-config={_FILES}/{naming.CONFIG_KEY}")
+    if source.keep_unsupported:
+        command.append("--keep-unsupported")
+    environment = [{"name": "TMPDIR", "value": SCRATCH_MOUNT["mountPath"]}, *access.environment]
+    if source.mysql is not None:
+        password = {"name": source.mysql.password_secret_ref.name, "key": _PASSWORD_KEY}
+        environment.append({"name": "MYSQL_PWD", "valueFrom": {"secretKeyRef": password}})
+    return {
+        "name": naming.IMPORT_CONTAINER,
+        "image": zone.spec.image,
+        "imagePullPolicy": zone.spec.image_pull_policy,
+        "command": [*command, "--short-report=/dev/termination-log"],
+        "env": environment,
+        "resources": build_resources(zone),
+        "securityContext": build_confinement(),
+        "terminationMessagePolicy": "FallbackToLogsOnError",
+        "volumeMounts": [
+            CONFIG_MOUNT,
+            SCRATCH_MOUNT,
+            {"name": "import-files", "mountPath": _FILES, "readOnly": True},
+            *access.mounts,
+        ],
+    }
+
+
+def _location(source: ImportSource) -> str:
+    if (mysql := source.mysql) is None:
+        assert source.storage is not None
+        assert source.file is not None
+        return file_location(source.storage, "", source.file)
+    query = f"?ca={_FILES}/{naming.AUTHORITY_KEY}" if mysql.ca_secret_ref else ""
+    user, database = (quote(each, safe="") for each in (mysql.user, mysql.database))
+    return f"mysql://{user}@{mysql.address}/{database}{query}"
