@@ -462,6 +462,47 @@ spec:
                     minimum: 1
                     type: integer
                     description: A fixed node port, unless spec.endpoint.type is ClusterIP.
+              outbound:
+                description: How the servers reach marketplaces.
+                type: object
+                properties:
+                  ports:
+                    description: TCP ports of marketplaces that spec.networkPolicy lets the servers reach
+                      at any address, beside 443.
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    items:
+                      maximum: 65535
+                      minimum: 1
+                      type: integer
+                  proxy:
+                    maxLength: 300
+                    pattern: ^https?://([A-Za-z0-9.-]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?/?$
+                    type: string
+                    description: URL of an HTTP proxy, without a password. The chart's allowed.proxies
+                      must list it.
+                  noProxy:
+                    description: Hosts and domains that are reached directly, beside the cluster's Services.
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    items:
+                      maxLength: 253
+                      pattern: ^[A-Za-z0-9.:/-]+$
+                      type: string
+                  caSecretRef:
+                    description: Secret whose key ca.crt holds CAs to trust beside the image's. allowed.secrets
+                      must list it.
+                    required:
+                    - name
+                    type: object
+                    properties:
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
               networkPolicy:
                 description: Who may reach the servers.
                 type: object

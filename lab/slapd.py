@@ -1,4 +1,4 @@
-"""A private OpenLDAP server on loopback, with LDAPS, StartTLS and memberOf."""
+"""A private OpenLDAP server, with LDAPS, StartTLS and memberOf."""
 
 from __future__ import annotations
 
@@ -37,13 +37,13 @@ overlay memberof
 """
 _CERTIFY = (
     "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=slapd"
-    " -addext subjectAltName=IP:127.0.0.1 -keyout tls.key -out tls.crt"
+    " -addext subjectAltName=IP:{address} -keyout tls.key -out tls.crt"
 )
 
 
 @dataclass(frozen=True)
 class Slapd:
-    """A running server. Its self-signed certificate is valid for 127.0.0.1 only."""
+    """A running server. Its self-signed certificate is valid for its address only."""
 
     process: subprocess.Popen[bytes]
     port: int
@@ -52,22 +52,24 @@ class Slapd:
 
 
 @contextmanager
-def running(folder: Path) -> Iterator[Slapd]:
+def running(folder: Path, address: str = "127.0.0.1") -> Iterator[Slapd]:
     """Run a server with an empty database in a new folder."""
     folder.mkdir()
     (folder / "slapd.conf").write_text(_CONFIG)
-    subprocess.run(_CERTIFY.split(), cwd=folder, check=True, capture_output=True)
+    subprocess.run(
+        _CERTIFY.format(address=address).split(), cwd=folder, check=True, capture_output=True
+    )
     port, tls_port = free_ports(2)
-    urls = f"ldap://127.0.0.1:{port} ldaps://127.0.0.1:{tls_port}"
+    urls = f"ldap://{address}:{port} ldaps://{address}:{tls_port}"
     command = [PROGRAM or "slapd", "-d", "none", "-f", "slapd.conf", "-h", urls]
     with subprocess.Popen(command, cwd=folder) as process:
         try:
-            wait_until(lambda: _listens(port), "slapd listens", 20)
+            wait_until(lambda: _listens(address, port), "slapd listens", 20)
             yield Slapd(process, port, tls_port, folder / "tls.crt")
         finally:
             process.kill()
 
 
-def _listens(port: int) -> bool:
+def _listens(address: str, port: int) -> bool:
     with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
+        return probe.connect_ex((address, port)) == 0

@@ -189,7 +189,7 @@ SLOW = (
         ),
         "S3 server",
     ),
-    _on_kind("kind-features", ("tests/e2e/",), "Prometheus", "host lab", "cert-manager"),
+    _on_kind("kind-features", ("tests/e2e/",), "OpenLDAP", "Prometheus", "host lab", "cert-manager"),
 )
 
 PARTS = {part.name: part for part in (*QUICK, *SLOW)}

@@ -45,6 +45,8 @@ allowed:
   buckets: []
   # allowed.databases: MySQL servers that zones may import from, as <host>:<port>.
   databases: []
+  # allowed.proxies: URLs of HTTP proxies, which see what the servers send to S3 and to marketplaces.
+  proxies: []
   # allowed.issuers: issuers of cert-manager, as Issuer/<name> or ClusterIssuer/<name>.
   issuers: []
   # allowed.certificateNames: DNS names and IP addresses in certificates of these issuers, beside the zone's own Services.

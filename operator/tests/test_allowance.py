@@ -35,6 +35,7 @@ NAMED = {
     "configMaps": {"hooks": {"configMapRef": {"name": "scripts"}}},
     "buckets": {"backup": {"storage": {"s3": S3}}},
     "databases": {"bootstrap": {"import": MYSQL}},
+    "proxies": {"outbound": {"proxy": "http://proxy:3128"}},
     "issuers": {"tls": {"enabled": True, "issuerRef": {"kind": "ClusterIssuer", "name": "public"}}},
     "certificateNames": {
         "tls": {"enabled": True, "issuerRef": {"name": "own"}, "dnsNames": ["www.example.org"]}
@@ -143,6 +144,7 @@ def test_no_field_that_names_something_is_forgotten():
         "spec.credentialsSecretRef",
         "spec.hooks.configMapRef",
         "spec.ldap.secretRef",
+        "spec.outbound.caSecretRef",
         "spec.bootstrap.import.oneKeySecretRef",
         "spec.bootstrap.import.onedConfSecretRef",
         "spec.bootstrap.import.mysql.passwordSecretRef",

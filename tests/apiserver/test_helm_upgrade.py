@@ -54,6 +54,7 @@ SPECS: dict[str, dict[str, Any]] = {
         "endpoint": {"type": "LoadBalancer", "loadBalancerIP": "192.0.2.2"},
         "scheduling": {"tolerations": [{"operator": "Exists"}]},
         "backup": {"storage": {"s3": {"bucket": "new", "credentialsSecretRef": {"name": "aws"}}}},
+        "outbound": {"proxy": "http://[2001:db8::4]:3128", "caSecretRef": {"name": "web-ca"}},
         "console": {
             "ingress": {
                 "host": "cloud.example.org",

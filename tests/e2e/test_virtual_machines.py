@@ -1,8 +1,12 @@
-"""The leader's pod is deleted while VMs are created on real hypervisors: each runs exactly once."""
+"""VMs on real hypervisors: each runs exactly once although the leader's pod is deleted, and uploads
+and tunnels pass through the pods.
+"""
 
 from __future__ import annotations
 
 import os
+import random
+import socket
 import subprocess
 import sys
 from collections import Counter
@@ -17,9 +21,10 @@ import pytest
 import timeouts
 
 from lab.cloudlab import gates
-from lab.cloudlab.cloud import Cloud, settle, vm_template
+from lab.cloudlab.cloud import NAME, Cloud, settle, vm_template
 from lab.hostlab import guests
 from lab.hostlab.lab import temporary
+from lab.processes import free_ports
 from oned.cli.client import Client
 
 pytestmark = [timeouts.limit(600), pytest.mark.alone]
@@ -48,10 +53,10 @@ def create_and_kill(zone: onezones.Zone, cloud: Cloud, folder: Path) -> list[int
     zone.wait_until_routed_to(leader)
     term = zone.route().term
     command = [BIN / "onevm", "create", folder / "vm", "--multiple", str(VMS // KILLS)]
-    login = {"ONE_XMLRPC": cloud.client.endpoint, "ONE_AUTH": str(folder / "one_auth")}
+    environment = client_environment(cloud, folder)
     with ExitStack() as closed:
         with gates.hold_all(cloud.lab):
-            output = subprocess.check_output(command, env=os.environ | login, text=True)
+            output = subprocess.check_output(command, env=environment, text=True)
             vms = [int(line.split()[-1]) for line in output.splitlines()]
             places = cycle(product(("boot", "prepare"), gates.Moment))
             held = [
@@ -71,9 +76,41 @@ def create_and_kill(zone: onezones.Zone, cloud: Cloud, folder: Path) -> list[int
 
 def test_each_vm_runs_exactly_once(zone: onezones.Zone, cloud: Cloud, tmp_path: Path) -> None:
     (tmp_path / "vm").write_text(vm_template(cloud.import_image("tiny", guests.tiny())))
-    (tmp_path / "one_auth").write_text(cloud.client.session)
     vms = [vm for _ in range(KILLS) for vm in create_and_kill(zone, cloud, tmp_path)]
     runs = cloud.lab.runs()
     assert Counter(run.domain for run in runs) == {f"one-{vm}": 1 for vm in vms}
     assert sum(run.is_running for run in runs) == VMS
     assert len({cloud.address(vm) for vm in vms}) == VMS
+
+
+def client_environment(cloud: Cloud, folder: Path) -> dict[str, str]:
+    (folder / "one_auth").write_text(cloud.client.session)
+    return os.environ | {"ONE_XMLRPC": cloud.client.endpoint, "ONE_AUTH": str(folder / "one_auth")}
+
+
+def test_an_upload_is_larger_than_a_pods_scratch_space(cloud: Cloud, tmp_path: Path) -> None:
+    data = b"boot" + random.Random(0).randbytes((80 << 20) - 4)
+    (tmp_path / "disk").write_bytes(data)
+    command = [BIN / "oneimage", "create", "--name=disk", "--path", tmp_path / "disk", "-d", NAME]
+    output = subprocess.check_output(command, env=client_environment(cloud, tmp_path), text=True)
+    image = int(output.split("ID: ")[1])
+    settle(lambda: cloud.info("image", image).findtext("STATE") != "1")
+    assert cloud.image_file(image).read_bytes() == data
+
+
+def test_a_tunnel_reaches_the_screen(cloud: Cloud, tmp_path: Path) -> None:
+    template = vm_template(cloud.import_image("tiny", guests.tiny()))
+    vm = cloud.deploy(f"{template}\nGRAPHICS = [TYPE = VNC]", cloud.lab.hosts[0])
+    cloud.wait_for_boot(vm)
+    (port,) = free_ports(1)
+    command = [BIN / "onevm", "vnc", str(vm), "--local-port", str(port)]
+    environment = client_environment(cloud, tmp_path)
+    with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE) as process:
+        try:
+            assert process.stdout is not None
+            assert b"Listening" in process.stdout.readline()
+            with socket.create_connection(("127.0.0.1", port), 60) as viewer:
+                viewer.sendall(viewer.recv(12, socket.MSG_WAITALL))
+                assert viewer.recv(2) == b"\1\1"  # one security type: none
+        finally:
+            process.kill()

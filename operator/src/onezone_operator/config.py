@@ -50,6 +50,9 @@ class Allowed(BaseModel):
     databases: Patterns = ()
     """MySQL servers that zones may import from, as host:port."""
 
+    proxies: Patterns = ()
+    """URLs of HTTP proxies. A proxy sees what the servers send to S3 and to marketplaces."""
+
     issuers: Patterns = ()
     """Issuers of cert-manager, as Issuer/name or ClusterIssuer/name."""
 

@@ -19,6 +19,7 @@ from onezone_operator.models.hooks import Events, Hooks
 from onezone_operator.models.ldap import Ldap
 from onezone_operator.models.networkpolicy import NetworkPolicy
 from onezone_operator.models.onegate import OneGate
+from onezone_operator.models.outbound import Outbound
 from onezone_operator.models.raft import RaftSettings
 from onezone_operator.models.scheduling import Amounts, Resources, Scheduling
 from onezone_operator.models.status import OneZoneStatus
@@ -124,6 +125,9 @@ class OneZoneSpec(Model):
 
     one_gate: OneGate | None = None
     """Serve OneGate on port 5030, which CONTEXT/TOKEN needs."""
+
+    outbound: Outbound = Field(default_factory=Outbound)
+    """How the servers reach marketplaces."""
 
     network_policy: NetworkPolicy = Field(default_factory=NetworkPolicy)
     """Who may reach the servers."""

@@ -99,6 +99,7 @@ def _uses(spec: OneZoneSpec, default_image: str) -> Iterator[Use]:
         yield Use("spec.ldap.secretRef", spec.ldap.secret_ref.name, "secrets")
     if spec.hooks.config_map_ref is not None:
         yield Use("spec.hooks.configMapRef", spec.hooks.config_map_ref.name, "config_maps")
+    yield from _outbound_uses(spec)
     yield from _tls_uses(spec)
     yield from _endpoint_uses(spec)
     yield from _console_uses(spec)
@@ -161,6 +162,13 @@ def _import_uses(source: ImportSource) -> Iterator[Use]:
         yield from _storage_uses(f"{path}.storage", source.storage)
     if source.mysql is not None:
         yield Use(f"{path}.mysql", source.mysql.address, "databases")
+
+
+def _outbound_uses(spec: OneZoneSpec) -> Iterator[Use]:
+    if spec.outbound.proxy is not None:
+        yield Use("spec.outbound.proxy", spec.outbound.proxy, "proxies")
+    if spec.outbound.ca_secret_ref is not None:
+        yield Use("spec.outbound.caSecretRef", spec.outbound.ca_secret_ref.name, "secrets")
 
 
 def _console_uses(spec: OneZoneSpec) -> Iterator[Use]:

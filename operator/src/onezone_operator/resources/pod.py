@@ -20,6 +20,7 @@ from onezone_operator.resources.importing import (
     build_import_container,
     build_import_volumes,
 )
+from onezone_operator.resources.outbound import build_outbound_access
 from onezone_operator.resources.services import service_account_name
 from onezone_operator.resources.storages import Access, build_access_to
 from onezone_operator.resources.tls import api_secret_name
@@ -55,7 +56,11 @@ def build_pod_template(
         "terminationGracePeriodSeconds": GRACE_SECONDS,
         "initContainers": [_preparation(zone, access)],
         "containers": [_container(zone)],
-        "volumes": [*_volumes(zone), *access.volumes],
+        "volumes": [
+            *_volumes(zone),
+            *build_outbound_access(zone.spec.outbound).volumes,
+            *access.volumes,
+        ],
     }
     if import_digest and (source := zone.pending_import) is not None:
         spec["initContainers"][0]["volumeMounts"].append(SCRATCH_MOUNT)
@@ -93,6 +98,7 @@ def _spread(zone: OneZone) -> dict[str, Any]:
 
 
 def _container(zone: OneZone) -> dict[str, Any]:
+    outbound = build_outbound_access(zone.spec.outbound)
     onegate = {"name": "onegate", "containerPort": naming.ONEGATE_PORT, "protocol": "TCP"}
     events = {"name": "events", "containerPort": naming.EVENTS_PORT, "protocol": "TCP"}
     return {
@@ -100,7 +106,11 @@ def _container(zone: OneZone) -> dict[str, Any]:
         "image": zone.spec.image,
         "imagePullPolicy": zone.spec.image_pull_policy,
         "command": ["oned", "serve", "-c", f"/etc/one/{naming.CONFIG_KEY}"],
-        "env": [*_environment(zone), {"name": "ONED_SSH_DIR", "value": naming.SSH_DIRECTORY}],
+        "env": [
+            *_environment(zone),
+            {"name": "ONED_SSH_DIR", "value": naming.SSH_DIRECTORY},
+            *outbound.environment,
+        ],
         "ports": [
             {"name": "api", "containerPort": naming.API_PORT, "protocol": "TCP"},
             {"name": "peer", "containerPort": naming.PEER_PORT, "protocol": "TCP"},
@@ -119,6 +129,7 @@ def _container(zone: OneZone) -> dict[str, Any]:
             *_tls_mounts(zone),
             *_hook_mounts(zone),
             *_ldap_mounts(zone),
+            *outbound.mounts,
             {"name": "ssh", "mountPath": naming.SSH_DIRECTORY, "readOnly": True},
             {
                 "name": "token",

@@ -10,7 +10,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from onezone_operator import naming
-from onezone_operator.models.backups import BackupStorage, S3Storage
+from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.networkpolicy import LabelSelector, NetworkPeer
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
@@ -26,7 +26,7 @@ _DNS_PORTS = (53, 5353)
 _KUBERNETES_PORTS = (443, 6443)
 """Of the API server, which no selector can name: it runs on nodes, or outside of the cluster."""
 _SSH_PORT = 22
-_STORE_PORTS = {"http": 80, "https": 443}
+_DEFAULT_PORTS = {"http": 80, "https": 443}
 _NAMESPACE_LABEL = "kubernetes.io/metadata.name"
 
 _OPERATOR_LABELS = {
@@ -73,6 +73,7 @@ def build_policies(
             *_to_stores(restored_from),
             *_to_import(zone),
             *_from_hooks(zone),
+            *_to_marketplaces(zone),
             *([_rule(tuple(zone.spec.ldap.ports))] if zone.spec.ldap else []),
         ],
     }
@@ -131,6 +132,12 @@ def _to_import(zone: OneZone) -> list[dict[str, Any]]:
     return _to_stores([source.storage] if source.storage else [])
 
 
+def _to_marketplaces(zone: OneZone) -> list[dict[str, Any]]:
+    outbound = zone.spec.outbound
+    ports = {*outbound.ports, *([_url_port(outbound.proxy)] if outbound.proxy else [])}
+    return [_rule(tuple(sorted(ports)))] if ports else []
+
+
 def _from_hooks(zone: OneZone) -> list[dict[str, Any]]:
     ports = tuple(zone.spec.network_policy.hook_ports)
     return [_rule(ports)] if ports and zone.spec.hooks.config_map_ref else []
@@ -169,17 +176,17 @@ def _dns() -> dict[str, Any]:
 
 def _to_stores(storages: Sequence[BackupStorage]) -> list[dict[str, Any]]:
     """S3 by its port: where its names lead is not known. Claims need no network of the pod's."""
-    ports = {_store_port(each.s3) for each in storages if each.s3 is not None}
+    ports = {_url_port(each.s3.endpoint or "https://") for each in storages if each.s3 is not None}
     return [_rule(tuple(sorted(ports)))] if ports else []
 
 
-def _store_port(store: S3Storage) -> int:
-    url = urlsplit(store.endpoint or "https://")
+def _url_port(text: str) -> int:
+    url = urlsplit(text)
     try:
         port = url.port
     except ValueError:  # no Job gets there either, and says so
         port = None
-    return port or _STORE_PORTS[url.scheme]
+    return port or _DEFAULT_PORTS[url.scheme]
 
 
 def _rule(
