@@ -74,7 +74,7 @@ class Monitor:
 
     def follow_datastore(self, oid: int, datastore: Datastore | None) -> None:
         """A datastore was written, or deleted. It is measured when its settings have changed."""
-        if datastore is None or not datastore.has_own_space:
+        if datastore is None or datastore.read_only or not datastore.has_own_space:
             self._measured.pop(oid, None)
             del self._turns[oid]
             self._tasks.cancel(("datastore", oid))

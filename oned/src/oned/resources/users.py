@@ -7,7 +7,13 @@ from oned.model.access.permissions import Right
 from oned.model.accounts import delegation, disclosure, preferences
 from oned.model.accounts import quotas as quota_state
 from oned.model.accounts.groups import Group
-from oned.model.accounts.users import CORE_DRIVER, LDAP_DRIVER, User, stored_password
+from oned.model.accounts.users import (
+    CORE_DRIVER,
+    LDAP_DRIVER,
+    WORKING_DRIVERS,
+    User,
+    stored_password,
+)
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft, save
@@ -147,7 +153,7 @@ def _note_login(user: User) -> None:
 
     Such users are not refused, since they can log in with a token or through a service.
     """
-    if user.driver in {CORE_DRIVER, LDAP_DRIVER, "server_cipher", "public"}:
+    if user.driver in WORKING_DRIVERS:
         user.template.remove(_AUTH_WARNING)
     else:
         user.template.set(

@@ -136,6 +136,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     ),
     "secgroup_vms": ("vm", "group_id"),
     "shared_leases": ("network_id", "range_id", "address_index", "holder", "nics"),
+    "showback_imported": ("month", "vm", "uid", "gid", "body"),
     "showback_months": ("oid", "cutoff", "cpu_cost", "memory_cost", "disk_cost", "only_running"),
     "vdc_grants": (
         "group_id",
@@ -236,6 +237,7 @@ LEVELS: dict[str, int] = {
     "scheduled_actions": 4,
     "secgroup_vms": 4,
     "shared_leases": 4,
+    "showback_imported": 4,
     "showback_months": 4,
     "vdc_grants": 4,
     "vlan_claims": 4,
@@ -266,6 +268,7 @@ KEY_WIDTHS: dict[str, int] = {
     "scheduled_actions": 2,
     "secgroup_vms": 2,
     "shared_leases": 4,
+    "showback_imported": 2,
     "vdc_grants": 6,
     "vlan_claims": 2,
     "vmgroup_members": 2,
@@ -772,6 +775,15 @@ CREATE: tuple[str, ...] = (
     holder INTEGER NOT NULL,
     nics INTEGER NOT NULL,
     PRIMARY KEY (network_id, range_id, address_index, holder)
+)
+ WITHOUT ROWID""",
+    """CREATE TABLE IF NOT EXISTS showback_imported (
+    month INTEGER NOT NULL,
+    vm INTEGER NOT NULL,
+    uid INTEGER NOT NULL,
+    gid INTEGER NOT NULL,
+    body TEXT NOT NULL,
+    PRIMARY KEY (month, vm)
 )
  WITHOUT ROWID""",
     """CREATE TABLE IF NOT EXISTS showback_months (
@@ -1527,6 +1539,14 @@ MYSQL: tuple[str, ...] = (
     holder BIGINT NOT NULL,
     nics BIGINT NOT NULL,
     PRIMARY KEY (network_id, range_id, address_index, holder)
+)""",
+    """CREATE TABLE IF NOT EXISTS showback_imported (
+    month BIGINT NOT NULL,
+    vm BIGINT NOT NULL,
+    uid BIGINT NOT NULL,
+    gid BIGINT NOT NULL,
+    body LONGTEXT NOT NULL,
+    PRIMARY KEY (month, vm)
 )""",
     """CREATE TABLE IF NOT EXISTS showback_months (
     oid BIGINT NOT NULL,

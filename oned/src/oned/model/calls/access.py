@@ -26,6 +26,7 @@ class AccessCheck(Struct, frozen=True):
 
     Attributes:
         target: the object, or no more than its header where that is enough to decide.
+        read_only: why an import has kept the object read-only, which only its deletion ignores.
     """
 
     right: Right
@@ -36,6 +37,7 @@ class AccessCheck(Struct, frozen=True):
     permissions: Permissions = Permissions(0)
     blocked: bool = False
     target: PoolObject | Header | None = None
+    read_only: str = ""
 
     def __str__(self) -> str:
         where = f" [{self.oid}]" if self.oid >= 0 else ""
@@ -55,6 +57,7 @@ def needs(
         target.permissions,
         blocked=lock and target.lock is not None and target.lock.blocks(right),
         target=target,
+        read_only=target.read_only if lock else "",
     )
 
 
@@ -62,8 +65,12 @@ def create(kind: Kind) -> AccessCheck:
     return AccessCheck(Right.CREATE, kind.type)
 
 
-def refusal(caller: Caller, check: AccessCheck, rules: Rules) -> str:
+def refusal(caller: Caller, check: AccessCheck, rules: Rules, *, is_removal: bool = False) -> str:
     """Why ``caller`` does not have a right; empty when it does."""
+    if check.read_only and not is_removal:
+        return refusal(caller, check, rules, is_removal=True) or (
+            f"{check.type.name} [{check.oid}] was imported read-only: {check.read_only}"
+        )
     if check.blocked:
         if caller.is_admin:
             return f"{check.type.name} is locked. [{check.oid}]"

@@ -27,6 +27,9 @@ from oned.raft.types import Configuration, Follower, RaftStatus, ServerId
 
 T = TypeVar("T", bound=PoolObject)
 
+_REMOVALS = (".delete", "one.vm.recover")
+"""The methods that may be given an object which was imported read-only."""
+
 
 class Servers(Protocol):
     """This server's view of the zone's members."""
@@ -205,8 +208,12 @@ class Call:
         Raises:
             Failure: AUTHORIZATION, naming each right that is missing.
         """
-        rules = self.rules
-        missing = [text for check in wanted if (text := access.refusal(self.caller, check, rules))]
+        rules, is_removal = self.rules, self.method.endswith(_REMOVALS)
+        missing = [
+            text
+            for check in wanted
+            if (text := access.refusal(self.caller, check, rules, is_removal=is_removal))
+        ]
         if missing:
             raise unauthorized(self.caller.uid, "; ".join(missing))
 

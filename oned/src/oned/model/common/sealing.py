@@ -80,7 +80,12 @@ def seal(draft: Draft, kind: Kind, new: Template, *, old: Template) -> None:
         )
     encryption.seal(new, paths, cipher)
     if mark is None or not is_right:
-        draft.put(attributes.ROWS, attributes.Attribute(_MARK, cipher.seal(_MARKED)))
+        draft.put(attributes.ROWS, key_mark(cipher))
+
+
+def key_mark(cipher: AttributeCipher) -> attributes.Attribute:
+    """Build the row by which servers recognize the zone's key."""
+    return attributes.Attribute(_MARK, cipher.seal(_MARKED))
 
 
 def shown(call: Call, model: type[T], body: str, *, clear: bool = False) -> str:

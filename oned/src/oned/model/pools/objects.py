@@ -13,6 +13,7 @@ from typing import Any, ClassVar, Self
 
 from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import OWNER_MANAGES, Lock, Permissions
+from oned.model.pools import xml
 from oned.model.pools.elements import Element
 from oned.model.pools.plain_bodies import PlainBodies
 from oned.model.pools.reference_sets import ReferenceSet
@@ -24,6 +25,9 @@ from oned.template import Template
 
 NO_OID = -1
 """Of an object that has not been inserted yet."""
+
+READ_ONLY = "READ_ONLY"
+"""The element that says why an imported object is kept, but cannot be used or changed."""
 
 MODELS: dict[ObjectType, type[PoolObject]] = {}
 """Every model that was imported; ``oned.resources.catalogue`` imports all."""
@@ -127,6 +131,7 @@ class Header:
     lock: Lock | None = None
     cluster_ids: frozenset[int] = frozenset()
     is_private: bool = False
+    read_only: str = ""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -168,6 +173,17 @@ class PoolObject:
     def is_private(self) -> bool:
         """Whether access rules on all objects, or on those of a cluster, leave it out."""
         return False
+
+    @property
+    def read_only(self) -> str:
+        """Why an import has kept it read-only; empty for all other objects."""
+        if not self.unknown_xml:
+            return ""
+        return Body(f"<BODY>{self.unknown_xml}</BODY>").text(READ_ONLY)
+
+    def make_read_only(self, reason: str) -> None:
+        if not self.read_only:
+            self.unknown_xml += f"<{READ_ONLY}>{xml.escape(reason)}</{READ_ONLY}>"
 
     @classmethod
     def first(cls) -> tuple[Self, ...]:

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from contextlib import closing
 from dataclasses import replace
 from typing import Any
 
@@ -101,6 +102,16 @@ class Selection:
                     yield run
                     run, size = [], 0
             yield run
+
+    def imported_bills(self, month: int) -> Iterator[str]:
+        """Yield the matching bills of a month that an import has brought."""
+        matching = (
+            "SELECT body FROM showback_imported WHERE month = ?"
+            f" AND ({self._filter.sql or 1}) AND ({self._visible.sql or 1}) ORDER BY vm"
+        )
+        values = month, *self._filter.parameters, *self._visible.parameters
+        with closing(self._reader.scan(matching, values)) as found:
+            yield from (str(body) for (body,) in found)
 
     def _candidates(self, start: int, end: int) -> Iterator[list[int]]:
         owner = f"uid = {self._uid} AND" if self._uid >= 0 else ""

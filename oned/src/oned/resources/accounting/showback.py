@@ -18,6 +18,7 @@ from oned.model.calls.failures import unauthorized, wrong_parameter
 from oned.model.calls.registry import Registry, integer
 from oned.model.common.lists import Parts, Stream
 from oned.model.pools import xml
+from oned.model.tables import rows
 from oned.model.tables.table import Table
 from oned.resources.accounting import records
 from oned.resources.accounting.records import NO_LIMIT, Selection
@@ -49,6 +50,21 @@ class Month(NamedTuple):
 
 
 CALCULATED = Table("showback_months", Month, level=LEDGER.level)
+
+
+class ImportedBill(NamedTuple):
+    """A bill that OpenNebula calculated. It is shown until its month is calculated here."""
+
+    month: int
+    vm: int
+    uid: int
+    gid: int
+    body: str
+
+
+IMPORTED = Table("showback_imported", ImportedBill, key=2, level=LEDGER.level)
+
+_IMPORTED_MONTHS = rows.loose(IMPORTED.name, "SELECT DISTINCT month FROM showback_imported")
 
 
 def register(registry: Registry) -> None:
@@ -88,9 +104,13 @@ def _showback(call: Call, flag: int, *period: int) -> Stream:
     wanted, selection = _months(*period), Selection(call, flag)
 
     def parts() -> Parts:
-        for month in CALCULATED.find(call.reader):
-            if month.oid in wanted:
-                yield from _bills(selection, month)
+        calculated = {month.oid: month for month in CALCULATED.find(call.reader)}
+        imported = {int(oid or 0) for (oid,) in call.reader.rows(*_IMPORTED_MONTHS())}
+        for oid in sorted(it for it in imported | calculated.keys() if it in wanted):
+            if oid in calculated:
+                yield from _bills(selection, calculated[oid])
+            else:
+                yield from selection.imported_bills(oid)
 
     return Stream("SHOWBACK_RECORDS", parts)
 

@@ -97,7 +97,7 @@ class Datastore(Member):
 
     @property
     def backend(self) -> Backend:
-        return LOCAL if self.is_backup else BY_TM_MAD[self.tm_mad]
+        return LOCAL if self.is_backup or self.read_only else BY_TM_MAD[self.tm_mad]
 
     @property
     def has_own_space(self) -> bool:

@@ -32,6 +32,8 @@ class Hook(PoolObject):
     def trigger(self) -> str:
         """A method's name, or ``RESOURCE/STATE/LCM_STATE``."""
         get = self.template.get
+        if self.read_only:
+            return ""
         if self.type == API:
             return get("CALL")
         return f"{get('RESOURCE')}/{get('STATE')}/{get('LCM_STATE')}"

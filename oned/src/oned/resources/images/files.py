@@ -86,7 +86,7 @@ def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
     call = draft.call
     found = call.load_authorized(Image, oid, Right.ADMIN if force else Right.MANAGE)
     _check_unused(found, force=force or uploads.waiting_order(call, found) is not None)
-    if _is_registered(found) or (force and found.state == State.DELETE):
+    if found.read_only or _is_registered(found) or (force and found.state == State.DELETE):
         _drop(draft, draft.edit(Image, oid))  # a file that was given as SOURCE is not ours
     elif found.state != State.DELETE:
         # Only the host that copies can cancel the copy.

@@ -98,7 +98,7 @@ def apply(draft: Draft, network: Network, preset: Template | None = None) -> Non
     check_size(network)
     links = by_range(network)
     for link in links.values():
-        _check(link)
+        check(link)
     before = by_range(former) if former else {}
     if call.has(Level.OPERATIONS) and not network.is_reservation:
         offered = [preset, *preset.vectors("AR")] if preset else []
@@ -149,7 +149,8 @@ def _default_bridge(call: Call, network: Network) -> str:
     return f"onebr{network.oid}"
 
 
-def _check(link: Link) -> None:
+def check(link: Link) -> None:
+    """Refuse a link that its driver cannot create."""
     name, driver = link["VN_MAD"], DRIVERS[link["VN_MAD"]]
     if driver.uplink and "PHYDEV" not in link:
         raise internal_error(f"PHYDEV is mandatory for driver {name}")

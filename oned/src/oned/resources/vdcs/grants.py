@@ -53,7 +53,8 @@ def _rights(config: Config, kind: ObjectType) -> dict[ObjectType, str]:
     return {kind: (given.host, given.network, given.datastore)[types.index(kind)]}
 
 
-def _wanted(config: Config, vdc: Vdc, gid: int) -> Iterator[Grant]:
+def wanted(config: Config, vdc: Vdc, gid: int) -> Iterator[Grant]:
+    """Yield the rules that a VDC gives one of its groups."""
     for kind in MEMBERS:
         selector = CLUSTER if kind is ObjectType.CLUSTER else INDIVIDUAL
         for member in sorted(vdc.members(kind)):
@@ -71,8 +72,8 @@ def update(draft: Draft, vdc: Vdc, gids: Iterable[int]) -> None:
         is_member, held = gid in vdc.groups, GRANTS.find(call.reader, group_id=gid)
         kept = {it for it in held if it.vdc_id != vdc.oid or (is_member and it.reason() in reasons)}
         known = {it.reason() for it in kept}
-        wanted = _wanted(call.config, vdc, gid) if is_member else ()
-        added = [it for it in wanted if it.reason() not in known]
+        due = wanted(call.config, vdc, gid) if is_member else ()
+        added = [it for it in due if it.reason() not in known]
         for grant in added:
             draft.put(GRANTS, grant, is_new=True)
         acls.add_missing(draft, dict.fromkeys(it.rule() for it in added))
@@ -109,7 +110,7 @@ def _default(config: Config) -> Vdc:
 
 def group_rules(config: Config, gid: int) -> list[Rule]:
     """Return the rules that the default VDC gives a group, until that VDC is changed."""
-    return [each.rule() for each in _wanted(config, _default(config), gid)]
+    return [each.rule() for each in wanted(config, _default(config), gid)]
 
 
 def first_rows(
@@ -119,7 +120,7 @@ def first_rows(
     vdc = _default(config)
     yield vdc.insert()
     for gid in gids:
-        grants = list(_wanted(config, vdc, gid))
+        grants = list(wanted(config, vdc, gid))
         if all(exists(each.rule()) for each in grants):
             yield REFERENCES.insert(Reference(GROUPS, DEFAULT, gid))
             yield from map(GRANTS.insert, grants)

@@ -151,7 +151,11 @@ def _records(vm: Vm, use: str) -> list[Vector]:
 
 
 def _record(call: Call, image: Image, use: str) -> Vector:
-    clusters = call.view(Datastore, image.datastore_id).clusters
+    return build_record(image, use, call.view(Datastore, image.datastore_id).clusters)
+
+
+def build_record(image: Image, use: str, clusters: set[int]) -> Vector:
+    """Build the FILE_IMAGE of an image whose datastore is in these clusters."""
     return Vector(
         {
             "USE": use,

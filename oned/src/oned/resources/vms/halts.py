@@ -31,7 +31,7 @@ def suspects(call: Call, host_id: int, report: Report) -> list[int]:
 def compare(call: Call, oid: int, host_id: int, report: Report) -> None:
     """Record that a domain has halted, or that it no longer is."""
     vm = call.load(Vm, oid)
-    if not vm.lifecycle_state.is_on_host or vm.current_history.hid != host_id:
+    if vm.read_only or not vm.lifecycle_state.is_on_host or vm.current_history.hid != host_id:
         return
     machine = work.machine(call, vm)
     exists = (report["domains"] or {}).get(machine["domain"]) == machine["uuid"]

@@ -16,7 +16,7 @@ from oned.template import Template
 OPEN_SCALE = 40
 NEVER = 2**OPEN_SCALE
 
-_KEPT = (
+KEPT = (
     *("CPU", "CPU_COST", "DISK", "DISK_COST", "MEMORY", "MEMORY_COST", "NIC", "NIC_ALIAS", "PCI"),
     *("TEMPLATE_ID", "VCPU", "VMID"),
 )
@@ -83,19 +83,23 @@ def close(draft: Draft, record: HistoryRecord) -> None:
         return
     row = draft.get(LEDGER, series.key(record.oid, record.seq))
     if row is None or not row.etime:
-        vm = call.view(Vm, record.oid)
-        closed = opened(vm, record)._replace(
-            scale=max(record.etime - record.stime, 0).bit_length(),
-            etime=record.etime,
-            traffic=traffic(call, record) or (row.traffic if row else ""),
-            summary=summarize(replace(vm, record=record)).body(),
-        )
-        draft.put(LEDGER, closed)
+        counters = traffic(call, record) or (row.traffic if row else "")
+        draft.put(LEDGER, closed(call.view(Vm, record.oid), record, counters))
+
+
+def closed(vm: Vm, record: HistoryRecord, counters: str) -> Account:
+    """Build the row of an ended record, from the VM as it was then."""
+    return opened(vm, record)._replace(
+        scale=max(record.etime - record.stime, 0).bit_length(),
+        etime=record.etime,
+        traffic=counters,
+        summary=summarize(replace(vm, record=record)).body(),
+    )
 
 
 def summarize(vm: Vm) -> Vm:
     """Copy a VM without its context and custom attributes, which may be large or confidential."""
-    return replace(vm, spec=_only(vm.spec, _KEPT), template=_only(vm.template, ("LABELS",)))
+    return replace(vm, spec=_only(vm.spec, KEPT), template=_only(vm.template, ("LABELS",)))
 
 
 def traffic(call: Call, record: HistoryRecord) -> str:

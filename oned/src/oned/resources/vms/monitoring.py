@@ -36,7 +36,7 @@ def suspects(call: Call, host_id: int, report: Report | None) -> list[int]:
 def compare(call: Call, oid: int, host_id: int, report: Report | None) -> None:
     """Mark a VM as unknown, or have its host inspect it."""
     vm = call.load(Vm, oid)
-    if not vm.lifecycle_state.is_on_host or vm.current_history.hid != host_id:
+    if vm.read_only or not vm.lifecycle_state.is_on_host or vm.current_history.hid != host_id:
         return
     machine = work.machine(call, vm)
     if not _differs(vm.lifecycle_state, report, machine["domain"], machine["uuid"]):

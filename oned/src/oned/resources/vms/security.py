@@ -57,6 +57,8 @@ def group_ids(vm: Vm) -> set[int]:
 
 def ports(vm: Vm) -> str:
     """Return the body of the VM's ``Ports`` rows; empty if it has no filtered NIC."""
+    if vm.read_only:  # Its host keeps the rules that OpenNebula gave it.
+        return ""
     filtered = filter(filtering.is_filtered, vm.spec.vectors("NIC"))
     found = {nic["TARGET"]: _port(vm, nic) for nic in filtered}
     return json.dumps(found, separators=(",", ":")) if found else ""

@@ -30,7 +30,7 @@ def port_of(vm: Vm) -> int | None:
 
 
 def is_free(call: Call, host: int, port: int) -> bool:
-    return attributes.read(call.reader, _row(host, port)) is None
+    return attributes.read(call.reader, row_name(host, port)) is None
 
 
 def show(vm: Vm, port: int) -> None:
@@ -71,18 +71,18 @@ def assign_next(draft: Draft, vm: Vm) -> int | None:
 
 
 def release(draft: Draft, host: int, port: int) -> None:
-    draft.delete(attributes.ROWS, _row(host, port))
+    draft.delete(attributes.ROWS, row_name(host, port))
 
 
 def was_requested(draft: Draft, vm: Vm, port: int) -> bool:
-    holder = draft.get(attributes.ROWS, _row(vm.current_history.hid, port))
+    holder = draft.get(attributes.ROWS, row_name(vm.current_history.hid, port))
     return holder is not None and holder.body.endswith(_REQUESTED)
 
 
 def _take_requested(draft: Draft, vm: Vm, host: int, port: int) -> int:
     if _is_reserved(draft.call, port):
         raise action_error(f"Requested VNC port {port} is reserved by VNC_PORTS in oned.conf")
-    if draft.get(attributes.ROWS, _row(host, port)):
+    if draft.get(attributes.ROWS, row_name(host, port)):
         raise action_error("Requested VNC port already assigned to a VM")
     return _take(draft, vm, host, port, _REQUESTED)
 
@@ -94,7 +94,7 @@ def _take_any(draft: Draft, vm: Vm, host: int, first: int) -> int:
 
 
 def _take(draft: Draft, vm: Vm, host: int, port: int, note: str = "") -> int:
-    draft.put(attributes.ROWS, attributes.Attribute(_row(host, port), f"{vm.oid}{note}"))
+    draft.put(attributes.ROWS, attributes.Attribute(row_name(host, port), f"{vm.oid}{note}"))
     return port
 
 
@@ -106,12 +106,12 @@ def _search(draft: Draft, host: int, first: int) -> int | None:
     taken: set[object] = set()
     for step in range(count):
         port = start + (first - start + step) % count
-        if _row(host, port) in taken or port in _SERVICE_PORTS or _is_reserved(call, port):
+        if row_name(host, port) in taken or port in _SERVICE_PORTS or _is_reserved(call, port):
             continue
-        if not draft.get(attributes.ROWS, _row(host, port)):
+        if not draft.get(attributes.ROWS, row_name(host, port)):
             return port
         # One query skips the other ports in use. Only ``get`` waits for pending changes.
-        found = call.reader.rows(*_BETWEEN(_row(host, 0), _row(host, 99999)))
+        found = call.reader.rows(*_BETWEEN(row_name(host, 0), row_name(host, 99999)))
         taken = {name for (name,) in found}
     return None
 
@@ -120,5 +120,5 @@ def _is_reserved(call: Call, port: int) -> bool:
     return any(port in ports for ports in call.config.vnc_ports.reserved)
 
 
-def _row(host: int, port: int) -> str:
+def row_name(host: int, port: int) -> str:
     return f"VNC_PORT_{host}_{port}"

@@ -16,7 +16,7 @@ from oned.resources.vms.model import Vm
 from oned.template import Vector
 
 _SELECTORS = (*PCI_IDS, "SHORT_ADDRESS")
-_SELECTED_BY = "SELECTED_BY"
+SELECTED_BY = "SELECTED_BY"
 """Names the selectors that the user gave. The others describe the device on the present host."""
 
 _ASSIGNED = (
@@ -42,7 +42,7 @@ def resolve(number: int, given: Mapping[str, str]) -> dict[str, str]:
     if not is_nic(given) and given.keys() & {"NETWORK", "NETWORK_ID", "IP", "MAC"}:
         raise internal_error("A PCI device with a network or an IP or MAC address needs TYPE = NIC")
     items = checks.given(given, without=(*_ASSIGNED, "NIC_ID"))
-    return items | {"PCI_ID": str(number), _SELECTED_BY: ",".join(keys)}
+    return items | {"PCI_ID": str(number), SELECTED_BY: ",".join(keys)}
 
 
 def is_nic(device: Mapping[str, str]) -> bool:
@@ -108,5 +108,5 @@ def show_guest_addresses(vm: Vm) -> None:
 
 
 def _unassigned(device: Mapping[str, str]) -> dict[str, str]:
-    dropped = {*_ASSIGNED, *_SELECTORS}.difference(device[_SELECTED_BY].split(","))
+    dropped = {*_ASSIGNED, *_SELECTORS}.difference(device[SELECTED_BY].split(","))
     return {key: value for key, value in device.items() if key not in dropped}

@@ -56,6 +56,8 @@ def is_fenced(call: Call, vm: Vm, host_id: int) -> bool:
 def obstacle(run: Run) -> str:
     """Why no other host can take over the VM's files; empty if one can."""
     home = run.placement(Role.HOME)
+    if run.vm.read_only:
+        return "It was imported read-only"
     if not volumes.is_on_shared_storage(run.call, run.vm):
         return f"Its disks are on host {home.hostname}"
     if not run.call.view(Datastore, home.ds_id).backend.is_shared:
@@ -77,6 +79,7 @@ def may_recreate(run: Run) -> bool:
     disks = run.vm.spec.vectors("DISK")
     return (
         of(run.call, run.vm) == RECREATE
+        and not run.vm.read_only
         and (is_idle(run) or run.current.kind in ("deploy", "restart"))
         and not any(volumes.save_target(run.call, it) or volumes.is_pooled(it) for it in disks)
     )

@@ -52,6 +52,8 @@ def start(draft: Draft, vm: Vm, operation: Operation, *, cause: str = "") -> Non
     """
     call, kind, caller = draft.call, operation.KIND, draft.call.caller
     call.require(kind.level, f'Action "{kind.name}"')
+    if vm.read_only and kind.name != "delete-db":
+        raise action_error(f"VM [{vm.oid}] was imported read-only: {vm.read_only}")
     cause = cause or f"{kind.name} by {caller.uname}"
     with store.editing(draft, vm) as run, transition(run, cause, check=kind.checks_quota):
         if not operation.may_begin(run):

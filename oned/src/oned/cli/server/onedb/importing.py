@@ -1,0 +1,239 @@
+"""``onedb import``: makes a zone of the database of an OpenNebula."""
+
+# ruff: noqa: PLC0415  # every onedb command imports this module, and few need the conversion
+
+from __future__ import annotations
+
+import os
+import tempfile
+import time
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from oned import private
+from oned.cli.command import argument
+from oned.cli.server.main import config_option
+from oned.cli.server.onedb.group import force_option, onedb, scratch_option
+from oned.cli.server.scratch import ends_in_order
+from oned.cli.settings import default_path, settings
+from oned.cli.terminal import echo
+from oned.config import Config, load_config
+from oned.errors import OnedError, StorageError
+from oned.importing.findings import Report, Severity, Status, failure_json
+from oned.printable import one_line
+from oned.storage import locations
+
+if TYPE_CHECKING:
+    from oned.importing.conversion import Result
+
+FAILED = 1
+PROGRESS_SECONDS = 2.0
+
+_FILE = click.Path(path_type=Path, dir_okay=False)
+
+
+@dataclass(frozen=True, slots=True)
+class _Options:
+    source: str | None
+    dry_run: bool
+    one_key: Path | None
+    old_config: Path | None
+    keep_unsupported: bool
+    approve: str | None
+    destination: str | None
+    report: Path | None
+    short_report: Path | None
+    as_json: bool
+    config_path: Path
+    force: bool
+    scratch: Path
+
+
+@onedb.command("import")
+@argument("source", required=False)
+@click.option("--dry-run", is_flag=True, help="Only list what cannot be imported, and why")
+@click.option("--one-key", type=_FILE, metavar="FILE", help="The old front-end's one_key")
+@click.option("--old-config", type=_FILE, metavar="FILE", help="The old front-end's oned.conf")
+@click.option(
+    "--keep-unsupported",
+    is_flag=True,
+    help="Keep unsupported objects read-only, instead of refusing the import",
+)
+@click.option("--approve", metavar="DIGEST", help="Import only if the dry run's digest still holds")
+@click.option(
+    "--to",
+    "destination",
+    metavar="LOCATION",
+    help="Write a backup for 'onedb restore', instead of this server's database",
+)
+@click.option("--report", type=_FILE, metavar="FILE", help="Write the result to a file, as JSON")
+@click.option("--short-report", type=_FILE, metavar="FILE", help="The same in less than 3 KiB")
+@click.option("-j", "--json", "as_json", is_flag=True, help="Print the result as JSON")
+@config_option
+@force_option("Rename an existing database and one_key to ….replaced-…, or replace the backup")
+@scratch_option
+def import_database(**given: Any) -> int:
+    """Create a zone from a database of OpenNebula 6.8, 6.10 or 7.x. Begin with --dry-run.
+
+    SOURCE is an SQLite file or an SQL dump, as a path or s3://bucket/name, or a server as
+    mysql://USER@HOST[:PORT]/DATABASE with the password in MYSQL_PWD. Without SOURCE, DB of
+    --old-config is read. The source is never written to.
+
+    The new zone contacts no host and runs no hook until 'onezone activate'. The exit code is 1 if
+    the import is refused, also in a dry run.
+    """
+    options = _Options(**given)
+    try:
+        with ends_in_order():
+            report = _run(options)
+    except (OnedError, OSError) as error:
+        _write_reports(options, *[failure_json(str(error))] * 2)
+        echo(one_line(f"{error}. Nothing was imported."), err=True)
+        if options.as_json:
+            echo(failure_json(str(error)))
+        return FAILED
+    _write_reports(options, report.to_json(), report.to_short_json())
+    echo(report.to_json() if options.as_json else _described(report, options))
+    return 0 if report.status in (Status.READY, Status.IMPORTED) else FAILED
+
+
+def _run(options: _Options) -> Report:
+    from oned.importing import conversion, secrets
+
+    key = secrets.read_key(options.one_key) if options.one_key else ""
+    request = conversion.Request(
+        *(options.source or "", key, os.environ.get("MYSQL_PWD")),
+        *(options.old_config, options.keep_unsupported, _config(options)),
+    )
+    if not (options.dry_run or options.destination):
+        _check_place(options, key)
+    with (
+        tempfile.TemporaryDirectory(prefix="import-", dir=options.scratch) as directory,
+        conversion.convert(request, Path(directory), _Progress()) as result,
+    ):
+        report = result.report
+        if report.status is Status.READY and options.approve not in (None, report.digest):
+            report.status = Status.CHANGED
+        if report.status is Status.READY and not options.dry_run:
+            _deliver(result, options, key, Path(directory) / f"import{locations.SUFFIX}")
+            report.status = Status.IMPORTED
+    return report
+
+
+def _config(options: _Options) -> Config:
+    """A dry run also works on a machine that has no oned.conf yet."""
+    if options.config_path == default_path() and not options.config_path.exists():
+        if options.dry_run or options.destination:
+            return Config()
+    return load_config(options.config_path.absolute(), os.environ)
+
+
+def _check_place(options: _Options, key: str) -> None:
+    """Refuse early what would be overwritten. The source and the old key never are."""
+    _, environment = settings(options.config_path)
+    database = environment.var / "one.db"
+    if options.source and database.exists() and _is_same(options.source, database):
+        raise StorageError(f"{database} is where the new database belongs: import a copy of it")
+    if database.exists() and not options.force:
+        raise StorageError(f"the database {database} exists: -f puts it aside")
+    if _has_other_key(environment.key_file, key) and not options.force:
+        raise StorageError(f"{environment.key_file} is another key: -f puts it aside")
+
+
+def _is_same(source: str, path: Path) -> bool:
+    place = locations.place(source) if not source.startswith(("mysql", "maria")) else None
+    is_file = isinstance(place, locations.Directory) and place.path.exists()
+    return is_file and place.path.samefile(path)  # type: ignore[union-attr]
+
+
+def _has_other_key(path: Path, key: str) -> bool:
+    return bool(key) and path.exists() and path.read_bytes().split()[:1] != [key.encode()]
+
+
+def _deliver(result: Result, options: _Options, key: str, path: Path) -> None:
+    from oned.server import forced_bootstrap
+    from oned.storage import backup
+
+    echo("Writing the zone", err=True)
+    result.database.write_backup(path)
+    if options.destination:
+        place = locations.place(options.destination)
+        if isinstance(place, locations.Directory) and place.path.exists():
+            if _is_same(options.source or "mysql", place.path):
+                raise StorageError(f"{place.path} is the source")
+        place.put(path, replace=options.force)
+        return
+    config, environment = settings(options.config_path)
+    database, name = environment.var / "one.db", str(int(time.time()))
+
+    def finish(store: Any) -> None:
+        forced_bootstrap.rebuild(store, config, environment)
+        if _has_other_key(environment.key_file, key):
+            environment.key_file.rename(f"{environment.key_file}.replaced-{name}")
+        if key and not environment.key_file.exists():
+            backup.write_whole(environment.key_file, f"{key}\n".encode())
+            environment.key_file.chmod(0o600)
+
+    try:
+        backup.restore(path, database, finish=finish, replace=options.force, name=name)
+    finally:
+        for made in (database, environment.key_file.parent, environment.key_file):
+            if made.exists():
+                private.give_back(made)
+
+
+class _Progress:
+    """Prints a line to standard error every few seconds."""
+
+    def __init__(self) -> None:
+        self._last = time.monotonic()
+
+    def __call__(self, what: str, done: int, total: int) -> None:
+        if what == "source":
+            echo("Reading the source", err=True)
+        elif time.monotonic() - self._last >= PROGRESS_SECONDS:
+            self._last = time.monotonic()
+            echo(
+                f"Converted {what} {done} of {total}" if total else f"Read {done} {what}", err=True
+            )
+
+
+def _write_reports(options: _Options, whole: str, short: str) -> None:
+    for path, text in ((options.report, whole), (options.short_report, short)):
+        if path is not None:
+            path.write_text(
+                f"{text}\n"
+            )  # Not by renaming: Kubernetes gives one file to write into.
+
+
+def _described(report: Report, options: _Options) -> str:
+    objects = ", ".join(f"{count} {kind}" for kind, count in report.objects.items())
+    lines = [f"{report.source}: OpenNebula {report.version} with {objects}", ""]
+    for each in report.findings:
+        lines += [f"{each.severity}: {each.subject}: {each.problem}", f"    {each.action}"]
+    counts = report.counts()
+    lines += [
+        "",
+        f"{', '.join(f'{it} {name}' for name, it in counts.items())}; digest {report.digest}",
+    ]
+    if report.status is Status.REFUSED:
+        lines.append("Refused: nothing was imported.")
+        if not counts[Severity.ERROR]:
+            lines.append(
+                "Resolve the findings, or keep those objects read-only: --keep-unsupported"
+            )
+    elif report.status is Status.CHANGED:
+        lines.append(f"The result is no longer that of {options.approve}: nothing was imported.")
+    elif report.status is Status.READY:
+        lines.append(f"Nothing was changed. To import exactly this, give --approve {report.digest}")
+    elif options.destination:
+        lines.append(
+            f"Imported. Run 'onedb restore --first-server {options.destination}' on the first"
+            " server, and give it the old one_key."
+        )
+    else:
+        lines.append("Imported. Start oned, log in as before, and run 'onezone activate 0'.")
+    return "\n".join(map(one_line, lines))

@@ -1,0 +1,105 @@
+"""Parses OpenNebula's XML bodies into our models.
+
+Our own parsers trust their input. These bodies are foreign, and ``onedb upgrade`` has indented many
+of them, so templates are rebuilt attribute by attribute.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterator
+from typing import TypeAlias, TypeVar
+
+from lxml import etree
+
+from oned.model.access.permissions import LOCK_LEVELS
+from oned.model.pools.objects import READ_ONLY, PoolObject
+from oned.template import Attribute, Template, Vector
+
+T = TypeVar("T", bound=PoolObject)
+Element: TypeAlias = etree._Element  # noqa: SLF001
+
+_PARSER = etree.XMLParser(
+    resolve_entities=False,
+    no_network=True,
+    huge_tree=True,
+    collect_ids=False,
+    remove_comments=True,
+    remove_pis=True,
+    encoding="utf-8",
+)
+_TEMPLATES = ("TEMPLATE", "USER_TEMPLATE")
+
+
+def parse(text: str, root: str) -> Element:
+    """Parse a body with this root, or raise ``ValueError``."""
+    try:
+        element = etree.fromstring(text.encode(), _PARSER)
+    except etree.XMLSyntaxError as error:  # Its message may quote the text.
+        raise ValueError(f"it is no well-formed XML at line {error.lineno}") from None
+    if element.tag != root or element.getroottree().docinfo.internalDTD is not None:  # type: ignore[union-attr]
+        raise ValueError(f"it is no plain {root} element")
+    return element
+
+
+def template(element: Element | None, only: Container[str] | None = None) -> Template:
+    """Build a template of an element's children, or of those with certain names."""
+    return Template() if element is None else Template.stored(_attributes(element, only))
+
+
+def _attributes(element: Element, only: Container[str] | None) -> Iterator[Attribute]:
+    for child in element:
+        name = str(child.tag)
+        if only is not None and name not in only:
+            continue
+        if len(child):
+            yield Attribute(name, Vector.stored({str(it.tag): _text(it) for it in child}))
+        else:
+            yield Attribute(name, _text(child))
+
+
+def _text(element: Element) -> str:
+    text = element.text or ""
+    if len(element) or "]]>" in text:
+        raise ValueError(f"{element.tag} holds markup")
+    return text
+
+
+def fields(element: Element | None) -> dict[str, str]:
+    """Return the texts of an element's children, by name."""
+    return {} if element is None else {str(child.tag): child.text or "" for child in element}
+
+
+def set_text(element: Element, tag: str, text: str) -> None:
+    """Set the text of a child, which is added if it is missing."""
+    child = element.find(tag)
+    (etree.SubElement(element, tag) if child is None else child).text = text
+
+
+def build(model: type[T], element: Element) -> T:
+    """Build an object. Its templates are removed from ``element``."""
+    templates = {}
+    for child in list(element):
+        tag = str(child.tag)
+        if tag in _TEMPLATES:
+            templates[tag] = template(child)
+        if tag in (*_TEMPLATES, READ_ONLY):
+            element.remove(child)
+        elif tag.startswith("PREV_"):  # Our models have one attribute for both.
+            child.text = element.findtext(tag.removeprefix("PREV_"))
+        elif tag == "LOCK":
+            if level := LOCK_LEVELS.get(int(child.findtext("LOCKED") or 0)):
+                set_text(child, "LOCKED", str(level))
+            else:
+                element.remove(child)
+    found = model.parse(etree.tostring(element, encoding="unicode", with_tail=False))
+    if "USER_TEMPLATE" in model.KIND.tags:
+        found.spec = templates.pop("TEMPLATE", Template())  # type: ignore[attr-defined]
+    found.template = next(iter(templates.values()), Template())
+    return found
+
+
+def replace(target: Template, name: str, vectors: list[dict[str, str]]) -> None:
+    """Replace the vectors with a name."""
+    target.remove(name)
+    for each in vectors:
+        target.add(name, Vector.stored(each))

@@ -1,0 +1,109 @@
+"""What an import has found, and its report for people and for programs."""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import Any, NamedTuple
+
+SHORT_BYTES = 3000
+"""The short report fits into the termination message of a pod."""
+
+_SHORT_TEXT = 240
+
+
+class Severity(StrEnum):
+    """The worst comes first."""
+
+    ERROR = "error"
+    UNSUPPORTED = "unsupported"
+    NOTE = "note"
+
+
+class Status(StrEnum):
+    READY = "ready"
+    REFUSED = "refused"
+    CHANGED = "changed"
+    IMPORTED = "imported"
+
+
+class Finding(NamedTuple):
+    """A problem of one object, or of the whole database if ``id`` is None."""
+
+    severity: Severity
+    kind: str
+    id: int | None
+    name: str
+    problem: str
+    action: str
+
+    @property
+    def subject(self) -> str:
+        number = "" if self.id is None else f" {self.id}"
+        return f"{self.kind}{number}{f' ({self.name})' if self.name else ''}"
+
+    def order(self) -> tuple[int, str, int]:
+        return list(Severity).index(self.severity), self.kind, -1 if self.id is None else self.id
+
+
+@dataclass(slots=True)
+class Report:
+    """The result of a conversion.
+
+    Attributes:
+        digest: identifies the source's rows together with the findings and options.
+        objects: the number of objects of each kind.
+    """
+
+    status: Status
+    digest: str
+    source: str
+    version: str
+    objects: dict[str, int]
+    findings: list[Finding] = field(default_factory=list)
+
+    def counts(self) -> dict[str, int]:
+        counted = Counter(each.severity for each in self.findings)
+        return {severity.value: counted[severity] for severity in Severity}
+
+    def to_json(self) -> str:
+        return self._json([each._asdict() for each in self.findings], self.source)
+
+    def to_short_json(self) -> str:
+        """Render the report with as many of the worst findings as fit into ``SHORT_BYTES``."""
+        shown: list[dict[str, Any]] = []
+        source = shorten(self.source)
+        for each in self.findings:
+            texts = {name: shorten(getattr(each, name)) for name in ("name", "problem", "action")}
+            longer = [*shown, each._asdict() | texts]
+            if len(self._json(longer, source).encode()) > SHORT_BYTES:
+                break
+            shown = longer
+        return self._json(shown, source)
+
+    def _json(self, findings: list[dict[str, Any]], source: str) -> str:
+        content = {
+            "status": self.status,
+            "digest": self.digest,
+            "source": source,
+            "version": self.version,
+            "objects": self.objects,
+            "counts": self.counts(),
+            "findings": findings,
+            "omitted": len(self.findings) - len(findings),
+        }
+        return json.dumps(content, separators=(",", ":"))
+
+
+def shorten(text: str) -> str:
+    return text if len(text) <= _SHORT_TEXT else f"{text[: _SHORT_TEXT - 3]}..."
+
+
+def failure_json(error: str) -> str:
+    """Render the report of a source that cannot be read."""
+    text = error[:SHORT_BYTES]
+    while len(rendered := json.dumps({"status": "failed", "error": text})) > SHORT_BYTES:
+        text = text[: len(text) * 3 // 4]
+    return rendered

@@ -1,0 +1,56 @@
+"""The database that a conversion writes. Decisions read it like that of a server."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Generator, Iterable
+from pathlib import Path
+
+from oned.agent.protocol import Query, Result
+from oned.model.access.rules import Rules
+from oned.model.observed import Observed
+from oned.model.pools.encryption import AttributeCipher
+from oned.model.tables.entry import Row, Statement, Value
+from oned.model.tables.orders import Target
+from oned.raft.types import Configuration, Term
+from oned.storage import snapshot, tables
+from oned.storage.store import BOOTSTRAP_INDEX
+
+
+class Scratch:
+    """Implements ``oned.model.calls.call.Facts``."""
+
+    def __init__(self, path: Path, cipher: AttributeCipher | None) -> None:
+        self.cipher, self.observed = cipher, Observed()
+        self._connection = sqlite3.connect(path, cached_statements=512)
+        self._connection.executescript("PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF")
+        for statement in tables.CREATE:
+            self._connection.execute(statement)
+
+    def close(self) -> None:
+        self._connection.close()
+
+    def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:
+        return self._connection.execute(sql, parameters).fetchall()
+
+    def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
+        yield from self._connection.execute(sql, parameters)
+
+    @property
+    def rules(self) -> Rules:
+        return Rules.read(self, zone_id=0)
+
+    def ask(self, _target: Target, _query: Query) -> Result:
+        return {"outcome": "failed", "message": "an import does not contact hosts"}
+
+    def last_id(self, _table: str) -> int | None:
+        return None
+
+    def execute(self, statements: Iterable[Statement]) -> None:
+        for sql, parameters in statements:
+            self._connection.execute(sql, parameters)
+
+    def write_backup(self, path: Path) -> None:
+        """Write the content in the format of ``onedb backup``, as a zone without servers."""
+        header = snapshot.Header(snapshot.FORMAT, "", BOOTSTRAP_INDEX, Term(0), Configuration(()))
+        snapshot.write(self._connection, header, path)

@@ -1,0 +1,65 @@
+"""Brings the documents of OneFlow and OneKS to the format that their servers of 7.4 read."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable
+from typing import Any
+
+from oned.resources.documents import Document
+
+_RENAMED = {"custom_attrs": "user_inputs", "custom_attrs_values": "user_inputs_values"}
+_ASSIGNMENT = re.compile(r"""(\w+)\s*=\s*(\[(?:"[^"]*"|[^\]"])*+\]|"[^"]*"|[^\n,\]]*)""")
+
+
+def upgrade(document: Document, version: tuple[int, int]) -> None:
+    """Convert the JSON of a document that an older version has written."""
+    for types, since, name, change in _CHANGES:
+        if document.type in types and version < since and (text := document.template.get(name)):
+            content = json.loads(text)
+            change(content)
+            document.template.set(name, json.dumps(content, separators=(",", ":")))
+
+
+def _service(content: dict[str, Any]) -> None:
+    for part in (content, *content["roles"]):
+        part.update({new: part.pop(old) for old, new in _RENAMED.items() if old in part})
+    for role in content["roles"]:
+        role.update(type="vm", template_id=role.pop("vm_template"))
+        if "vm_template_contents" in role:
+            role["template_contents"] = _contents(role.pop("vm_template_contents") or "")
+
+
+def _contents(text: str) -> dict[str, Any]:
+    """Convert a template's text: a single value stays a text, and all else becomes a list."""
+    found: dict[str, list[Any]] = {}
+    for name, value in _ASSIGNMENT.findall(text):
+        items = {key: _unquoted(it) for key, it in _ASSIGNMENT.findall(value[1:-1])}
+        found.setdefault(name, []).append(items if value.startswith("[") else _unquoted(value))
+    return {
+        name: values[0] if len(values) == 1 and isinstance(values[0], str) else values
+        for name, values in found.items()
+    }
+
+
+def _unquoted(text: str) -> str:
+    return text.strip().strip('"')
+
+
+def _kubernetes_cluster(content: dict[str, Any]) -> None:
+    if "deployment" not in content and {"public_network", "private_network"} <= content.keys():
+        networks = {it: {"id": content.pop(f"{it}_network")} for it in ("public", "private")}
+        content["deployment"] = {"cluster": {"id": 0}, "networks": networks}
+
+
+def _kubernetes_group(content: dict[str, Any]) -> None:
+    content.setdefault("uuid", content["name"])
+
+
+_CHANGES: tuple[tuple[tuple[int, ...], tuple[int, int], str, Callable[[Any], None]], ...] = (
+    ((100, 101), (7, 0), "BODY", _service),
+    ((120,), (7, 4), "CLUSTER_BODY", _kubernetes_cluster),
+    ((121,), (7, 4), "GROUP_BODY", _kubernetes_group),
+)
+"""The types of documents, the version with the new format, and the attribute with the JSON."""

@@ -1,0 +1,113 @@
+"""Compares the old daemon's oned.conf with that of this server. No setting is copied."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import fields
+from pathlib import Path
+from typing import Any
+
+from oned import textfiles
+from oned.config import Config, names, parse_config
+from oned.config.declarations import METADATA, Group, Section, Single
+from oned.config.reader import MAXIMUM_SIZE
+from oned.config.settings import ENCRYPTED_SUFFIX, RESTRICTED_SUFFIX
+from oned.errors import ConfigError, TemplateError
+from oned.importing.findings import Finding, Severity
+from oned.importing.staging import SourceError
+from oned.model.common import checks
+from oned.template import Attribute, Template
+
+_KIND = "SETTING"
+_OF_THE_SERVER = frozenset(
+    {
+        *("PORT", "LISTEN_ADDRESS", "LOG", "DB", "FEDERATION", "RAFT", "HM_MAD"),
+        *("MAX_CONN", "MAX_CONN_BACKLOG", "KEEPALIVE_TIMEOUT", "TIMEOUT", "MESSAGE_SIZE"),
+        *("LOG_RESULT_LENGTH", "MONITORING_INTERVAL_HOST", "MONITORING_INTERVAL_DATASTORE"),
+        *names.WITHOUT_EFFECT,
+    }
+)
+"""They describe the old daemon rather than its cloud."""
+_LEADER_HOOKS = ("RAFT_LEADER_HOOK", "RAFT_FOLLOWER_HOOK")
+
+
+def load(path: Path) -> tuple[Template, Config]:
+    """Read the old file, and return its attributes and the settings that this server has too."""
+    try:
+        attributes = Template.parse(textfiles.read_text(path, MAXIMUM_SIZE), literal=True)
+        left_out = (_OF_THE_SERVER - {"DB"}).union(_LEADER_HOOKS)
+        policy = Template.stored(it for it in attributes if it.name not in left_out)
+        return attributes, parse_config(policy.to_text(), path=path)
+    except OSError as error:
+        raise SourceError(f"{path}: {error.strerror}") from None
+    except TemplateError as error:
+        raise SourceError(f"{path}: {error}") from None
+    except ConfigError as error:  # Its line number is that of the rendered text.
+        raise SourceError(f"{path}: {str(error).partition(': ')[2]}") from None
+
+
+def not_given() -> Finding:
+    problem = "The old oned.conf was not read, so its settings were not compared."
+    return Finding(Severity.NOTE, _KIND, None, "", problem, "Give it with --old-config.")
+
+
+def compare(attributes: Template, old: Config, new: Config) -> Iterator[Finding]:
+    """Yield the settings that would stop applying."""
+    pairs = {name: (before, after) for name, before, after in _pairs(old, new)}
+    for name, (before, after) in pairs.items():
+        if before != after and name in attributes and name not in _OF_THE_SERVER:
+            yield _copy(attributes.attributes(name)[:1], "It differs in the new oned.conf.")
+    for suffix, lists, effect in (
+        (RESTRICTED_SUFFIX, new.restricted_attributes, "Users could set these attributes."),
+        (ENCRYPTED_SUFFIX, new.encrypted_attributes, "These attributes would not be decrypted."),
+    ):
+        for name in (it for it in attributes.names() if it.endswith(suffix)):
+            known = lists.get(name.removesuffix(suffix), ())
+            if lost := [it for it in attributes.attributes(name) if not _covers(known, it)]:
+                yield _copy(lost, effect)
+    yield from _of_the_zone(attributes)
+    is_used = (RESTRICTED_SUFFIX, ENCRYPTED_SUFFIX)
+    if unused := sorted(
+        it for it in attributes.names() if not (it in pairs or it.endswith(is_used))
+    ):
+        problem = f"These settings have no effect here: {', '.join(unused)}."
+        yield Finding(Severity.NOTE, _KIND, None, "", problem, "Check those that you changed.")
+
+
+def _covers(known: tuple[str, ...], attribute: Attribute) -> bool:
+    path = str(attribute.value).upper()
+    return path in known or f"{path.partition('/')[0]}/*" in known
+
+
+def _copy(found: list[Attribute], problem: str) -> Finding:
+    text = " ".join(Template.stored(found).to_text().split())
+    return Finding(Severity.NOTE, _KIND, None, found[0].name, problem, f"To keep it, set: {text}")
+
+
+def _pairs(old: Any, new: Any) -> Iterator[tuple[str, object, object]]:
+    for item in fields(old):
+        before, after = getattr(old, item.name), getattr(new, item.name)
+        match item.metadata.get(METADATA):
+            case Single(name=name) | Section(name=name) if name not in _LEADER_HOOKS:
+                yield name, before, after
+            case Section(name=name):
+                yield name, None, None
+            case Group():
+                yield from _pairs(before, after)
+            case _:
+                pass
+
+
+def _of_the_zone(attributes: Template) -> Iterator[Finding]:
+    mode = (attributes.vector("FEDERATION") or {}).get("MODE", "").upper()
+    if mode == "SLAVE":
+        problem, action = "The zone is a slave of a federation.", "Federations are not supported."
+        yield Finding(Severity.ERROR, _KIND, None, "FEDERATION", problem, action)
+    if any(name in attributes for name in _LEADER_HOOKS):
+        problem = "The old servers move an address, or run a command, when their leader changes."
+        action = "Give the address to the new zone only after the old servers are stopped."
+        yield Finding(Severity.NOTE, _KIND, None, _LEADER_HOOKS[0], problem, action)
+    if checks.is_yes(attributes, "MAC_GLOBAL_SPACE"):
+        problem = "New address ranges get MAC addresses from MAC_PREFIX and their IP addresses."
+        action = "Set MAC in ranges that overlap on one bridge."
+        yield Finding(Severity.NOTE, _KIND, None, "MAC_GLOBAL_SPACE", problem, action)

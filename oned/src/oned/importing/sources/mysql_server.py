@@ -1,0 +1,119 @@
+"""Reads a database from a MySQL or MariaDB server, in one read-only transaction."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Self
+from urllib.parse import parse_qs, unquote, urlsplit
+
+import pymysql
+from pymysql.cursors import SSCursor
+
+from oned.config import DatabaseSettings
+from oned.importing.sources import charsets
+from oned.importing.staging import TABLES, SourceError, Staging
+from oned.storage.mysql import CONNECT_SECONDS, PORT, SOCKET
+
+ANSWER_SECONDS = 300
+
+_FORM = "give mysql://USER@HOST[:PORT]/DATABASE, optionally with ?ca=FILE or ?socket=FILE"
+_COLUMNS = (
+    "SELECT table_name, lower(column_name), coalesce(character_set_name, '')"
+    " FROM information_schema.columns WHERE table_schema = database()"
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Server:
+    """A database, and how to reach it. With ``ca``, the server must prove its name by TLS."""
+
+    host: str
+    port: int
+    user: str
+    database: str
+    password: str = field(repr=False)
+    socket: str = ""
+    ca: str = ""
+
+    def __str__(self) -> str:
+        return (
+            f"mysql://{self.user}@{self.host}{f':{self.port}' if self.port else ''}/{self.database}"
+        )
+
+    @classmethod
+    def parse(cls, url: str, password: str) -> Self:
+        """Read a URL. No error repeats it, since it may hold a password."""
+        try:
+            parts = urlsplit(url)
+            port, options = parts.port or 0, parse_qs(parts.query, strict_parsing=True)
+        except ValueError:
+            raise SourceError(_FORM) from None
+        if parts.password is not None:
+            raise SourceError("other users can see a password in the URL: set MYSQL_PWD instead")
+        database = unquote(parts.path.strip("/"))
+        if not (parts.hostname and parts.username and database) or options.keys() - {
+            "ca",
+            "socket",
+        }:
+            raise SourceError(_FORM)
+        given = {name: values[-1] for name, values in options.items()}
+        return cls(parts.hostname, port, unquote(parts.username), database, password, **given)
+
+    @classmethod
+    def of(cls, settings: DatabaseSettings, password: str) -> Self:
+        """Take the DB of an oned.conf."""
+        socket = settings.server if settings.server.startswith("/") else ""
+        host = "localhost" if socket else settings.server
+        return cls(host, settings.port, settings.user, settings.schema, password, socket)
+
+    def connect(self) -> pymysql.Connection[Any]:
+        is_local = self.host == "localhost" and not self.port and SOCKET.exists()
+        tls: dict[str, Any] = {"ssl_verify_cert": True, "ssl_verify_identity": True}
+        if self.ca and not Path(self.ca).is_file():
+            raise SourceError(f"there is no file {self.ca}")
+        return pymysql.connect(
+            host=self.host,
+            port=self.port or PORT,
+            unix_socket=self.socket or (str(SOCKET) if is_local else None),
+            user=self.user,
+            password=self.password.encode(),  # PyMySQL would encode a str as Latin-1.
+            database=self.database,
+            charset="utf8mb4",
+            use_unicode=False,
+            connect_timeout=CONNECT_SECONDS,
+            read_timeout=ANSWER_SECONDS,
+            write_timeout=ANSWER_SECONDS,
+            cursorclass=SSCursor,
+            program_name="onedb",
+            **(tls | {"ssl_ca": self.ca} if self.ca else {}),
+        )
+
+
+def read(server: Server, staging: Staging) -> None:
+    """Stage the rows. The user needs only the right to SELECT."""
+    try:
+        with closing(server.connect()) as connection:
+            cursor = connection.cursor()
+            cursor.execute("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
+            cursor.execute("START TRANSACTION READ ONLY, WITH CONSISTENT SNAPSHOT")
+            cursor.execute(_COLUMNS)
+            tables: dict[str, dict[str, str]] = {}
+            for table, column, charset in cursor.fetchall():
+                tables.setdefault(table.decode(), {})[column.decode()] = charset.decode()
+            cursor.execute("SET character_set_results = binary")  # the bytes as they are stored
+            for table, columns in tables.items():
+                if staging.declare(table, list(columns)):
+                    _read_table(cursor, table, columns.get("body", ""), staging)
+    except (pymysql.Error, OSError) as error:
+        raise SourceError(str(error.args[-1] if error.args else error)) from None
+
+
+def _read_table(cursor: Any, table: str, charset: str, staging: Staging) -> None:
+    cursor.execute(f"SELECT {', '.join(TABLES[table].columns)} FROM {table}")  # noqa: S608
+    for row in cursor:
+        staging.add(
+            table,
+            [charsets.decode(it, table=charset) if isinstance(it, bytes) else it for it in row],
+        )

@@ -1,0 +1,88 @@
+"""Splits an SQL dump into tokens, with memory for one token at a time."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+
+from oned.importing.staging import BODY_BYTES_MAX, SourceError
+
+TOKEN_BYTES_MAX = 4 * BODY_BYTES_MAX
+END = b""
+
+_CHUNK_BYTES = 1 << 20
+# Comments and strings also match up to the end of the buffer, which then is refilled.
+_FORMS = rb"""\s*+(
+    [xX]?'(?:%s)*+(?:'|\\?\Z)
+  | [\w$\x80-\xff]++ | `[^`]*+`? | "[^"]*+"?
+  | --[^\n]*+ | \#[^\n]*+ | /\*.*?(?:\*/|\Z)
+  | . | \Z
+)"""
+_STANDARD = re.compile(_FORMS % rb"[^']++|''", re.VERBOSE | re.DOTALL)
+_MYSQL = re.compile(_FORMS % rb"[^'\\]++|\\.|''", re.VERBOSE | re.DOTALL)
+_COMMENTS = (b"--", b"#", b"/*")
+_ESCAPE = re.compile(rb"\\(.)|''", re.DOTALL)
+_ESCAPED = {
+    b"0": b"\0",
+    b"b": b"\b",
+    b"n": b"\n",
+    b"r": b"\r",
+    b"t": b"\t",
+    b"Z": b"\x1a",
+    b"%": b"\\%",
+    b"_": b"\\_",
+    None: b"'",
+}
+
+
+class Tokens:
+    """The tokens of a stream. ``END`` follows the last one.
+
+    Args:
+        read: returns up to that many further bytes.
+        comment: is given each comment.
+
+    Attributes:
+        has_escapes: a backslash in a string begins an escape, as in MySQL.
+    """
+
+    def __init__(self, read: Callable[[int], bytes], comment: Callable[[bytes], None]) -> None:
+        self.has_escapes = False
+        self._read, self._comment = read, comment
+        self._buffer, self._position = b"", 0
+        self._lines_before, self._has_ended = 0, False
+
+    @property
+    def line(self) -> int:
+        """The line on which the last token ends."""
+        return self._lines_before + self._buffer.count(b"\n", 0, self._position) + 1
+
+    def next(self) -> bytes:
+        """Return the next token that is no comment."""
+        while True:
+            pattern = _MYSQL if self.has_escapes else _STANDARD
+            found = pattern.match(self._buffer, self._position)
+            assert found is not None
+            if found.end() == len(self._buffer) and not self._has_ended:
+                self._refill(found.start(1))
+                continue
+            self._position, token = found.end(), found[1]
+            if not token.startswith(_COMMENTS):
+                return token
+            self._comment(token)
+
+    def string(self, token: bytes) -> bytes:
+        """Return the content of a token in single quotes."""
+        content = token[1:-1]
+        if self.has_escapes and b"\\" in content:
+            return _ESCAPE.sub(lambda found: _ESCAPED.get(found[1], found[1]), content)
+        return content.replace(b"''", b"'")
+
+    def _refill(self, start: int) -> None:
+        rest = self._buffer[start:]
+        if len(rest) > TOKEN_BYTES_MAX:
+            raise SourceError(f"a value is longer than {TOKEN_BYTES_MAX >> 20} MiB")
+        self._lines_before += self._buffer.count(b"\n", 0, start)
+        # Doubling keeps the time for a long token linear.
+        more = self._read(max(_CHUNK_BYTES, len(rest)))
+        self._buffer, self._position, self._has_ended = rest + more, 0, not more

@@ -1,0 +1,60 @@
+"""Backup jobs, and the backups of each VM. The files stay where OpenNebula wrote them."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from dataclasses import replace
+
+from oned.importing.bodies import Element
+from oned.importing.steps.schedules import Actions
+from oned.importing.workspace import WAIT, Workspace
+from oned.model.common import checks
+from oned.model.vm_states import State
+from oned.resources.backupjobs.model import BackupJob
+from oned.resources.images import Image
+from oned.resources.vms.model import Vm
+from oned.resources.vms.schedules.model import JOB_SCHEDULES
+
+
+class Backups:
+    """Converts the jobs, and then links each VM to its job and its images."""
+
+    def __init__(self, space: Workspace, actions: Actions) -> None:
+        self._space, self._actions = space, actions
+        self._jobs: dict[int, int] = {}
+        self._images: defaultdict[int, list[Image]] = defaultdict(list)
+        for image in space.held(Image).values():
+            for vm_id in image.vms if image.is_backup and image.source else ():
+                self._images[vm_id].append(image)
+        space.each(BackupJob, self._job)
+
+    def _job(self, job: BackupJob, _element: Element) -> None:
+        if job.is_running:
+            action = f"After activation, run 'onebackupjob retry {job.oid}'."
+            self._space.note(job, "Its unfinished backups count as failed", action)
+            job.error_vms |= job.outdated_vms | job.backing_up_vms
+            job.outdated_vms, job.backing_up_vms = set(), set()
+        actions = self._actions.pop(("BACKUPJOB", job.oid), [])
+        job.sched_actions = {each.id for each in actions}
+        self._space.insert(JOB_SCHEDULES, [it._replace(action="backup", args="") for it in actions])
+        self._jobs |= dict.fromkeys(job.vms, job.oid)
+        self._space.store(job)
+
+    def link(self, vm: Vm) -> None:
+        images, backups = self._images.get(vm.oid, []), vm.backups
+        ids = frozenset(each.oid for each in images)
+        if backups.images != ids:
+            backups = replace(backups, images=ids)
+        if backups.chain not in ids:
+            backups = backups.without_chain()
+        is_done = vm.state == State.DONE.value[0]
+        if (job := -1 if is_done else self._jobs.get(vm.oid, -1)) != backups.job:
+            backups = backups.configured(BACKUP_JOB_ID=job if job >= 0 else "")
+        if not is_done and checks.is_yes(backups.config, "ACTIVE_FLATTEN"):
+            self._space.unsupported(vm, "The increments of its backup are being merged", WAIT)
+        vm.backups = backups
+        if self._space.version < (6, 10):  # Its images do not say which disks they hold.
+            left_out = ("swap",) if backups.has_volatile else ("swap", "fs")
+            disks = [it for it in vm.spec.vectors("DISK") if it["TYPE"].lower() not in left_out]
+            for image in images:
+                image.backup_disk_ids = {int(disk["DISK_ID"]) for disk in disks}

@@ -1,0 +1,104 @@
+"""Hosts and clusters. A host's usage is booked again from its VMs."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+import msgspec
+
+from oned.agent.inventory import Device, Inventory, Node
+from oned.importing import bodies
+from oned.importing.bodies import Element
+from oned.importing.workspace import Workspace
+from oned.resources.clusters import DEFAULT, Cluster, Member
+from oned.resources.datastores import Datastore
+from oned.resources.dedication_settings import Settings
+from oned.resources.hosts.inventory import INVENTORIES
+from oned.resources.hosts.model import DISABLED, DRIVERS, ERROR, INIT, MONITORED, OFFLINE, Host
+from oned.resources.networks.model import Network
+
+_WHILE_MONITORING = {1: MONITORED, 5: ERROR, 6: INIT, 7: DISABLED}
+_USAGE = ("CPU_USAGE", "MEM_USAGE", "DISK_USAGE", "RUNNING_VMS")
+
+
+def read(space: Workspace) -> None:
+    def host(found: Host, element: Element) -> None:
+        found.state = _WHILE_MONITORING.get(found.state, found.state)
+        if found.vm_mad not in DRIVERS:
+            action = f"Move its VMs to a host with {', '.join(DRIVERS)}, and delete it."
+            space.unsupported(found, f"VM_MAD {found.vm_mad} is not supported", action)
+            found.state = OFFLINE
+        elif found.im_mad not in DRIVERS:
+            space.note(found, f"The probes of IM_MAD {found.im_mad} will not run")
+        if found.cluster_id not in clusters:
+            space.note(found, "Its cluster does not exist, so it joins the default one")
+            found.cluster_id = DEFAULT
+        found.cluster = clusters[found.cluster_id].name
+        found.vms = set()
+        found.share.update(dict.fromkeys(_USAGE, 0))
+        _inventory(space, found, element)
+        space.hold(found)
+
+    space.each(Cluster, lambda found, _element: space.hold(found))
+    clusters = space.held(Cluster)
+    space.each(Host, host)
+
+
+def join_clusters(space: Workspace, member: Member) -> None:
+    """Drop the clusters that do not exist from a datastore's or network's list."""
+    space.recount(member, "clusters", member.clusters & space.held(Cluster).keys())
+
+
+def store(space: Workspace) -> None:
+    for host in space.held(Host).values():
+        with space.reading(Host.KIND.root, host.oid):
+            space.store(host)
+    for cluster in space.held(Cluster).values():
+        for name, model in (("hosts", Host), ("datastores", Datastore), ("vnets", Network)):
+            held = space.held(model).values()
+            space.recount(cluster, name, (it.oid for it in held if cluster.oid in it.cluster_ids))
+        with space.reading(Cluster.KIND.root, cluster.oid):
+            space.store(cluster)
+
+
+def device(items: Mapping[str, str]) -> Device:
+    """Describe the device of a PCI vector. Its IOMMU group comes with the host's first report."""
+    vendor, product, kind = (items.get(key, "") for key in ("VENDOR", "DEVICE", "CLASS"))
+    names = [items.get(f"{key}_NAME", "") for key in ("VENDOR", "DEVICE", "CLASS")]
+    node = items.get("NUMA_NODE", "")
+    return Device(
+        address=f"{items['DOMAIN']}:{items['BUS']}:{items['SLOT']}.{items['FUNCTION']}",
+        ids=(vendor, product, kind),
+        names=(names[0], names[1], names[2]),
+        node=node if node.isdecimal() else "",
+        group="",
+        sriov=items.get("SRIOV", "no"),
+    )
+
+
+def _inventory(space: Workspace, host: Host, element: Element) -> None:
+    devices = [device(bodies.fields(it)) for it in element.iterfind("HOST_SHARE/PCI_DEVICES/PCI")]
+    nodes = [_node(it) for it in element.iterfind("HOST_SHARE/NUMA_NODES/NODE")]
+    if devices or nodes:
+        body = msgspec.json.encode(Inventory(nodes=nodes, devices=devices)).decode()
+        space.insert(INVENTORIES, [(host.oid, body)])
+    settings = Settings.read(host.template, space.held(Cluster)[host.cluster_id].template)
+    if hidden := sorted({":".join(it["ids"]) for it in devices if not settings.allows(it)}):
+        problem = "Its PCI devices are offered to VMs only if PCI_FILTER names them"
+        space.note(host, problem, f'Set PCI_FILTER="{",".join(hidden)}" in its template.')
+
+
+def _node(element: Element) -> Node:
+    cores = [
+        sorted({int(use.partition(":")[0]) for use in (core.findtext("CPUS") or "").split(",")})
+        for core in element.iterfind("CORE")
+    ]
+    pages = map(bodies.fields, element.iterfind("HUGEPAGE"))
+    nearest = [int(it) for it in (element.findtext("MEMORY/DISTANCE") or "").split()]
+    return Node(
+        id=int(element.findtext("NODE_ID") or 0),
+        cores=cores,
+        memory_kb=int(element.findtext("MEMORY/TOTAL") or 0),
+        pages=[(int(it["SIZE"]), int(it["PAGES"])) for it in pages],
+        distances=[nearest.index(oid) for oid in sorted(nearest)],
+    )

@@ -1,0 +1,100 @@
+"""Places a VM where it is, and books what it has there."""
+
+from __future__ import annotations
+
+from oned.importing import bodies
+from oned.importing.steps import hosts
+from oned.importing.workspace import Workspace
+from oned.model.calls.draft import Draft
+from oned.model.tables import attributes
+from oned.resources.datastores import Datastore
+from oned.resources.hosts.inventory import BOOKINGS, Booking, BookingRow, Cell
+from oned.resources.hosts.model import Host
+from oned.resources.vms import storing, vnc_ports, volumes
+from oned.resources.vms.attributes.dedicated import PCI_IDS
+from oned.resources.vms.dedicated import pci
+from oned.resources.vms.lifecycle import level3
+from oned.resources.vms.lifecycle.placements import PLACEMENTS
+from oned.resources.vms.model import Vm
+
+_NO_HOST = -2
+
+
+def place(space: Workspace, draft: Draft, vm: Vm) -> None:
+    """Give a VM that has not ended the placement of its last history record, if that applies."""
+    _name_selectors(vm)
+    if vm.lifecycle_state in storing.STORED and not storing.is_stored(vm):
+        is_stopped = vm.lifecycle_state is storing.STORED[0]
+        vm.current_history.action = storing.STOP if is_stopped else storing.UNDEPLOY
+    if not (vm.lifecycle_state.is_on_host or storing.is_stored(vm)):
+        return
+    at = vm.current_history
+    datastore = space.held(Datastore).get(at.ds_id)
+    if datastore is None:
+        raise ValueError(f"its system datastore {at.ds_id} does not exist")
+    space.depends(vm, datastore)
+    placement = level3.placement(vm)._replace(booking=_booking(vm))
+    if not vm.lifecycle_state.is_on_host:
+        nothing = dict.fromkeys(("cpu", "memory_kb", "disk_mb", "port"), 0)
+        draft.put(PLACEMENTS, placement._replace(host_id=_NO_HOST, hostname="", **nothing))  # type: ignore[arg-type]
+        if at.action == storing.STOP or placement.port:
+            vnc_ports.show(vm, 0)
+        return
+    host = space.held(Host).get(at.hid)
+    if host is None:
+        raise ValueError(f"its host {at.hid} does not exist")
+    space.depends(vm, host)
+    at.hostname, at.cid = host.name, host.cluster_id
+    placement = placement._replace(
+        hostname=host.name,
+        cluster_id=host.cluster_id,
+        disk_mb=volumes.host_mb(vm.spec.vectors("DISK"), datastore),
+        port=_take_port(space, draft, vm),
+    )
+    draft.put(PLACEMENTS, placement)
+    host.book(vm.oid, placement.booked, arrives=True)
+    if placement.booking:
+        draft.put(BOOKINGS, BookingRow(host.oid, vm.oid, placement.booking))
+
+
+def _take_port(space: Workspace, draft: Draft, vm: Vm) -> int:
+    host_id, port = vm.current_history.hid, vnc_ports.port_of(vm)
+    if port is not None and vnc_ports.is_free(draft.call, host_id, port):
+        draft.put(
+            attributes.ROWS, attributes.Attribute(vnc_ports.row_name(host_id, port), str(vm.oid))
+        )
+        return port
+    vnc_ports.show(vm, 0)
+    if other := vnc_ports.assign(draft, vm, host_id):
+        vnc_ports.show(vm, other)
+        space.note(vm, f"It had no console port of its own, and gets {other} at its next boot")
+    return other
+
+
+def _name_selectors(vm: Vm) -> None:
+    """OpenNebula does not record which items of a PCI vector its owner wrote."""
+    if devices := [dict(each) for each in vm.spec.vectors("PCI")]:
+        for device in devices:
+            given = [key for key in PCI_IDS if device.get(key)]
+            device[pci.SELECTED_BY] = ",".join(given or ["SHORT_ADDRESS"])
+        bodies.replace(vm.spec, "PCI", devices)
+
+
+def _booking(vm: Vm) -> str:
+    cells = tuple(
+        Cell(
+            int(it["NODE_ID"]),
+            tuple(int(cpu) for cpu in it.get("CPUS", "").split(",") if cpu),
+            int(it["MEMORY"]),
+        )
+        for it in vm.spec.vectors("NUMA_NODE")
+        if it.get("NODE_ID")
+    )
+    devices = {
+        int(it["PCI_ID"]): hosts.device(it) for it in vm.spec.vectors("PCI") if it.get("ADDRESS")
+    }
+    if not (cells or devices):
+        return ""
+    topology = vm.spec.vector("TOPOLOGY") or {}
+    page_kb = int(topology.get("HUGEPAGE_SIZE") or 0) * 1024
+    return Booking(topology.get("PIN_POLICY", "NONE"), page_kb, cells, devices).to_json()

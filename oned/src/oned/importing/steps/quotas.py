@@ -1,0 +1,88 @@
+"""Quotas. Limits are kept, and usage is what the other steps have counted."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from decimal import Decimal
+
+from lxml import etree
+
+from oned.importing import bodies
+from oned.importing.bodies import Element
+from oned.importing.findings import Severity
+from oned.importing.workspace import NO_ACTION, Workspace
+from oned.model.access.callers import ONEADMIN
+from oned.model.accounts import quotas
+from oned.model.accounts.groups import Group
+from oned.model.accounts.quotas import SECTIONS, UNLIMITED, USE_DEFAULT, Holder, Quotas, Usage
+from oned.model.accounts.users import User
+from oned.model.common import usage_rows
+from oned.model.pools.objects import Kind
+from oned.model.tables import attributes
+
+_COUNTED = ("VMS", "RUNNING_VMS", "MEMORY", "IMAGES", "LEASES", "RVMS")
+"""The amounts that OpenNebula counts in the same way, so that a difference is a fault."""
+
+
+def convert(space: Workspace) -> None:
+    for position, (kind, holder) in enumerate(
+        ((User.KIND, quotas.USERS), (Group.KIND, quotas.GROUPS))
+    ):
+        used: defaultdict[int, Quotas] = defaultdict(Quotas)
+        for owners, usage in space.usage.items():
+            if owners[position] != ONEADMIN:
+                used[owners[position]].add(usage)
+        for oid in sorted(space.ids(kind)):
+            with space.reading(kind.root, oid):
+                _of_owner(space, kind, holder, oid, used[oid].used)
+        for _, body in space.staging.rows(attributes.TABLE, holder.defaults):
+            with space.reading(holder.defaults, None):
+                element = bodies.parse(body, holder.defaults)
+                limits = _limits(space, element, holder.defaults, None)
+                space.insert(attributes.ROWS, [(holder.defaults, holder.defaults_xml(limits))])
+
+
+def _of_owner(space: Workspace, kind: Kind, holder: Holder, oid: int, usage: Usage) -> None:
+    row = next(space.staging.rows(holder.table.name, oid), (oid, "<QUOTAS/>"))
+    element = bodies.parse(row[1], "QUOTAS")
+    limits = _limits(space, element, kind.root, oid).limits
+    if wrong := _miscounted(element, usage):
+        problem = f"Its quota usage of {', '.join(wrong)} was wrong, and is counted anew"
+        space.add(Severity.NOTE, kind.root, oid, problem, NO_ACTION)
+    if limits or usage:
+        draft = space.draft()
+        stored = usage_rows.edit(draft, holder, oid, usage)
+        stored.limits = limits
+        stored.add(usage)
+        space.target.execute(draft.statements())
+
+
+def _limits(space: Workspace, element: Element, kind: str, oid: int | None) -> Quotas:
+    """Read the limits, with those that older versions lack. ``oid`` is None for the defaults."""
+    for section in SECTIONS:
+        for item in element.iterfind(f"{section.element}/{section.item}"):
+            given = bodies.fields(item)
+            has_default = oid is not None and not given.get("CLUSTER_IDS")
+            for name in section.limits:
+                limit = Decimal(given.get(name) or (USE_DEFAULT if has_default else UNLIMITED))
+                bodies.set_text(item, name, str(int(limit) if limit == int(limit) else limit))
+            for name in sorted(given.keys() - {*section.limits, section.key}):
+                if f"{name}_USED" in given and Decimal(given[name] or USE_DEFAULT) >= 0:
+                    problem = f"The quota {name} = {given[name]} cannot be enforced"
+                    action = "Remove the limit. With --keep-unsupported it is left out."
+                    space.add(Severity.UNSUPPORTED, kind, oid, problem, action)
+    found = Quotas.parse(etree.tostring(element, encoding="unicode"))
+    return Quotas(found.limits)
+
+
+def _miscounted(element: Element, usage: Usage) -> list[str]:
+    stored = {
+        (str(item.tag), item.findtext("ID") or "", name): Decimal(text)
+        for item in element.iterfind("*/*")
+        if not item.findtext("CLUSTER_IDS")
+        for name in _COUNTED
+        if (text := item.findtext(f"{name}_USED"))
+    }
+    counted = {key: it for key, it in usage.items() if key[0] != "VM" or not key[1]}
+    keys = {key for key in stored.keys() | counted.keys() if key[2] in _COUNTED}
+    return sorted({key[2] for key in keys if stored.get(key, 0) != counted.get(key, 0)})

@@ -1,0 +1,107 @@
+"""Datastores and images."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping
+from dataclasses import replace
+
+from oned.importing import bodies
+from oned.importing.bodies import Element
+from oned.importing.steps import hosts
+from oned.importing.workspace import WAIT, Workspace
+from oned.model.common import checks
+from oned.resources.datastores import Datastore, attributes
+from oned.resources.datastores.model import DISABLED, Type
+from oned.resources.images import attributes as image_attributes
+from oned.resources.images import model as images
+from oned.resources.images.model import Image, State
+
+_MOVE = "Change it, or move its images and VMs to another datastore and delete it."
+_SETTLED = (State.READY, State.USED, State.DISABLED, State.ERROR, State.USED_PERS)
+_OF_IMAGES = ("LUKS_SECRET", "PERSISTENT_TYPE")
+
+
+def read(space: Workspace) -> None:
+    space.each(Datastore, lambda found, _element: _datastore(space, found))
+    space.each(Image, lambda found, _element: _image(space, found), prepare=_add_modtime)
+
+
+def _datastore(space: Workspace, datastore: Datastore) -> None:
+    hosts.join_clusters(space, datastore)
+    first, *others = datastore.bridges or [""]
+    if others and datastore.tm_mad != "ceph" and not datastore.is_backup:
+        space.note(datastore, f"Only {first} stays in BRIDGE_LIST, without {' '.join(others)}")
+        datastore.template.set("BRIDGE_LIST", first)
+    with space.checking(datastore, _MOVE):
+        trial = replace(datastore, template=datastore.template.copy())
+        trial.template.remove("TYPE")
+        attributes.apply_template(trial, lambda _level: True)
+        checks.validate(attributes.SCHEMA, datastore.template)
+        for problem in attributes.SCHEMA.warnings(datastore.template):
+            space.note(datastore, problem)
+    if datastore.read_only:
+        datastore.state = DISABLED if datastore.is_system else datastore.state
+    elif datastore.is_backup and not datastore.is_dummy:
+        action = f"Install {datastore.ds_mad} on the hosts and on the backup server."
+        space.note(datastore, "The next backup of each VM will be a full one", action)
+    elif (
+        datastore.type in (Type.IMAGE_DS, Type.FILE_DS)
+        and datastore.images
+        and not (datastore.is_dummy or datastore.backend.is_central or first)
+    ):
+        action = "Before activation, name a storage host in its BRIDGE_LIST."
+        space.note(datastore, "Its images are on the old front-end", action)
+    space.hold(datastore)
+
+
+def _add_modtime(element: Element) -> None:
+    if element.find("MODTIME") is None:  # before 7.0
+        bodies.set_text(element, "MODTIME", element.findtext("REGTIME") or "0")
+
+
+def _image(space: Workspace, image: Image) -> None:
+    datastore = space.held(Datastore).get(image.datastore_id)
+    if datastore is None:
+        raise ValueError(f"its datastore {image.datastore_id} does not exist")
+    image.datastore = datastore.name
+    space.depends(image, datastore)
+    if image.state not in _SETTLED:
+        name = image.state_name if image.state in set(State) else str(image.state)
+        space.unsupported(image, f"It is in the transient state {name}", WAIT)
+        image.state = State.ERROR
+    if image.type not in set(images.Type):
+        space.unsupported(image, f"Images of type {image.type} are not supported", "Delete it.")
+    elif image.is_backup:
+        if image.format == "rbd":
+            problem = "Ceph's incremental backups can be deleted here, but not restored"
+            space.note(image, problem, "Make a full backup after activation.")
+    elif not (datastore.is_dummy or image.is_file or image.has_failed):
+        if image.format not in ("", "raw", "qcow2"):
+            action = "Convert it to qcow2 with qemu-img, and register it again."
+            space.unsupported(image, f"FORMAT {image.format} is not supported", action)
+    with space.checking(image, "Remove the attribute with 'oneimage update'."):
+        given = {name: image.template.get(name) for name in _OF_IMAGES}
+        checks.validate(image_attributes.TEMPLATE, given)
+    image.clones, image.app_clones = set(), set()
+    image.cloning_id = image.target_snapshot = -1
+    space.charge(image, image.usage())
+    space.hold(image)
+
+
+def store(space: Workspace, users: Mapping[int, set[int]]) -> None:
+    """Store them, given the VMs that use each image."""
+    members: defaultdict[int, set[int]] = defaultdict(set)
+    for image in space.held(Image).values():
+        members[image.datastore_id].add(image.oid)
+        if image.is_file:  # OpenNebula does not record who uses these.
+            image.vms.inline |= users.get(image.oid, set())
+        if not image.is_backup:
+            space.recount(image, "vms", users.get(image.oid, ()))
+        image.update_state()
+        with space.reading(Image.KIND.root, image.oid):
+            space.store(image)
+    for datastore in space.held(Datastore).values():
+        space.recount(datastore, "images", members[datastore.oid])
+        with space.reading(Datastore.KIND.root, datastore.oid):
+            space.store(datastore)

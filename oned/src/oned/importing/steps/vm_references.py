@@ -1,0 +1,120 @@
+"""Records the images, leases, security groups, router and VM group that a VM uses."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+
+from oned.importing import bodies
+from oned.importing.steps import routers
+from oned.importing.steps.leases import Leases
+from oned.importing.workspace import Workspace
+from oned.model.calls.draft import Draft
+from oned.model.common import checks
+from oned.resources.datastores import Datastore
+from oned.resources.images import Image
+from oned.resources.networks import filtering
+from oned.resources.networks.model import Network
+from oned.resources.networks.router_ports import PORTS
+from oned.resources.secgroups.model import SecurityGroup
+from oned.resources.vmgroups.model import MEMBERS, NOWHERE, VmGroup
+from oned.resources.vms import file_images, hardware, membership, nics
+from oned.resources.vms.model import Vm
+from oned.resources.vrouters import interfaces
+from oned.resources.vrouters.model import VirtualRouter
+
+_CONTEXT_FILE = re.compile(r"(\S+):'([^']*)'")
+
+
+class References:
+    """Attributes:
+    images: the VMs that use each image.
+    routers: the VMs of each virtual router.
+    """
+
+    def __init__(self, space: Workspace, leases: Leases) -> None:
+        self.images: defaultdict[int, set[int]] = defaultdict(set)
+        self.routers: defaultdict[int, set[int]] = defaultdict(set)
+        self._space, self._leases = space, leases
+        self._files = {it.source: it for it in space.held(Image).values() if it.is_file}
+
+    def add(self, draft: Draft, vm: Vm) -> None:
+        """Record those of a VM that has not ended."""
+        self._disks(vm)
+        self._file_images(vm)
+        self._router(draft, vm)
+        self._nics(vm)
+        self._security_groups(vm)
+        self._vm_group(draft, vm)
+
+    def _use(self, vm: Vm, image: Image) -> None:
+        self._space.depends(vm, image)
+        self.images[image.oid].add(vm.oid)
+
+    def _disks(self, vm: Vm) -> None:
+        for disk in vm.spec.vectors("DISK"):
+            if "IMAGE_ID" in disk:
+                if (image := self._space.held(Image).get(int(disk["IMAGE_ID"]))) is None:
+                    raise ValueError(f"its image {disk['IMAGE_ID']} does not exist")
+                self._use(vm, image)
+
+    def _file_images(self, vm: Vm) -> None:
+        """OpenNebula has resolved these to paths, and does not keep the images from deletion."""
+        system, context = hardware.section(vm, "OS"), vm.spec.vector("CONTEXT") or {}
+        named = [(use, system.get(f"{use}_DS_SOURCE")) for use in ("KERNEL", "INITRD")]
+        named += [("CONTEXT", it[1]) for it in _CONTEXT_FILE.finditer(context.get("FILES_DS", ""))]
+        vm.spec.remove(file_images.VECTOR)
+        for use, source in named:
+            if image := self._files.get(source or "-"):
+                clusters = self._space.held(Datastore)[image.datastore_id].clusters
+                vm.spec.add(file_images.VECTOR, file_images.build_record(image, use, clusters))
+                self._use(vm, image)
+            elif source:
+                problem = f"The image of its {use} file {source} was deleted"
+                self._space.note(vm, problem, "Change it with 'onevm updateconf'.")
+
+    def _router(self, draft: Draft, vm: Vm) -> None:
+        if not (given := vm.spec.get("VROUTER_ID")):
+            return
+        if (router := self._space.held(VirtualRouter).get(int(given))) is None:
+            self._space.note(vm, f"Its virtual router {given} does not exist")
+            return
+        own = [dict(each) for each in vm.spec.vectors("NIC")]
+        routers.link(router, own)
+        bodies.replace(vm.spec, "NIC", own)
+        self.routers[router.oid].add(vm.oid)
+        for nic in own:
+            if interfaces.ROUTER_NIC_ID in nic:
+                draft.put(PORTS, interfaces.port(router.oid, nic, vm.oid))
+
+    def _nics(self, vm: Vm) -> None:
+        space = self._space
+        for nic in nics.unconnected(vm):
+            if nic.get("NETWORK_MODE") != "auto":
+                problem = f"NIC {nic.get('NIC_ID')} has no virtual network"
+                space.unsupported(vm, problem, "Detach it, and attach one from a network.")
+        for nic in nics.with_aliases(vm):
+            space.depends(vm, space.held(Network).get(int(nic["NETWORK_ID"])))
+            if "VROUTER_AR_ID" in nic and checks.is_yes(nic, "FLOATING_ONLY"):
+                continue
+            if lease := self._leases.find(nic):
+                self._leases.take(vm, nic, lease)
+            else:
+                space.note(vm, f"The address range of NIC {nic['NIC_ID']} no longer exists")
+
+    def _security_groups(self, vm: Vm) -> None:
+        known, own = self._space.held(SecurityGroup), [dict(it) for it in vm.spec.vectors("NIC")]
+        for nic in own:
+            named = filtering.group_ids(nic)
+            for oid in sorted(named):
+                self._space.depends(vm, known.get(oid))
+            if gone := sorted(named - known.keys()):
+                self._space.note(vm, f"Its security group {gone[0]} does not exist, and is removed")
+                nic[filtering.GROUPS] = ",".join(map(str, sorted(named & known.keys())))
+                bodies.replace(vm.spec, "NIC", own)
+
+    def _vm_group(self, draft: Draft, vm: Vm) -> None:
+        member = membership.of(vm)
+        if member and member.group_id in self._space.held(VmGroup):
+            host_id = vm.current_history.hid if vm.lifecycle_state.is_on_host else NOWHERE
+            draft.put(MEMBERS, member._replace(host_id=host_id))
