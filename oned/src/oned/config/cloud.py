@@ -132,6 +132,15 @@ class UsageSettings:
 
 
 @dataclass(frozen=True, slots=True)
+class RetentionSettings:
+    """RETENTION: the days after which the leader deletes old data; 0 keeps it for ever."""
+
+    done_vm_days: int = single("DONE_VM_DAYS", types.Integer(0, 36500), 0)
+    history_days: int = single("HISTORY_DAYS", types.Integer(0, 36500), 0)
+    accounting_days: int = single("ACCOUNTING_DAYS", types.Integer(0, 36500), 0)
+
+
+@dataclass(frozen=True, slots=True)
 class MigrationSettings:
     """The limit of a live migration, and how the scheduler migrates VMs."""
 

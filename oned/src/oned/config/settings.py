@@ -23,6 +23,7 @@ from oned.config.cloud import (
     MigrationSettings,
     OneGateSettings,
     ResourcePolicy,
+    RetentionSettings,
     SchedulerSettings,
     UsageSettings,
     VlanSettings,
@@ -334,6 +335,7 @@ class Config:
     network_policy: ResourcePolicy = section("DEFAULT_NIC_SCHED", ResourcePolicy)
     ha: HaSettings = group(HaSettings)
     usage: UsageSettings = group(UsageSettings)
+    retention: RetentionSettings = section("RETENTION", RetentionSettings)
     vm_operations: VmOperationSettings = group(VmOperationSettings)
     vnc_ports: VncPortSettings = section("VNC_PORTS", VncPortSettings)
     vlan_ids: VlanSettings = section("VLAN_IDS", VlanSettings)

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
+from functools import partial
 
 from oned.agent.protocol import Query, Result, Token
-from oned.controller import firewalls, markets, network_updater, planner
+from oned.controller import firewalls, markets, network_updater, planner, retention
 from oned.controller.drivers.interface import Driver
 from oned.controller.fencer import Fencer, Summary
 from oned.controller.guest_commands import GuestCommands
@@ -82,6 +83,7 @@ class _Leadership:
         self._monitor = Monitor(changes, links, tasks, self.fencer)
         self._migrator = Migrator(changes, tasks)
         self._timetable = Timetable(changes)
+        self._retain = partial(retention.run, changes)
         self._commands = GuestCommands(changes, links, tasks)
         self._networks = network_updater.NetworkUpdater(changes)
         self._hooks = HookRunner(changes, tasks, execute)
@@ -108,6 +110,7 @@ class _Leadership:
         self._tasks.start("marked VMs", self._rescheduler.run)
         self._tasks.start("scheduled actions", self._timetable.run)
         self._tasks.start("network updates", self._networks.run)
+        self._tasks.start("retention", self._retain)
         self._commands.load()
         self._hooks.load()
         self._markets.load()

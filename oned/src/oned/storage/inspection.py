@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
 
+from oned.model.tables.entry import Row, Value
 from oned.storage.engine import Connection, DriverError, translated
 
 
@@ -29,3 +30,24 @@ def read_only(path: Path) -> Iterator[Connection]:
 def has_table(connection: Connection, name: str) -> bool:
     found = connection.execute("SELECT 1 FROM sqlite_master WHERE name=?", (name,))
     return found.fetchone() is not None
+
+
+class Frozen:
+    """A ``Reader`` of one open transaction."""
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:
+        return self._connection.execute(sql, parameters).fetchall()
+
+    def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
+        yield from self._connection.execute(sql, parameters)
+
+
+@contextmanager
+def frozen(path: Path) -> Iterator[Frozen]:
+    """The tables at one index of the log. A server that uses the file does not wait for it."""
+    with read_only(path) as connection:
+        connection.execute("BEGIN")
+        yield Frozen(connection)

@@ -96,7 +96,9 @@ class Selection:
         for keys in self._candidates(start, end):
             run, size = list[tuple[Account, Vm]](), 0
             for key in self._reader.rows(matching, (json.dumps(keys), *values)):
-                row: Any = self._reader.rows(_READ, key)[0]
+                row: Any = next(iter(self._reader.rows(_READ, key)), None)
+                if row is None:  # It was purged while an earlier run was sent.
+                    continue
                 run.append((Account(*row[:-1]), Vm.parse(row[-1])))
                 if (size := size + len(row[-1])) >= _RUN_CHARACTERS:
                     yield run

@@ -18,7 +18,7 @@ from oned.model.calls.failures import unauthorized, wrong_parameter
 from oned.model.calls.registry import Registry, integer
 from oned.model.common.lists import Parts, Stream
 from oned.model.pools import xml
-from oned.model.tables import rows
+from oned.model.tables import attributes, rows
 from oned.model.tables.table import Table
 from oned.resources.accounting import records
 from oned.resources.accounting.records import NO_LIMIT, Selection
@@ -31,6 +31,7 @@ _MONTHS = range(12 * _YEARS.start, 12 * _YEARS.stop)
 _PERIOD = tuple(integer(f"{at}_{unit}") for at in ("start", "end") for unit in ("month", "year"))
 _CENT, _ROUNDING = Decimal("0.01"), Context(prec=60, rounding=ROUND_HALF_UP)
 _NUMBER = types.Number(most=2**63)
+_PURGED = "ONED_ACCOUNTING_PURGED"
 
 
 class Month(NamedTuple):
@@ -94,10 +95,29 @@ def _calculate(call: Call, *period: int) -> str:
     cost = settings.default_cost
     terms = f"{cost.cpu:f}", f"{cost.memory:f}", f"{cost.disk:f}", int(settings.only_running)
     with Draft(call) as draft:
-        for month in range(_month_at(records.first_time(call)), _month_at(call.now) + 1):
+        first = max(records.first_time(call), _purged_until(call))
+        for month in range(_month_at(first), _month_at(call.now) + 1):
             if month in wanted:
                 draft.put(CALCULATED, Month(month, min(_start(month + 1), call.now), *terms))
     return " "
+
+
+def _purged_until(call: Call) -> int:
+    return int(attributes.read(call.reader, _PURGED) or 0)
+
+
+def forget(draft: Draft, time: int) -> int:
+    """Delete the months that are over at ``time``, and return the start of the first one left.
+
+    They cannot be calculated again: with only some of their records, the bills would be wrong.
+    """
+    first = _month_at(max(time, 0))
+    if _start(first) > _purged_until(draft.call):
+        draft.put(attributes.ROWS, attributes.Attribute(_PURGED, str(_start(first))))
+        for month in draft.find(CALCULATED):
+            if month.oid < first:
+                draft.delete(CALCULATED, month.oid)
+    return _start(first)
 
 
 def _showback(call: Call, flag: int, *period: int) -> Stream:

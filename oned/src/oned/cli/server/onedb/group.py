@@ -24,6 +24,8 @@ def onedb() -> None:
     private.begin()
 
 
+onedb.later = ("change-history", "show-history", "update-history")
+
 database_option = click.option(
     "-s",
     "--sqlite",

@@ -1,8 +1,10 @@
-"""Commands that show a database file: ``version`` and ``log``."""
+"""Commands that show a database file: ``version``, ``history`` and ``log``."""
 
 from __future__ import annotations
 
+from datetime import UTC, datetime
 from pathlib import Path
+from typing import NamedTuple
 
 import click
 
@@ -14,19 +16,42 @@ from oned.cli.server.onedb.group import (
     onedb,
 )
 from oned.cli.terminal import echo
+from oned.constants import OPENNEBULA_VERSION
 from oned.errors import StorageError
 from oned.model.tables.entry import Value, decode
+from oned.storage import levels
 from oned.storage.inspection import read_only
 from oned.storage.literals import literal, written_out
 from oned.storage.reading import logged
 
-NOT_BOOTSTRAPPED = 1
-"""Exit code of ``onedb version``, as OpenNebula has it."""
-
+NOT_BOOTSTRAPPED, TOO_NEW = 1, 3
+"""Exit codes of ``onedb version``, as OpenNebula has them."""
 
 _INDEX_MAX = 2**62
 _SHOWN = 200
 """Characters of a value in the log, unless all are asked for."""
+
+
+class _Version(NamedTuple):
+    version: str
+    timestamp: int
+    comment: str
+
+    @property
+    def time(self) -> str:
+        return f"{datetime.fromtimestamp(self.timestamp, UTC).astimezone():%m/%d %H:%M:%S}"
+
+
+def _versions(place: Path) -> tuple[list[_Version], int]:
+    """Return the rows of ``db_versioning``, and the zone's level."""
+    if not place.exists():
+        raise StorageError(f"there is no database {place}")
+    with read_only(place) as connection:
+        sql = "SELECT version, timestamp, comment FROM db_versioning ORDER BY oid"
+        found, level = [_Version(*row) for row in connection.execute(sql)], levels.level(connection)
+    if not found:
+        echo(f"{place} holds no zone yet.", err=True)
+    return found, level
 
 
 @onedb.command("version")
@@ -34,17 +59,36 @@ _SHOWN = 200
 @config_option
 @mysql_options
 def show_version(database: Path | None, config_path: Path) -> int:
-    """Show the version of the database; exit code 1 when it holds no zone."""
-    place = database_path(database, config_path)
-    if not place.exists():
-        raise StorageError(f"there is no database {place}")
-    with read_only(place) as connection:
-        found = connection.execute("SELECT version, comment FROM db_versioning").fetchone()
-    if found is None:
-        echo(f"{place} holds no zone yet.", err=True)
+    """Show the version of the database.
+
+    The exit code is 1 if it holds no zone, and 3 if a newer release wrote it. An older database
+    needs no command: its zone upgrades it.
+    """
+    found, level = _versions(database_path(database, config_path))
+    if not found:
         return NOT_BOOTSTRAPPED
-    echo(f"Version: {found[0]}\nComment: {found[1]}")
+    echo(f"Version: {found[0].version}\nComment: {found[0].comment}")
+    echo(f"Shared: {found[-1].version}\nLocal:  {found[-1].version}")
+    echo(f"Required shared version: {OPENNEBULA_VERSION}")
+    echo(f"Required local version:  {OPENNEBULA_VERSION}")
+    if click.get_current_context().params["verbose"]:
+        echo(f"Timestamp: {found[-1].time}\nLevel: {level} of {levels.LATEST}")
+    if level > levels.LATEST:
+        echo(f"A newer release wrote this database: it has level {level}.", err=True)
+        return TOO_NEW
     return 0
+
+
+@onedb.command("history")
+@database_option
+@config_option
+@mysql_options
+def show_history(database: Path | None, config_path: Path) -> int:
+    """Show when the zone was created, and each time that it was rebuilt."""
+    found, _ = _versions(database_path(database, config_path))
+    for each in found:
+        echo(f"Version:   {each.version}\nTimestamp: {each.time}\nComment:   {each.comment}\n")
+    return 0 if found else NOT_BOOTSTRAPPED
 
 
 @onedb.command("log")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 
 from oned.model.calls.draft import Draft
+from oned.model.pools import objects
 from oned.resources.hosts.fences import Fence
 from oned.resources.hosts.model import Host
 from oned.resources.hosts.records import LEFTOVERS
@@ -30,7 +31,8 @@ def order_clean_up(draft: Draft, fence: Fence) -> bool:
             takeover.revive(run, leftover)
     batch, fence.disconnected = fence.disconnected[:BATCH], fence.disconnected[BATCH:]
     for oid in batch:
-        _reconnect(draft, draft.edit(Vm, oid), fence)
+        if objects.exists(draft.call.reader, Vm.KIND, oid):  # It may have ended and been purged.
+            _reconnect(draft, draft.edit(Vm, oid), fence)
     return bool(leftovers or batch)
 
 

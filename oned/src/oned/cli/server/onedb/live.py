@@ -1,0 +1,39 @@
+"""What the commands share that work through a running zone."""
+
+from __future__ import annotations
+
+import os
+import sys
+import time
+
+import click
+
+from oned.cli.client import Client, client_from_environment
+from oned.cli.credentials import find_endpoint, find_session
+from oned.cli.terminal import echo
+
+ID = click.IntRange(0, 2**31 - 1)
+PROGRESS_SECONDS = 2.0
+
+endpoint_option = click.option(
+    "--endpoint", metavar="URL", help="XML-RPC endpoint of the zone; ONE_XMLRPC unless given"
+)
+
+
+def connect(endpoint: str | None) -> Client:
+    """Return a client with the credentials of ONE_AUTH."""
+    url = find_endpoint(os.environ, endpoint=endpoint)
+    return client_from_environment(os.environ, url, find_session(os.environ))
+
+
+class Progress:
+    """Says on standard error how far a long task is. A short one stays silent."""
+
+    def __init__(self) -> None:
+        self._due = time.monotonic() + PROGRESS_SECONDS
+
+    def __call__(self, stage: str, done: int, total: int | None = None) -> None:
+        if (now := time.monotonic()) >= self._due:
+            self._due = now + PROGRESS_SECONDS
+            sys.stdout.flush()
+            echo(f"{stage}: {done}{'' if total is None else f' of {total}'}", err=True)

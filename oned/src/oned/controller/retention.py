@@ -1,0 +1,56 @@
+"""Deletes the data that is older than RETENTION allows."""
+
+from __future__ import annotations
+
+import asyncio
+
+import structlog
+
+from oned.model.calls.call import Call
+from oned.model.tables.levels import Level
+from oned.resources.accounting import tracking
+from oned.resources.database import purging
+from oned.resources.database.purging import END, Batch, Period
+from oned.transactions.changes import Changes
+
+FIRST_SECONDS, INTERVAL_SECONDS = 10, 3600
+"""A new leader has more urgent work at first."""
+
+PAUSE_SECONDS = 0.05
+"""Between two batches, so that API calls keep most of the server."""
+
+_DAY_SECONDS = 86400
+_log = structlog.get_logger()
+
+
+async def run(changes: Changes) -> None:
+    """Run on the leader. It keeps no state: the next leader starts from the first VM."""
+    services = changes.services
+    settings = services.config.retention
+    days = {
+        "done": settings.done_vm_days,
+        "history": settings.history_days,
+        "accounting": settings.accounting_days,
+    }
+    pause = FIRST_SECONDS
+    while any(days.values()):
+        await asyncio.sleep(pause)
+        pause = INTERVAL_SECONDS
+        is_ready = services.level >= Level.OPERATIONS and changes.read(tracking.MIGRATION.is_done)
+        for kind in (kind for kind in days if days[kind] and is_ready):
+            await _purge(changes, kind, Period(0, services.now() - days[kind] * _DAY_SECONDS))
+
+
+async def _purge(changes: Changes, kind: str, period: Period) -> None:
+    batch, first, deleted = Batch(END, 0), 0, 0
+
+    def purge(call: Call) -> None:
+        nonlocal batch
+        batch = purging.purge(call, kind, period, first)
+
+    while first != END and not changes.services.zone_disabled:
+        await changes.decide(purge)
+        first, deleted = batch.following, deleted + batch.deleted
+        await asyncio.sleep(PAUSE_SECONDS)
+    if deleted:
+        _log.info("old data was deleted", data=kind, count=deleted)

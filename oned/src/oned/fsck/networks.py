@@ -1,0 +1,87 @@
+"""Checks the VLAN IDs of networks, their reservations, and the ports of virtual routers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from oned.fsck.content import Content, Derived
+from oned.fsck.findings import Finding, Rows
+from oned.fsck.objects import NETWORK, ROUTER, VM, Key, Object
+from oned.model.tables.levels import Level
+
+_IDS = ("VLAN_ID", "OUTER_VLAN_ID")
+_NIC = "TEMPLATE/NIC"
+_ITSELF = -1
+
+_CLAIMS = Derived(
+    "vlan_claims",
+    lambda network, vlan_id: f"VLAN ID {vlan_id} of network {network}",
+    lambda network, _: [Key(NETWORK, network).unchanged],
+)
+_RESERVATIONS = Derived(
+    "reservations",
+    lambda oid, parent: f"reservation {oid} of network {parent}",
+    lambda oid, _: [Key(NETWORK, oid).unchanged],
+)
+_PORTS = Derived(
+    "vrouter_ports",
+    lambda network, router, nic, vm: (
+        f"NIC {nic} of virtual router {router} in network {network}"
+        + ("" if vm == _ITSELF else f" on VM {vm}")
+    ),
+    lambda network, router, nic, vm: [
+        Key(ROUTER, router).unchanged,
+        Key(VM, vm).unchanged,
+        Rows("vrouter_ports", (network, router, nic)),
+    ],
+)
+
+
+def check(content: Content) -> Iterator[Finding]:
+    networks = content.pools[NETWORK]
+    parents = {oid: each.number("PARENT_NETWORK_ID", -1) for oid, each in networks.items()}
+    yield from content.compare(_RESERVATIONS, [it for it in parents.items() if it[1] >= 0])
+    if content.level >= Level.OPERATIONS:
+        yield from _check_vlan_ids(content)
+    yield from _check_ports(content)
+    for table in ("network_versions", "network_sweeps"):
+        yield from content.orphans(table, "network_id", NETWORK)
+
+
+def _vlan_ids(network: Object) -> set[int]:
+    parts = (network, *network.each("AR_POOL/AR"))
+    texts = (part.text(name).strip() for part in parts for name in _IDS)
+    return {int(text) for text in texts if text.isdecimal()} - {0}
+
+
+def _check_vlan_ids(content: Content) -> Iterator[Finding]:
+    networks, automatic = content.pools[NETWORK], dict[str, Key]()
+    stored = content.select(_CLAIMS.table)
+    # A network keeps its former IDs, which its VMs may still use.
+    expected = [row for row in stored if row[0] in networks]
+    for oid, network in networks.items():
+        expected += [(oid, vlan_id) for vlan_id in sorted(_vlan_ids(network))]
+        for name in _IDS:
+            if name in network and network.is_yes(f"{name}_AUTOMATIC"):
+                vlan_id = network.text(name)
+                if (first := automatic.setdefault(vlan_id, network.key)) != network.key:
+                    yield Finding(f"{first} and {network.key} have the automatic {name} {vlan_id}")
+    yield from content.compare(_CLAIMS, expected, stored)
+
+
+def _check_ports(content: Content) -> Iterator[Finding]:
+    stored = set(content.select(_PORTS.table))
+    expected = [
+        (nic.number("NETWORK_ID"), router, nic.number("VROUTER_NIC_ID"), oid)
+        for oid, vm in content.live_vms.items()
+        if (router := vm.first("TEMPLATE").number("VROUTER_ID", -1)) >= 0
+        for nic in vm.each(_NIC)
+        if "VROUTER_NIC_ID" in nic
+    ]
+    on_vms = {row[:3] for row in expected}
+    for oid, found in content.pools[ROUTER].items():
+        for nic in found.each(_NIC):
+            own = nic.number("NETWORK_ID"), oid, nic.number("NIC_ID"), _ITSELF
+            if own in stored or own[:3] not in on_vms:  # Otherwise it is being detached.
+                expected.append(own)
+    yield from content.compare(_PORTS, expected, sorted(stored))

@@ -1,0 +1,187 @@
+"""Reduces the XML body of an object to the values that the checks need."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from decimal import Decimal
+from sys import intern
+from typing import NamedTuple, TypeVar
+
+from lxml import etree
+
+from oned.fsck.findings import Rows
+from oned.model.vm_states import State
+
+T = TypeVar("T")
+
+VM, HOST, IMAGE, NETWORK = "vm_pool", "host_pool", "image_pool", "network_pool"
+USER, GROUP, CLUSTER, DATASTORE = "user_pool", "group_pool", "cluster_pool", "datastore_pool"
+ROUTER, VM_GROUP, SECURITY_GROUP = "vrouter_pool", "vmgroup_pool", "secgroup_pool"
+VDC, ZONE, HOOK = "vdc_pool", "zone_pool", "hook_pool"
+
+NICS = ("TEMPLATE/NIC", "TEMPLATE/NIC_ALIAS", "TEMPLATE/PCI")
+DISK, RECORD = "TEMPLATE/DISK", "HISTORY_RECORDS/HISTORY"
+
+_PARSER = etree.XMLParser(resolve_entities=False, huge_tree=True, collect_ids=False)
+_WORDS = {
+    VM: "VM",
+    VDC: "VDC",
+    ROUTER: "virtual router",
+    VM_GROUP: "VM group",
+    SECURITY_GROUP: "security group",
+}
+_ADDRESS = "NETWORK_ID AR_ID MAC IP IP6"
+_NIC = (
+    f"{_ADDRESS} NIC_ID TYPE PCI_ID SECURITY_GROUPS FLOATING_ONLY VROUTER_NIC_ID"
+    " VROUTER_AR_ID VROUTER_MAC VROUTER_IP VROUTER_IP6"
+)
+_WANTED = {
+    VM: {
+        "TEMPLATE": "CPU MEMORY VROUTER_ID",
+        **dict.fromkeys(NICS, _NIC),
+        DISK: "IMAGE_ID DATASTORE_ID SIZE DISK_SNAPSHOT_TOTAL_SIZE DISK_TYPE CLONE LN_TARGET",
+        "TEMPLATE/FILE_IMAGE": "IMAGE_ID",
+        "TEMPLATE/GRAPHICS": "PORT",
+        "TEMPLATE/SNAPSHOT": "SYSTEM_DISK_SIZE",
+        "TEMPLATE/VMGROUP": "VMGROUP_ID ROLE",
+        RECORD: "SEQ HID CID DS_ID HOSTNAME VM_MAD TM_MAD",
+    },
+    HOST: {
+        "HOST_SHARE": "CPU_USAGE MEM_USAGE RUNNING_VMS",
+        "HOST_SHARE/DATASTORES": "DISK_USAGE",
+    },
+    IMAGE: {"SNAPSHOTS/SNAPSHOT": "SIZE"},
+    NETWORK: {
+        "AR_POOL/AR": f"{_ADDRESS} TYPE SIZE SHARED ALLOCATED PARENT_NETWORK_AR_ID"
+        " VLAN_ID OUTER_VLAN_ID"
+    },
+    ROUTER: {NICS[0]: _NIC},
+    ZONE: {"SERVER_POOL/SERVER": "ID"},
+    VDC: {f"{it}S/{it}": f"ZONE_ID {it}_ID" for it in ("CLUSTER", "HOST", "DATASTORE", "VNET")},
+}
+"""The items to keep of nested elements. Those directly below the root are all kept."""
+_ITEMS = {
+    table: {path: tuple(names.split()) for path, names in paths.items()}
+    for table, paths in _WANTED.items()
+}
+
+
+class Unreadable(Exception):
+    """A body is no XML, or lacks a value that every such object has."""
+
+
+class Key(NamedTuple):
+    """Names an object, which may not exist."""
+
+    table: str
+    oid: int
+
+    def __str__(self) -> str:
+        return f"{_WORDS.get(self.table) or self.table.removesuffix('_pool')} {self.oid}"
+
+    @property
+    def unchanged(self) -> Rows:
+        return Rows(self.table, (self.oid,))
+
+    @property
+    def existing(self) -> Rows:
+        return Rows(self.table, (self.oid,), may_change=True)
+
+
+class Items:
+    """The texts of an element's children. An empty one counts as missing."""
+
+    __slots__ = ("key", "values")
+
+    def __init__(self, key: Key, values: Mapping[str, str]) -> None:
+        self.key, self.values = key, values
+
+    def __contains__(self, name: str) -> bool:
+        return name in self.values
+
+    def text(self, name: str) -> str:
+        return self.values.get(name, "")
+
+    def is_yes(self, name: str) -> bool:
+        return self.text(name).strip(" \"'").upper() in ("YES", "Y", "TRUE", "ON", "1")
+
+    def number(self, name: str, default: int | None = None) -> int:
+        return self.read(name, int) if default is None or name in self.values else default
+
+    def decimal(self, name: str) -> Decimal:
+        return self.read(name, _finite)
+
+    def read(self, name: str, parse: Callable[[str], T]) -> T:
+        try:
+            return parse(self.text(name))
+        except (ValueError, ArithmeticError):
+            shown = self.text(name)[:40]
+            raise Unreadable(f'{self.key} has the invalid {name} "{shown}"') from None
+
+
+def _finite(text: str) -> Decimal:
+    int(number := Decimal(text))
+    return number
+
+
+class Object(Items):
+    """An object: its plain elements, its lists of IDs, and the wanted nested elements."""
+
+    __slots__ = ("_lists", "_nested")
+
+    def __init__(self, key: Key, root: etree._Element) -> None:
+        values: dict[str, str] = {}
+        super().__init__(key, values)
+        self._lists: dict[str, set[int]] = {}
+        self._nested: dict[str, list[Items]] = {}
+        for child in root:
+            if not len(child):
+                if child.text:
+                    values[intern(str(child.tag))] = intern(child.text)
+            elif child[0].tag == "ID" and child.tag not in ("TEMPLATE", "USER_TEMPLATE"):
+                self._lists[str(child.tag)] = {self._id(each) for each in child}
+        if key.table == VM and not self.state.exists:
+            self.values = {name: values[name] for name in ("ID", "STATE", "LCM_STATE")}
+            return
+        for path, names in _ITEMS.get(key.table, {}).items():
+            if found := [Items(key, _only(each, names)) for each in root.iterfind(path)]:
+                self._nested[path] = found
+
+    def _id(self, element: etree._Element) -> int:
+        return Items(self.key, {"ID": element.text or ""}).number("ID")
+
+    @property
+    def oid(self) -> int:
+        return self.key.oid
+
+    @property
+    def state(self) -> State:
+        """Of a VM."""
+        pair = self.number("STATE"), self.number("LCM_STATE")
+        try:
+            return State(pair)
+        except ValueError:
+            raise Unreadable(f"{self.key} has the invalid STATE and LCM_STATE {pair}") from None
+
+    def ids(self, name: str) -> set[int]:
+        return self._lists.get(name) or set()
+
+    def each(self, *paths: str) -> Sequence[Items]:
+        return [found for path in paths for found in self._nested.get(path, ())]
+
+    def first(self, path: str) -> Items:
+        """Return the first nested element; an empty one if there is none."""
+        return self._nested[path][0] if path in self._nested else Items(self.key, {})
+
+
+def _only(element: etree._Element, names: tuple[str, ...]) -> dict[str, str]:
+    found = element.iterchildren(*names, reversed=True)
+    return {intern(str(each.tag)): intern(each.text) for each in found if each.text}
+
+
+def parse(key: Key, body: object) -> etree._Element:
+    try:
+        return etree.fromstring(str(body), _PARSER)
+    except (etree.XMLSyntaxError, ValueError):
+        # The parser's message may quote the body, which can hold secrets.
+        raise Unreadable(f"the body of {key} is not XML") from None

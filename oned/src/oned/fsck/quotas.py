@@ -1,0 +1,138 @@
+"""Counts what each user and group uses, and compares it with the usage in their quotas."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from decimal import Decimal
+from typing import TypeAlias
+
+from oned.fsck import objects, sizes
+from oned.fsck.content import Content
+from oned.fsck.findings import Finding, Rows
+from oned.fsck.objects import (
+    DISK,
+    GROUP,
+    IMAGE,
+    NETWORK,
+    NICS,
+    RECORD,
+    ROUTER,
+    USER,
+    Items,
+    Key,
+    Object,
+    Unreadable,
+)
+from oned.model.tables.repairs import AddUsage, Delete
+
+Metric: TypeAlias = tuple[str, str, str]
+"""The kind of quota, the ID of its object or cluster, and the name of the limit."""
+Amounts: TypeAlias = Iterator[tuple[Metric, Decimal | int]]
+Usage: TypeAlias = defaultdict[tuple[Key, Metric], Decimal | int]
+
+_TABLES = {USER: "user_quotas", GROUP: "group_quotas"}
+_IN_ROWS = {"IMAGE": "RVMS", "NETWORK": "LEASES"}
+_ONEADMIN = 0
+
+
+def check(content: Content) -> Iterator[Finding]:
+    stored: Usage = defaultdict(int)
+    unreadable: set[Key] = set()
+    for pool, table in _TABLES.items():
+        for oid, body in content.scan(table):
+            try:
+                stored |= {(Key(pool, oid), key): it for key, it in _in_body(Key(pool, oid), body)}
+            except Unreadable:
+                unreadable.add(Key(pool, oid))
+                text = f"the quotas of {Key(pool, oid)} are unreadable; a repair drops their limits"
+                yield Finding(text, (Delete(table, (oid,)),), (Rows(table, (oid,)),))
+        where = f"WHERE holder = '{table}'"
+        for *key, amount in content.select("quota_usage", rest=where):
+            owner, (item, item_id) = Key(pool, key[1]), key[2:]
+            if owner.oid in content.pools[pool] and item in _IN_ROWS:
+                stored[owner, (item, str(item_id), _IN_ROWS[item])] = amount
+            else:
+                text = f"quota_usage has a row of {owner} that stands for nothing"
+                yield Finding(text, (Delete("quota_usage", tuple(key)),))
+    counted = _count(content)
+    for owner, metric in sorted(stored.keys() | counted.keys()):
+        shown, right = stored[owner, metric], counted[owner, metric]
+        if shown != right and owner.oid in content.pools[owner.table] and owner not in unreadable:
+            fix = AddUsage(_TABLES[owner.table], owner.oid, metric, str(right - shown))
+            text = f"{owner} has {_describe(*metric)} {shown} instead of {right}"
+            yield Finding(text, (fix,), (owner.existing,))
+
+
+def _describe(item: str, key: str, name: str) -> str:
+    where = f" of {'cluster' if item == 'VM' else item.lower()} {key}" if key else ""
+    return f"quota usage {name}_USED{where}"
+
+
+def _in_body(owner: Key, body: str) -> Amounts:
+    for element in objects.parse(owner, body).iterfind("USAGE/USED"):
+        used = Items(owner, {str(each.tag): each.text or "" for each in element})
+        yield (used.text("ITEM"), used.text("KEY"), used.text("METRIC")), used.decimal("AMOUNT")
+
+
+def _count(content: Content) -> Usage:
+    counted: Usage = defaultdict(int)
+    for pool, amounts_of in (
+        (content.live_vms, _of_vm),
+        (content.pools[IMAGE], _of_image),
+        (content.pools[NETWORK], _of_reservation),
+        (content.pools[ROUTER], _of_router),
+    ):
+        for found in pool.values():
+            owners = Key(USER, found.number("UID")), Key(GROUP, found.number("GID"))
+            for metric, amount in amounts_of(found):
+                for owner in owners:
+                    if owner.oid != _ONEADMIN:
+                        counted[owner, metric] += amount
+    return counted
+
+
+def _of_vm(vm: Object) -> Amounts:
+    devices = [device.text("TYPE") == "NIC" for device in vm.each("TEMPLATE/PCI")]
+    amounts: dict[str, Decimal | int] = {
+        "VMS": 1,
+        "CPU": Decimal(sizes.cpu(vm)) / 100,
+        "MEMORY": sizes.memory_mb(vm),
+        "PCI_NIC": devices.count(True),
+        "PCI_DEV": devices.count(False),
+    }
+    if vm.state.counts_as_running:
+        amounts |= {f"RUNNING_{name}": amount for name, amount in amounts.items()}
+    system_mb = sum(each.number("SYSTEM_DISK_SIZE") for each in vm.each("TEMPLATE/SNAPSHOT"))
+    for disk in vm.each(DISK):
+        if "IMAGE_ID" in disk:
+            yield ("IMAGE", disk.text("IMAGE_ID"), "RVMS"), 1
+        if sizes.is_in_ceph(disk) and disk.text("CLONE") == "YES":
+            yield ("DATASTORE", disk.text("DATASTORE_ID"), "SIZE"), sizes.disk_mb(disk)
+        elif (disk.text("CLONE"), disk.text("LN_TARGET")) != ("NO", "NONE"):
+            system_mb += sizes.disk_mb(disk)
+    amounts["SYSTEM_DISK_SIZE"] = system_mb
+    for cluster in ("", str(vm.first(RECORD).number("CID"))) if vm.state.is_on_host else ("",):
+        yield from ((("VM", cluster, name), it) for name, it in amounts.items() if it)
+    for nic in vm.each(*NICS):
+        if "NETWORK_ID" in nic:
+            yield ("NETWORK", nic.text("NETWORK_ID"), "LEASES"), 1
+
+
+def _of_image(image: Object) -> Amounts:
+    datastore = image.text("DATASTORE_ID")
+    yield ("DATASTORE", datastore, "IMAGES"), 1
+    for part in (image, *image.each("SNAPSHOTS/SNAPSHOT")):
+        yield ("DATASTORE", datastore, "SIZE"), part.number("SIZE")
+
+
+def _of_reservation(network: Object) -> Amounts:
+    if (parent := network.number("PARENT_NETWORK_ID", -1)) >= 0:
+        for each in network.each("AR_POOL/AR"):
+            yield ("NETWORK", str(parent), "LEASES"), each.number("SIZE")
+
+
+def _of_router(router: Object) -> Amounts:
+    for nic in router.each(*NICS):
+        if "VROUTER_AR_ID" in nic:
+            yield ("NETWORK", nic.text("NETWORK_ID"), "LEASES"), 1

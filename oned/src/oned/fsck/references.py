@@ -1,0 +1,214 @@
+"""Checks that objects name only objects that exist, and that those list them in return."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator
+from typing import NamedTuple
+
+from oned.fsck.content import Content
+from oned.fsck.findings import Finding, Rows
+from oned.fsck.objects import (
+    CLUSTER,
+    DATASTORE,
+    DISK,
+    GROUP,
+    HOOK,
+    HOST,
+    IMAGE,
+    NETWORK,
+    ROUTER,
+    USER,
+    VDC,
+    VM,
+    Key,
+    Object,
+)
+from oned.model.tables.repairs import Delete, Fix, Put, Rewrite, SetMember, SetText
+
+_REFERENCES = "object_references"
+
+
+class Link(NamedTuple):
+    """Objects of ``source`` name objects of ``target``, which list them.
+
+    Attributes:
+        named_in: the element that has an ID or a list of them, or a function that finds the IDs.
+        relation: the path of the list in the target's XML.
+        has_rows: the list is stored in ``object_references``, apart from old members.
+        may_dangle: the target may be deleted first.
+        fallback: the target to name instead of one that does not exist.
+    """
+
+    source: str
+    named_in: str | Callable[[Object], Iterable[int]]
+    target: str
+    relation: str
+    has_rows: bool = True
+    may_dangle: bool = False
+    fallback: int | None = None
+
+    def targets(self, of: Object) -> set[int]:
+        if callable(self.named_in):
+            return set(self.named_in(of))
+        return ({of.number(self.named_in, -1)} | of.ids(self.named_in)) - {-1}
+
+
+def _images(vm: Object) -> Iterator[int]:
+    devices = vm.each(DISK, "TEMPLATE/FILE_IMAGE")
+    return (device.number("IMAGE_ID") for device in devices if "IMAGE_ID" in device)
+
+
+def _router(vm: Object) -> set[int]:
+    return {vm.first("TEMPLATE").number("VROUTER_ID", -1)} - {-1}
+
+
+_IMAGE_VMS = Link(VM, _images, IMAGE, "IMAGE/VMS")
+_CLONES = Link(IMAGE, "CLONING_ID", IMAGE, "IMAGE/CLONES", has_rows=False, fallback=-1)
+_LINKS = (
+    _IMAGE_VMS,
+    _CLONES,
+    Link(VM, _router, ROUTER, "VROUTER/VMS", has_rows=False, may_dangle=True),
+    Link(IMAGE, "DATASTORE_ID", DATASTORE, "DATASTORE/IMAGES"),
+    Link(HOST, "CLUSTER_ID", CLUSTER, "CLUSTER/HOSTS", fallback=0),
+    Link(DATASTORE, "CLUSTERS", CLUSTER, "CLUSTER/DATASTORES"),
+    Link(NETWORK, "CLUSTERS", CLUSTER, "CLUSTER/VNETS"),
+    Link(USER, "GROUPS", GROUP, "GROUP/USERS"),
+)
+
+_NAMES = (
+    ("UID", "UNAME", USER),
+    ("GID", "GNAME", GROUP),
+    ("CLUSTER_ID", "CLUSTER", CLUSTER),
+    ("DATASTORE_ID", "DATASTORE", DATASTORE),
+)
+"""An element with an ID, the one that repeats that object's name, and its table."""
+
+_OWNED_ROWS = (
+    ("cluster_plans", "cluster_id", CLUSTER),
+    ("plan_actions", "cluster_id", CLUSTER),
+    ("group_quotas", "group_oid", GROUP),
+    ("group_vlans", "group_oid", GROUP),
+    ("user_quotas", "user_oid", USER),
+    ("hook_log", "hook", HOOK),
+    ("vdc_grants", "group_id", GROUP),
+    ("vdc_grants", "vdc_id", VDC),
+)
+
+_READY, _USED, _CLONE, _USED_PERSISTENT = 1, 2, 6, 8
+_USERS_GROUP = 1
+
+
+def check(content: Content) -> Iterator[Finding]:
+    stored = defaultdict[str, set[tuple[int, int]]](set)
+    for relation, owner, member in content.scan(_REFERENCES):
+        stored[relation].add((owner, member))
+    for link in _LINKS:
+        yield from _check_link(content, link, stored[link.relation])
+    yield from _check_vdcs(content, stored["VDC/GROUPS"])
+    for check_more in (_check_accounts, _check_image_states, _check_names):
+        yield from check_more(content)
+    for table, column, pool in _OWNED_ROWS:
+        yield from content.orphans(table, column, pool)
+
+
+def _pairs(content: Content, link: Link) -> set[tuple[int, int]]:
+    """Return each target with an object that names it."""
+    sources = content.pools[link.source].values()
+    return {(target, source.oid) for source in sources for target in link.targets(source)}
+
+
+def _check_link(content: Content, link: Link, rows: set[tuple[int, int]]) -> Iterator[Finding]:
+    targets, path = content.pools[link.target], link.relation.partition("/")[2]
+    inline = {(oid, member) for oid, target in targets.items() for member in target.ids(path)}
+    expected = _pairs(content, link)
+    for pair in sorted(
+        expected ^ (rows | inline) | {it for it in expected if it[0] not in targets}
+    ):
+        owner, member = Key(link.target, pair[0]), Key(link.source, pair[1])
+        row, exists = (link.relation, *pair), owner.oid in targets
+        rests_on = (member.unchanged, owner.existing if exists else owner.unchanged)
+        fixes: list[Fix] = [Delete(_REFERENCES, row)] if pair in rows else []
+        if pair not in expected:
+            fixes += [SetMember(*owner, path, member.oid, is_listed=False)] * (pair in inline)
+            text = f"{owner} lists {member} in {path}, which does not name it"
+        elif exists:
+            listing = SetMember(*owner, path, member.oid, is_listed=True)
+            fixes = [Put(_REFERENCES, row) if link.has_rows else listing]
+            text = f"{owner} lacks {member} in {path}"
+        elif link.may_dangle:
+            continue
+        else:
+            fixes += _forget(content, link, member, owner.oid)
+            text = f"{member} names {owner}, which does not exist"
+        yield Finding(text, tuple(fixes), rests_on)
+
+
+def _forget(content: Content, link: Link, source: Key, target: int) -> Iterator[Fix]:
+    """Remove a dangling reference, unless the object is of no use without its target."""
+    if isinstance(link.named_in, str):
+        if target in content.pools[source.table][source.oid].ids(link.named_in):
+            yield SetMember(*source, link.named_in, target, is_listed=False)
+        elif link.fallback is not None:
+            yield SetText(*source, link.named_in, str(link.fallback))
+
+
+def _check_vdcs(content: Content, groups: set[tuple[int, int]]) -> Iterator[Finding]:
+    for pair in sorted(groups):
+        keys = Key(VDC, pair[0]), Key(GROUP, pair[1])
+        for gone in [key for key in keys if key.oid not in content.pools[key.table]][:1]:
+            fix = Delete(_REFERENCES, ("VDC/GROUPS", *pair))
+            text = f"{keys[0]} lists {keys[1]}, but {gone} does not exist"
+            yield Finding(text, (fix,), (gone.unchanged,))
+
+
+def _check_accounts(content: Content) -> Iterator[Finding]:
+    users, groups = content.pools[USER], content.pools[GROUP]
+    for user in users.values():
+        primary = Key(GROUP, user.number("GID"))
+        fix: Fix = SetMember(*user.key, "GROUPS", primary.oid, is_listed=True)
+        if primary.oid not in groups:
+            fix = SetText(*user.key, "GID", str(_USERS_GROUP))
+            text = f"the primary {primary} of {user.key} does not exist"
+            yield Finding(text, (fix,), (user.key.unchanged,))
+        elif primary.oid not in user.ids("GROUPS"):
+            text = f"{user.key} lacks its primary {primary} in GROUPS"
+            yield Finding(text, (fix,), (user.key.unchanged, primary.existing))
+    for group in groups.values():
+        for admin in (Key(USER, oid) for oid in sorted(group.ids("ADMINS"))):
+            if admin.oid not in users or group.oid not in users[admin.oid].ids("GROUPS"):
+                fix = SetMember(*group.key, "ADMINS", admin.oid, is_listed=False)
+                text = f"{group.key} has {admin} in ADMINS, who is no member"
+                yield Finding(text, (fix,), (admin.unchanged, group.key.existing))
+
+
+def _check_image_states(content: Content) -> Iterator[Finding]:
+    users, clones = dict(_pairs(content, _IMAGE_VMS)), dict(_pairs(content, _CLONES))
+    for oid, image in content.pools[IMAGE].items():
+        key, state = image.key, image.number("STATE")
+        right = _USED if oid in users or oid in clones else _READY
+        if right == _USED and image.number("PERSISTENT"):
+            right = _USED_PERSISTENT if oid in users else _CLONE
+        if state != right and state in (_READY, _USED, _CLONE, _USED_PERSISTENT):
+            rests_on = [key.unchanged, Rows(_REFERENCES, (_IMAGE_VMS.relation, oid))]
+            rests_on += [Key(VM, users[oid]).unchanged] if oid in users else []
+            fix = SetText(*key, "STATE", str(right))
+            yield Finding(f"{key} has STATE {state} instead of {right}", (fix,), tuple(rests_on))
+        for count, listed in (("RUNNING_VMS", "VMS"), ("CLONING_OPS", "CLONES")):
+            if image.number(count) != len(image.ids(listed)):
+                text = f"{count} of {key} is not the number of its {listed}"
+                yield Finding(text, (Rewrite(*key),), (key.existing,))
+
+
+def _check_names(content: Content) -> Iterator[Finding]:
+    """An owner may have been deleted, and then its name stays."""
+    for pool in list(content.pools.values()):
+        for found in pool.values():
+            for id_in, name_in, table in _NAMES:
+                named = name_in in found and content.pools[table].get(found.number(id_in, -1))
+                if named and (name := named.text("NAME")) != found.text(name_in):
+                    yield Finding(
+                        f'{found.key} has {name_in} "{found.text(name_in)}" instead of "{name}"',
+                        (SetText(*found.key, name_in, name),),
+                        (found.key.unchanged, named.key.unchanged),
+                    )

@@ -1,0 +1,148 @@
+"""Checks the rows that belong to a VM: operation, orders, history, groups and its form in lists."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections import defaultdict
+from collections.abc import Iterator
+
+from oned.fsck import placements
+from oned.fsck.content import Content, Derived
+from oned.fsck.findings import Finding, Rows
+from oned.fsck.objects import IMAGE, RECORD, SECURITY_GROUP, VM, VM_GROUP, Key, Object
+from oned.model.tables.repairs import Delete, Rewrite, SetMember
+from oned.model.vm_states import ACTIVE, State
+
+_OWNED_ROWS = (
+    *((table, "vm") for table in ("firewall_ports", "migration_routes", "operations")),
+    *((table, "oid") for table in ("vm_short_forms", "vm_spellings")),
+    *((table, "oid >> 32") for table in ("vm_history", "vm_log")),
+)
+"""Closed records of accounting are not among them: they outlast a VM that is purged."""
+
+_SUBJECTS = {"VM": VM, "IMAGE": IMAGE}
+_LISTED = re.compile(r"<(UID|GID|STATE|LCM_STATE)>([0-9]+)<")
+_NOWHERE = -1
+
+_SECURITY_GROUPS = Derived(
+    "secgroup_vms",
+    lambda vm, group: f"VM {vm} in security group {group}",
+    lambda vm, _group: [Key(VM, vm).unchanged],
+)
+_VM_GROUPS = Derived(
+    "vmgroup_members",
+    lambda group, vm, role, *hosts: f"VM {vm} in role {role} of VM group {group} on hosts {hosts}",
+    lambda group, vm, *_: [Key(VM_GROUP, group).unchanged, *placements.sources(vm)],
+)
+
+
+def check(content: Content) -> Iterator[Finding]:
+    for table, column in _OWNED_ROWS:
+        yield from content.orphans(table, column, VM)
+    yield from content.orphans("vm_accounting", "vm", VM, only="etime = 0")
+    yield from _check_orders(content)
+    yield from _check_schedules(content)
+    yield from content.compare(_VM_GROUPS, _group_members(content))
+    if content.has_rows:
+        yield from _check_operations(content)
+        yield from _check_security_groups(content)
+        yield from _check_short_forms(content)
+        yield from _check_records(content)
+
+
+def _check_orders(content: Content) -> Iterator[Finding]:
+    for name, body in content.scan("open_orders"):
+        try:
+            order = json.loads(body)
+            table, oid = _SUBJECTS.get(order["kind"]), int(order["oid"])
+        except (ValueError, KeyError, TypeError):
+            problem = "is unreadable"
+        else:
+            if table is None or oid in content.pools[table]:
+                continue
+            problem = f"is for {Key(table, oid)}, which does not exist"
+        fix = Delete("open_orders", (name,))
+        yield Finding(f"the open order {name} {problem}", (fix,), (Rows(fix.table, fix.key),))
+
+
+def _check_schedules(content: Content) -> Iterator[Finding]:
+    stored = set(content.select("scheduled_actions", "vm, id"))
+    listed = {(oid, it) for oid, vm in content.live_vms.items() for it in vm.ids("SCHED_ACTIONS")}
+    for pair in sorted(stored ^ listed):
+        vm, number = Key(VM, pair[0]), pair[1]
+        rests_on = (vm.unchanged, Rows("scheduled_actions", pair))
+        if vm.oid in content.live_vms:
+            exists = pair in stored
+            text = (
+                f"{vm} {'lacks its' if exists else 'lists the missing'} scheduled action {number}"
+            )
+            yield Finding(text, (SetMember(*vm, "SCHED_ACTIONS", number, exists),), rests_on)
+        else:
+            text = f"scheduled action {number} belongs to {vm}, which has ended"
+            yield Finding(text, (Delete("scheduled_actions", pair),), rests_on)
+
+
+def _group_members(content: Content) -> Iterator[tuple[int, int, str, int, int]]:
+    hosts = defaultdict[tuple[int, str], int](lambda: _NOWHERE)
+    hosts |= {(each.vm, each.role): each.host_id for each in placements.on_hosts(content)}
+    for oid, vm in content.live_vms.items():
+        for named in vm.each("TEMPLATE/VMGROUP"):
+            # A VM keeps naming a group that was deleted.
+            if (group := named.number("VMGROUP_ID", -1)) in content.pools[VM_GROUP]:
+                home, target = hosts[oid, placements.HOME], hosts[oid, placements.TARGET]
+                yield group, oid, named.text("ROLE"), home, target
+
+
+def _check_operations(content: Content) -> Iterator[Finding]:
+    kinds = dict(content.select("operations", "vm, kind"))
+    for oid, vm in content.pools[VM].items():
+        state = vm.state
+        is_at_rest = state.value[0] != ACTIVE or state in (State.RUNNING, State.UNKNOWN)
+        if oid in kinds and not state.exists:
+            text = f"{vm.key} is {state.name}, but has the open operation {kinds[oid]}"
+            yield Finding(text, (Delete("operations", (oid,)),), (vm.key.unchanged,))
+        elif oid not in kinds and not is_at_rest and "READ_ONLY" not in vm:
+            yield Finding(f"{vm.key} is in state {state.name}, but has no operation")
+
+
+def _security_groups(vm: Object) -> set[int]:
+    return {
+        oid
+        for nic in vm.each("TEMPLATE/NIC")
+        if "NETWORK_ID" in nic
+        for oid in map(int, re.findall(r"[0-9]{1,10}", nic.text("SECURITY_GROUPS")))
+    }
+
+
+def _check_security_groups(content: Content) -> Iterator[Finding]:
+    pairs = [(oid, it) for oid, vm in content.live_vms.items() for it in _security_groups(vm)]
+    yield from content.compare(_SECURITY_GROUPS, pairs)
+    for oid, group in pairs:
+        if group not in content.pools[SECURITY_GROUP]:
+            yield Finding(f"VM {oid} names security group {group}, which does not exist")
+
+
+def _check_short_forms(content: Content) -> Iterator[Finding]:
+    right = set()
+    for oid, body in content.scan("vm_short_forms"):
+        if vm := content.pools[VM].get(oid):
+            listed = dict(_LISTED.findall(body.partition("<TEMPLATE>")[0]))
+            if "STATE" in listed and all(vm.text(it) in ("", listed[it]) for it in listed):
+                right.add(oid)
+    for key in (vm.key for oid, vm in content.pools[VM].items() if oid not in right):
+        text = f"the form of {key} in lists is missing or outdated"
+        yield Finding(text, (Rewrite(*key),), (key.existing,))
+
+
+def _check_records(content: Content) -> Iterator[Finding]:
+    last = dict(content.select("vm_history", "oid >> 32, max(oid) & 0xFFFFFFFF", "GROUP BY 1"))
+    accounted = {oid for (oid,) in content.scan("vm_accounting", "oid")}
+    for oid, vm in content.live_vms.items():
+        number = vm.first(RECORD).number("SEQ", -1)
+        if last.get(oid, -2) >= number:
+            text = f"{vm.key} has history record {last[oid]}, but its current one is {number}"
+            yield Finding(text)
+        elif vm.state.is_on_host and oid << 32 | number not in accounted:
+            text = f"history record {number} of {vm.key} is missing from accounting"
+            yield Finding(text, (Rewrite(*vm.key),), (vm.key.existing,))

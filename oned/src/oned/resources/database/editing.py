@@ -1,0 +1,80 @@
+"""Turns an edited XML body back into an object, and refuses edits that would be lost."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from lxml import etree
+
+from oned.model.calls.call import Call
+from oned.model.calls.failures import action_error
+from oned.model.pools.objects import MODELS, Kind, PoolObject
+from oned.resources.hosts.model import Host
+from oned.resources.vms.model import Vm
+from oned.template import Template
+
+_PARSER = etree.XMLParser(resolve_entities=False, remove_comments=True, remove_pis=True)
+_COMPUTED = ("RUNNING_VMS", "CLONING_OPS", "PREV_STATE", "PREV_LCM_STATE")
+
+
+def models() -> dict[str, type[PoolObject]]:
+    """Return every kind of object by its table."""
+    return {model.KIND.table: model for model in MODELS.values()}
+
+
+@contextmanager
+def checked(subject: str) -> Iterator[None]:
+    """Refuse the call if the block stumbles over a body. Models trust what they have stored."""
+    try:
+        yield
+    except etree.XMLSyntaxError as error:
+        raise action_error(f"The body of {subject} is not XML, in line {error.lineno}") from None
+    except (ValueError, LookupError, ArithmeticError, AssertionError) as error:
+        cause = f"it lacks {error}" if isinstance(error, KeyError) else str(error)[:200]
+        raise action_error(f"The body of {subject} would be invalid: {cause}") from None
+
+
+def parse(body: str) -> etree._Element:
+    root = etree.fromstring(body.encode(), _PARSER)
+    if root.getroottree().docinfo.doctype:
+        raise ValueError("it has a DOCTYPE")
+    return root
+
+
+def build(call: Call, model: type[PoolObject], root: etree._Element) -> PoolObject:
+    """Read an edited body. Call it within ``checked``."""
+    kind = model.KIND
+    if root.tag != kind.root:
+        raise ValueError(f"its root must be {kind.root}")
+    for name in ("STATE", "LCM_STATE"):
+        for former in root.iterfind(f"PREV_{name}"):  # Models read the state from either.
+            former.text = root.findtext(name)
+    found = model.parse(etree.tostring(root, encoding="unicode"))
+    # Stored templates are searched as text, so they need the form in which a server writes them.
+    for attribute in ("spec", "template") if isinstance(found, Vm) else ("template",):
+        setattr(found, attribute, Template.stored(list(getattr(found, attribute))))
+    for relation, members in found.reference_sets().items():
+        members.bind(call.reader, relation, found.oid)
+    if isinstance(found, Host):
+        found.share["RUNNING_VMS"] = len(found.vms)
+    return found
+
+
+def first_lost(kind: Kind, wanted: etree._Element, stored: PoolObject) -> str | None:
+    """Return the path of a value that the stored object would not have."""
+    lost = _values(wanted) - _values(parse(stored.body()))
+    paths = (path for path, _ in lost if path.rpartition("/")[2] not in _COMPUTED)
+    return next((f"/{kind.root}/{path}" for path in paths), None)
+
+
+def _values(root: etree._Element) -> Counter[tuple[str, str]]:
+    def leaves(parent: etree._Element, prefix: str) -> Iterator[tuple[str, str]]:
+        for child in parent:
+            text = child.text or ""
+            if text.strip() if len(child) else text:
+                yield f"{prefix}{child.tag!s}", text
+            yield from leaves(child, f"{prefix}{child.tag!s}/")
+
+    return Counter(leaves(root, ""))
