@@ -13,11 +13,13 @@ from typing_extensions import override
 
 from lab.cloudlab.servers import Servers
 from lab.zonelab.zone import Zone
+from oned import fsck
 from oned.api.dispatcher import Dispatcher
 from oned.controller import Controller
 from oned.controller.drivers.dummy import DummyDriver
 from oned.model.tables.orders import DUMMY
 from oned.node import Node
+from oned.storage.inspection import frozen
 from proof.chaos.clients import Caller
 from proof.sim import faults
 from proof.sim.clients import SimCaller
@@ -65,9 +67,14 @@ def simulated(seed: int, rounds: int) -> tuple[Workload, Census]:
                 ]
                 chance.choice(kinds)()
 
+        def run_fsck() -> None:
+            for finding in fsck.check(world.rules.ledger.reference):
+                world.rules.broken("fsck finds nothing", finding.text)
+
         async def fail_over() -> None:
             world.later(chance.random(), strike)
             world.later(4, trial.heal)
+            world.later(chance.random(), run_fsck)  # while calls and operations are under way
             await asyncio.sleep(8)
 
         async def work() -> None:
@@ -81,6 +88,7 @@ def simulated(seed: int, rounds: int) -> tuple[Workload, Census]:
         trial.crowd.begin(work())
         trial.wait(120 * (rounds + 1), lambda: bool(results), "the workload ends")
         trial.converge()
+        run_fsck()
         claims = world.rules.ledger.reference.rows("SELECT network_id, vlan_id FROM vlan_claims")
         for wrong in recount.vlan_claims(results[0][1], claims):
             world.rules.broken("VLAN IDs are exact", wrong)
@@ -113,6 +121,10 @@ async def real(directory: Path, seed: int, rounds: int) -> Workload:
         await zone.found(3)
         workload = Workload(connect, zone.session, seed)
         await workload.run(rounds, fail_over)
+    for path in directory.rglob("one.db"):
+        with frozen(path) as tables:
+            for finding in fsck.check(tables):
+                raise Violation(f"fsck finds in {path}: {finding.text}")
     for line in Servers(zone, asyncio.get_running_loop()).exceptions():
         raise Violation(f"a server logged: {line}")
     return workload

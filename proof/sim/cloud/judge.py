@@ -13,6 +13,7 @@ from dataclasses import dataclass
 
 from typing_extensions import override
 
+from oned import fsck
 from oned.agent.protocol import Order, Result, Token
 from proof.discovery import modules_of
 from proof.sim.cloud import ceph
@@ -52,6 +53,10 @@ def _rank(token: Token) -> tuple[int, int]:
     return token["history"].count("."), token["term"]
 
 
+FSCK_ENTRIES = 32
+"""fsck runs after one in so many entries, and at the end."""
+
+
 class Judge(Observer):
     """The judge of one world's VMs.
 
@@ -78,6 +83,7 @@ class Judge(Observer):
         self.results: dict[str, dict[str, Result]] = defaultdict(dict)
         self.boundaries: list[str] = []
         self.hosts_failed = False
+        self.inconsistencies: list[fsck.Finding] = []
         self._failed_images: set[str] = set()
         self._starts: Counter[int] = Counter()
         self._reboots: Counter[int] = Counter()
@@ -137,6 +143,12 @@ class Judge(Observer):
                 self._broken("each order has its own id", order["id"])
         self.require(self._check("after_entry"))
         self.require(self.storage.check(self.tables))
+        if (self._world.rules.ledger.reference.index + self._world.seed) % FSCK_ENTRIES == 0:
+            self.run_fsck()
+
+    def run_fsck(self) -> None:
+        """Note what it finds. That is judged last, so that a more precise rule comes first."""
+        self.inconsistencies += fsck.check(self._world.rules.ledger.reference)
 
     def sent(self, order: Order) -> None:
         self.boundaries.append(f"{order['work']['action']} is sent")

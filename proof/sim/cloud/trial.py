@@ -98,6 +98,10 @@ class CloudTrial(Trial):
             if host.name not in self.world.reinstalled:
                 faults.lose_power(self.world, host)()
                 self.complete(self._repeat_everything(host))
+        judge = self.world.judge
+        judge.run_fsck()
+        errors = (each.text for each in judge.inconsistencies if not each.is_warning)
+        judge.require(("fsck finds nothing", text) for text in errors)
 
     async def _repeat_everything(self, host: Hypervisor) -> None:
         """After a power failure, former leaders and all former orders arrive once more."""

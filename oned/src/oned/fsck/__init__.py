@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from oned.fsck import counters, hosts, leases, networks, quotas, references, vms
+from oned.fsck import backups, counters, hosts, leases, networks, orders, quotas, references, vms
 from oned.fsck.content import Content, Progress
 from oned.fsck.findings import Finding
 from oned.fsck.objects import Unreadable
@@ -17,7 +17,7 @@ from oned.model.tables.entry import Reader
 
 __all__ = ["Content", "Finding", "check", "findings"]
 
-_CHECKS = (counters, references, vms, hosts, leases, networks, quotas)
+_CHECKS = (counters, references, vms, orders, hosts, leases, networks, backups, quotas)
 
 
 def check(reader: Reader) -> list[Finding]:

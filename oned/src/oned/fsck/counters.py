@@ -20,6 +20,8 @@ _USES = (
     ("operations", "operations", "id"),
     ("placements", "placements", "epoch"),
     ("scheduled_actions", "scheduled_actions", "id + 1"),
+    ("scheduled_actions", "backupjob_schedules", "id + 1"),
+    ("vm_backups", "vm_backups", "turn"),
     ("vm_log", "vm_log", "oid & 0xFFFFFFFF"),
     (VM, "vm_accounting", "vm"),
 )

@@ -17,15 +17,19 @@ T = TypeVar("T")
 VM, HOST, IMAGE, NETWORK = "vm_pool", "host_pool", "image_pool", "network_pool"
 USER, GROUP, CLUSTER, DATASTORE = "user_pool", "group_pool", "cluster_pool", "datastore_pool"
 ROUTER, VM_GROUP, SECURITY_GROUP = "vrouter_pool", "vmgroup_pool", "secgroup_pool"
+JOB, MARKET, APP = "backupjob_pool", "marketplace_pool", "marketplaceapp_pool"
 VDC, ZONE, HOOK = "vdc_pool", "zone_pool", "hook_pool"
 
 NICS = ("TEMPLATE/NIC", "TEMPLATE/NIC_ALIAS", "TEMPLATE/PCI")
 DISK, RECORD = "TEMPLATE/DISK", "HISTORY_RECORDS/HISTORY"
+BACKUP_CONFIG, BACKUP_IDS = "BACKUPS/BACKUP_CONFIG", "BACKUPS/BACKUP_IDS"
 
 _PARSER = etree.XMLParser(resolve_entities=False, huge_tree=True, collect_ids=False)
 _WORDS = {
     VM: "VM",
     VDC: "VDC",
+    JOB: "backup job",
+    APP: "app",
     ROUTER: "virtual router",
     VM_GROUP: "VM group",
     SECURITY_GROUP: "security group",
@@ -44,6 +48,7 @@ _WANTED = {
         "TEMPLATE/GRAPHICS": "PORT",
         "TEMPLATE/SNAPSHOT": "SYSTEM_DISK_SIZE",
         "TEMPLATE/VMGROUP": "VMGROUP_ID ROLE",
+        BACKUP_CONFIG: "BACKUP_JOB_ID INCREMENTAL_BACKUP_ID",
         RECORD: "SEQ HID CID DS_ID HOSTNAME VM_MAD TM_MAD",
     },
     HOST: {
@@ -57,7 +62,7 @@ _WANTED = {
     },
     ROUTER: {NICS[0]: _NIC},
     ZONE: {"SERVER_POOL/SERVER": "ID"},
-    VDC: {f"{it}S/{it}": f"ZONE_ID {it}_ID" for it in ("CLUSTER", "HOST", "DATASTORE", "VNET")},
+    JOB: {"TEMPLATE": "BACKUP_VMS"},
 }
 """The items to keep of nested elements. Those directly below the root are all kept."""
 _ITEMS = {
@@ -143,8 +148,10 @@ class Object(Items):
         if key.table == VM and not self.state.exists:
             self.values = {name: values[name] for name in ("ID", "STATE", "LCM_STATE")}
             return
+        if key.table == VM and (backups := set(map(self._id, root.iterfind(f"{BACKUP_IDS}/ID")))):
+            self._lists[BACKUP_IDS] = backups
         for path, names in _ITEMS.get(key.table, {}).items():
-            if found := [Items(key, _only(each, names)) for each in root.iterfind(path)]:
+            if found := [Items(key, _only(it, names)) for it in root.iterfind(path) if len(it)]:
                 self._nested[path] = found
 
     def _id(self, element: etree._Element) -> int:

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from oned.fsck.content import Content
 from oned.fsck.findings import Finding, Rows
 from oned.fsck.objects import (
+    APP,
     CLUSTER,
     DATASTORE,
     DISK,
@@ -16,6 +17,7 @@ from oned.fsck.objects import (
     HOOK,
     HOST,
     IMAGE,
+    MARKET,
     NETWORK,
     ROUTER,
     USER,
@@ -26,7 +28,7 @@ from oned.fsck.objects import (
 )
 from oned.model.tables.repairs import Delete, Fix, Put, Rewrite, SetMember, SetText
 
-_REFERENCES = "object_references"
+REFERENCES, IMAGE_VMS = "object_references", "IMAGE/VMS"
 
 
 class Link(NamedTuple):
@@ -36,7 +38,7 @@ class Link(NamedTuple):
         named_in: the element that has an ID or a list of them, or a function that finds the IDs.
         relation: the path of the list in the target's XML.
         has_rows: the list is stored in ``object_references``, apart from old members.
-        may_dangle: the target may be deleted first.
+        may_dangle: whether an object's target may be deleted first.
         fallback: the target to name instead of one that does not exist.
     """
 
@@ -45,7 +47,7 @@ class Link(NamedTuple):
     target: str
     relation: str
     has_rows: bool = True
-    may_dangle: bool = False
+    may_dangle: Callable[[Object], bool] = lambda _: False
     fallback: int | None = None
 
     def targets(self, of: Object) -> set[int]:
@@ -63,17 +65,31 @@ def _router(vm: Object) -> set[int]:
     return {vm.first("TEMPLATE").number("VROUTER_ID", -1)} - {-1}
 
 
-_IMAGE_VMS = Link(VM, _images, IMAGE, "IMAGE/VMS")
+def _groups(user: Object) -> set[int]:
+    return user.ids("GROUPS") | {user.number("GID")}
+
+
+def _is_locked(app: Object) -> bool:
+    """Its file may be being deleted."""
+    return app.text("STATE") == "2"
+
+
+def is_backup(image: Object) -> bool:
+    return image.text("TYPE") == "6"
+
+
+_IMAGE_VMS = Link(VM, _images, IMAGE, IMAGE_VMS)
 _CLONES = Link(IMAGE, "CLONING_ID", IMAGE, "IMAGE/CLONES", has_rows=False, fallback=-1)
 _LINKS = (
     _IMAGE_VMS,
     _CLONES,
-    Link(VM, _router, ROUTER, "VROUTER/VMS", has_rows=False, may_dangle=True),
+    Link(VM, _router, ROUTER, "VROUTER/VMS", has_rows=False, may_dangle=lambda _: True),
     Link(IMAGE, "DATASTORE_ID", DATASTORE, "DATASTORE/IMAGES"),
     Link(HOST, "CLUSTER_ID", CLUSTER, "CLUSTER/HOSTS", fallback=0),
     Link(DATASTORE, "CLUSTERS", CLUSTER, "CLUSTER/DATASTORES"),
     Link(NETWORK, "CLUSTERS", CLUSTER, "CLUSTER/VNETS"),
-    Link(USER, "GROUPS", GROUP, "GROUP/USERS"),
+    Link(USER, _groups, GROUP, "GROUP/USERS", may_dangle=lambda _: True),
+    Link(APP, "MARKETPLACE_ID", MARKET, "MARKETPLACE/MARKETPLACEAPPS", may_dangle=_is_locked),
 )
 
 _NAMES = (
@@ -81,6 +97,7 @@ _NAMES = (
     ("GID", "GNAME", GROUP),
     ("CLUSTER_ID", "CLUSTER", CLUSTER),
     ("DATASTORE_ID", "DATASTORE", DATASTORE),
+    ("MARKETPLACE_ID", "MARKETPLACE", MARKET),
 )
 """An element with an ID, the one that repeats that object's name, and its table."""
 
@@ -101,7 +118,7 @@ _USERS_GROUP = 1
 
 def check(content: Content) -> Iterator[Finding]:
     stored = defaultdict[str, set[tuple[int, int]]](set)
-    for relation, owner, member in content.scan(_REFERENCES):
+    for relation, owner, member in content.scan(REFERENCES):
         stored[relation].add((owner, member))
     for link in _LINKS:
         yield from _check_link(content, link, stored[link.relation])
@@ -122,22 +139,26 @@ def _check_link(content: Content, link: Link, rows: set[tuple[int, int]]) -> Ite
     targets, path = content.pools[link.target], link.relation.partition("/")[2]
     inline = {(oid, member) for oid, target in targets.items() for member in target.ids(path)}
     expected = _pairs(content, link)
+    if link is _IMAGE_VMS:  # A backup names the VM that was saved, which may be gone.
+        expected |= {it for it in rows | inline if it[0] in targets and is_backup(targets[it[0]])}
     for pair in sorted(
         expected ^ (rows | inline) | {it for it in expected if it[0] not in targets}
     ):
         owner, member = Key(link.target, pair[0]), Key(link.source, pair[1])
         row, exists = (link.relation, *pair), owner.oid in targets
         rests_on = (member.unchanged, owner.existing if exists else owner.unchanged)
-        fixes: list[Fix] = [Delete(_REFERENCES, row)] if pair in rows else []
+        fixes: list[Fix] = [Delete(REFERENCES, row)] if pair in rows else []
         if pair not in expected:
             fixes += [SetMember(*owner, path, member.oid, is_listed=False)] * (pair in inline)
             text = f"{owner} lists {member} in {path}, which does not name it"
         elif exists:
             listing = SetMember(*owner, path, member.oid, is_listed=True)
-            fixes = [Put(_REFERENCES, row) if link.has_rows else listing]
+            fixes = [Put(REFERENCES, row) if link.has_rows else listing]
             text = f"{owner} lacks {member} in {path}"
-        elif link.may_dangle:
-            continue
+        elif link.may_dangle(content.pools[link.source][member.oid]):
+            if not fixes:
+                continue
+            text = f"{REFERENCES} has a row of {owner}, which does not exist"
         else:
             fixes += _forget(content, link, member, owner.oid)
             text = f"{member} names {owner}, which does not exist"
@@ -157,7 +178,7 @@ def _check_vdcs(content: Content, groups: set[tuple[int, int]]) -> Iterator[Find
     for pair in sorted(groups):
         keys = Key(VDC, pair[0]), Key(GROUP, pair[1])
         for gone in [key for key in keys if key.oid not in content.pools[key.table]][:1]:
-            fix = Delete(_REFERENCES, ("VDC/GROUPS", *pair))
+            fix = Delete(REFERENCES, ("VDC/GROUPS", *pair))
             text = f"{keys[0]} lists {keys[1]}, but {gone} does not exist"
             yield Finding(text, (fix,), (gone.unchanged,))
 
@@ -174,9 +195,13 @@ def _check_accounts(content: Content) -> Iterator[Finding]:
         elif primary.oid not in user.ids("GROUPS"):
             text = f"{user.key} lacks its primary {primary} in GROUPS"
             yield Finding(text, (fix,), (user.key.unchanged, primary.existing))
+        for gone in (Key(GROUP, oid) for oid in sorted(user.ids("GROUPS") - groups.keys())):
+            fix = SetMember(*user.key, "GROUPS", gone.oid, is_listed=False)
+            text = f"{user.key} names {gone}, which does not exist"
+            yield Finding(text, (fix,), (user.key.unchanged, gone.unchanged))
     for group in groups.values():
         for admin in (Key(USER, oid) for oid in sorted(group.ids("ADMINS"))):
-            if admin.oid not in users or group.oid not in users[admin.oid].ids("GROUPS"):
+            if admin.oid not in users or group.oid not in _groups(users[admin.oid]):
                 fix = SetMember(*group.key, "ADMINS", admin.oid, is_listed=False)
                 text = f"{group.key} has {admin} in ADMINS, who is no member"
                 yield Finding(text, (fix,), (admin.unchanged, group.key.existing))
@@ -186,17 +211,18 @@ def _check_image_states(content: Content) -> Iterator[Finding]:
     users, clones = dict(_pairs(content, _IMAGE_VMS)), dict(_pairs(content, _CLONES))
     for oid, image in content.pools[IMAGE].items():
         key, state = image.key, image.number("STATE")
-        right = _USED if oid in users or oid in clones else _READY
+        right = _USED if oid in users or oid in clones or image.ids("APP_CLONES") else _READY
         if right == _USED and image.number("PERSISTENT"):
             right = _USED_PERSISTENT if oid in users else _CLONE
-        if state != right and state in (_READY, _USED, _CLONE, _USED_PERSISTENT):
-            rests_on = [key.unchanged, Rows(_REFERENCES, (_IMAGE_VMS.relation, oid))]
+        is_derived = state in (_READY, _USED, _CLONE, _USED_PERSISTENT) and not is_backup(image)
+        if is_derived and state != right:
+            rests_on = [key.unchanged, Rows(REFERENCES, (IMAGE_VMS, oid))]
             rests_on += [Key(VM, users[oid]).unchanged] if oid in users else []
             fix = SetText(*key, "STATE", str(right))
             yield Finding(f"{key} has STATE {state} instead of {right}", (fix,), tuple(rests_on))
-        for count, listed in (("RUNNING_VMS", "VMS"), ("CLONING_OPS", "CLONES")):
-            if image.number(count) != len(image.ids(listed)):
-                text = f"{count} of {key} is not the number of its {listed}"
+        for count, *lists in (("RUNNING_VMS", "VMS"), ("CLONING_OPS", "CLONES", "APP_CLONES")):
+            if image.number(count) != sum(len(image.ids(each)) for each in lists):
+                text = f"{count} of {key} is not the number of its {' and '.join(lists)}"
                 yield Finding(text, (Rewrite(*key),), (key.existing,))
 
 

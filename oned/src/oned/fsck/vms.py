@@ -1,17 +1,16 @@
-"""Checks the rows that belong to a VM: operation, orders, history, groups and its form in lists."""
+"""Checks the rows that belong to a VM: operation, history, groups and its form in lists."""
 
 from __future__ import annotations
 
-import json
 import re
 from collections import defaultdict
 from collections.abc import Iterator
 
 from oned.fsck import placements
 from oned.fsck.content import Content, Derived
-from oned.fsck.findings import Finding, Rows
-from oned.fsck.objects import IMAGE, RECORD, SECURITY_GROUP, VM, VM_GROUP, Key, Object
-from oned.model.tables.repairs import Delete, Rewrite, SetMember
+from oned.fsck.findings import Finding
+from oned.fsck.objects import RECORD, SECURITY_GROUP, VM, VM_GROUP, Key, Object
+from oned.model.tables.repairs import Delete, Rewrite
 from oned.model.vm_states import ACTIVE, State
 
 _OWNED_ROWS = (
@@ -21,7 +20,6 @@ _OWNED_ROWS = (
 )
 """Closed records of accounting are not among them: they outlast a VM that is purged."""
 
-_SUBJECTS = {"VM": VM, "IMAGE": IMAGE}
 _LISTED = re.compile(r"<(UID|GID|STATE|LCM_STATE)>([0-9]+)<")
 _NOWHERE = -1
 
@@ -41,46 +39,12 @@ def check(content: Content) -> Iterator[Finding]:
     for table, column in _OWNED_ROWS:
         yield from content.orphans(table, column, VM)
     yield from content.orphans("vm_accounting", "vm", VM, only="etime = 0")
-    yield from _check_orders(content)
-    yield from _check_schedules(content)
     yield from content.compare(_VM_GROUPS, _group_members(content))
     if content.has_rows:
         yield from _check_operations(content)
         yield from _check_security_groups(content)
         yield from _check_short_forms(content)
         yield from _check_records(content)
-
-
-def _check_orders(content: Content) -> Iterator[Finding]:
-    for name, body in content.scan("open_orders"):
-        try:
-            order = json.loads(body)
-            table, oid = _SUBJECTS.get(order["kind"]), int(order["oid"])
-        except (ValueError, KeyError, TypeError):
-            problem = "is unreadable"
-        else:
-            if table is None or oid in content.pools[table]:
-                continue
-            problem = f"is for {Key(table, oid)}, which does not exist"
-        fix = Delete("open_orders", (name,))
-        yield Finding(f"the open order {name} {problem}", (fix,), (Rows(fix.table, fix.key),))
-
-
-def _check_schedules(content: Content) -> Iterator[Finding]:
-    stored = set(content.select("scheduled_actions", "vm, id"))
-    listed = {(oid, it) for oid, vm in content.live_vms.items() for it in vm.ids("SCHED_ACTIONS")}
-    for pair in sorted(stored ^ listed):
-        vm, number = Key(VM, pair[0]), pair[1]
-        rests_on = (vm.unchanged, Rows("scheduled_actions", pair))
-        if vm.oid in content.live_vms:
-            exists = pair in stored
-            text = (
-                f"{vm} {'lacks its' if exists else 'lists the missing'} scheduled action {number}"
-            )
-            yield Finding(text, (SetMember(*vm, "SCHED_ACTIONS", number, exists),), rests_on)
-        else:
-            text = f"scheduled action {number} belongs to {vm}, which has ended"
-            yield Finding(text, (Delete("scheduled_actions", pair),), rests_on)
 
 
 def _group_members(content: Content) -> Iterator[tuple[int, int, str, int, int]]:

@@ -85,6 +85,8 @@ class _Change:
                 table = DECLARED[fix.table]
                 draft.put(table, msgspec.convert(fix.row, table.row))
             case repairs.Delete():
+                if len(fix.key) != len(DECLARED[fix.table].key):
+                    raise wrong_parameter(f"{fix.key} is no key of {fix.table}")
                 draft.delete(DECLARED[fix.table], *fix.key)
             case repairs.AddUsage():
                 quotas = usage_rows.edit(draft, _HOLDERS[fix.table], fix.oid, [fix.metric])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import tempfile
 from collections.abc import Callable
 from pathlib import Path
@@ -44,11 +45,17 @@ def database_path(given: Path | None, config_path: Path) -> Path:
     return given or settings(config_path)[1].var / "one.db"
 
 
+def _default_scratch() -> Path:
+    """In a server's pod, only the data volume has room for a copy of the database."""
+    var = os.environ.get("ONED_VAR", "")
+    return Path(var if os.access(var, os.W_OK) else tempfile.gettempdir())
+
+
 scratch_option = click.option(
     "--scratch",
     type=click.Path(path_type=Path, file_okay=False, exists=True),
-    default=lambda: Path(tempfile.gettempdir()),
-    show_default="TMPDIR",
+    default=_default_scratch,
+    show_default="ONED_VAR, or TMPDIR",
     metavar="DIR",
     help="Directory for temporary copies",
 )
