@@ -99,6 +99,13 @@ def simulated(seed: int, rounds: int) -> tuple[Workload, Census]:
     return results[0]
 
 
+def _check_files(directory: Path) -> None:
+    for path in directory.rglob("one.db"):
+        with frozen(path) as tables:
+            for finding in fsck.check(tables):
+                raise Violation(f"fsck finds in {path}: {finding.text}")
+
+
 async def real(directory: Path, seed: int, rounds: int) -> Workload:
     """In each round the leader is killed."""
     zone, chance = Zone(directory), random.Random(seed)
@@ -121,10 +128,7 @@ async def real(directory: Path, seed: int, rounds: int) -> Workload:
         await zone.found(3)
         workload = Workload(connect, zone.session, seed)
         await workload.run(rounds, fail_over)
-    for path in directory.rglob("one.db"):
-        with frozen(path) as tables:
-            for finding in fsck.check(tables):
-                raise Violation(f"fsck finds in {path}: {finding.text}")
+    _check_files(directory)
     for line in Servers(zone, asyncio.get_running_loop()).exceptions():
         raise Violation(f"a server logged: {line}")
     return workload

@@ -160,7 +160,8 @@ def _check_link(content: Content, link: Link, rows: set[tuple[int, int]]) -> Ite
                 continue
             text = f"{REFERENCES} has a row of {owner}, which does not exist"
         else:
-            fixes += _forget(content, link, member, owner.oid)
+            forgetting = [*_forget(content, link, member, owner.oid)]
+            fixes = fixes + forgetting if forgetting else []
             text = f"{member} names {owner}, which does not exist"
         yield Finding(text, tuple(fixes), rests_on)
 

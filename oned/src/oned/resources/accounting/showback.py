@@ -66,6 +66,9 @@ class ImportedBill(NamedTuple):
 IMPORTED = Table("showback_imported", ImportedBill, key=2, level=LEDGER.level)
 
 _IMPORTED_MONTHS = rows.loose(IMPORTED.name, "SELECT DISTINCT month FROM showback_imported")
+_IMPORTED_BEFORE = rows.loose(
+    IMPORTED.name, "SELECT month, vm FROM showback_imported WHERE month < ? ORDER BY 1, 2 LIMIT ?"
+)
 
 
 def register(registry: Registry) -> None:
@@ -118,6 +121,14 @@ def forget(draft: Draft, time: int) -> int:
             if month.oid < first:
                 draft.delete(CALCULATED, month.oid)
     return _start(first)
+
+
+def forget_imported(draft: Draft, time: int, limit: int) -> int:
+    """Delete some imported bills of the months that are over at ``time``; return how many."""
+    found = draft.call.reader.rows(*_IMPORTED_BEFORE(_month_at(time), limit))
+    for key in found:
+        draft.clear(IMPORTED, *key)
+    return len(found)
 
 
 def _showback(call: Call, flag: int, *period: int) -> Stream:

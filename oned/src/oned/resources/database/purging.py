@@ -181,6 +181,8 @@ def history_by_creation(draft: Draft, period: Period, first: int, last: int) -> 
 def accounting(draft: Draft, period: Period, first: int, _last: int) -> Batch:
     """Delete the months that are over at the period's end, and the records that ended in them."""
     before = showback.forget(draft, min(period.end, draft.call.now))
+    if bills := showback.forget_imported(draft, before, ROWS_MAX):
+        return Batch(first, bills)
     found = draft.call.reader.rows(*_ACCOUNTS(first, ROWS_MAX))
     ended = [key for key, etime in found if 0 < int(etime or 0) <= before]
     for key in ended:
