@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import re
 import signal
+import threading
 import webbrowser
 from collections.abc import Callable
 from typing import Any
@@ -80,7 +81,7 @@ def _show(zone: OneZone, url: str, *, opens_browser: bool) -> None:
     )
     if opens_browser:
         # A browser in the terminal would block the loop that keeps the port open.
-        asyncio.get_running_loop().run_in_executor(None, webbrowser.open, url)
+        threading.Thread(target=webbrowser.open, args=(url,), daemon=True).start()
 
 
 async def _forward(
