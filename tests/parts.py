@@ -185,8 +185,10 @@ SLOW = (
         "kind-data",
         _files(
             "tests/e2e",
-            "backup_and_restore backup_to_s3 former_release operator_upgrade tasks volumes_grow",
+            """backup_and_restore backup_to_s3 former_release import operator_upgrade tasks
+            volumes_grow""",
         ),
+        "MariaDB",
         "S3 server",
     ),
     _on_kind("kind-features", ("tests/e2e/",), "OpenLDAP", "Prometheus", "host lab", "cert-manager"),

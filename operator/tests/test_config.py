@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import pickle
+from dataclasses import astuple
 
 import pytest
 from operator_convergence import converge
@@ -12,10 +13,12 @@ from operator_world import World
 from structlog.testing import capture_logs
 from test_model_world import grown
 
+from oned.config import parse_config
 from onezone_operator.config import Allowed, Settings
 from onezone_operator.kube.apply import secret_data
 from onezone_operator.reconcile import build_status, plan
 from onezone_operator.reconcile.steps import ApplyObjects
+from onezone_operator.resources.configuration import build_oned_conf
 
 REFERENCE = {"secretKeyRef": {"name": "onezone-db", "key": "password"}}
 WITH_SECRET = {"DB": {"PASSWD": REFERENCE}}
@@ -173,3 +176,8 @@ async def test_a_foreign_secret_is_not_overwritten():
     world.declare(config=WITH_SECRET)
     assert "does not belong" in (await run(world)).message
     assert secret_data(world.objects["Secret", "zone-oned-conf"]) == {"a": b"b"}
+
+
+def test_the_daemon_reads_the_retention():
+    zone = build_zone(retention={"doneVmDays": 30, "accountingDays": 400})
+    assert astuple(parse_config(build_oned_conf(zone)).retention) == (30, 0, 400)

@@ -3,18 +3,24 @@
 from __future__ import annotations
 
 import json
+import re
 from dataclasses import replace
 
 import pytest
+from click.testing import CliRunner
 from operator_backups import FOUND
 from operator_cluster import ZONE
 from operator_facts import NOW, build_observed, build_reports, build_zone
 from operator_operations import IMPORT, OLD_KEY
 from operator_world import World
 
+from lab.opennebula import Database
+from oned.cli.server.onedb import onedb
 from onezone_operator import naming
+from onezone_operator.models.import_report import parse_import_report
 from onezone_operator.reconcile import build_status, plan
-from onezone_operator.resources.importing import build_dry_run_job
+from onezone_operator.resources.configuration import build_oned_conf
+from onezone_operator.resources.importing import build_dry_run_job, build_import_container
 from onezone_operator.resources.policies import build_policies
 
 MYSQL = {
@@ -159,6 +165,36 @@ def test_policies_let_the_source_be_read_until_it_is_imported(source, location, 
     assert rule in servers["egress"]
     assert rule in jobs["egress"]
     assert all(rule not in each["spec"]["egress"] for each in build_policies(build_zone(**spec)))
+
+
+def test_the_daemon_runs_the_commands_and_its_report_is_understood(tmp_path):
+    def run(container):
+        """With the container's root in tmp_path."""
+        words = [re.sub("(=|file://)/", rf"\1{tmp_path}/", it) for it in container["command"][1:]]
+        CliRunner().invoke(onedb, words, catch_exceptions=False)
+        return parse_import_report((tmp_path / "dev/termination-log").read_text(), fallback="")
+
+    source = IMPORT | {"keepUnsupported": True, "onedConfSecretRef": {"name": "onezone-old"}}
+    zone = build_zone(status={"bootstrapped": False}, bootstrap={"import": source})
+    for folder in ("backups", "dev", "etc/one/import", "import"):
+        (tmp_path / folder).mkdir(parents=True)
+    old = Database()
+    old.host("box", vm_mad="lxc")
+    old.write_sqlite(tmp_path / "backups/one.db")
+    (tmp_path / "etc/one/oned.conf").write_text(build_oned_conf(zone))
+    (tmp_path / "etc/one/import/oned.conf").write_text("PORT = 2633")
+    (tmp_path / "etc/one/import/one_key").write_text(old.one_key)
+
+    pod = build_dry_run_job(zone, zone.pending_import)["spec"]["template"]["spec"]
+    report = run(pod["containers"][0])
+    assert (report.status, report.findings[0].subject) == ("ready", "HOST 0 (box)")
+    assert run(build_import_container(zone, zone.pending_import, "0" * 16)).status == "changed"
+    for _ in range(2):  # a pod may run its init containers again
+        assert (
+            run(build_import_container(zone, zone.pending_import, report.digest)).status
+            == "imported"
+        )
+    assert (tmp_path / "import/zone.bck").exists()
 
 
 def test_the_status_says_when_a_zone_is_not_activated():

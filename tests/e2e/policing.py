@@ -77,9 +77,16 @@ class Visitor:
 
     @classmethod
     def make(
-        cls, namespace: str, name: str, image: str, labels: dict[str, str], node: str | None = None
+        cls,
+        namespace: str,
+        name: str,
+        image: str,
+        labels: dict[str, str],
+        node: str | None = None,
+        *,
+        claim: str = "",
     ) -> Visitor:
-        """Run it, on this node if one is given, and wait until it answers."""
+        """Run it until it answers; on a node, and with a PVC at /claim, if they are given."""
         container: dict[str, Any] = {
             "name": "visitor",
             "image": image,
@@ -91,17 +98,21 @@ class Visitor:
                 "capabilities": {"drop": ["ALL"]},
             },
         }
-        spec = {
+        spec: dict[str, Any] = {
             "nodeName": node,
             "terminationGracePeriodSeconds": 0,
             "automountServiceAccountToken": False,
             "securityContext": {
                 "runAsNonRoot": True,
                 "runAsUser": 10001,
+                "fsGroup": 10001,
                 "seccompProfile": {"type": "RuntimeDefault"},
             },
             "containers": [container],
         }
+        if claim:
+            container["volumeMounts"] = [{"name": "claim", "mountPath": "/claim"}]
+            spec["volumes"] = [{"name": "claim", "persistentVolumeClaim": {"claimName": claim}}]
         metadata = {"name": name, "labels": labels}
         pod = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
         kube.apply(pod, "-n", namespace)

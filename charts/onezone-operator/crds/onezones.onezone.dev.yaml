@@ -148,6 +148,29 @@ spec:
                     - sqlite
                 default:
                   backend: sqlite
+              retention:
+                description: When old data is deleted; never when absent. A change restarts the servers
+                  one by one.
+                type: object
+                properties:
+                  doneVmDays:
+                    default: 0
+                    description: Terminated VMs.
+                    maximum: 36500
+                    minimum: 0
+                    type: integer
+                  historyDays:
+                    default: 0
+                    description: History records of VMs.
+                    maximum: 36500
+                    minimum: 0
+                    type: integer
+                  accountingDays:
+                    default: 0
+                    description: Accounting and showback records.
+                    maximum: 36500
+                    minimum: 0
+                    type: integer
               storage:
                 description: The volume of each server.
                 type: object

@@ -23,7 +23,7 @@ from onezone_operator.models.outbound import Outbound
 from onezone_operator.models.raft import RaftSettings
 from onezone_operator.models.scheduling import Amounts, Resources, Scheduling
 from onezone_operator.models.status import OneZoneStatus
-from onezone_operator.models.storage import Database, Storage
+from onezone_operator.models.storage import Database, DataRetention, Storage
 from onezone_operator.models.tls import Tls
 from onezone_operator.models.updates import MaintenanceWindow, UpdateStrategy
 
@@ -101,6 +101,9 @@ class OneZoneSpec(Model):
 
     database: Database = Field(default_factory=Database)
     """Where the tables are kept."""
+
+    retention: DataRetention | None = None
+    """When old data is deleted; never when absent. A change restarts the servers one by one."""
 
     storage: Storage = Field(default_factory=Storage)
     """The volume of each server."""

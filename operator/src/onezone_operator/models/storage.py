@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Annotated, Literal
 
 from pydantic import Field
 
@@ -12,7 +12,9 @@ from onezone_operator.models.base import (
 )
 from onezone_operator.models.quantity import Quantity
 
-__all__ = ["Database", "RetentionPolicy", "Storage"]
+__all__ = ["DataRetention", "Database", "RetentionPolicy", "Storage"]
+
+_Days = Annotated[int, Field(ge=0, le=36500)]
 
 
 class Database(Model):
@@ -20,6 +22,19 @@ class Database(Model):
 
     backend: Literal["sqlite"] = "sqlite"
     """Kind of database. sqlite: embedded, one file on the server's own volume."""
+
+
+class DataRetention(Model):
+    """Days after which the leader deletes old data. 0 keeps it for ever."""
+
+    done_vm_days: _Days = 0
+    """Terminated VMs."""
+
+    history_days: _Days = 0
+    """History records of VMs."""
+
+    accounting_days: _Days = 0
+    """Accounting and showback records."""
 
 
 class RetentionPolicy(Model):

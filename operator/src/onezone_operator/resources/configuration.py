@@ -93,6 +93,7 @@ PEER = [ LISTEN_ADDRESS = "{address}", PORT = {naming.PEER_PORT}, DIRECTORY = "/
 ADMIN = [ LISTEN_ADDRESS = "{address}", PORT = {naming.ADMIN_PORT} ]
 {_api_tls(zone)}\
 {_onegate(zone)}\
+{_retention(zone)}\
 {events if zone.spec.events.enabled else ""}\
 RAFT_LEADER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "leader {route} {naming.API_PORT}" ]
 RAFT_FOLLOWER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "follower {route} {naming.API_PORT}" ]
@@ -102,6 +103,13 @@ RAFT_FOLLOWER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "follower {route} {na
 def _onegate(zone: OneZone) -> str:
     gate = zone.spec.one_gate
     return f'ONEGATE_ENDPOINT = "{gate.endpoint}"\n' if gate else ""
+
+
+def _retention(zone: OneZone) -> str:
+    if zone.spec.retention is None:
+        return ""
+    items = (f"{name.upper()} = {days}" for name, days in zone.spec.retention)
+    return f"RETENTION = [ {', '.join(items)} ]\n"
 
 
 def _ldap(zone: OneZone, settings: Sequence[Setting]) -> list[str]:
