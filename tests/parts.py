@@ -108,6 +108,7 @@ SLOW = (
             *_files("oned/tests/processes", "backup_verified usage_survives"),
             "oned/tests/server/enrolment/test_machines_join.py",
             "oned/tests/processes/test_hooks_and_events.py",
+            "oned/tests/processes/test_onedb_on_a_running_zone.py",
         ),
         needs=("network tools", "MariaDB"),
     ),

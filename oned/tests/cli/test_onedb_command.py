@@ -6,12 +6,15 @@ import gzip
 import hashlib
 import json
 import os
+import re
 import sqlite3
+from contextlib import closing
 
 import pytest
 
 from oned.cli.command import exit_code
 from oned.cli.server.onedb import onedb
+from oned.constants import LEVEL
 from oned.model.tables.entry import Change, Statement, encode
 from oned.model.zones import LOCAL_ZONE, Zone
 from oned.net import pki
@@ -266,3 +269,35 @@ def test_after_a_restore_the_advice_is_for_this_server(
 def test_a_malformed_url_gets_a_message(capsys):
     assert exit_code(onedb, "onedb", ["verify", "file://["]) == 255
     assert capsys.readouterr().err == "file://[: Invalid IPv6 URL\n"
+
+
+def test_version_and_history_have_opennebulas_lines(database, capsys):
+    assert run("version", "-v", "-s", database) == 0
+    assert re.match(
+        r"Version: (.*)\nComment: .*\nShared: \1\nLocal:  \1\nRequired shared version: \1\n",
+        capsys.readouterr().out,
+    )
+    assert run("history", "-s", database) == 0
+    assert re.fullmatch(
+        r"Version:   .*\nTimestamp: \d\d/\d\d \d\d:\d\d:\d\d\nComment:   Database created .*\n\n",
+        capsys.readouterr().out,
+    )
+
+
+def test_a_database_of_a_newer_release_is_not_checked(database, capsys):
+    with closing(sqlite3.connect(database)) as connection, connection:
+        connection.execute("REPLACE INTO system_attributes VALUES (?, '99')", (LEVEL,))
+    assert run("version", "-s", database) == 3
+    assert run("fsck", "-s", database) == 255
+    assert capsys.readouterr().err.count("newer release") == 2
+
+
+def test_fsck_refuses_what_is_no_database_of_a_zone(database, tmp_path, capsys):
+    assert run("fsck", "--dry", "-s", database) == 0
+    (tmp_path / "text").write_text("no database" * 100)
+    (tmp_path / "cut").write_bytes(database.read_bytes()[:8192])
+    (tmp_path / "empty").touch()
+    for name in ("text", "cut", "empty", "missing"):
+        assert run("fsck", "-s", tmp_path / name) == 255
+        assert name in capsys.readouterr().err
+    assert run("fsck", "--repair", "-s", database) == 255

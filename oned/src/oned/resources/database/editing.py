@@ -51,6 +51,8 @@ def build(call: Call, model: type[PoolObject], root: etree._Element) -> PoolObje
     for name in ("STATE", "LCM_STATE"):
         for former in root.iterfind(f"PREV_{name}"):  # Models read the state from either.
             former.text = root.findtext(name)
+    if root.xpath("(TEMPLATE | USER_TEMPLATE)//*[contains(text(), ']]>')]"):
+        raise ValueError("a value in a template cannot contain ]]>")
     found = model.parse(etree.tostring(root, encoding="unicode"))
     # Stored templates are searched as text, so they need the form in which a server writes them.
     for attribute in ("spec", "template") if isinstance(found, Vm) else ("template",):
