@@ -140,7 +140,7 @@ SLOW = (
             "tests/cloud/test_pinning.py",
             "tests/cloud/test_storage_contract.py::*[real-",
             "tests/cloud/test_uploads.py",
-            *_files("tests/cloud", "reconfiguration undeploy"),
+            *_files("tests/cloud", "reconfiguration restore undeploy"),
             "oned/tests/processes/test_upgrade_with_guests.py",
         ),
         needs=("host lab", "Debian guest"),
@@ -192,7 +192,9 @@ SLOW = (
         "MariaDB",
         "S3 server",
     ),
-    _on_kind("kind-features", ("tests/e2e/",), "OpenLDAP", "Prometheus", "host lab", "cert-manager"),
+    _on_kind(
+        "kind-features", ("tests/e2e/",), "OpenLDAP", "Prometheus", "host lab", "cert-manager"
+    ),
 )
 
 PARTS = {part.name: part for part in (*QUICK, *SLOW)}

@@ -18,6 +18,7 @@ import onezone_operator.handlers.metrics  # noqa: F401
 from oned import controller, node
 from oned.api.metrics import Metrics as ApiMetrics
 from oned.failover.metrics import Metrics as HookMetrics
+from oned.server import archiver
 from oned.telemetry.metrics import Metrics
 
 FILES = commands.ROOT / "charts" / "onezone-operator" / "files"
@@ -51,6 +52,7 @@ def registries() -> dict[str, CollectorRegistry]:
     HookMetrics(server)
     node.Metrics(server)
     controller.Metrics(server)
+    archiver.Metrics(server)
     return {"oned": server, "onezone-operator": REGISTRY}
 
 

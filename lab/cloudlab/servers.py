@@ -42,7 +42,7 @@ class Servers:
     """``lab.zonelab.zone`` for callers that block: its network runs in another thread."""
 
     def __init__(self, zone: Zone, loop: asyncio.AbstractEventLoop) -> None:
-        self._zone, self._loop = zone, loop
+        self._zone, self._loop, self.local = zone, loop, zone.local
 
     def state_directories(self) -> list[Path]:
         return [self._zone.database(name).parent for name in self._zone.names]

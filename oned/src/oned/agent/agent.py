@@ -6,10 +6,11 @@ import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import TypeVar, cast
 
-from oned.agent import firewall, images, journal, machines
+from oned.agent import firewall, footprints, images, journal, machines
 from oned.agent.actions import declared, guest_commands
 from oned.agent.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.errors import AgentError, Failed, Superseded, Unavailable, Uncertain
+from oned.agent.facets.devices import DEVICES
 from oned.agent.fence import Fence
 from oned.agent.journal import Journal
 from oned.agent.mounts import Mounts
@@ -94,6 +95,10 @@ class Agent:
                 return await guest_commands.status(self._mounts, query)
             if query["query"] == "enforce":
                 return await firewall.enforce(self._system, self._fence, query)
+            if query["query"] == "footprints":
+                xml = self._system.facet(DEVICES).domain_xml
+                found = {it: footprints.parse(await xml(it)) for it in query["uuids"]}
+                return {"outcome": "done", "details": found}
             if query["query"] == "stat":
                 return await images.stat(self._mounts, query["origin"])
             return await measure(self._mounts, query)

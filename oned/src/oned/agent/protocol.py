@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from typing import Any, Literal, TypedDict, Union
 
 from oned.agent.backups.repository import Describe
+from oned.agent.footprints import Footprints
 from oned.agent.inventory import Inventory
 from oned.agent.link_protocol import Link, Tags
 from oned.agent.rulesets import Enforce
@@ -347,7 +348,7 @@ class CommandStatus(TypedDict):
     pid: int
 
 
-Query = Union[Stat, Measure, CommandStatus, Describe, Enforce]
+Query = Union[Stat, Measure, CommandStatus, Describe, Enforce, Footprints]
 """Safe to repeat, and in no journal. Only ``Enforce`` changes anything."""
 
 

@@ -11,6 +11,7 @@ from oned.controller.drivers.interface import Silent, Unreachable
 from oned.controller.fencer import Fencer
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
+from oned.controller.zombies import Zombies
 from oned.model.access.callers import SERVER
 from oned.model.calls.failures import Failure, not_supported
 from oned.model.tables.orders import Target
@@ -46,6 +47,7 @@ class Monitor:
         self._changes = changes
         self._links = links
         self._tasks = tasks
+        self._zombies = Zombies(changes, links, tasks)
         self._config = changes.services.config
         self._reports = changes.services.observed.hosts
         self._samples = changes.services.observed.samples
@@ -130,6 +132,7 @@ class Monitor:
                 self._samples.publish(self._changes.read(sampling.take, host.oid, report))
                 if found := report.get("inventory"):
                     await self._changes.decide(inventory.record, host.oid, found)
+                await self._zombies.follow(host.oid, target, report)
                 await self._changes.decide(reports.record, host.oid, report)
                 if addresses := report.get("addresses"):
                     await self._changes.decide(records.record_addresses, host.oid, addresses)

@@ -20,10 +20,14 @@ from oned.model.tables.orders import OpenOrder, Target
 from oned.resources import results
 from oned.resources.fencing.phases import may_send
 from oned.resources.hosts.fences import Phase
+from oned.resources.restores import holds
 from oned.transactions.changes import Changes
 
 GRACE_SECONDS = 30
 """After an order's own time and this, it is sent again over a new connection."""
+
+HELD_SECONDS = 2
+"""Between checks of an order that a restore holds back."""
 
 COPIES_PER_USER = 4
 """Images of one user that a host writes to one datastore at once. The others stay LOCKED."""
@@ -89,6 +93,9 @@ class Sender:
 
     async def _complete(self, row: OpenOrder, progress: Progress) -> None:
         try:
+            while reason := self._changes.read(holds.reason, row):
+                progress.output = reason
+                await asyncio.sleep(HELD_SECONDS)
             async with self._slot(row):
                 result = await self._result(row, progress)
             await self._recorder.record(row, result)

@@ -19,7 +19,7 @@ from oned.node.database_jobs import DatabaseJobs
 from oned.node.metrics import Metrics
 from oned.node.replica import Replica
 from oned.node.server_status import ServerStatus, State
-from oned.node.settings import Settings
+from oned.node.settings import Observers, Settings
 from oned.node.steps import Steps
 from oned.raft.timing import NEVER
 from oned.raft.writes import Write
@@ -65,6 +65,7 @@ class GroupCommit:
         metrics: Metrics,
         apply: Callable[[Write], Applied],
         written: Callable[[Write, Applied, float], None],
+        observers: Observers,
         database_failed: Callable[[StorageError], None],
     ) -> None:
         self._replica = replica
@@ -76,6 +77,7 @@ class GroupCommit:
         self._now = steps.now
         self._apply = apply
         self._written = written
+        self._observers = observers
         self._database_failed = database_failed
         self._under_way: asyncio.Future[None] | None = None
         self._paused = 0
@@ -239,7 +241,7 @@ class GroupCommit:
 
     async def _purge(self, limit: int) -> None:
         store = self._replica.store
-        retention = store.retained(self._settings.log_retention)
+        retention = store.retained(max(self._settings.log_retention, self._observers.unarchived()))
         if not store.has_records_beyond(retention):
             return
         # Fixed now, or the purge would follow new writes a few records at a time.

@@ -142,6 +142,7 @@ class Node:
             metrics=self._metrics,
             apply=self.corruption.write,
             written=self._written,
+            observers=self.observers,
             database_failed=self._database_failed,
         )
         self.snapshots = Snapshots(
@@ -332,7 +333,7 @@ class Node:
             raise MembershipPending(
                 "too few voters would be reachable after this change: restore the others first"
             )
-        data = encode(change) if change.statements else b""
+        data = encode(change, self.observers.stamp()) if change.statements else b""
         done = self._proposals.add(data, configuration, term)
         self._steps.schedule()
         return done

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 
 from oned.config import Config
+from oned.model.tables.entry import Stamp
 from oned.model.tables.row_changes import RowChange
 from oned.raft.timing import Options
 from oned.raft.types import ServerId, Term
@@ -38,6 +39,8 @@ class Observers:
     ``installed`` is called after a snapshot has replaced the tables. ``troubles`` returns problems
     outside the node. ``changed`` receives the row changes of the ``followed`` tables, in log order,
     on every server. ``membership`` is called when this server is removed or added again.
+    ``stamp`` is asked for each proposal, and ``unarchived`` before each purge, for the number of
+    applied entries that the archive still needs.
     """
 
     leading: Callable[[Term], None] = lambda _term: None
@@ -47,3 +50,5 @@ class Observers:
     troubles: Callable[[], Iterable[str]] = tuple
     followed: frozenset[str] = frozenset()
     changed: Callable[[Sequence[RowChange]], None] = lambda _rows: None
+    stamp: Callable[[], Stamp | None] = lambda: None
+    unarchived: Callable[[], int] = lambda: 0

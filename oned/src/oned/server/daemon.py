@@ -46,6 +46,8 @@ from oned.node.transport.peers import Peers
 from oned.raft.timing import Options
 from oned.raft.types import Configuration, ServerId, Term
 from oned.server import forced_bootstrap, identity, service_files
+from oned.server.archiver import Archiver
+from oned.server.archiver import Metrics as ArchiveMetrics
 from oned.server.fence_file import Fence, fenced_report
 from oned.server.identity import Owner
 from oned.storage.backends import open_store
@@ -267,6 +269,7 @@ class _Parts:
     cloud: Controller
     samples: SampleRelay
     events: Publisher
+    archiver: Archiver
 
 
 def _settings(config: Config, environment: Environment) -> Settings:
@@ -345,6 +348,8 @@ def _build(config: Config, environment: Environment, store: Store) -> _Parts:
             "term": node.core.term,
         }
     )
+    archiver = Archiver(node, config.archive)
+    ArchiveMetrics(metrics.registry, archiver.report)
     certificates = [peers.certificates] if peers else []
     api_certificates = _api_certificates(config)
     if api_certificates is not None:
@@ -356,6 +361,7 @@ def _build(config: Config, environment: Environment, store: Store) -> _Parts:
             **node.report(),
             "certificates": {each.which: each.report() for each in certificates},
             "floating_addresses": floating.report(),
+            "archive": archiver.report(),
         },
         metrics,
         lambda: not node.failed.done() and node.database == "ok",
@@ -388,7 +394,16 @@ def _build(config: Config, environment: Environment, store: Store) -> _Parts:
     samples = SampleRelay(api.changes.services, node.samples, sample_file)
     node.samples.deliver = samples.received
     return _Parts(
-        store, node, peers, api, admin, hooks, cloud, samples, Publisher(api.changes, feed)
+        store,
+        node,
+        peers,
+        api,
+        admin,
+        hooks,
+        cloud,
+        samples,
+        Publisher(api.changes, feed),
+        archiver,
     )
 
 
@@ -458,11 +473,13 @@ async def _take_part(config: Config, environment: Environment, ends: _Ends) -> i
         parts.node.observers.installed()
         parts.samples.start()
         parts.events.start()
+        parts.archiver.start()
         _settle_memory()
         systemd.notify("READY=1")
         _log.info("serving", port=config.port)
         return await _until_stopped(parts, ends)
     finally:
+        parts.archiver.note_leadership()
         await _retire(parts.node, environment.route_seconds, ends.hurried)
         await _stop(parts)
 
@@ -558,6 +575,7 @@ async def _stop(parts: _Parts) -> None:
     await parts.api.stop()
     await parts.events.stop()
     await parts.samples.close()
+    await parts.archiver.close()
     await parts.node.stop()
     await parts.cloud.close()
     await parts.admin.stop()

@@ -12,10 +12,11 @@ import shutil
 import tempfile
 import time
 import uuid
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 from pathlib import Path
+from typing import Annotated
 from urllib.parse import urlsplit
 
 import msgspec
@@ -23,12 +24,18 @@ import msgspec
 from oned import textfiles
 from oned.config import Config, Environment
 from oned.errors import ConfigError, StorageError
+from oned.model.tables.entry import Change
 from oned.net import pki
 from oned.net.endpoint import located
 from oned.raft.types import Configuration, Member, ServerId
+from oned.server import restoring
+from oned.server.restoring import Outcome
 from oned.storage import backup, locations
+from oned.storage.archive import targets
+from oned.storage.archive.targets import Target
 from oned.storage.bootstrap import forced_bootstrap_change, server_id_for
 from oned.storage.inspection import read_only
+from oned.storage.snapshot import NUMBER_MAX
 from oned.storage.store import Store
 
 NOTE = "founding"
@@ -45,12 +52,26 @@ class Request(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         server: the name of the server that is to be the zone's only one.
         source: where the backup is that it begins with; None: with its own database.
         drop: reserved; databases are never dropped, they are put aside.
+        time: with this, ``index`` or ``latest``, the source is an archive: see ``Target``.
     """
 
     id: str
     server: str
     source: str | None = None
     drop: bool = False
+    time: str | None = None
+    index: Annotated[int, msgspec.Meta(ge=1, le=NUMBER_MAX)] | None = None
+    latest: bool = False
+    history: str | None = None
+
+    def target(self) -> Target | None:
+        """The point in the archive. Raises ``ConfigError`` if it is not clear."""
+        target = targets.parse(
+            time=self.time, index=self.index, latest=self.latest, history=self.history
+        )
+        if target is not None and self.source is None:
+            raise ConfigError("a time, an index or latest needs an archive as the source")
+        return target
 
 
 class Task(Enum):
@@ -93,7 +114,8 @@ def parse(text: str) -> Request | None:
         return None
     try:
         request = msgspec.json.decode(text, type=Request)
-    except msgspec.MsgspecError as error:
+        request.target()
+    except (msgspec.MsgspecError, ConfigError) as error:
         raise ConfigError(f"ONED_REBUILD: {error}") from None
     if not (request.id.replace("-", "").isalnum() and len(request.id) <= _ID_MAX):
         raise ConfigError("ONED_REBUILD: id must be letters, digits and -")
@@ -111,8 +133,13 @@ def decide(request: Request | None, *, done: str, server: str) -> Task:
     return Task.BEGIN_WITH_OWN if request.source is None else Task.BEGIN_WITH_BACKUP
 
 
-def prepare(request: Request | None, config: Config, environment: Environment) -> Task:
-    """Carry it out; the server must not run.
+def prepare(
+    request: Request | None,
+    config: Config,
+    environment: Environment,
+    restored: Callable[[Outcome], None] = lambda _outcome: None,
+) -> Task:
+    """Carry it out; the server must not run. ``restored`` is told the outcome of a restore.
 
     Raises:
         OnedError: it could not be done; it is as it was, or can be done again.
@@ -127,8 +154,7 @@ def prepare(request: Request | None, config: Config, environment: Environment) -
         case Task.BEGIN_WITH_OWN:
             _begin_with_own(database, config, environment)
         case Task.BEGIN_WITH_BACKUP:
-            assert request.source is not None
-            _begin_with_backup(database, request.source, request.id, config, environment)
+            restored(_begin_with_backup(database, request, config, environment))
         case Task.MAKE_WAY:
             with backup.claimed(database):
                 backup.make_way(database, request.id)
@@ -161,6 +187,7 @@ def rebuild(
     environment: Environment,
     *,
     oneadmin: tuple[str, str] | None = None,
+    also: Change = Change(),  # noqa: B008  # immutable
 ) -> None:
     """Make the content of ``store`` a zone whose only server is this one.
 
@@ -172,12 +199,13 @@ def rebuild(
         config: oned.conf.
         environment: who this server is.
         oneadmin: name and password of the administrator from now on; as they are if None.
+        also: is made in the same transaction.
     """
     store.apply_all()
     now = int(time.time())
     if config.federation.solo:
         store.force_bootstrap(
-            forced_bootstrap_change(store, None, now=now, oneadmin=oneadmin),
+            also + forced_bootstrap_change(store, None, now=now, oneadmin=oneadmin),
             zone_uuid="",
             server_id=ServerId(-1),
             configuration=Configuration(()),
@@ -197,7 +225,8 @@ def rebuild(
     is_stated = urlsplit(environment.zone_endpoint).hostname != "localhost"
     endpoint = environment.zone_endpoint if is_copy and is_stated else None
     store.force_bootstrap(
-        forced_bootstrap_change(store, server, now=now, oneadmin=oneadmin, endpoint=endpoint),
+        also
+        + forced_bootstrap_change(store, server, now=now, oneadmin=oneadmin, endpoint=endpoint),
         zone_uuid=zone_uuid,
         server_id=server.server_id,
         configuration=Configuration((server,)),
@@ -251,19 +280,29 @@ def _begin_with_own(database: Path, config: Config, environment: Environment) ->
 
 
 def _begin_with_backup(
-    database: Path, source: str, name: str, config: Config, environment: Environment
-) -> None:
+    database: Path, request: Request, config: Config, environment: Environment
+) -> Outcome:
+    assert request.source is not None
     oneadmin = read_credentials(environment.auth_file)
     environment.var.mkdir(parents=True, exist_ok=True)
+    # After an attempt that was cut off, the database in place is that attempt's.
+    aside = backup.aside(database, request.id)
     with tempfile.TemporaryDirectory(prefix=".founding-", dir=environment.var) as directory:
-        path = Path(directory) / f"source{locations.SUFFIX}"
-        locations.place(source).fetch(path)
-        backup.restore(
-            path,
+        if target := request.target():
+            source = restoring.from_archive(request.source, target, Path(directory))
+        else:
+            source = restoring.Source(Path(directory) / f"source{locations.SUFFIX}")
+            locations.place(request.source).fetch(source.snapshot)
+        return restoring.restore(
+            source,
             database,
-            finish=lambda store: rebuild(store, config, environment, oneadmin=oneadmin),
+            rebuild=lambda store, also: rebuild(
+                store, config, environment, oneadmin=oneadmin, also=also
+            ),
+            config=config,
+            former=aside if aside.exists() else database,
             replace=True,
-            name=name,
+            name=request.id,
         )
 
 

@@ -126,6 +126,11 @@ def claimed(database: Path) -> Iterator[None]:
         os.close(descriptor)
 
 
+def aside(database: Path, name: str) -> Path:
+    """Where ``make_way`` puts a database."""
+    return database.with_name(f"{database.name}.replaced-{name}")
+
+
 def make_way(database: Path, name: str) -> None:
     """Give the files of a database that no server uses the name ``<database>.replaced-<name>``.
 
@@ -135,8 +140,8 @@ def make_way(database: Path, name: str) -> None:
     Raises:
         StorageError: they cannot be renamed.
     """
-    aside = f"{database.name}.replaced-{name}"
-    done = database.with_name(aside).exists()
+    kept = aside(database, name)
+    done = kept.exists()
     try:
         for suffix in FILES:
             file = database.with_name(database.name + suffix)
@@ -144,7 +149,7 @@ def make_way(database: Path, name: str) -> None:
                 if done:
                     file.unlink()
                 else:
-                    file.rename(database.with_name(aside + suffix))
+                    file.rename(kept.with_name(kept.name + suffix))
         durability_note.path_of(database).unlink(missing_ok=True)
         if database.parent.is_dir():
             sync_path(database.parent)

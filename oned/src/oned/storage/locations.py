@@ -12,7 +12,7 @@ import shutil
 import time
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from pathlib import Path, PurePosixPath
 from typing import TYPE_CHECKING, Any, Protocol
@@ -77,6 +77,18 @@ class Place(Protocol):
         """The backups in this folder, the oldest first."""
         ...
 
+    def below(self, name: str) -> Place:
+        """A file or folder in this folder."""
+        ...
+
+    def files(self) -> list[str]:
+        """The names of all files in this folder; none if it does not exist."""
+        ...
+
+    def folders(self) -> list[str]:
+        """The names of the folders in this folder."""
+        ...
+
 
 def place(location: str, environ: Mapping[str, str] | None = None) -> Place:
     """What a URL, or a plain path, stands for.
@@ -116,7 +128,8 @@ class Directory:
         temporary = target.with_name(f".{target.name}.{secrets.token_hex(4)}")
         try:
             target.parent.mkdir(parents=True, exist_ok=True)
-            _sweep(target.parent)
+            if target.suffix == SUFFIX:
+                _sweep(target.parent)
             # It holds the users' password hashes.
             descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, _PRIVATE)
             with os.fdopen(descriptor, "wb") as out, path.open("rb") as file:
@@ -157,6 +170,22 @@ class Directory:
             raise translated(error, f"list {self.path}") from error
         return _bounded(found)
 
+    def below(self, name: str) -> Directory:
+        return Directory(self.path / name)
+
+    def files(self) -> list[str]:
+        return self._names(are_folders=False) if self.path.is_dir() else []
+
+    def folders(self) -> list[str]:
+        return self._names(are_folders=True)
+
+    def _names(self, *, are_folders: bool) -> list[str]:
+        try:
+            with os.scandir(self.path) as found:
+                return [each.name for each in found if each.is_dir() == are_folders]
+        except OSError as error:
+            raise translated(error, f"list {self.path}") from error
+
 
 @dataclass(frozen=True, slots=True)
 class Bucket:
@@ -165,6 +194,8 @@ class Bucket:
     bucket: str
     key: str
     environ: Mapping[str, str]
+    _client: list[S3Store] = field(default_factory=list, compare=False)
+    """Made on first use, and shared with what is ``below``, so that connections are reused."""
 
     def __repr__(self) -> str:
         return f"Bucket({self._url(self.key)!r})"
@@ -223,6 +254,21 @@ class Bucket:
             ]
         return _bounded(found)
 
+    def below(self, name: str) -> Bucket:
+        return Bucket(self.bucket, f"{self.key}/{name}".lstrip("/"), self.environ, self._client)
+
+    def files(self) -> list[str]:
+        return [PurePosixPath(each["path"]).name for each in self._listing()["objects"]]
+
+    def folders(self) -> list[str]:
+        return [PurePosixPath(each).name for each in self._listing()["common_prefixes"]]
+
+    def _listing(self) -> Any:
+        import obstore  # noqa: PLC0415
+
+        with self._told("list"):
+            return obstore.list_with_delimiter(self._store(), prefix=self.key or None)
+
     def _size(self, store: S3Store) -> int | None:
         import obstore  # noqa: PLC0415
 
@@ -233,6 +279,11 @@ class Bucket:
             return None
 
     def _store(self) -> S3Store:
+        if not self._client:
+            self._client.append(self._connect())
+        return self._client[0]
+
+    def _connect(self) -> S3Store:
         from obstore.store import S3Store  # noqa: PLC0415
 
         given = self.environ

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from oned.errors import DatabaseDamaged, DatabaseFailed, StorageError
-from oned.model.tables.entry import Row, Value
+from oned.model.tables.entry import STAMP_BYTES, Row, Stamp, Value, stamp_of
 from oned.raft.types import Configuration, Entry, Index, Term
 from oned.storage import records
 from oned.storage.engine import Connection, DriverError, Engine, translated
@@ -120,6 +120,15 @@ class Reading:
         if entry is None:
             return self.state.base_index, self.state.base_term
         return entry.index, entry.term
+
+    def last_stamp(self) -> Stamp | None:
+        """The newest stamp among the last applied entries, if any has one."""
+        ends = self._read(
+            "SELECT substr(CAST(sqlcmd AS BLOB), ?) FROM logdb WHERE log_index<=?"
+            " ORDER BY log_index DESC LIMIT 8",
+            (-STAMP_BYTES, self.state.applied),
+        )
+        return next(filter(None, (stamp_of(end or b"") for (end,) in ends)), None)
 
     def configurations(self) -> list[tuple[Index, Configuration]]:
         """The base's configuration, and those that the log holds after it."""

@@ -22,6 +22,7 @@ _OWNED = {
     **dict.fromkeys(("PORT", "SHARED_PORT", "LISTEN_ADDRESS", "PEER", "ADMIN"), _PORTS),
     **dict.fromkeys(("RAFT_LEADER_HOOK", "RAFT_FOLLOWER_HOOK"), "it routes clients to the leader"),
     "API_TLS": "use spec.tls",
+    "ARCHIVE": "use spec.archive",
     "CONSOLE/ENABLED": "use spec.console.enabled",
     "DB/BACKEND": "use spec.database.backend",
     "FEDERATION": "it identifies the zone and its servers",

@@ -7,6 +7,7 @@ are portable between the databases that we support.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Generator
 from contextlib import suppress
 from dataclasses import dataclass
@@ -55,9 +56,39 @@ class Change:
         return Change(self.statements + other.statements)
 
 
-def encode(change: Change) -> bytes:
+class Stamp(NamedTuple):
+    """What a leader that archives the log adds to each change.
+
+    It travels as a last statement that deletes a row which never exists, so that every release
+    can apply the entry. ``decode`` leaves that statement out.
+
+    Attributes:
+        time_us: when the change was proposed, in microseconds since the epoch.
+        archived: the last index that the leader knew to be in the archive.
+    """
+
+    time_us: int
+    archived: int
+
+
+_STAMP_SQL = "DELETE FROM system_attributes WHERE name IN (?)"
+_STAMP = re.compile(rb'IN \(\?\)",\["ONED_STAMP ([0-9]{1,19}) ([0-9]{1,19})"\]\]\]\]\Z')
+STAMP_BYTES = 80
+"""A stamp is within so many bytes of its entry's end."""
+
+
+def encode(change: Change, stamp: Stamp | None = None) -> bytes:
     """The change as JSON text: ``[1,[["INSERT …",["a",1]],…]]``; readable in the log."""
-    return msgspec.json.encode((FORMAT, change.statements))
+    statements = change.statements
+    if stamp is not None:
+        statements += (Statement(_STAMP_SQL, (f"ONED_STAMP {stamp.time_us} {stamp.archived}",)),)
+    return msgspec.json.encode((FORMAT, statements))
+
+
+def stamp_of(data: bytes) -> Stamp | None:
+    """The stamp of a log entry, if it has one. Only the entry's end is read."""
+    found = _STAMP.search(data[-STAMP_BYTES:])
+    return Stamp(int(found[1]), int(found[2])) if found else None
 
 
 _DECODER = msgspec.json.Decoder(tuple[int, tuple[Statement, ...]])
@@ -81,6 +112,8 @@ def decode(data: bytes) -> Change:
         raise ValueError(f"not a change: {error}") from error
     if version != FORMAT:
         raise _newer(version)
+    if statements and statements[-1].sql == _STAMP_SQL:
+        statements = statements[:-1]
     return Change(statements)
 
 

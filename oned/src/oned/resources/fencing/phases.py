@@ -113,6 +113,12 @@ def _isolate(draft: Draft, host: Host, fence: Fence) -> None:
 
 def _bring_back(draft: Draft, host: Host, fence: Fence) -> bool:
     """Have a host that answers destroy its old domains. Return whether it has confirmed that."""
+    begin_return(draft, host, fence)
+    return not returning.order_clean_up(draft, fence) and returning.is_released(draft, host)
+
+
+def begin_return(draft: Draft, host: Host, fence: Fence) -> None:
+    """Stop counting a host as off. If it is silent after all, it is fenced anew."""
     if not fence.is_returning:
         job = fence.blocklist
         if job.action == BLOCK and (job.is_done or job.has_orders):
@@ -120,7 +126,6 @@ def _bring_back(draft: Draft, host: Host, fence: Fence) -> bool:
         fence.is_returning, fence.is_declared = True, False
         jobs.aim(draft, fence, fence.power, "")
         jobs.aim(draft, fence, job, UNBLOCK if fence.clusters else "")
-    return not returning.order_clean_up(draft, fence) and returning.is_released(draft, host)
 
 
 def _put_in_service(draft: Draft, host_id: int) -> None:

@@ -18,6 +18,9 @@ _SERVICE_PORTS = (9100, 16509, 16514)
 _REQUESTED = " requested"
 """Follows the VM's id in the row of a port that its template named."""
 
+UNKNOWN = " unknown"
+"""The same for the port of a guest that a restored zone does not manage."""
+
 _BETWEEN = rows.loose(
     attributes.TABLE, "SELECT name FROM system_attributes WHERE name BETWEEN ? AND ?"
 )
@@ -71,7 +74,10 @@ def assign_next(draft: Draft, vm: Vm) -> int | None:
 
 
 def release(draft: Draft, host: int, port: int) -> None:
-    draft.delete(attributes.ROWS, row_name(host, port))
+    """Free a port, unless a restore has given it to a guest that the zone does not manage."""
+    row = draft.get(attributes.ROWS, row_name(host, port))
+    if row and not row.body.endswith(UNKNOWN):
+        draft.delete(attributes.ROWS, row.name)
 
 
 def was_requested(draft: Draft, vm: Vm, port: int) -> bool:

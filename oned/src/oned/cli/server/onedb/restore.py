@@ -1,4 +1,4 @@
-"""Commands that create a database from a backup: ``restore`` and ``prepare``."""
+"""Commands that create a database from a backup or an archive: ``restore`` and ``prepare``."""
 
 from __future__ import annotations
 
@@ -6,14 +6,18 @@ import json
 import os
 import tempfile
 from dataclasses import asdict
+from functools import partial
 from pathlib import Path
+from typing import Any
 
 import click
+import msgspec
 
 from oned import private
 from oned.cli.command import argument
 from oned.cli.server.main import config_option
 from oned.cli.server.mysql import mysql_options
+from oned.cli.server.onedb.archive import describe, target_options
 from oned.cli.server.onedb.group import (
     database_option,
     database_path,
@@ -21,12 +25,15 @@ from oned.cli.server.onedb.group import (
     force_option,
     onedb,
 )
+from oned.cli.server.scratch import ends_in_order
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
+from oned.config import Config, Environment
 from oned.errors import ConfigError, StorageError
-from oned.server import forced_bootstrap
+from oned.model.tables.entry import Change
+from oned.server import forced_bootstrap, restoring
 from oned.server.forced_bootstrap import Task
-from oned.storage import backup
+from oned.storage.archive import targets
 from oned.storage.snapshot import Header
 from oned.storage.store import Store
 
@@ -36,22 +43,31 @@ from oned.storage.store import Store
 @click.option(
     "--preview", is_flag=True, help="Change nothing; print what the database holds, as JSON"
 )
-def prepare(config_path: Path, *, preview: bool) -> None:
+@target_options
+def prepare(config_path: Path, *, preview: bool, **target: Any) -> None:
     """Rebuild this server's database as ONED_REBUILD describes, before the server starts.
 
     ONED_REBUILD is JSON: {"id": "…", "server": "<name>", "source": "<location>"}. The zone is
     rebuilt on the server of that name, from the backup at the location, or without one from
     the server's own database with its whole log. On any other server the database is renamed
     to one.db.replaced-<id>. Each id is carried out once, and again if it was interrupted.
+
+    The source is an archive of the log if the JSON has "time", "index" or "latest": true, and
+    perhaps "history". The options of the same names replace them.
     """
     config, environment = settings(config_path)
     asked = forced_bootstrap.parse(forced_bootstrap.requested(os.environ))
+    if targets.parse(**target) is not None:
+        if asked is None:
+            raise click.UsageError("ONED_REBUILD is not set: use 'onedb restore' instead")
+        asked = msgspec.structs.replace(asked, **target)
+        asked.target()
     if preview:
         found = forced_bootstrap.held(environment.var / "one.db")
         echo(json.dumps(asdict(found) if found else None))
         return
     try:
-        done = forced_bootstrap.prepare(asked, config, environment)
+        done = forced_bootstrap.prepare(asked, config, environment, describe)
     finally:
         for name in ("one.db", forced_bootstrap.NOTE):
             private.give_back(environment.var / name)
@@ -75,10 +91,21 @@ def prepare(config_path: Path, *, preview: bool) -> None:
     is_flag=True,
     help="Rebuild the zone from the backup, with this server as its only member",
 )
+@target_options
+@click.option(
+    "--dry-run", is_flag=True, help="Restore into a temporary database, and say what it would lack"
+)
 def restore_backup(
-    location: str, database: Path | None, config_path: Path, *, force: bool, first_server: bool
+    location: str,
+    database: Path | None,
+    config_path: Path,
+    *,
+    force: bool,
+    first_server: bool,
+    dry_run: bool,
+    **point: Any,
 ) -> None:
-    """Create a database from a backup; the server must be stopped.
+    """Create a database from a backup or an archive; the server must be stopped.
 
     Without --first-server it is a copy for a server that is to join the zone which the backup is
     of: start it, and add it on the leader with "onezone server-add". A member of a zone needs no
@@ -87,27 +114,59 @@ def restore_backup(
     With --first-server all other servers of the zone must be stopped first, and start with empty
     databases when they are added again. Users and passwords are those of the backup; only oneadmin
     has the password of one_auth, if that file is there.
+
+    With --time, --index or --latest, LOCATION is an archive of the log: see "onedb archive-list".
+    That needs --first-server, or --sqlite for a copy to look at. The restore lists the VMs on the
+    hosts that the zone will not know. --dry-run does only that, and the server may be running.
     """
-    place = database_path(database, config_path)
-
-    def finish(store: Store) -> None:
-        if first_server:
-            config, environment = settings(config_path)
-            known = environment.auth_file.exists()
-            oneadmin = forced_bootstrap.read_credentials(environment.auth_file) if known else None
-            forced_bootstrap.rebuild(store, config, environment, oneadmin=oneadmin)
-
-    with tempfile.TemporaryDirectory(prefix=".restore-", dir=_parent(place)) as made:
-        path = fetch_backup(location, made)
+    place, target = database_path(database, config_path), targets.parse(**point)
+    if target and not (first_server or dry_run or database):
+        raise click.UsageError(
+            "A restore from an archive rebuilds the zone: stop all servers and give --first-server,"
+            " or give --sqlite FILE for a copy to look at"
+        )
+    config, rebuild = Config(), _nothing if dry_run else None
+    if first_server and not dry_run:
+        config, environment = settings(config_path)
+        rebuild = partial(_rebuild, config, environment)
+    with (
+        ends_in_order(),
+        tempfile.TemporaryDirectory(prefix=".restore-", dir=_parent(place)) as made,
+    ):
+        if target is not None:
+            source = restoring.from_archive(location, target, Path(made))
+        elif Path(location).is_dir():
+            raise StorageError(
+                f"{location} is a directory: for an archive, give --time, --index or --latest"
+            )
+        else:
+            source = restoring.Source(fetch_backup(location, made))
+        new = Path(made) / "dry-run" / place.name if dry_run else place
         try:
-            header = backup.restore(path, place, finish=finish, replace=force)
+            outcome = restoring.restore(
+                source, new, rebuild=rebuild, config=config, former=place, replace=force
+            )
         finally:
-            private.give_back(place)
-    echo(f"{place} restored up to entry {header.index}.")
+            private.give_back(new)
+    describe(outcome)
+    echo(f"{place} {'would be ' * dry_run}restored up to entry {outcome.index}.")
+    if dry_run:
+        return
     if first_server:
         echo("Start oned; add the other servers with 'onezone server-add'.")
-    else:
-        echo(_what_next(header, config_path))
+    elif target is None:
+        assert outcome.header is not None
+        echo(_what_next(outcome.header, config_path))
+
+
+def _rebuild(config: Config, environment: Environment, store: Store, also: Change) -> None:
+    known = environment.auth_file.exists()
+    oneadmin = forced_bootstrap.read_credentials(environment.auth_file) if known else None
+    forced_bootstrap.rebuild(store, config, environment, oneadmin=oneadmin, also=also)
+
+
+def _nothing(_store: Store, _also: Change) -> None:
+    """Take the place of the rebuild in a dry run."""
 
 
 def _what_next(header: Header, config_path: Path) -> str:

@@ -53,7 +53,7 @@ def run_due(call: Call, methods: Registry, oid: int) -> None:
                 draft.put(SCHEDULES, action._replace(message=dated(str(refusal), call.now)))
                 transitions.log(draft, vm, "W", f"{title} will be retried: {refusal}")
         else:
-            draft.put(SCHEDULES, _after_run(action, call.now))
+            draft.put(SCHEDULES, after_run(action, call.now))
             transitions.log(
                 draft, vm, "I", f"{title} {'has begun' if started else 'is not needed'}"
             )
@@ -96,7 +96,7 @@ def _caller(call: Call, vm: Vm, action: ScheduledAction) -> Caller:
     )
 
 
-def _after_run(action: ScheduledAction, now: int) -> ScheduledAction:
+def after_run(action: ScheduledAction, now: int) -> ScheduledAction:
     done = action._replace(done=now, message="")
     if action.period == Repeat.NONE:
         return done

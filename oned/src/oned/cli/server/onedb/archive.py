@@ -1,0 +1,149 @@
+"""``archive-list``, and the options and output of a restore to a point in time."""
+
+from __future__ import annotations
+
+import json
+import tempfile
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+from typing import Any
+
+import click
+
+from oned.cli.command import argument
+from oned.cli.server.main import config_option
+from oned.cli.server.onedb.group import F, onedb, scratch_option
+from oned.cli.settings import settings
+from oned.cli.terminal import echo
+from oned.errors import StorageError
+from oned.resources.restores.future import Footprint
+from oned.resources.restores.precautions import Findings
+from oned.server.restoring import Outcome
+from oned.storage.archive import moments, replay
+from oned.storage.archive.catalog import History, Run
+from oned.storage.archive.files import Archive
+from oned.storage.snapshot import NUMBER_MAX
+
+DAMAGED = 1
+"""Exit code of ``--verify``."""
+
+_TARGET_OPTIONS: tuple[Callable[[Any], Any], ...] = (
+    click.option(
+        "--time",
+        metavar="TIME",
+        help="Restore an archive up to this time, with its time zone: 2026-03-01T14:30:00Z",
+    ),
+    click.option(
+        "--index",
+        type=click.IntRange(1, NUMBER_MAX),
+        metavar="INDEX",
+        help="Restore an archive up to and including this log entry",
+    ),
+    click.option("--latest", is_flag=True, help="Restore an archive up to its end"),
+    click.option(
+        "--history", metavar="NAME", help="The history in the archive, if several have the target"
+    ),
+)
+
+
+def target_options(command: F) -> F:
+    for option in reversed(_TARGET_OPTIONS):
+        command = option(command)
+    return command
+
+
+@onedb.command("archive-list")
+@argument("location", required=False)
+@config_option
+@click.option("-j", "--json", "as_json", is_flag=True, help="Print JSON")
+@click.option("--verify", is_flag=True, help="Read every file; exit code 1 if one is damaged")
+@scratch_option
+def list_archive(
+    location: str | None, config_path: Path, scratch: Path, *, as_json: bool, verify: bool
+) -> int:
+    """List the periods that an archive of the log can restore, the oldest first.
+
+    LOCATION is that of ARCHIVE in oned.conf unless given. Each restore or rebuild of the zone
+    begins a new history. Two lines of one history have a gap between them.
+    """
+    if location is None:
+        if (configured := settings(config_path)[0].archive) is None:
+            raise click.UsageError(f"{config_path} has no ARCHIVE: give the archive's location")
+        location = configured.location
+    archive = Archive(location)
+    histories = archive.histories()
+    windows = [_window(history, run) for history in histories for run in history.windows]
+    if as_json:
+        echo(json.dumps(windows, indent=2))
+    else:
+        echo(f"{'HISTORY':<30} {'FROM':<27} {'UNTIL':<27} {'FIRST':>9} {'LAST':>9} BASES")
+        for it in windows:
+            echo(
+                f"{it['history']:<30} {it['from']} {it['until']} {it['first_index']:>9}"
+                f" {it['last_index']:>9} {it['bases']:>5}{' after a gap' * it['after_gap']}"
+            )
+    if not verify:
+        return 0
+    with tempfile.TemporaryDirectory(prefix="verify-", dir=scratch) as made:
+        faults = [it for history in histories for it in replay.faults(archive, history, Path(made))]
+    if not windows:
+        raise StorageError(f"{location} has nothing that could be restored")
+    echo("\n".join(faults) or "All files are whole.", err=True)
+    return DAMAGED if faults else 0
+
+
+def _window(history: History, run: Run) -> dict[str, Any]:
+    return {
+        "history": str(history.name),
+        "from": moments.show(run.since_us),
+        "until": moments.show(run.until_us),
+        "first_index": run.bases[0].end.at,
+        "last_index": run.end.at,
+        "bases": len(run.bases),
+        "after_gap": run is not history.windows[0],
+    }
+
+
+def describe(outcome: Outcome) -> None:
+    """Print where a restore ended, and how the hosts differ from it."""
+    for warning in outcome.warnings:
+        echo(f"Warning: {warning}", err=True)
+    if outcome.history:
+        echo(f"Replayed history {outcome.history} to entry {outcome.index}.")
+    if outcome.time_us:
+        echo(f"The last change that was restored is from {moments.show(outcome.time_us)}.")
+    if outcome.findings.has_hosts:
+        for line in _findings(outcome.findings):
+            echo(line)
+
+
+def _findings(found: Findings) -> Iterator[str]:
+    yield from _vms(
+        "The restored zone does not know these VMs. It leaves them alone, and does not reuse their"
+        " IDs, addresses or console ports:",
+        found.unknown,
+    )
+    yield from _vms(
+        "These VMs are no longer where the restored zone has them, and are locked. They are now:",
+        found.moved,
+    )
+    yield from _vms("These VMs were terminated later, and their disks are gone:", found.ended)
+    for heading, ids in (
+        ("The operations of these VMs were under way, and wait for 'onevm recover'", found.held),
+        ("These VMs were being removed from a former host, and are locked", found.locked),
+        ("Overdue scheduled actions of these VMs are skipped", found.skipped),
+    ):
+        if ids:
+            yield f"{heading}: {', '.join(map(str, ids))}"
+    if not found.unknown:
+        yield "No later VM is on record."
+    yield "'onehost show' will list the VMs that the zone does not know as ZOMBIES and ORPHANS."
+
+
+def _vms(heading: str, vms: Sequence[Footprint]) -> Iterator[str]:
+    if vms:
+        yield heading
+        yield f"{'ID':>8} {'NAME':<20} {'STATE':<12} {'HOST':<20} ADDRESSES"
+    for vm in vms:
+        addresses = ",".join(each.ip or each.mac for each in vm.addresses)
+        yield f"{vm.oid:>8} {vm.name:<20} {vm.state:<12} {vm.host or '-':<20} {addresses or '-'}"

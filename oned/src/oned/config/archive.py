@@ -1,0 +1,43 @@
+"""ARCHIVE in oned.conf: where the log is archived, and for how long."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+
+from oned.config.declarations import single
+from oned.template import types
+
+_LOCATION = re.compile(r"(?:file://)?/[^\0]*|s3://[A-Za-z0-9._-]+(?:/[^?#\0]*)?")
+
+
+@dataclass(frozen=True, slots=True)
+class Location:
+    """A directory or a folder of a bucket. It cannot hold keys, which the API would show."""
+
+    def parse(self, text: str) -> str:
+        if not _LOCATION.fullmatch(text):
+            raise ValueError("an absolute path, file:///directory or s3://bucket/folder")
+        return text
+
+    def format(self, value: str) -> str:
+        return value
+
+
+@dataclass(frozen=True, slots=True)
+class ArchiveSettings:
+    """ARCHIVE.
+
+    Attributes:
+        location: a directory that exists, or a folder of a bucket.
+        interval_seconds: between uploads. The maximum leaves half a minute for a failover.
+        base_interval_seconds: between base snapshots.
+        retention_seconds: for how long every point in time stays recoverable.
+        backlog: log entries that servers keep for an archive that cannot be reached.
+    """
+
+    location: str = single("LOCATION", Location(), "")
+    interval_seconds: int = single("INTERVAL", types.Integer(1, 30), 10)
+    base_interval_seconds: int = single("BASE_INTERVAL", types.Integer(1), 86_400)
+    retention_seconds: int = single("RETENTION", types.Integer(1), 7 * 86_400)
+    backlog: int = single("BACKLOG", types.Integer(0), 500_000)

@@ -1,0 +1,54 @@
+"""In a restored zone, asks hosts what their unknown guests use, and has that reserved."""
+
+from __future__ import annotations
+
+from functools import partial
+
+import msgspec
+import structlog
+
+from oned.agent.footprints import Footprint, Footprints
+from oned.agent.protocol import Report
+from oned.controller.links import Links
+from oned.controller.tasks import Tasks
+from oned.model.access.callers import SERVER
+from oned.model.tables.orders import Target
+from oned.resources.restores import guests
+from oned.transactions.changes import Changes
+
+DOMAINS_AT_ONCE = 20
+"""In one query, which has a deadline."""
+
+_log = structlog.get_logger()
+
+
+class Zombies:
+    """Looks at each host once in a term, and again when its unknown domains change."""
+
+    def __init__(self, changes: Changes, links: Links, tasks: Tasks) -> None:
+        self._changes = changes
+        self._links = links
+        self._tasks = tasks
+        self._protected: dict[int, dict[int, str]] = {}
+
+    async def follow(self, host_id: int, target: Target, report: Report) -> None:
+        found = self._changes.read(guests.zombies, host_id, report)
+        if found is None:
+            return
+        await self._changes.decide(guests.skip_ids, report)
+        if found != self._protected.get(host_id) and ("zombies", host_id) not in self._tasks:
+            self._tasks.start(("zombies", host_id), partial(self._protect, host_id, target, found))
+
+    async def _protect(self, host_id: int, target: Target, domains: dict[int, str]) -> None:
+        uuids, answers = list(domains.values()), dict[str, Footprint]()
+        for first in range(0, len(uuids), DOMAINS_AT_ONCE):
+            query = Footprints(query="footprints", uuids=uuids[first : first + DOMAINS_AT_ONCE])
+            result = await self._links.ask(target, query, SERVER.uid)
+            if result["outcome"] != "done":
+                return  # the next report tries again
+            answers |= msgspec.convert(result.get("details", {}), dict[str, Footprint])
+        found = {oid: answers[uuid] for oid, uuid in domains.items() if uuid in answers}
+        await self._changes.decide(guests.protect, host_id, found)
+        self._protected[host_id] = domains
+        if found:
+            _log.warning("a host runs VMs that the zone lacks", host=target.host, vms=sorted(found))

@@ -1,0 +1,6 @@
+"""Keeps a restored zone from harming what its hosts did after the restored point.
+
+``future`` reads that from the archive and from the replaced database, and ``precautions`` is the
+change that the restore makes of it. On the leader, ``holds`` keeps back outdated orders, and
+``guests`` protects the domains that only the hosts know about.
+"""

@@ -1,0 +1,56 @@
+"""Orders that a restored zone does not send, because the hosts have moved on since."""
+
+from __future__ import annotations
+
+from oned.model.access.callers import ONEADMIN
+from oned.model.access.permissions import Lock
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.tables import attributes
+from oned.model.tables.entry import Reader
+from oned.model.tables.orders import OpenOrder
+from oned.resources.vms.model import Vm
+
+RESTORED = "ONED_RESTORED"
+"""The row that a restored zone has, with its last VM ID at that time."""
+
+_BY_RESTORE = -2
+"""The REQ_ID of a lock that a restore has set."""
+
+_USE = 1
+
+
+def last_restored_id(reader: Reader) -> int | None:
+    """The VM counter right after the last restore; None in a zone that was never restored."""
+    body = attributes.read(reader, RESTORED)
+    return None if body is None else int(body)
+
+
+def hold_order(draft: Draft, row: OpenOrder) -> None:
+    """Never send this order. ``onevm recover`` replaces it with a new one."""
+    draft.put(attributes.ROWS, attributes.Attribute(_name(row), str(row.oid)))
+
+
+def hold_vm(draft: Draft, vm: Vm) -> None:
+    """Lock a VM. Unlike other locks, this also stops what the zone does to it by itself."""
+    vm.lock = Lock(_USE, ONEADMIN, draft.call.now, _BY_RESTORE)
+
+
+def reason(call: Call, row: OpenOrder) -> str:
+    """Say why an order must not be sent now; empty if it may."""
+    if row.kind != Vm.KIND.root or last_restored_id(call.reader) is None:
+        return ""
+    if attributes.read(call.reader, _name(row)) is not None:
+        return (
+            "Held back: this order is older than the zone's restore. Check the VM on its hosts,"
+            " then use 'onevm recover'"
+        )
+    vm = Vm.load(call.reader, row.oid)
+    is_locked = vm is not None and vm.lock is not None and vm.lock.request == _BY_RESTORE
+    if is_locked and row.order["work"]["action"] != "inspect":
+        return "Held back until 'onevm unlock': the VM may have moved after the restored point"
+    return ""
+
+
+def _name(row: OpenOrder) -> str:
+    return f"ONED_HELD_ORDER_{row.order['id']}"

@@ -1,0 +1,211 @@
+"""Decides when this server writes to the archive, and keeps the purge from what is not there yet.
+
+The leader adds its entries at each interval. Every other server adds what is missing once after
+each change of the leader, which covers a new leader with a short log, and a lost quorum.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from contextlib import suppress
+from typing import Any
+
+import structlog
+
+from oned.config.archive import ArchiveSettings
+from oned.errors import ProposalError
+from oned.model.tables.entry import Stamp
+from oned.node import Node
+from oned.server.archiver import process
+from oned.server.archiver.process import Worker
+from oned.storage.archive import moments
+from oned.storage.archive.appending import Progress
+from oned.storage.archive.worker import Append, KeepUp, Reply
+
+TICK_SECONDS = 0.5
+ROUND_SECONDS = 300.0
+"""A round that takes longer is abandoned. It writes 64 MB at most."""
+
+UPKEEP_SECONDS = 6 * 3600.0
+"""The same for a base snapshot."""
+
+UPKEEP_EVERY_SECONDS = 3600.0
+"""Between searches for ended histories that have expired."""
+
+UPKEEP_RETRY_INTERVALS = 6
+FLUSH_SECONDS = 5.0
+"""How long a stop waits for the last upload."""
+
+_log = structlog.get_logger()
+
+
+class Archiver:
+    """Does nothing without ``settings``."""
+
+    def __init__(self, node: Node, settings: ArchiveSettings | None) -> None:
+        self._node = node
+        self._is_on = settings is not None
+        self._settings = settings or ArchiveSettings()
+        self._appender = Worker(node.store.path, self._settings)
+        self._task: asyncio.Task[None] | None = None
+        self._upkeep: asyncio.Task[None] | None = None
+        self._is_ending = asyncio.Event()
+        self._progress = Progress()
+        self._errors = {"log": "", "base": ""}
+        self._archived = 0
+        self._served: tuple[int, int] | None = None
+        """The term and leader for which this server has added what it had."""
+        self._leading_since_us = 0
+        self._last_confirmed_us: int | None = None
+        self._list_again = True
+        self._upkeep_at = self._upkeep_not_before = 0.0
+        if self._is_on:
+            node.observers.stamp = lambda: Stamp(moments.now(), self._archived)
+            node.observers.unarchived = self._unarchived
+
+    def start(self) -> None:
+        process.clear(self._node.store.path.parent)
+        if self._is_on:
+            self._task = asyncio.create_task(self._run())
+
+    def note_leadership(self) -> None:
+        """Call this before a stop hands over, so that the archive reaches up to this moment."""
+        now = moments.now()
+        self._last_confirmed_us = now if self._node.leads(is_confirmed=True) else None
+
+    async def close(self) -> None:
+        """Upload what is left, for FLUSH_SECONDS at most."""
+        if self._task is not None:
+            self._is_ending.set()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(FLUSH_SECONDS):
+                    await self._task
+            await self._rest()
+
+    def report(self) -> dict[str, Any] | None:
+        """What ``/status`` shows: see docs/reference/admin-api.md."""
+        if not (self._is_on and self._leading_since_us and self._node.leads()):
+            return None
+        found = self._progress
+        late = moments.now() - (found.until_us or self._leading_since_us)
+        times = {
+            "since": found.since_us,
+            "until": found.until_us,
+            "base": found.base_us,
+            "last_gap": found.gap_us,
+        }
+        return {
+            "history": found.history or None,
+            **{name: moments.show(at) if at else None for name, at in times.items()},
+            "first_index": found.first or None,
+            "gaps": found.gaps,
+            "lag_seconds": round(max(late, 0) / moments.SECOND, 3),
+            "backlog": self._backlog(),
+            "errors": {job: error for job, error in self._errors.items() if error},
+        }
+
+    def _role(self) -> tuple[int, int]:
+        return self._node.term, self._node.core.leader_id
+
+    def _backlog(self) -> int:
+        state = self._node.store.state
+        return max(state.applied - max(self._archived, state.base_index), 0)
+
+    def _unarchived(self) -> int:
+        has_served = self._served == self._role() and not self._node.core.is_leading
+        if has_served and (stamp := self._node.store.last_stamp()):
+            self._archived = stamp.archived
+        return min(self._backlog(), self._settings.backlog)
+
+    async def _run(self) -> None:
+        role, due = None, 0.0
+        while not self._is_ending.is_set():
+            leads, now = self._node.leads(), time.monotonic()
+            if role != (role := (self._role(), leads)):
+                await self._rest()
+                self._leading_since_us = moments.now() if leads else 0
+                due = now if leads else now + self._settings.interval_seconds
+            if now >= due and (leads or self._owes()):
+                has_more = await (self._lead() if leads else self._assist())
+                due = now if has_more else now + self._settings.interval_seconds
+            elif leads and self._list_again and not self._errors["log"]:
+                due = now  # a base has been added
+            with suppress(TimeoutError):
+                async with asyncio.timeout(TICK_SECONDS):
+                    await self._is_ending.wait()
+        if self._last_confirmed_us or self._owes():
+            await self._append(self._last_confirmed_us)
+
+    def _owes(self) -> bool:
+        is_usable = self._node.database == "ok" and self._node.store.state.initialised
+        return is_usable and self._served != self._role()
+
+    async def _assist(self) -> bool:
+        role = self._role()
+        reply = await self._append(None)
+        if not (reply.error or reply.progress.has_more):
+            self._served = role
+            await self._appender.close()
+        return reply.progress.has_more
+
+    async def _lead(self) -> bool:
+        confirmed_us = moments.now()
+        try:
+            await self._node.read_barrier()
+        except ProposalError:
+            return True
+        reply = await self._append(confirmed_us)
+        if (found := reply.progress).history:
+            self._announce(found)
+            self._progress, self._archived = found, found.archived
+            now = time.monotonic()
+            is_due = found.needs_upkeep or now >= self._upkeep_at
+            is_free = self._upkeep is None or self._upkeep.done()
+            if is_due and is_free and now >= self._upkeep_not_before:
+                self._upkeep = asyncio.create_task(self._keep_up(found.history))
+        return found.has_more
+
+    async def _append(self, confirmed_us: int | None) -> Reply:
+        job, self._list_again = Append(confirmed_us, self._list_again), False
+        reply = await self._appender.do(job, ROUND_SECONDS)
+        self._note("log", reply.error)
+        return reply
+
+    async def _keep_up(self, history: str) -> None:
+        worker = Worker(self._node.store.path, self._settings)
+        try:
+            error = (await worker.do(KeepUp(history), UPKEEP_SECONDS)).error
+        finally:
+            await worker.close()
+        self._note("base", error)
+        now, intervals = time.monotonic(), UPKEEP_RETRY_INTERVALS if error else 1
+        self._upkeep_not_before = now + intervals * self._settings.interval_seconds
+        self._upkeep_at = now if error else now + UPKEEP_EVERY_SECONDS
+        self._list_again = True
+
+    async def _rest(self) -> None:
+        """End the work of a role."""
+        if self._upkeep is not None:
+            self._upkeep.cancel()
+            await asyncio.gather(self._upkeep, return_exceptions=True)
+        await self._appender.close()
+        self._progress, self._errors["base"] = Progress(), ""
+
+    def _note(self, job: str, error: str) -> None:
+        """Log a failure and its end once, not at each attempt."""
+        if error and not self._errors[job]:
+            _log.error("the archive cannot be written", job=job, error=error)
+        elif self._errors[job] and not error:
+            _log.info("the archive can be written again", job=job)
+        self._errors[job] = error
+
+    def _announce(self, found: Progress) -> None:
+        before = self._progress
+        if found.history != before.history:
+            _log.info("archiving the log", location=self._settings.location, history=found.history)
+        if found.base_us != before.base_us:
+            _log.info("the archive has a base snapshot", taken=moments.show(found.base_us))
+        if found.gap_us > before.gap_us:
+            ended = moments.show(found.gap_us)
+            _log.warning("the archive has a gap: see 'onedb archive-list'", ended=ended)

@@ -1,0 +1,80 @@
+"""Runs the jobs of ``oned.storage.archive.worker`` in a process that is started on demand."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+import sys
+import tempfile
+from asyncio.subprocess import PIPE, Process
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from oned.config.archive import ArchiveSettings
+from oned.storage.archive.worker import Append, KeepUp, Reply, Setup
+
+_SCRATCH = ".archive-"
+_EXIT_SECONDS = 2.0
+"""A process that waits for a dead mount may not end even when it is killed."""
+
+
+def clear(directory: Path) -> None:
+    """Remove the temporary files of a server that was killed."""
+    for left_over in directory.glob(f"{_SCRATCH}*"):
+        shutil.rmtree(left_over, ignore_errors=True)
+
+
+class Worker:
+    """One job at a time. Close it after cancelling one."""
+
+    def __init__(self, database: Path, settings: ArchiveSettings) -> None:
+        self._database = database
+        self._settings = settings
+        self._process: Process | None = None
+        self._scratch = ""
+
+    async def do(self, job: Append | KeepUp, seconds: float) -> Reply:
+        """Return the reply, or an error if there is none within ``seconds``."""
+        try:
+            async with asyncio.timeout(seconds):
+                process = self._process or await self._start()
+                _send(process, job)
+                assert process.stdout is not None
+                if line := await process.stdout.readline():
+                    return msgspec.json.decode(line, type=Reply)
+                error = f"the process that writes the archive ended with {await process.wait()}"
+        except TimeoutError:
+            error = f"{self._settings.location} did not answer within {seconds:g} seconds"
+        except (OSError, RuntimeError) as failure:  # uvloop raises the latter for a closed pipe
+            error = f"the process that writes the archive cannot be used: {failure}"
+        await self.close()
+        return Reply(error=error)
+
+    async def close(self) -> None:
+        process, self._process = self._process, None
+        if process is not None:
+            with suppress(ProcessLookupError):
+                process.kill()
+            assert process.stdin is not None
+            process.stdin.close()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_EXIT_SECONDS):
+                    await process.wait()
+        if self._scratch:
+            await asyncio.to_thread(shutil.rmtree, self._scratch, ignore_errors=True)
+            self._scratch = ""
+
+    async def _start(self) -> Process:
+        self._scratch = tempfile.mkdtemp(prefix=_SCRATCH, dir=self._database.parent)
+        self._process = await asyncio.create_subprocess_exec(
+            *(sys.executable, "-m", "oned.storage.archive.worker"), stdin=PIPE, stdout=PIPE
+        )
+        _send(self._process, Setup(str(self._database), self._scratch, self._settings))
+        return self._process
+
+
+def _send(process: Process, message: msgspec.Struct) -> None:
+    assert process.stdin is not None
+    process.stdin.write(msgspec.json.encode(message) + b"\n")

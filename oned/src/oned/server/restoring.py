@@ -1,0 +1,213 @@
+"""Restores a backup, or an archive up to a target, with precautions for the hosts' VMs."""
+
+from __future__ import annotations
+
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TypeAlias, cast
+
+from oned.agent.protocol import Query, Result
+from oned.config import Config
+from oned.errors import StorageError
+from oned.model.access.callers import SERVER
+from oned.model.access.rules import Rules
+from oned.model.calls.call import Call, Servers
+from oned.model.calls.draft import Draft
+from oned.model.observed import Observed
+from oned.model.tables import orders, zone_history
+from oned.model.tables.entry import Change
+from oned.resources.restores import precautions
+from oned.resources.restores.future import Future
+from oned.resources.restores.precautions import Findings
+from oned.storage import backup
+from oned.storage.archive import local_log, replay, targets
+from oned.storage.archive.catalog import History, Name
+from oned.storage.archive.files import Archive
+from oned.storage.archive.targets import Route, Target
+from oned.storage.snapshot import Header
+from oned.storage.store import Store
+
+HISTORIES_READ = 8
+"""The latest histories in which a restore looks for VMs. Each costs as much as the restore."""
+
+Rebuild: TypeAlias = Callable[[Store, Change], None]
+"""Makes a zone of the restored content, with a further change."""
+
+
+@dataclass(slots=True)
+class Outcome:
+    """What was restored.
+
+    Attributes:
+        header: of the backup, or of the base snapshot.
+        time_us: of the last change that was replayed; 0 if none was.
+        warnings: later copies of the zone that could not be read.
+    """
+
+    header: Header | None = None
+    history: str = ""
+    index: int = 0
+    time_us: int = 0
+    findings: Findings = field(default_factory=Findings)
+    warnings: list[str] = field(default_factory=list)
+
+
+@dataclass(frozen=True, slots=True)
+class Source:
+    """A snapshot on this machine, and for an archive the way on from it."""
+
+    snapshot: Path
+    archive: Archive | None = None
+    histories: tuple[History, ...] = ()
+    route: Route | None = None
+    target: Target = Target()
+
+
+def from_archive(location: str, target: Target, scratch: Path) -> Source:
+    """Find the target, and fetch its base into ``scratch``.
+
+    Raises:
+        StorageError: the archive cannot be read, or does not have the target.
+    """
+    archive = Archive(location)
+    histories = archive.histories()
+    try:
+        route = targets.choose(histories, target)
+    except StorageError as error:
+        raise StorageError(f"cannot restore from {location}: {error}") from None
+    for base in reversed([each for each in route.run.bases if each <= route.base]):
+        try:
+            path = archive.fetch(route.history.name, base, scratch)
+        except StorageError as error:  # an earlier base has the same log behind it
+            failure = error
+        else:
+            return Source(path, archive, tuple(histories), route._replace(base=base), target)
+    raise failure
+
+
+def restore(
+    source: Source,
+    database: Path,
+    *,
+    rebuild: Rebuild | None,
+    config: Config,
+    former: Path,
+    replace: bool,
+    name: str = "",
+) -> Outcome:
+    """Create ``database``: see ``backup.restore``.
+
+    Args:
+        source: what it is made of.
+        database: where it is to be.
+        rebuild: None for a plain copy, which gets no precautions.
+        config: oned.conf.
+        former: the database that the zone had here until now; it need not exist.
+        replace: put a database that is in the way aside.
+        name: for that database.
+    """
+    outcome, scratch = Outcome(), source.snapshot.parent
+
+    def finish(store: Store) -> None:
+        if source.archive and source.route:
+            outcome.history = str(source.route.history.name)
+            reached = replay.replay(source.archive, source.route, source.target, store, scratch)
+            outcome.time_us = reached.time_us
+        outcome.index = store.state.applied
+        if rebuild is not None:
+            call = _call(store, config)
+            future = _future(source, store, former, outcome.warnings)
+            outcome.findings = precautions.take(Draft(call), future)
+            rebuild(store, Change(call.changes))
+
+    outcome.header = backup.restore(
+        source.snapshot, database, finish=finish, replace=replace, name=name
+    )
+    return outcome
+
+
+def _future(source: Source, restored: Store, former: Path, warnings: list[str]) -> Future:
+    """Read the ends of the archive's histories, and then the former database if it is later."""
+    future, history = Future(), zone_history.read(restored)
+    own = Name.of(restored.state.zone_uuid, history)
+    ends = {own[:3]: int(restored.state.applied)}
+    for later in _later_histories(source, restored.state.applied):
+        assert source.archive is not None
+        with _optional(f"the end of history {later.name}", warnings):
+            with _at_end(source.archive, later, source.snapshot.parent) as store:
+                future.add(store)
+            ends[later.name[:3]] = store.state.applied
+    if former.exists():
+        with _optional(str(former), warnings), local_log.opened(former) as log:
+            is_ancestor = zone_history.is_older(zone_history.read(log.reader), history)
+            is_later = log.applied > ends.get(log.name[:3], 0) and not is_ancestor
+            if log.name.origin == own.origin and is_later:
+                future.add(log.reader)
+    return future
+
+
+def _later_histories(source: Source, index: int) -> list[History]:
+    if (route := source.route) is None:
+        return []
+    found = [
+        each
+        for each in source.histories
+        if each.windows and each.name.origin == route.history.name.origin
+        if each.until_us >= route.base.time_us
+        if each is not route.history or each.windows[-1].end.at > index
+    ]
+    return found[-HISTORIES_READ:]
+
+
+@contextmanager
+def _at_end(archive: Archive, history: History, scratch: Path) -> Iterator[Store]:
+    route = targets.choose([history], Target())
+    with tempfile.TemporaryDirectory(dir=scratch) as made:
+        store = Store(Path(made) / "one.db")
+        try:
+            store.install(archive.fetch(history.name, route.base, Path(made)))
+            replay.replay(archive, route, Target(), store, Path(made))
+            yield store
+        finally:
+            store.close()
+
+
+@contextmanager
+def _optional(what: str, warnings: list[str]) -> Iterator[None]:
+    """Damage behind the target may be the reason for the restore, and must not prevent it."""
+    try:
+        yield
+    except StorageError as error:
+        warnings.append(f"{what} cannot be searched for later VMs: {error}")
+
+
+class _Facts:
+    """The tables of a zone that does not run."""
+
+    cipher = None
+
+    def __init__(self, store: Store, config: Config) -> None:
+        self.rows, self.scan = store.rows, store.scan
+        self.rules = Rules.read(store, zone_id=config.federation.zone_id)
+        self.observed = Observed()
+
+    def ask(self, target: orders.Target, query: Query) -> Result:
+        raise RuntimeError(f"a restore does not ask {target.host} for {query['query']}")
+
+    def last_id(self, table: str) -> None:
+        del table
+
+
+def _call(store: Store, config: Config) -> Call:
+    return Call(
+        method="onedb restore",
+        caller=SERVER,
+        facts=_Facts(store, config),
+        servers=cast("Servers", None),
+        config=config,
+        now=int(time.time()),
+    )

@@ -1,0 +1,179 @@
+"""Adds a server's applied entries to the archive.
+
+The leader does so all the time. Any other server may, since applied entries are the same
+everywhere: after a failover it adds what the new leader no longer has in its log.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from itertools import pairwise
+from pathlib import Path
+
+from oned.config.archive import ArchiveSettings
+from oned.errors import StorageError
+from oned.storage import snapshot
+from oned.storage.archive import local_log, moments, retention, segments
+from oned.storage.archive.catalog import History, Name, Point, Segment
+from oned.storage.archive.files import Archive
+from oned.storage.archive.segments import Timed
+
+SEGMENTS_AT_ONCE = 8
+"""Segments in one round, so that a long backlog reports its progress."""
+
+LIST_SECONDS = 900
+"""Between listings. They show what other servers have added, and what people have deleted."""
+
+GAP_SECONDS = 300
+"""For so long after a gap, each round lists the archive: another server may fill it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Progress:
+    """The archive after a round. Times are in microseconds, and 0 if there is no such time.
+
+    Attributes:
+        archived: the archive needs none of the entries up to here from this server.
+        first: the earliest entry that can be restored.
+        since_us: the beginning of the oldest window.
+        until_us: the end of the newest window.
+        base_us: when the newest base was taken.
+        gap_us: when the last gap ended.
+        has_more: another round should follow at once.
+        needs_upkeep: a base is due, or files have expired.
+    """
+
+    history: str = ""
+    archived: int = 0
+    first: int = 0
+    since_us: int = 0
+    until_us: int = 0
+    base_us: int = 0
+    gaps: int = 0
+    gap_us: int = 0
+    has_more: bool = False
+    needs_upkeep: bool = False
+
+
+class Appender:
+    """Remembers the archive's files between rounds. Replace it after an error."""
+
+    def __init__(self, database: Path, settings: ArchiveSettings, scratch: Path) -> None:
+        self._database = database
+        self._settings = settings
+        self._scratch = scratch
+        self._archive = Archive(settings.location)
+        self._history: History | None = None
+        self._list_at_us = 0
+        self._seen_end = 0
+        self._left = 0
+
+    def append(self, confirmed_us: int | None, *, list_again: bool = False) -> Progress:
+        """Do one round.
+
+        Args:
+            confirmed_us: on the leader, a time before which every acknowledged change is applied
+                here. Without it, entries are only added to what the archive has.
+            list_again: another process has changed the archive.
+
+        Raises:
+            StorageError: the archive or the database cannot be used.
+        """
+        self._left = SEGMENTS_AT_ONCE
+        history = self._listed(is_forced=list_again or confirmed_us is None)
+        end = history.runs[-1].end if history.runs else None
+        with local_log.opened(self._database) as log:
+            own = log.point(end.at) if end else None
+            purged, applied, newest = log.base, log.applied, log.point(log.applied)
+        assert newest is not None
+        # A deposed leader is behind the archive too, but is not confirmed after it has seen that.
+        has_gone_back, self._seen_end = applied < self._seen_end, end.at if end else 0
+        if confirmed_us is not None and (has_gone_back or (end and own and not own.matches(end))):
+            branch = history.name._replace(branch=history.name.branch + 1)
+            history = self._history = History(branch, [])
+            end, self._seen_end = None, 0
+        if end and end.at > applied and confirmed_us is not None:
+            return Progress(has_more=True)
+        if end and own:
+            self._copy(history, end, applied, confirmed_us)
+        elif confirmed_us is not None:  # the archive is new, or the log no longer reaches it
+            history.add(self._store(history.name, newest, [], confirmed_us))
+        self._drop_outdated(history)
+        return self._progress(self._filled(history), purged)
+
+    def _listed(self, *, is_forced: bool) -> History:
+        now = moments.now()
+        if self._history is None or is_forced or now >= self._list_at_us:
+            with local_log.opened(self._database) as log:
+                name = log.name
+            branches = [each for each in self._archive.names() if each[:3] == name[:3]]
+            self._history = self._archive.history(max(branches, default=name))
+            self._list_at_us = now + LIST_SECONDS * moments.SECOND
+        return self._history
+
+    def _filled(self, history: History) -> History:
+        """Add the entries that are missing between two runs, as far as this log has them."""
+        if len(history.runs) < 2:  # noqa: PLR2004
+            return history
+        filled = History.of(history.name, ())
+        for run, following in pairwise(history.runs):
+            self._copy(filled, run.end, following.after, None)
+        if filled.runs:
+            history = self._history = History.of(history.name, history.files() + filled.files())
+        return history
+
+    def _copy(self, history: History, end: Point, last: int, confirmed_us: int | None) -> None:
+        """Store the entries behind ``end`` up to ``last``, if this log continues it."""
+        while self._left:
+            with local_log.opened(self._database) as log:
+                if log.name[:3] != history.name[:3]:
+                    raise StorageError("the database has been replaced")
+                own = log.point(end.at)
+                if own is None or not own.matches(end):
+                    return
+                last = min(last, log.applied)
+                entries = log.entries(end.at, last)
+            is_last = end.at + len(entries) == last
+            if not entries and confirmed_us is None:
+                return
+            segment = self._store(history.name, end, entries, (confirmed_us or 0) if is_last else 0)
+            history.add(segment)
+            if is_last:
+                return
+            end, self._left = segment.end, self._left - 1
+
+    def _store(self, name: Name, previous: Point, entries: list[Timed], time_us: int) -> Segment:
+        path = self._scratch / "segment"
+        segments.write(path, previous, entries)
+        end = segments.point(entries[-1].entry) if entries else previous
+        time_us = max([time_us, *(each.time_us for each in entries)])
+        segment = Segment(previous.at, end, time_us, snapshot.checksum(path))
+        self._archive.put(name, segment, path)
+        return segment
+
+    def _drop_outdated(self, history: History) -> None:
+        """Delete the empty segments that a later one has outdated."""
+        for run in history.runs[-1:]:
+            latest = max((each.time_us for each in run.segments), default=0)
+            for segment in [it for it in run.segments if it.is_empty and it.time_us < latest]:
+                self._archive.delete(history.name, segment)
+                run.segments.remove(segment)
+
+    def _progress(self, history: History, purged: int) -> Progress:
+        now, windows, gaps = moments.now(), history.windows, history.gaps
+        gap_us = gaps[-1][1].since_us if gaps else 0
+        if now - gap_us < GAP_SECONDS * moments.SECOND:
+            self._list_at_us = now
+        return Progress(
+            history=str(history.name),
+            archived=next((run.end.at for run in history.runs if run.end.at >= purged), 0),
+            first=windows[0].bases[0].end.at if windows else 0,
+            since_us=windows[0].since_us if windows else 0,
+            until_us=windows[-1].until_us if windows else 0,
+            base_us=windows[-1].bases[-1].time_us if windows else 0,
+            gaps=len(gaps),
+            gap_us=gap_us,
+            has_more=not self._left,
+            needs_upkeep=retention.is_base_due(history, self._settings, now)
+            or bool(retention.expired(history, self._settings, now)),
+        )

@@ -1,0 +1,175 @@
+"""What an archive holds, as the names of its files tell, and what can be restored from it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from itertools import pairwise
+from typing import NamedTuple, Self
+
+_NUMBER, _TIME, _SHA = r"([0-9]{1,20})", r"([0-9]{1,17})", r"([0-9a-f]{64})"
+_BASE = re.compile(rf"base/{_NUMBER}-{_NUMBER}-{_TIME}-{_SHA}\.bck")
+_SEGMENT = re.compile(
+    rf"log/{_NUMBER}-{_NUMBER}-{_NUMBER}-([0-9a-f]{{8}})-{_TIME}-{_SHA}\.jsonl\.gz"
+)
+_HISTORY = re.compile(r"([0-9a-z]{1,8})-([0-9a-f]{8})-([0-9a-f]{8})(?:\.([1-9][0-9]{0,5}))?")
+
+
+class Point(NamedTuple):
+    """Identifies a log entry. ``crc`` is that of its data, and 0 if that is unknown or empty."""
+
+    at: int
+    term: int
+    crc: int = 0
+
+    def matches(self, other: Point) -> bool:
+        return self[:2] == other[:2] and (self.crc == other.crc or 0 in (self.crc, other.crc))
+
+
+class Base(NamedTuple):
+    """A snapshot of the zone up to the entry ``end``, taken at ``time_us``."""
+
+    end: Point
+    time_us: int
+    sha256: str
+
+    @property
+    def after(self) -> int:
+        return self.end.at
+
+    @property
+    def path(self) -> str:
+        return f"base/{self.end.at:012}-{self.end.term}-{self.time_us}-{self.sha256}.bck"
+
+
+class Segment(NamedTuple):
+    """The entries behind ``after``, up to ``end``. No change acknowledged by ``time_us`` is later.
+
+    An empty one proves that nothing happened until then.
+    """
+
+    after: int
+    end: Point
+    time_us: int
+    sha256: str
+
+    @property
+    def is_empty(self) -> bool:
+        return self.after == self.end.at
+
+    @property
+    def path(self) -> str:
+        last, term, crc = self.end
+        return (
+            f"log/{self.after + 1:012}-{last:012}-{term}-{crc:08x}-{self.time_us}-{self.sha256}"
+            ".jsonl.gz"
+        )
+
+
+File = Base | Segment
+
+
+def parse(path: str) -> File | None:
+    """The file with this path in a history's folder; None for a file that is not ours."""
+    file: File | None = None
+    if found := _BASE.fullmatch(path):
+        file = Base(Point(int(found[1]), int(found[2])), int(found[3]), found[4])
+    elif found := _SEGMENT.fullmatch(path):
+        end = Point(int(found[2]), int(found[3]), int(found[4], 16))
+        file = Segment(int(found[1]) - 1, end, int(found[5]), found[6])
+    return file if file and file.path == path and file.after <= file.end.at else None
+
+
+class Name(NamedTuple):
+    """Names a history, and its folder. Each restore or rebuild of a zone begins a new one.
+
+    Attributes:
+        zone: the beginning of the zone's UUID, or ``solo``.
+        origin: identifies the zone's creation. Restored zones and copies keep it.
+        rebuild: identifies its latest restore or rebuild.
+        branch: counts the times that the database went back without either, as when its
+            machine is reverted to a snapshot.
+    """
+
+    zone: str
+    origin: str
+    rebuild: str
+    branch: int = 0
+
+    @classmethod
+    def of(cls, zone_uuid: str, history: str) -> Self:
+        """The first branch of a history of ``oned.model.tables.zone_history``."""
+        parts = history.split(".")
+        zone = re.sub(r"[^0-9a-z]", "", zone_uuid.lower())[:8]
+        return cls(zone or "solo", parts[0], parts[-1])
+
+    @classmethod
+    def parse(cls, text: str) -> Self | None:
+        found = _HISTORY.fullmatch(text)
+        return cls(found[1], found[2], found[3], int(found[4] or 0)) if found else None
+
+    def __str__(self) -> str:
+        return "-".join(self[:3]) + (f".{self.branch}" if self.branch else "")
+
+
+@dataclass(slots=True)
+class Run:
+    """Files without a missing entry between them, in the order of the log."""
+
+    after: int
+    end: Point
+    until_us: int
+    bases: list[Base] = field(default_factory=list)
+    segments: list[Segment] = field(default_factory=list)
+
+    def add(self, file: File) -> None:
+        self.end = max(self.end, file.end)
+        self.until_us = max(self.until_us, file.time_us)
+        if isinstance(file, Base):
+            self.bases.append(file)
+        else:
+            self.segments.append(file)
+
+    @property
+    def since_us(self) -> int:
+        """The earliest time that can be restored. Only a run with a base has one."""
+        return min(base.time_us for base in self.bases)
+
+
+@dataclass(slots=True)
+class History:
+    """The files of one history, as runs. Entries are missing between two runs."""
+
+    name: Name
+    runs: list[Run]
+
+    @classmethod
+    def of(cls, name: Name, files: Iterable[File]) -> Self:
+        history = cls(name, [])
+        for file in sorted(files, key=lambda each: (each.after, each.end, each.time_us)):
+            history.add(file)
+        return history
+
+    def add(self, file: File) -> None:
+        """Add a file that begins no earlier than the last run."""
+        if not self.runs or file.after > self.runs[-1].end.at:
+            self.runs.append(Run(file.after, file.end, file.time_us))
+        self.runs[-1].add(file)
+
+    def files(self) -> list[File]:
+        return [file for run in self.runs for kind in (run.bases, run.segments) for file in kind]
+
+    @property
+    def windows(self) -> list[Run]:
+        """The runs that can be restored: from their first base to their end."""
+        return [run for run in self.runs if run.bases]
+
+    @property
+    def gaps(self) -> list[tuple[Run, Run]]:
+        """The windows before and after each stretch that cannot be restored."""
+        return list(pairwise(self.windows))
+
+    @property
+    def until_us(self) -> int:
+        return max((run.until_us for run in self.runs), default=0)

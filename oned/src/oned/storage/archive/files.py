@@ -1,0 +1,71 @@
+"""Lists, stores, fetches and deletes the files of an archive."""
+
+from __future__ import annotations
+
+import re
+import time
+from contextlib import suppress
+from pathlib import Path
+
+from oned.errors import StorageError
+from oned.storage import locations, snapshot
+from oned.storage.archive import catalog
+from oned.storage.archive.catalog import File, History, Name
+
+_FOLDERS = ("base", "log")
+_UNFINISHED = re.compile(r"\..+\.(bck|gz)\.[0-9a-f]{8}")
+"""How a directory names a file while it is written."""
+
+
+class Archive:
+    """The archive at a location. Every method raises ``StorageError`` when it cannot be used."""
+
+    def __init__(self, location: str) -> None:
+        self.location = location
+        self._root = locations.place(location)
+
+    def names(self) -> list[Name]:
+        """The histories here. A directory must exist: it may be a volume that is not mounted."""
+        return sorted(filter(None, map(Name.parse, self._root.folders())))
+
+    def history(self, name: Name) -> History:
+        place = self._root.below(str(name))
+        # Bases last: the segments that an old one needs are deleted after it.
+        paths = [f"{it}/{file}" for it in reversed(_FOLDERS) for file in place.below(it).files()]
+        return History.of(name, filter(None, map(catalog.parse, paths)))
+
+    def histories(self) -> list[History]:
+        """All of them, in the order in which they ended."""
+        found = (self.history(name) for name in self.names())
+        return sorted((each for each in found if each.runs), key=lambda each: each.until_us)
+
+    def put(self, name: Name, file: File, path: Path) -> None:
+        if isinstance(self._root, locations.Directory) and not self._root.path.is_dir():
+            raise StorageError(f"there is no directory {self._root.path}")
+        self._root.below(f"{name}/{file.path}").put(path, replace=True)
+
+    def fetch(self, name: Name, file: File, directory: Path) -> Path:
+        """Copy a file into ``directory``, and verify its checksum."""
+        path = directory / Path(file.path).name
+        self._root.below(f"{name}/{file.path}").fetch(path)
+        if snapshot.checksum(path) != file.sha256:
+            path.unlink()
+            raise StorageError(f"{name}/{file.path} is damaged: its checksum is wrong")
+        return path
+
+    def delete(self, name: Name, file: File) -> None:
+        self._root.below(f"{name}/{file.path}").delete()
+
+    def tidy(self, name: Name, *, has_ended: bool) -> None:
+        """In a directory, remove what killed writers left, and the folders of an ended history."""
+        if not isinstance(self._root, locations.Directory):
+            return
+        top = self._root.path / str(name)
+        for path in top.glob("*/.*"):
+            with suppress(OSError):
+                is_old = time.time() - path.stat().st_mtime > locations.LEFT_OVER_SECONDS
+                if _UNFINISHED.fullmatch(path.name) and (has_ended or is_old):
+                    path.unlink()
+        for folder in (*(top / each for each in _FOLDERS), top) if has_ended else ():
+            with suppress(OSError):  # it has somebody else's files
+                folder.rmdir()

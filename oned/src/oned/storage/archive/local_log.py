@@ -1,0 +1,98 @@
+"""The applied entries of a running server's log, read beside it. They are all committed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from oned.errors import StorageError
+from oned.model.tables import zone_history
+from oned.model.tables.entry import stamp_of
+from oned.raft.types import Index
+from oned.storage import records, server_state, snapshot
+from oned.storage.archive import segments
+from oned.storage.archive.catalog import Name, Point
+from oned.storage.archive.moments import SECOND
+from oned.storage.archive.segments import Timed
+from oned.storage.engine import Connection
+from oned.storage.inspection import Frozen, read_only
+
+SEGMENT_BYTES = 8 << 20
+"""Entries in one segment, before compression. It bounds the memory of writers and readers."""
+
+_ENTRY_BYTES = 100
+"""Counted for each entry on top of its data."""
+
+
+class LocalLog:
+    """One state of the database.
+
+    Attributes:
+        name: of its history.
+        base: the index behind which the log begins.
+    """
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+        connection.execute("BEGIN")
+        self._state = state = server_state.load(connection)
+        if not state.initialised:
+            raise StorageError("the database holds no zone yet")
+        self.reader = Frozen(connection)
+        self.name = Name.of(state.zone_uuid, zone_history.read(self.reader))
+        self.base, self.applied = state.base_index, state.applied
+
+    def point(self, index: int) -> Point | None:
+        """Identify an applied entry; None if it is purged or not applied."""
+        if index == self.base:
+            return Point(index, self._state.base_term)
+        found = self.entries(index - 1, index) if self.base < index <= self.applied else []
+        return segments.point(found[0].entry) if found else None
+
+    def export(self, path: Path) -> Point:
+        """Write a snapshot, and return its last entry."""
+        state = self._state
+        term, configuration = snapshot.position(self._connection, state)
+        header = snapshot.Header(
+            snapshot.FORMAT, state.zone_uuid, state.applied, term, configuration
+        )
+        snapshot.write(self._connection, header, path)
+        return Point(state.applied, term)
+
+    def entries(self, after: int, last: int) -> list[Timed]:
+        """The entries behind ``after``, up to ``last`` or SEGMENT_BYTES.
+
+        Raises:
+            DatabaseDamaged: one is missing, or not what was written.
+        """
+        rows, size = [], 0
+        for row in self._connection.execute(
+            f"SELECT timestamp, {records.COLUMNS} FROM logdb"  # noqa: S608
+            " WHERE log_index>? AND log_index<=? ORDER BY log_index",
+            (after, last),
+        ):
+            rows.append(row)
+            size += len(row[3]) + _ENTRY_BYTES
+            if size >= SEGMENT_BYTES:
+                break
+        entries = list(records.look_through((row[1:] for row in rows), Index(after)))
+        found, following = [], None
+        for row, entry in zip(reversed(rows), reversed(entries), strict=True):
+            if stamp := stamp_of(entry.data):
+                time_us = following = stamp.time_us
+            elif entry.data:
+                # Its leader did not archive. Rounding up keeps it out of any earlier time.
+                received = (int(row[0]) + 1) * SECOND
+                time_us = min(received, following or received)
+            else:
+                time_us = 0
+            found.append(Timed(entry, time_us))
+        return found[::-1]
+
+
+@contextmanager
+def opened(database: Path) -> Iterator[LocalLog]:
+    """Keep the block short: the server cannot finish a checkpoint during it."""
+    with read_only(database) as connection:
+        yield LocalLog(connection)

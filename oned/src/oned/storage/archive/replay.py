@@ -1,0 +1,129 @@
+"""Rebuilds the zone's content at a target, from a base and the log behind it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+from oned.errors import StorageError
+from oned.raft.types import Index
+from oned.raft.writes import Write
+from oned.storage.archive import segments
+from oned.storage.archive.catalog import File, History, Name, Point, Segment
+from oned.storage.archive.files import Archive
+from oned.storage.archive.segments import Timed
+from oned.storage.archive.targets import Route, Target
+from oned.storage.store import Store
+
+
+@dataclass(frozen=True, slots=True)
+class Reached:
+    """The last entry that was restored; ``time_us`` is 0 if the base had the last change."""
+
+    index: int
+    time_us: int
+
+
+def replay(archive: Archive, route: Route, target: Target, store: Store, scratch: Path) -> Reached:
+    """Apply the entries up to ``target`` to ``store``, which holds the route's base.
+
+    Raises:
+        StorageError: a file is damaged or missing, or two of them disagree.
+    """
+    time_us = 0
+    for batch in _entries(archive, route, target, scratch):
+        last = batch[-1].entry.index
+        store.write(Write(None, None, tuple(each.entry for each in batch), Index(last), ()))
+        time_us = max(time_us, *(each.time_us for each in batch))
+        while store.purge(retention=0, limit=len(batch)):
+            pass
+        if store.wants_checkpoint:
+            store.rewind()
+    return Reached(store.state.applied, time_us)
+
+
+def _entries(
+    archive: Archive, route: Route, target: Target, scratch: Path
+) -> Iterator[list[Timed]]:
+    """Yield each entry behind the base once, in batches. Files beyond the target are not read."""
+    end, damage = route.base.end, None
+    for segment in route.run.segments:
+        if target.index == end.at:
+            return
+        if segment.end.at == end.at and not segment.end.matches(end):
+            raise _forked(route, end)
+        if segment.end.at > end.at:
+            if segment.after > end.at:
+                break
+            try:
+                previous, found = _read(archive, route.history.name, segment, scratch)
+            except StorageError as error:
+                damage = error  # another server may have stored the same entries
+                continue
+            if not _point(previous, found, end.at).matches(end):
+                raise _forked(route, end)
+            new = found[end.at - previous.at :]
+            if batch := _until(new, target):
+                yield batch
+            if len(batch) < len(new):
+                return
+            end = segment.end
+        if target.time_us is not None and segment.time_us >= target.time_us:
+            return
+    if damage and end.at not in (route.run.end.at, target.index):
+        raise StorageError(f"{damage}. Entries up to {end.at} can be restored")
+
+
+def faults(archive: Archive, history: History, scratch: Path) -> Iterator[str]:
+    """Read every file, and describe those that are damaged or belong to another log."""
+    for run in history.runs:
+        ends = {file.end.at: file.end for file in run.segments}
+        files: list[File] = [*run.bases, *(each for each in run.segments if not each.is_empty)]
+        for file in files:
+            try:
+                if isinstance(file, Segment):
+                    previous, _ = _read(archive, history.name, file, scratch)
+                else:
+                    archive.fetch(history.name, file, scratch).unlink()
+                    previous = file.end
+            except StorageError as error:
+                yield str(error)
+                continue
+            if not all(ends.get(it.at, it).matches(it) for it in (previous, file.end)):
+                yield f"{history.name}/{file.path} was written by another copy of the zone"
+
+
+def _read(
+    archive: Archive, name: Name, segment: Segment, scratch: Path
+) -> tuple[Point, list[Timed]]:
+    """Fetch and check a segment: see ``segments.read``."""
+    path = archive.fetch(name, segment, scratch)
+    try:
+        previous, found = segments.read(path)
+    finally:
+        path.unlink()
+    if (previous.at, previous.at + len(found)) != (segment.after, segment.end.at):
+        raise StorageError(f"{segment.path} does not hold the entries that its name says")
+    return previous, found
+
+
+def _point(previous: Point, found: list[Timed], index: int) -> Point:
+    return segments.point(found[index - previous.at - 1].entry) if index > previous.at else previous
+
+
+def _until(found: list[Timed], target: Target) -> list[Timed]:
+    """Stop at the first later entry, so that the result is a prefix even if a clock went back."""
+    for count, (entry, time_us) in enumerate(found):
+        if target.index is not None and entry.index > target.index:
+            return found[:count]
+        if target.time_us is not None and time_us > target.time_us:
+            return found[:count]
+    return found
+
+
+def _forked(route: Route, end: Point) -> StorageError:
+    return StorageError(
+        f"history {route.history.name} has two different entries {end.at}: two copies of the zone"
+        " have written to it. Restore to an earlier point"
+    )

@@ -1,0 +1,46 @@
+"""Takes base snapshots and deletes expired files. It may be killed anywhere."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from oned.config.archive import ArchiveSettings
+from oned.errors import StorageError
+from oned.storage import snapshot
+from oned.storage.archive import local_log, moments, retention
+from oned.storage.archive.catalog import Base, History, Name
+from oned.storage.archive.files import Archive
+
+
+def keep_up(database: Path, settings: ArchiveSettings, name: Name, scratch: Path) -> None:
+    """Do what is due in the history ``name``, which is that of ``database``.
+
+    Raises:
+        StorageError: the archive or the database cannot be used.
+    """
+    archive = Archive(settings.location)
+    history = archive.history(name)
+    if retention.is_base_due(history, settings, moments.now()):
+        path = scratch / "base"
+        base = _export(database, name, path)
+        archive.put(name, base, path)
+        history = History.of(name, [*history.files(), base])
+    for file in retention.expired(history, settings, moments.now()):
+        archive.delete(name, file)
+    archive.tidy(name, has_ended=False)
+    for other in archive.names():
+        if retention.is_predecessor(other, name):
+            former = archive.history(other)
+            if retention.has_expired(former, history, settings, moments.now()):
+                for file in former.files():
+                    archive.delete(other, file)
+                archive.tidy(other, has_ended=True)
+
+
+def _export(database: Path, name: Name, path: Path) -> Base:
+    with local_log.opened(database) as log:
+        if log.name[:3] != name[:3]:
+            raise StorageError("the database has been replaced")
+        taken_us = moments.now()
+        end = log.export(path)
+    return Base(end, taken_us, snapshot.checksum(path))

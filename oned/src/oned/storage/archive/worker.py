@@ -1,0 +1,70 @@
+"""The process that writes a server's archive: a job on each line of stdin, a reply on stdout.
+
+A mount that hangs, a slow bucket and compression cost the server nothing, and it can end a job at
+any moment by killing the process. The process ends with its input, and so with its server.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+from pathlib import Path
+
+import msgspec
+
+from oned.config.archive import ArchiveSettings
+from oned.errors import StorageError
+from oned.storage.archive import upkeep
+from oned.storage.archive.appending import Appender, Progress
+from oned.storage.archive.catalog import Name
+from oned.storage.export import NICE
+
+
+class Setup(msgspec.Struct):
+    """The first line. ``scratch`` is a directory for this process alone."""
+
+    database: str
+    scratch: str
+    settings: ArchiveSettings
+
+
+class Append(msgspec.Struct, tag=True):
+    """See ``Appender.append``."""
+
+    confirmed_us: int | None
+    list_again: bool = False
+
+
+class KeepUp(msgspec.Struct, tag=True):
+    """See ``upkeep.keep_up``."""
+
+    history: str
+
+
+class Reply(msgspec.Struct):
+    progress: Progress = Progress()
+    error: str = ""
+
+
+def main() -> None:
+    """Do jobs until stdin ends."""
+    setup = msgspec.json.decode(sys.stdin.buffer.readline(), type=Setup)
+    database, scratch, appender = Path(setup.database), Path(setup.scratch), None
+    jobs: msgspec.json.Decoder[Append | KeepUp] = msgspec.json.Decoder(Append | KeepUp)
+    for job in map(jobs.decode, sys.stdin.buffer):
+        reply = Reply()
+        try:
+            if isinstance(job, Append):
+                appender = appender or Appender(database, setup.settings, scratch)
+                reply.progress = appender.append(job.confirmed_us, list_again=job.list_again)
+            elif name := Name.parse(job.history):
+                os.nice(NICE)
+                upkeep.keep_up(database, setup.settings, name, scratch)
+        except (StorageError, OSError) as error:
+            appender, reply.error = None, str(error)
+        sys.stdout.buffer.write(msgspec.json.encode(reply) + b"\n")
+        sys.stdout.buffer.flush()
+
+
+if __name__ == "__main__":
+    main()

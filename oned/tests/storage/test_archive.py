@@ -1,0 +1,404 @@
+"""The archive of the log, with real databases and a directory. Time is the test's."""
+
+from __future__ import annotations
+
+import shutil
+from dataclasses import replace
+from itertools import count
+
+import pytest
+
+from oned.config import parse_config
+from oned.config.archive import ArchiveSettings
+from oned.errors import ConfigError, StorageError
+from oned.model.tables import zone_history
+from oned.model.tables.entry import Change, Stamp, Statement, decode, encode, stamp_of
+from oned.raft.types import Configuration, Entry, Index, ServerId, Term
+from oned.raft.writes import Write
+from oned.server import restoring
+from oned.sources import SYSTEM, Sources
+from oned.storage import engine
+from oned.storage.archive import appending, local_log, moments, replay, upkeep
+from oned.storage.archive.appending import Appender
+from oned.storage.archive.catalog import Name
+from oned.storage.archive.files import Archive
+from oned.storage.archive.moments import SECOND
+from oned.storage.archive.targets import Target
+from oned.storage.store import Store
+
+START = 1_800_000_000 * SECOND
+DAY = 86_400 * SECOND
+INSERT = "INSERT INTO system_attributes (name, body) VALUES (?, 'written')"
+NAMES = "SELECT name FROM system_attributes WHERE body = 'written' ORDER BY name"
+
+
+class World:
+    """A clock that moves a millisecond whenever it is read, and an archive."""
+
+    def __init__(self, directory):
+        self.directory, self.time_us, self.numbers = directory, START, count()
+        self.root = self.folder()
+        self.settings = ArchiveSettings(str(self.root))
+
+    def now(self):
+        self.time_us += 1000
+        return self.time_us
+
+    def folder(self):
+        path = self.directory / str(next(self.numbers))
+        path.mkdir()
+        return path
+
+    def zone(self, uuid="aaaaaaaa-1"):
+        server = Server(self, self.folder())
+        begun = Change((zone_history.begun(1, SYSTEM.token),))
+        server.store.bootstrap(
+            begun, zone_uuid=uuid, server_id=ServerId(0), configuration=Configuration(())
+        )
+        return server
+
+    def restored(self, **target):
+        scratch = self.folder()
+        source = restoring.from_archive(str(self.root), Target(**target), scratch)
+        restoring.restore(
+            source, scratch / "one.db", rebuild=None, config=None, former=scratch, replace=False
+        )
+        return Server(self, scratch)
+
+    def names(self, **target):
+        return "".join(name for (name,) in self.restored(**target).store.rows(NAMES))
+
+    def histories(self):
+        return Archive(str(self.root)).histories()
+
+    def files(self, kind):
+        return sorted(self.root.glob(f"*/{kind}/*"))
+
+
+class Server:
+    def __init__(self, world, directory):
+        self.world, self.directory = world, directory
+        clock = replace(SYSTEM, wall=lambda: world.time_us / SECOND)
+        assert isinstance(clock, Sources)
+        self.store = Store(directory / "one.db", sources=clock)
+        world.stores.append(self.store)
+        self.appender = Appender(self.store.path, world.settings, world.folder())
+
+    def write(self, names, *, term=1, is_stamped=True, also=()):
+        """Commit an entry for each letter, also on other servers. Return the last one's time."""
+        for name in names:
+            stamp = Stamp(self.world.now(), 0) if is_stamped else None
+            data = encode(Change((Statement(INSERT, (name,)),)), stamp)
+            entry = Entry(Index(self.store.state.applied + 1), Term(term), data)
+            for server in (self, *also):
+                server.store.write(Write(None, None, (entry,), entry.index, ()))
+        return self.world.time_us
+
+    def lead(self):
+        """Do what a leader does until the archive is up to date."""
+        found = self.appender.append(self.world.now())
+        while found.has_more or found.needs_upkeep:
+            if not found.has_more:
+                self.keep_up(found.history)
+            found = self.appender.append(self.world.now(), list_again=True)
+        return found
+
+    def keep_up(self, history):
+        upkeep.keep_up(self.store.path, self.world.settings, Name.parse(history), self.directory)
+
+    def copy(self):
+        """Another server, which has got a snapshot from this one."""
+        other = Server(self.world, self.world.folder())
+        with local_log.opened(self.store.path) as log:
+            log.export(other.directory / "snapshot")
+        other.store.install(other.directory / "snapshot")
+        return other
+
+    def rebuild(self, uuid="aaaaaaaa-1"):
+        begun = Change((zone_history.rebuilt(self.store, 2, SYSTEM.token),))
+        self.store.force_bootstrap(
+            begun, zone_uuid=uuid, server_id=ServerId(0), configuration=Configuration(())
+        )
+        return self
+
+
+@pytest.fixture
+def world(tmp_path, monkeypatch):
+    monkeypatch.setattr(engine, "WAL_BYTES", 1 << 16)
+    made = World(tmp_path)
+    made.stores = []
+    monkeypatch.setattr(moments, "now", made.now)
+    yield made
+    for store in made.stores:
+        store.close()
+
+
+@pytest.fixture
+def zone(world):
+    server = world.zone()
+    server.lead()
+    return server
+
+
+def test_a_restore_has_exactly_the_writes_up_to_its_time_or_index(world, zone):
+    times = [zone.write(name) for name in "ab"]
+    zone.lead()
+    times += [zone.write(name) for name in "cd"]
+    zone.lead()
+    assert [world.names(time_us=at - 1) for at in times] == ["", "a", "ab", "abc"]
+    assert [world.names(time_us=at) for at in times[2:]] == ["abc", "abcd"]
+    assert [world.names(index=at) for at in (1, 3, 4)] == ["", "ab", "abc"]
+    assert world.names() == "abcd"
+
+
+def test_a_target_outside_the_window_is_refused_with_the_window(world, zone):
+    zone.write("a")
+    until = zone.lead().until_us
+    for target in ({"time_us": START}, {"time_us": until + 1}, {"index": 3}):
+        with pytest.raises(StorageError, match=rf"outside(.|\n)* to {moments.show(until)}, entr"):
+            world.names(**target)
+
+
+def test_an_idle_zone_extends_the_window_and_adds_no_files(world, zone):
+    zone.write("a")
+    for _ in range(3):
+        world.time_us += 3600 * SECOND
+        zone.lead()
+    assert world.names(time_us=world.time_us - 60 * SECOND) == "a"
+    assert (len(world.files("base")), len(world.files("log"))) == (1, 2)
+
+
+def test_an_entry_of_a_leader_that_does_not_archive_is_never_restored_too_early(world, zone):
+    before = zone.write("a")
+    world.time_us += SECOND // 2
+    zone.write("b", is_stamped=False)
+    written = world.now()
+    world.time_us += 2 * SECOND
+    zone.lead()
+    assert (world.names(time_us=before), world.names(time_us=written + SECOND)) == ("a", "ab")
+
+
+def test_a_long_backlog_goes_in_bounded_segments(world, zone, monkeypatch):
+    monkeypatch.setattr(local_log, "SEGMENT_BYTES", 1)
+    monkeypatch.setattr(appending, "SEGMENTS_AT_ONCE", 2)
+    middle = zone.write("abc")
+    zone.write("de")
+    first = zone.appender.append(world.now())
+    assert (first.has_more, first.archived) == (True, 3)
+    with pytest.raises(StorageError, match="outside"):
+        world.names(time_us=middle)
+    zone.lead()
+    assert (world.names(time_us=middle), world.names()) == ("abc", "abcde")
+
+
+def test_a_deposed_leader_that_goes_on_writing_forks_nothing(world, zone):
+    other = zone.copy()
+    zone.write("ab", also=[other])
+    confirmed = world.now()
+    other.write("c", term=2)
+    other.lead()
+    zone.appender.append(confirmed)
+    assert zone.appender.append(confirmed, list_again=True).has_more
+    assert (len(world.histories()), world.names(index=2), world.names()) == (1, "a", "abc")
+
+
+def test_a_purged_log_leaves_a_reported_gap_that_a_new_base_ends(world, zone):
+    zone.write("a")
+    zone.lead()
+    lost = zone.write("b")
+    zone.write("c")
+    zone.store.purge(retention=1, limit=10)
+    found = zone.lead()
+    later = zone.write("d")
+    assert (found.gaps, found.gap_us, zone.lead().gaps) == (1, found.base_us, 1)
+    assert (world.names(index=2), world.names(time_us=later)) == ("a", "abcd")
+    for target in ({"time_us": lost}, {"index": 3}):
+        with pytest.raises(StorageError, match="outside"):
+            world.names(**target)
+
+
+def test_a_follower_fills_what_a_leader_with_a_snapshot_lacks(world, zone):
+    first = zone.write("a")
+    zone.write("b")
+    leader = zone.copy()
+    leader.write("c", term=2, also=[zone])
+    assert leader.lead().gaps == 1
+    zone.appender.append(None)
+    assert leader.lead().gaps == 0
+    assert (world.names(time_us=first), world.names()) == ("a", "abc")
+
+
+def test_a_base_ahead_of_the_archived_log_does_not_release_the_entries_before_it(world, zone):
+    history = zone.lead().history
+    world.time_us += 2 * DAY
+    zone.write("a")
+    zone.appender.append(world.now())
+    zone.write("bc")
+    zone.keep_up(history)
+    assert zone.appender.append(world.now(), list_again=True).gaps == 0
+    assert (len(world.files("base")), world.names(index=3)) == (2, "ab")
+
+
+@pytest.mark.parametrize("rewritten", ["", "xy", "xyz"])
+def test_a_database_that_went_back_unnoticed_gets_a_branch_of_its_own(world, zone, rewritten):
+    reverted = zone.copy()
+    last = zone.write("ab")
+    before = zone.lead().history
+    reverted.write(rewritten)
+    assert reverted.lead().history == f"{before}.1"
+    assert (world.names(time_us=last), world.names()) == ("ab", rewritten)
+
+
+def test_two_copies_that_wrote_to_one_history_are_not_mixed(world, zone):
+    clone = zone.copy()
+    clone.lead()
+    for server, names in ((zone, "ab"), (clone, "xy")):
+        for name in names:
+            server.write(name)
+            server.appender.append(world.now())
+    with pytest.raises(StorageError, match="two different entries 2"):
+        world.names()
+    (history,) = world.histories()
+    assert list(replay.faults(Archive(str(world.root)), history, world.folder()))
+
+
+def test_a_restored_zone_has_its_own_history_and_leaves_the_old_one(world, zone):
+    first, second = zone.write("a"), zone.write("b")
+    old = zone.lead().history
+    kept = {path: path.read_bytes() for path in world.root.rglob("*.*")}
+    restored = world.restored(time_us=first).rebuild()
+    restored.lead()
+    third = restored.write("x")
+    new = restored.lead().history
+    assert {path: path.read_bytes() for path in kept} == kept
+    assert [world.names(time_us=at) for at in (second, third)] == ["ab", "ax"]
+    assert world.names() == "ax"
+    with pytest.raises(StorageError, match=rf"(?s)several histories have entry 3.*{old}.*{new}"):
+        world.names(index=3)
+    assert [world.names(index=3, history=it) for it in (old, new)] == ["ab", "ax"]
+    with pytest.raises(StorageError, match="no history other"):
+        world.names(history="other")
+
+
+def test_zones_that_share_a_location_must_be_named(world, zone):
+    copy = zone.copy().rebuild("bbbbbbbb-1")
+    for server in (copy, zone):
+        server.lead()
+    with pytest.raises(StorageError, match="several histories have the latest state"):
+        world.names()
+    world.zone("cccccccc-1").lead()
+    with pytest.raises(StorageError, match="several zones"):
+        world.names(index=1)
+
+
+def test_retention_keeps_every_point_of_its_window_and_no_more(world, zone):
+    times = {}
+    for name in "abcdefghijkl":
+        world.time_us += DAY
+        times[name] = zone.write(name)
+        zone.lead()
+        assert len(world.files("base")) <= 9
+        assert len(world.files("log")) <= 9
+    assert world.names(time_us=world.time_us - 7 * DAY) == "abcde"
+    with pytest.raises(StorageError, match="outside"):
+        world.names(time_us=times["c"])
+
+
+def test_an_ended_history_expires_but_not_by_the_hand_of_a_copy(world, zone):
+    old = zone.lead().history
+    (world.root / "notes.txt").write_text("not ours")
+    copy, successor = zone.copy().rebuild("bbbbbbbb-1"), zone.copy().rebuild()
+    successor.keep_up(successor.lead().history)
+    world.time_us += 8 * DAY
+    copy.keep_up(copy.lead().history)
+    assert (world.root / old).exists()
+    successor.keep_up(successor.lead().history)
+    assert not (world.root / old).exists()
+    assert len(list(world.root.iterdir())) == 3
+
+
+def test_damage_is_found_and_stops_only_the_restores_that_need_the_file(world, zone):
+    first = zone.write("a")
+    zone.lead()
+    zone.write("b")
+    zone.lead()
+    segment = next(each for each in world.files("log") if "03-000000000003-" in each.name)
+    segment.write_bytes(segment.read_bytes()[:-1] + b"x")
+    with pytest.raises(StorageError, match=r"checksum is wrong\. Entries up to 2 can be restored"):
+        world.names()
+    assert world.names(time_us=first) == "a"
+    (history,) = world.histories()
+    (fault,) = replay.faults(Archive(str(world.root)), history, world.folder())
+    assert segment.name in fault
+
+
+def test_an_earlier_base_stands_in_for_a_damaged_one(world, zone):
+    world.time_us += 2 * DAY
+    zone.write("ab")
+    zone.lead()
+    _, newer = world.files("base")
+    newer.write_bytes(b"")
+    assert world.names() == "ab"
+
+
+def test_a_missing_directory_is_not_created_and_an_emptied_one_is_refilled(world, zone):
+    shutil.rmtree(world.root)
+    zone.write("a")
+    with pytest.raises(StorageError, match="no directory"):
+        zone.lead()
+    world.root.mkdir()
+    zone.appender.append(world.now(), list_again=True)
+    zone.lead()
+    assert world.names() == "a"
+
+
+def test_a_stamp_is_not_part_of_the_change_and_no_text_can_pass_for_one(zone):
+    stamp = Stamp(2**62, 2**62)
+    change = Change((Statement(INSERT, ("a",)),))
+    stamped = encode(change, stamp)
+    assert (decode(stamped), stamp_of(stamped)) == (change, stamp)
+    assert stamp_of(encode(Change((Statement(INSERT, (stamped.decode(),)),)))) is None
+    written = zone.write("a")
+    zone.write("b", is_stamped=False)
+    assert zone.store.last_stamp() == Stamp(written, 0)
+
+
+@pytest.mark.parametrize(
+    ("text", "shown"),
+    [
+        ("2026-03-01T14:30:00Z", "14:30:00.000000"),
+        (" 2026-03-01 15:30:00.25+01:00\n", "14:30:00.250000"),
+        ("2026-03-01t14:30z", "14:30:00.000000"),
+        ("2026-03-01 14:30:00,123456789 UTC", "14:30:00.123456"),
+        ("2026-03-01 09:00:00 -0530", "14:30:00.000000"),
+        ("2026-03-01 16:30:00+02", "14:30:00.000000"),
+        ("@1772375400.5", "14:30:00.500000"),
+    ],
+)
+def test_times_are_read_exactly(text, shown):
+    assert moments.show(moments.parse(text)) == f"2026-03-01T{shown}Z"
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        *("2026-03-01T14:30:00", "2026-03-01", "01/03/2026 14:30 Z", "2026-03-01 14:30 CST"),
+        *("2026-02-30T14:30Z", "2026-03-01T14:30+25:00", "0001-01-01T00:00+01:00", "yesterday"),
+        *("1772375400", "@1772375400000", "", "2026-03-01T14:30.5Z", "2026-03-01T14:30+01:75"),
+    ],
+)
+def test_times_are_never_guessed(text):
+    with pytest.raises(ValueError, match=r"is not a time|has no time zone"):
+        moments.parse(text)
+
+
+@pytest.mark.parametrize(
+    "items",
+    [
+        *('LOCATION = "archive"', 'LOCATION = "s3://key:secret@bucket/a"', "INTERVAL = 10"),
+        *('LOCATION = "https://example.com/a"', 'LOCATION = "/a", INTERVAL = 60'),
+    ],
+)
+def test_settings_that_cannot_work_are_refused(items):
+    with pytest.raises(ConfigError, match="ARCHIVE"):
+        parse_config(f"ARCHIVE = [ {items} ]")

@@ -1,0 +1,152 @@
+"""A restored zone leaves alone what its hosts have done since: real servers and real guests."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from datetime import UTC, datetime
+from pathlib import Path
+from xml.etree import ElementTree as ET
+
+import pytest
+
+from lab.cloudlab import gates
+from lab.cloudlab.cloud import DATASTORES, NAME, RECOVER, Cloud, settle, vm_template
+from lab.cloudlab.gates import Moment
+from lab.cloudlab.guest import Guest
+from lab.cloudlab.servers import Servers
+from lab.hostlab import guests
+from oned.cli.client import ClientError
+from oned.model.vm_states import State
+
+pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(580)]
+
+ONEDB = Path(sys.executable).with_name("onedb")
+CONSOLE = "GRAPHICS = [TYPE = vnc]"
+
+
+def onedb(zone: Servers, name: str, *arguments: object) -> str:
+    server = zone.local.servers[name]
+    environment = server.environment(
+        auth_file=zone.local.auth_file, zone_endpoint=server.endpoint, bootstrap=""
+    )
+    command = [ONEDB, *map(str, arguments), "--config", server.config.path]
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def restore(cloud: Cloud, zone: Servers, *source: object) -> str:
+    """Lose all servers and their databases, and rebuild the zone."""
+    zone.kill_all()
+    for directory in zone.state_directories():
+        for file in directory.glob("one.db*"):
+            file.unlink()
+    first, *others = zone.local.servers
+    said = onedb(zone, first, "restore", *source, "--first-server")
+    zone.local.start(first)
+    for name in others:
+        zone.local.register(name)
+        zone.local.start(name)
+        zone.local.wait_until_voter(name)
+    cloud.client = zone.client()
+    return said
+
+
+def console_port(cloud: Cloud, vm: int) -> str:
+    return cloud.info("vm", vm).findtext("TEMPLATE/GRAPHICS/PORT", "")
+
+
+def assert_reserved(cloud: Cloud, template: str, vm: int, address: str, port: str) -> None:
+    """A new VM gets neither the ID, nor the address, nor the port of a guest on the second host."""
+    with pytest.raises(ClientError, match="Cannot get IP/MAC lease"):
+        cloud.call("vm.allocate", f"{template} NIC = [NETWORK = {NAME}, IP = {address}]", True)
+    new = cloud.call("vm.allocate", f"{template} GRAPHICS = [TYPE = vnc, PORT = {port}]", True)
+    assert new > vm
+    with pytest.raises(ClientError, match="VNC port already assigned"):
+        cloud.call("vm.deploy", new, cloud.host_id(cloud.lab.hosts[1]), False, 0)
+
+
+def wait_for_zombie(cloud: Cloud, host: int, vm: int) -> None:
+    oid = cloud.host_id(cloud.lab.hosts[host])
+    settle(lambda: f"one-{vm}" not in cloud.info("host", oid).findtext(".//ZOMBIES", ""))
+
+
+def test_a_restore_to_a_time_names_the_later_vms_and_harms_none(
+    cloud: Cloud, zone: Servers, tmp_path: Path
+) -> None:
+    zone.configure(lambda _: f'ARCHIVE = [ LOCATION = "{tmp_path}", INTERVAL = 1 ]')
+    settle(lambda: not list(tmp_path.glob("*/base/*.bck")))
+    tiny = vm_template(cloud.import_image("tiny", guests.tiny()))
+    linux = vm_template(cloud.import_image("linux", guests.linux()), guests.LINUX_MEMORY_MB)
+    resumed = Guest.boot(cloud, zone, tiny)
+    waiting = int(cloud.call("vm.allocate", f'{tiny} SCHED_REQUIREMENTS = "ID = -1"', False))
+    with gates.hold(
+        cloud.lab, zone.leader()[1], f"vm-{resumed.vm}", "destroy", Moment.AFTER
+    ) as gate:
+        resumed.begin("undeploy-hard", State.UNDEPLOYED)
+        settle(lambda: not gate.is_reached())
+        point = datetime.now(UTC)
+
+    resumed.wait()
+    resumed.state = State.RUNNING
+    resumed.change("deploy", cloud.host_id(cloud.lab.hosts[1]), False, 0)
+    cloud.call("vm.deploy", waiting, cloud.host_id(cloud.lab.hosts[0]), False, 0)
+    cloud.wait_for_boot(waiting)
+    later = Guest.boot(cloud, zone, f"{linux} {CONSOLE} NAME = later")
+    before, address, port = later.page(), cloud.address(later.vm), console_port(cloud, later.vm)
+    end = datetime.now(UTC)
+    settle(
+        lambda: datetime.fromisoformat(zone.local.wait_for_leader()[1]["archive"]["until"]) < end
+    )
+    runs = cloud.lab.runs()
+
+    said = restore(cloud, zone, tmp_path, "--time", point.isoformat())
+    host = cloud.lab.hosts[1]
+    rows = [line.split() for line in said.splitlines()]
+    assert [str(later.vm), "later", "RUNNING", host.address, address] in rows
+    assert f"wait for 'onevm recover': {resumed.vm}\n" in said
+    assert_reserved(cloud, tiny, later.vm, address, port)
+    wait_for_zombie(cloud, 1, later.vm)
+    wait_for_zombie(cloud, 0, waiting)
+    cloud.wait_for_vm(waiting, State.HOLD)
+    with pytest.raises(ClientError, match="locked"):
+        cloud.call("vm.action", "release", waiting)
+    orders = lambda: ET.fromstring(cloud.call("vm.orders", resumed.vm))  # noqa: E731
+    settle(lambda: "Held back" not in orders().findtext(".//OUTPUT", ""))
+    Guest.boot(cloud, zone, f"{tiny} {CONSOLE}").act("terminate-hard", State.DONE)
+
+    after = guests.wait_for_page(address)
+    assert (after["boots"], after["counter"] > before["counter"]) == (1, True)
+    assert cloud.lab.runs()[: len(runs)] == runs  # none of them has ended
+    assert cloud.boots(resumed.vm) == [2]
+    assert not list(host.path(f"{DATASTORES}/0").glob("*.aside-*"))
+
+    cloud.call("vm.recover", resumed.vm, RECOVER["failure"])
+    cloud.wait_for_vm(resumed.vm, State.RUNNING)
+    assert cloud.boots(resumed.vm) == [2]
+    cloud.call("vm.unlock", waiting)
+    host.run("virsh", "destroy", f"one-{later.vm}")
+
+
+def test_a_guest_that_only_its_host_knows_keeps_its_address_and_port(
+    cloud: Cloud, zone: Servers, tmp_path: Path
+) -> None:
+    tiny = vm_template(cloud.import_image("tiny", guests.tiny()))
+    onedb(zone, zone.leader()[0], "backup", tmp_path / "zone.bck")
+    later = Guest.boot(cloud, zone, f"{tiny} {CONSOLE}")
+    address, port = cloud.address(later.vm), console_port(cloud, later.vm)
+    cloud.wait_for_boot(later.vm)
+
+    assert "No later VM is on record" in restore(cloud, zone, tmp_path / "zone.bck")
+    network = cloud.find("vn", NAME)
+    settle(
+        lambda: address not in [it.text for it in cloud.info("vn", network).iterfind(".//LEASE/IP")]
+    )
+    assert_reserved(cloud, tiny, later.vm, address, port)
+    assert cloud.boots(later.vm) == [1]
+
+    cloud.lab.hosts[1].run("virsh", "destroy", f"one-{later.vm}")
+    new = cloud.call("vm.allocate", f"{tiny} GRAPHICS = [TYPE = vnc, PORT = {port}]", True)
+    settle(lambda: cloud.call("vm.deploy", new, cloud.host_id(cloud.lab.hosts[1]), False, 0) != new)
+    cloud.wait_for_boot(new)

@@ -1,0 +1,213 @@
+"""Real servers archive their log through failovers and outages, and are restored from it."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import time
+import urllib.request
+from datetime import UTC, datetime, timedelta, timezone
+
+import pytest
+from local_zone import LocalZone, Writer
+from test_zone_to_s3_and_back import allocate, documents, onedb, status_of, until
+
+from oned.cli.server import local_zone as shipped
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
+
+PURGING = "RAFT = [ LOG_RETENTION = 2, LOG_PURGE_TIMEOUT = 1 ]"
+
+
+class Archiving(LocalZone):
+    """A zone that archives each second, and purges its log as soon as it may."""
+
+    def __init__(self, directory, location, *, servers=3, backlog=100_000):
+        super().__init__(directory, servers)
+        self.location = location
+        self.keys = {name: value for name, value in os.environ.items() if name.startswith("AWS_")}
+        inside = shipped.LocalZone(directory)
+        directory.mkdir()
+        inside.prepare(servers, base_port=None, election_timeout_ms=None)
+        for server in inside.servers.values():
+            with server.config.path.open("a") as file:
+                file.write(f'\n{PURGING}\nARCHIVE = [ LOCATION = "{location}", INTERVAL = 1,')
+                file.write(f" BACKLOG = {backlog} ]\n")
+
+    def __enter__(self):
+        self.up()
+        self.archived()
+        return self
+
+    def __exit__(self, *_):
+        self.down()
+        for log in self.directory.glob("*/oned.log"):
+            said = log.read_text()
+            assert "Traceback" not in said, said
+            assert self.keys.get("AWS_SECRET_ACCESS_KEY", "\0") not in said
+
+    def write(self, *names):
+        """Allocate documents, and return a time after the last one."""
+        for name in names:
+            allocate(self, self.leader(), name)
+        return datetime.now(UTC)
+
+    def archive(self):
+        return status_of(self, self.leader())["archive"] or {}
+
+    def archived(self):
+        """Wait until this moment can be restored."""
+        now = datetime.now(UTC)
+        until(
+            lambda: (end := self.archive().get("until")) and datetime.fromisoformat(end) >= now,
+            "the archive is up to date",
+        )
+
+    def metric(self, name):
+        with urllib.request.urlopen(f"{self.leader()['admin_endpoint']}/metrics") as answer:
+            lines = answer.read().decode().splitlines()
+        return next(float(line.split()[1]) for line in lines if line.startswith(f"{name} "))
+
+    def onedb(self, server, *arguments, code=0, **more):
+        inside = shipped.LocalZone(self.directory)
+        assert inside.load()
+        found = inside.servers[server]
+        own = found.environment(
+            auth_file=inside.auth_file, zone_endpoint=found.endpoint, bootstrap=""
+        )
+        arguments += ("--config", found.config.path)
+        return onedb(*arguments, environment=own | self.keys | more, code=code)
+
+    def windows(self):
+        return json.loads(self.onedb("server-0", "archive-list", "--json"))
+
+    def copy(self, *target, code=0):
+        """The documents of a restore that leaves the zone alone, or why there is none."""
+        path = self.directory / "copies" / str(time.monotonic_ns()) / "one.db"
+        said = self.onedb("server-0", "restore", self.location, "-s", path, *target, code=code)
+        if code:
+            return said
+        rows = self.tables(path.parent.relative_to(self.directory))["document_pool"]
+        return sorted(row[1] for row in rows)
+
+
+@pytest.fixture
+def bucket(s3, monkeypatch, request):
+    for name, value in s3.environment().items():
+        monkeypatch.setenv(name, value)
+    return f"{s3.bucket(f'archive-{request.node.name[-12:]}'.replace('_', '-'))}/zone"
+
+
+def test_a_time_between_two_writes_restores_only_the_first_through_failovers(bucket, tmp_path):
+    with Archiving(tmp_path / "zone", bucket) as zone:
+        writer, marks = Writer(zone, 0), []
+        writer.start()
+        for number in range(3):
+            before = set(writer.acknowledged.values())
+            marks.append((zone.write(f"first-{number}"), before))
+            zone.write(f"second-{number}")
+            zone.kill(zone.leader())  # before it has archived these
+            zone.up()
+        writer.stop()
+        zone.archived()
+        (window,) = zone.windows()
+        assert zone.metric("oned_archive_gaps") == 0
+        assert zone.metric("oned_archive_lag_seconds") < 60
+        for number, (mark, before) in enumerate(marks):
+            local = mark.astimezone(timezone(timedelta(hours=-5, minutes=-30))).isoformat()
+            restored = set(zone.copy("--time", local))
+            assert {f"first-{number}", *before} <= restored
+            assert f"second-{number}" not in restored
+        assert zone.copy("--latest") == documents(zone, zone.leader())
+        assert "whole" in zone.onedb("server-0", "archive-list", "--verify")
+        for server in zone.listed():
+            zone.write("lets a follower purge")
+            until(lambda s=server: status_of(zone, s)["log_base"] > 10, "the log is purged")
+
+        zone.write("just before the stop")
+        zone.down()
+        assert "just before the stop" in zone.copy("--latest")
+        asked = {"id": "a", "server": "server-1", "source": bucket, "time": marks[0][0].isoformat()}
+        for name in ("server-0", "server-1", "server-2"):
+            zone.onedb(name, "prepare", ONED_REBUILD=json.dumps(asked))
+        inside = shipped.LocalZone(zone.directory)
+        assert inside.load()
+        inside.start("server-1")
+        inside.save()
+        assert [it for it in documents(zone, zone.leader()) if "writer" not in it] == ["first-0"]
+        zone.write("after the restore")
+        zone.archived()
+        old, new = zone.windows()
+        assert (old["history"], old["from"]) == (window["history"], window["from"])
+        assert new["history"] != old["history"]
+        assert "second-1" in zone.copy("--time", marks[2][0].isoformat())
+        assert "several histories" in zone.copy("--index", new["last_index"], code=255)
+        latest = zone.copy("--index", new["last_index"], "--history", new["history"])
+        assert latest == documents(zone, zone.leader())
+
+
+def test_a_silent_store_stalls_no_write_and_loses_nothing_within_the_backlog(bucket, s3, tmp_path):
+    with Archiving(tmp_path / "zone", bucket) as zone:
+        s3.process.send_signal(signal.SIGSTOP)
+        try:
+            mark = zone.write(*"abcdefgh")
+            until(lambda: zone.metric("oned_archive_lag_seconds") > 4, "purges have been due")
+            assert zone.metric("oned_archive_backlog_entries") >= 8
+            zone.kill(zone.leader())
+            zone.write(*"ijkl")
+        finally:
+            s3.process.send_signal(signal.SIGCONT)
+        zone.archived()
+        assert len(zone.windows()) == 1
+        assert zone.copy("--time", mark.isoformat()) == list("abcdefgh")
+
+
+def test_a_long_outage_leaves_a_gap_that_is_reported_and_ends(tmp_path):
+    mount, away = tmp_path / "archive", tmp_path / "unmounted"
+    mount.mkdir()
+    with Archiving(tmp_path / "zone", str(mount), servers=1, backlog=3) as zone:
+        kept = zone.write("a")
+        zone.archived()
+        mount.rename(away)
+        until(lambda: zone.metric('oned_archive_failing{part="log"}'), "the failure shows")
+        assert str(mount) in zone.archive()["errors"]["log"]
+        lost = zone.write("b")
+        zone.write(*"cdefg")
+        until(lambda: zone.metric("oned_log_entries") == 3, "the log is purged to the backlog")
+        away.rename(mount)
+        zone.archived()
+        assert zone.metric("oned_archive_gaps") == 1
+        assert zone.metric("oned_archive_last_gap_timestamp_seconds") > lost.timestamp()
+        assert [each["after_gap"] for each in zone.windows()] == [False, True]
+        assert "outside" in zone.copy("--time", lost.isoformat(), code=255)
+        assert zone.copy("--latest") == list("abcdefg")
+
+        zone.down()
+        restore = ("restore", mount, "--force", "--time")
+        for arguments, reason in (
+            ((kept.isoformat(),), "--first-server"),
+            ((f"{kept:%Y-%m-%d %H:%M:%S}", "--first-server"), "no time zone"),
+            ((kept.isoformat(), "--first-server", "--latest"), "only one of"),
+            ((lost.isoformat(), "--first-server"), "outside"),
+        ):
+            assert reason in zone.onedb("server-0", *restore, *arguments, code=255)
+        assert not list(zone.directory.rglob("*.replaced-*"))
+        zone.onedb("server-0", *restore, kept.isoformat(), "--first-server")
+        zone.up()
+        assert documents(zone, zone.leader()) == ["a"]
+
+
+def test_followers_archive_what_a_zone_without_a_quorum_had_acknowledged(tmp_path):
+    mount, away = tmp_path / "archive", tmp_path / "unmounted"
+    mount.mkdir()
+    with Archiving(tmp_path / "zone", str(mount)) as zone:
+        mount.rename(away)
+        zone.write("last")
+        leader = zone.leader()
+        lost, survivor = (each for each in zone.listed() if each != leader)
+        until(lambda: documents(zone, survivor) == ["last"], "the survivor has applied it")
+        for server in (lost, leader):
+            zone.kill(server)
+        away.rename(mount)
+        until(lambda: zone.copy("--latest") == ["last"], "the survivor has archived it")
