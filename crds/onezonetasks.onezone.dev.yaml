@@ -50,6 +50,9 @@ spec:
             - message: 'location cannot be changed: delete the task and make another'
               rule: has(self.location) == has(oldSelf.location) && (!has(self.location) || self.location
                 == oldSelf.location)
+            - message: 'archive cannot be changed: delete the task and make another'
+              rule: has(self.archive) == has(oldSelf.archive) && (!has(self.archive) || self.archive ==
+                oldSelf.archive)
             - message: 'ttlSecondsAfterFinished cannot be changed: delete the task and make another'
               rule: has(self.ttlSecondsAfterFinished) == has(oldSelf.ttlSecondsAfterFinished) && (!has(self.ttlSecondsAfterFinished)
                 || self.ttlSecondsAfterFinished == oldSelf.ttlSecondsAfterFinished)
@@ -57,8 +60,11 @@ spec:
               rule: self.confirm || !oldSelf.confirm
             - message: 'type ReplaceServer needs server: the name of the server to replace'
               rule: self.type != 'ReplaceServer' || has(self.server)
-            - message: type Restore needs one of backupRef and location
-              rule: self.type != 'Restore' || has(self.location) != has(self.backupRef)
+            - message: type Restore needs one of backupRef and location, or archive
+              rule: self.type != 'Restore' || [has(self.backupRef), has(self.location), has(self.archive)].exists_one(it,
+                it)
+            - message: archive belongs to type Restore
+              rule: self.type == 'Restore' || !has(self.archive)
             - message: backupRef and location belong to type Restore
               rule: self.type == 'Restore' || (!has(self.location) && !has(self.backupRef))
             properties:
@@ -76,8 +82,8 @@ spec:
               type:
                 description: 'HandOver: transfer leadership. ReplaceServer: give a server a new, empty
                   volume. RecoverQuorum: rebuild a zone that lost most of its servers from one that is
-                  left. Restore: replace the zone''s content with a backup. The last two show in status.preview
-                  what they would do, and wait for confirm.'
+                  left. Restore: replace the zone''s content with a backup, or with a point in its archive.
+                  The last two show in status.preview what they would do, and wait for confirm.'
                 enum:
                 - HandOver
                 - ReplaceServer
@@ -109,6 +115,34 @@ spec:
                 pattern: ^(file:///|s3://).+$
                 type: string
                 description: 'Restore: URL of the backup''s file, file:///… or s3://….'
+              archive:
+                description: 'Restore: a point in time, in the zone''s spec.archive.'
+                type: object
+                x-kubernetes-validations:
+                - message: 'archive needs one of time, index and latest: true'
+                  rule: '[has(self.time), has(self.index), self.latest].exists_one(given, given)'
+                properties:
+                  time:
+                    format: date-time
+                    maxLength: 35
+                    pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]{1,9})?(Z|[+-]([01][0-9]|2[0-3]):[0-5][0-9])$
+                    type: string
+                    description: 'Restore the changes up to this time, in RFC 3339 with its offset: 2026-03-01T14:30:00Z.'
+                  index:
+                    maximum: 9007199254740992
+                    minimum: 1
+                    type: integer
+                    description: Restore the log up to and including this entry.
+                  latest:
+                    default: false
+                    description: Restore all that the archive has.
+                    type: boolean
+                  history:
+                    maxLength: 40
+                    pattern: ^[0-9a-z]{1,8}(-[0-9a-f]{8}){2}(\.[0-9]+)?$
+                    type: string
+                    description: The history that has the point. Each restore or rebuild of a zone begins
+                      a new one.
               confirm:
                 default: false
                 description: Carry out what status.preview shows. Without it RecoverQuorum and Restore
@@ -207,6 +241,11 @@ spec:
                 maxLength: 1024
                 type: string
                 description: 'Restore: the backup that it was started with.'
+              history:
+                maxLength: 40
+                pattern: ^[0-9a-z]{1,8}(-[0-9a-f]{8}){2}(\.[0-9]+)?$
+                type: string
+                description: 'Restore: the history in the archive that it was started with.'
         required:
         - spec
     subresources:

@@ -187,7 +187,7 @@ SLOW = (
         _files(
             "tests/e2e",
             """backup_and_restore backup_to_s3 former_release import operator_upgrade tasks
-            volumes_grow""",
+            point_in_time volumes_grow""",
         ),
         "MariaDB",
         "S3 server",

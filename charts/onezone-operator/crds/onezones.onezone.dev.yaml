@@ -1552,6 +1552,123 @@ spec:
                     default: false
                     description: Suspend scheduled backups, and the deletion of old ones.
                     type: boolean
+              archive:
+                description: Archive the log continuously, for a restore to a point in time.
+                required:
+                - storage
+                type: object
+                x-kubernetes-validations:
+                - message: archive.storage.volume.path cannot contain ..
+                  rule: '!has(self.storage.volume) || !self.storage.volume.path.contains(''..'')'
+                properties:
+                  storage:
+                    description: Where it is stored, in the folder <zone>/archive. All servers mount a
+                      PVC, so it must be ReadWriteMany unless the zone has one server.
+                    type: object
+                    x-kubernetes-validations:
+                    - message: storage needs one of volume and s3
+                      rule: has(self.volume) != has(self.s3)
+                    properties:
+                      volume:
+                        description: PersistentVolumeClaim (PVC) to store backups in.
+                        required:
+                        - claimName
+                        type: object
+                        properties:
+                          claimName:
+                            description: Name of the PVC. The operator never creates or deletes it.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          path:
+                            default: ''
+                            description: Folder in it; each zone has a folder of its own below.
+                            maxLength: 256
+                            pattern: ^[A-Za-z0-9._~/-]*$
+                            type: string
+                      s3:
+                        description: S3 bucket to store backups in.
+                        required:
+                        - bucket
+                        - credentialsSecretRef
+                        type: object
+                        properties:
+                          bucket:
+                            description: Name of the bucket, which must exist.
+                            maxLength: 63
+                            minLength: 3
+                            pattern: ^[a-z0-9.-]+$
+                            type: string
+                          prefix:
+                            default: ''
+                            description: Put before the names of objects; each zone has a folder of its
+                              own below.
+                            maxLength: 256
+                            pattern: ^[A-Za-z0-9._~/-]*$
+                            type: string
+                          endpoint:
+                            maxLength: 512
+                            pattern: ^https?://.+$
+                            type: string
+                            description: URL of the store; Amazon's when absent.
+                          region:
+                            maxLength: 63
+                            type: string
+                            description: Region of the bucket.
+                          credentialsSecretRef:
+                            description: Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+                            required:
+                            - name
+                            type: object
+                            properties:
+                              name:
+                                description: Its name.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                          caSecretRef:
+                            description: CA certificate of the store; the CAs of the image when absent.
+                            required:
+                            - name
+                            type: object
+                            properties:
+                              name:
+                                description: Name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                              key:
+                                default: ca.crt
+                                description: Key in the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                  intervalSeconds:
+                    default: 10
+                    description: Time between uploads of the log.
+                    maximum: 30
+                    minimum: 1
+                    type: integer
+                  baseIntervalHours:
+                    default: 24
+                    description: Time between base snapshots. A restore replays the log from the last
+                      one.
+                    maximum: 8784
+                    minimum: 1
+                    type: integer
+                  retentionDays:
+                    default: 7
+                    description: For how long every point in time stays recoverable.
+                    maximum: 3660
+                    minimum: 1
+                    type: integer
+                  backlog:
+                    default: 500000
+                    description: Log entries that each server keeps while the archive cannot be reached.
+                      With more than this and raft.logRetention, the archive gets a gap.
+                    maximum: 100000000
+                    minimum: 0
+                    type: integer
               bootstrap:
                 description: What a new zone starts from; empty when absent. Only the fields of import
                   can be changed later.
@@ -1564,8 +1681,11 @@ spec:
                     description: The backup to start from.
                     type: object
                     x-kubernetes-validations:
-                    - message: bootstrap.restore needs one of backupRef and location
-                      rule: has(self.backupRef) != has(self.location)
+                    - message: bootstrap.restore needs one of backupRef and location, or archive
+                      rule: '[has(self.backupRef), has(self.location), has(self.archive)].exists_one(it,
+                        it)'
+                    - message: bootstrap.restore.archive needs bootstrap.restore.storage
+                      rule: '!has(self.archive) || has(self.storage)'
                     - message: bootstrap.restore.location needs bootstrap.restore.storage
                       rule: '!has(self.location) || has(self.storage)'
                     properties:
@@ -1587,8 +1707,44 @@ spec:
                         type: string
                         description: 'URL of the file: file:///backups/… in the PVC, or s3://bucket/….
                           A OneZoneBackup has it in status.location.'
+                      archive:
+                        description: A point in time, in the archive of a zone's log.
+                        required:
+                        - zoneName
+                        type: object
+                        x-kubernetes-validations:
+                        - message: 'archive needs one of time, index and latest: true'
+                          rule: '[has(self.time), has(self.index), self.latest].exists_one(given, given)'
+                        properties:
+                          time:
+                            format: date-time
+                            maxLength: 35
+                            pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]{1,9})?(Z|[+-]([01][0-9]|2[0-3]):[0-5][0-9])$
+                            type: string
+                            description: 'Restore the changes up to this time, in RFC 3339 with its offset:
+                              2026-03-01T14:30:00Z.'
+                          index:
+                            maximum: 9007199254740992
+                            minimum: 1
+                            type: integer
+                            description: Restore the log up to and including this entry.
+                          latest:
+                            default: false
+                            description: Restore all that the archive has.
+                            type: boolean
+                          history:
+                            maxLength: 40
+                            pattern: ^[0-9a-z]{1,8}(-[0-9a-f]{8}){2}(\.[0-9]+)?$
+                            type: string
+                            description: The history that has the point. Each restore or rebuild of a
+                              zone begins a new one.
+                          zoneName:
+                            description: Name of the OneZone that wrote the archive.
+                            maxLength: 63
+                            pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                            type: string
                       storage:
-                        description: Where the location is; a backupRef brings its own.
+                        description: Where the location or the archive is; a backupRef brings its own.
                         type: object
                         x-kubernetes-validations:
                         - message: storage needs one of volume and s3

@@ -9,6 +9,7 @@ from typing import Annotated
 from pydantic import ConfigDict, Field
 
 from onezone_operator.models.base import Model, rules
+from onezone_operator.models.recovery import ArchiveSource
 
 __all__ = [
     "BackupSchedule",
@@ -134,13 +135,17 @@ class BackupSchedule(Model):
 
 
 class RestoreSource(Model):
-    """The backup that a new zone starts from: a OneZoneBackup, or a location in a storage."""
+    """What a new zone starts from: a OneZoneBackup, or a location or an archive in a storage."""
 
     model_config = ConfigDict(
         json_schema_extra=rules(
             (
-                "has(self.backupRef) != has(self.location)",
-                "bootstrap.restore needs one of backupRef and location",
+                "[has(self.backupRef), has(self.location), has(self.archive)].exists_one(it, it)",
+                "bootstrap.restore needs one of backupRef and location, or archive",
+            ),
+            (
+                "!has(self.archive) || has(self.storage)",
+                "bootstrap.restore.archive needs bootstrap.restore.storage",
             ),
             (
                 "!has(self.location) || has(self.storage)",
@@ -158,5 +163,8 @@ class RestoreSource(Model):
     """URL of the file: file:///backups/… in the PVC, or s3://bucket/…. A OneZoneBackup has it in
     status.location."""
 
+    archive: ArchiveSource | None = None
+    """A point in time, in the archive of a zone's log."""
+
     storage: BackupStorage | None = None
-    """Where the location is; a backupRef brings its own."""
+    """Where the location or the archive is; a backupRef brings its own."""

@@ -84,6 +84,16 @@ class ReportedLevel:
 
 
 @dataclass(frozen=True, slots=True)
+class ReportedArchive:
+    """Where the zone's present history begins in its archive; unknown before its first base."""
+
+    history: str | None
+    since: datetime | None
+    first_index: int
+    is_failing: bool
+
+
+@dataclass(frozen=True, slots=True)
 class ServerReport:
     """What one server said of itself at ``/status``."""
 
@@ -108,6 +118,8 @@ class ServerReport:
     """By port, peer and api; empty where it does not tell."""
     level: ReportedLevel | None = None
     """None of a release that knows no levels."""
+    archive: ReportedArchive | None = None
+    """Only of a leader with spec.archive."""
     activation: str = "active"
     """inactive or activating in an imported zone; empty while the server does not know."""
 

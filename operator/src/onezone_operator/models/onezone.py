@@ -10,6 +10,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import ConfigDict, Field, WithJsonSchema
 
+from onezone_operator.models.archive import Archive
 from onezone_operator.models.backups import BackupSchedule
 from onezone_operator.models.base import Model, SecretReference, map_list, rules
 from onezone_operator.models.bootstrap import Bootstrap, ImportSource
@@ -146,6 +147,9 @@ class OneZoneSpec(Model):
 
     backup: BackupSchedule | None = None
     """When backups are taken, and where they are stored."""
+
+    archive: Archive | None = None
+    """Archive the log continuously, for a restore to a point in time."""
 
     bootstrap: Bootstrap | None = None
     """What a new zone starts from; empty when absent. Only the fields of import can be changed

@@ -11,6 +11,7 @@ from typing import Annotated, Literal
 from pydantic import ConfigDict, Field
 
 from onezone_operator.models.base import Model, Name, Text, rules, unchanged
+from onezone_operator.models.recovery import HistoryName, RecoveryTarget
 from onezone_operator.models.request import Request, RequestSpec, RequestStatus
 
 __all__ = ["BackupReference", "OneZoneTask", "OneZoneTaskSpec", "OneZoneTaskStatus"]
@@ -35,6 +36,7 @@ class OneZoneTaskSpec(RequestSpec):
                 "server",
                 "backupRef",
                 "location",
+                "archive",
                 "ttlSecondsAfterFinished",
             ),
             ("self.confirm || !oldSelf.confirm", "confirm cannot be taken back: delete the task"),
@@ -43,9 +45,14 @@ class OneZoneTaskSpec(RequestSpec):
                 "type ReplaceServer needs server: the name of the server to replace",
             ),
             (
-                "self.type != 'Restore' || has(self.location) != has(self.backupRef)",
-                "type Restore needs one of backupRef and location",
+                (
+                    "self.type != 'Restore'"
+                    " || [has(self.backupRef), has(self.location), has(self.archive)]"
+                    ".exists_one(it, it)"
+                ),
+                "type Restore needs one of backupRef and location, or archive",
             ),
+            ("self.type == 'Restore' || !has(self.archive)", "archive belongs to type Restore"),
             (
                 "self.type == 'Restore' || (!has(self.location) && !has(self.backupRef))",
                 "backupRef and location belong to type Restore",
@@ -56,8 +63,8 @@ class OneZoneTaskSpec(RequestSpec):
     type: Literal["HandOver", "ReplaceServer", "RecoverQuorum", "Restore"]
     """HandOver: transfer leadership. ReplaceServer: give a server a new, empty volume.
     RecoverQuorum: rebuild a zone that lost most of its servers from one that is left. Restore:
-    replace the zone's content with a backup. The last two show in status.preview what they would
-    do, and wait for confirm."""
+    replace the zone's content with a backup, or with a point in its archive. The last two show in
+    status.preview what they would do, and wait for confirm."""
 
     server: Annotated[str, Field(min_length=1, max_length=63)] | None = None
     """Name of a server. HandOver: the new leader; the best server when absent. ReplaceServer: the
@@ -71,6 +78,9 @@ class OneZoneTaskSpec(RequestSpec):
         Annotated[str, Field(min_length=8, max_length=1024, pattern="^(file:///|s3://).+$")] | None
     ) = None
     """Restore: URL of the backup's file, file:///… or s3://…."""
+
+    archive: RecoveryTarget | None = None
+    """Restore: a point in time, in the zone's spec.archive."""
 
     confirm: bool = False
     """Carry out what status.preview shows. Without it RecoverQuorum and Restore change nothing."""
@@ -96,6 +106,8 @@ class OneZoneTaskStatus(RequestStatus):
     """HandOver: the leader when it was started."""
     location: Annotated[str, Field(max_length=1024)] | None = None
     """Restore: the backup that it was started with."""
+    history: HistoryName | None = None
+    """Restore: the history in the archive that it was started with."""
 
 
 class OneZoneTask(Request):

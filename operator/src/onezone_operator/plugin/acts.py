@@ -165,6 +165,10 @@ def backup(
 @click.argument("zone", shell_complete=completion.zones)
 @click.option("--backup", help="Name of a OneZoneBackup.")
 @click.option("--location", help="URL of a backup's file, s3://… or file:///….")
+@click.option("--time", help="A point in spec.archive, such as 2026-03-01T14:30:00Z.")
+@click.option("--index", type=click.IntRange(1), help="The last log entry to restore from it.")
+@click.option("--latest", is_flag=True, help="The end of spec.archive.")
+@click.option("--history", help="The history in spec.archive (default: the present one).")
 @click.option(
     "--server",
     help="Server to restore the backup on first (default: the first server).",
@@ -181,14 +185,20 @@ def restore(
     zone: str, *, backup: str | None, location: str | None, server: str | None, confirm: bool,
     new_name: str | None, wait: bool, seconds: float, output: str, **options: Any,
 ) -> None:  # fmt: skip
-    """Restore a zone from a backup, in place or as a new zone (--as).
+    """Restore a zone from a backup or to a point in time, in place or as a new zone (--as).
 
     Shows first what would be lost.
     """
-    if (backup is None) == (location is None):
-        raise click.UsageError("give --backup or --location, one of them")
+    point = {key: it for key in ("time", "index", "latest", "history") if (it := options.pop(key))}
+    points = point.keys() - {"history"}
+    if len(points) + (backup is not None) + (location is not None) != 1 or (point and not points):
+        raise click.UsageError(
+            "give --backup or --location, one of them; or one of --time, --index and --latest"
+        )
     login = login_from(options)
     source: dict[str, Any] = {"location": location} if location else {"backupRef": {"name": backup}}
+    if point:
+        source = {"archive": point}
 
     async def call() -> int:
         async with login.open() as (kube, namespace):
@@ -258,6 +268,12 @@ def _restored_zone(zone: Manifest, name: str, source: dict[str, Any]) -> Manifes
     Raises:
         Invalid: nobody says where the location is.
     """
+    if "archive" in source:
+        own = zone["metadata"]["name"]
+        if "archive" not in zone["spec"]:
+            raise Invalid(f"zone {own} has no spec.archive")
+        point = {"zoneName": own, **source["archive"]}
+        source = {"archive": point, "storage": zone["spec"]["archive"]["storage"]}
     if "location" in source:
         storage = (zone["spec"].get("backup") or {}).get("storage")
         if storage is None:

@@ -16,6 +16,8 @@ from onezone_operator import naming
 from onezone_operator.models.observed import ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask
+from onezone_operator.models.recovery import RecoveryTarget
+from onezone_operator.reconcile import recovery
 from onezone_operator.reconcile.allowance import find_refused_location
 from onezone_operator.reconcile.membership import known_size
 from onezone_operator.reconcile.quorum import Diagnosis, Health
@@ -46,17 +48,20 @@ class ForcedBootstrap:
         id: a server carries each rebuild out once.
         server: who founds the zone; empty when that is done, and all others still begin empty.
         source: URL of a backup, None for the server's own database.
+        target: with one, the source is an archive. It is written only while there is a server.
     """
 
     id: str
     server: str
     source: str | None
+    target: RecoveryTarget | None = None
 
     def text(self) -> str:
         """The value in the ConfigMap."""
-        return json.dumps(
-            {"id": self.id, "server": self.server, "source": self.source}, separators=(",", ":")
-        )
+        fields = {"id": self.id, "server": self.server, "source": self.source}
+        if self.target is not None and self.server:
+            fields |= self.target.model_dump(exclude_defaults=True, exclude={"zone_name"})
+        return json.dumps(fields, separators=(",", ":"))
 
 
 def keeps_volumes(observed: ObservedZone) -> bool:
@@ -72,7 +77,7 @@ def plan_previews(
     for task in observed.tasks:
         if task.is_finished or task.is_started or task.spec.confirm or not task.shows_first:
             continue
-        fault, sentences = _outlook(zone, observed, diagnosis, task)
+        fault, sentences = _outlook(zone, observed, diagnosis, task, now)
         step = report(task, fault or CONFIRM, now, preview=() if fault else sentences)
         if step is not None:
             return step
@@ -88,7 +93,9 @@ def plan_forced_bootstrap(
         return _plan_left_over(zone, observed, diagnosis, shape)
     if not task.is_started:
         return _begin(zone, observed, diagnosis, task, now)
-    request = ForcedBootstrap(task.uid, str(task.status.server), task.status.location)
+    request = ForcedBootstrap(
+        task.uid, str(task.status.server), task.status.location, recovery.target_of(task)
+    )
     live = _live_request(zone, observed)
     if live == replace(request, server="").text():
         return _plan_rest(zone, observed, diagnosis, task, now)
@@ -105,25 +112,29 @@ def _begin(
 ) -> ReportTask | None:
     if task.spec.type == "RecoverQuorum" and diagnosis.is_quorate:
         return fail(task, f"The zone has a quorum ({diagnosis.health}): nothing to do", now)
-    fault, sentences = _outlook(zone, observed, diagnosis, task)
+    fault, sentences = _outlook(zone, observed, diagnosis, task, now)
     if fault:
         return report(task, fault, now)
     server = _founder(zone, observed, diagnosis, task)
     message = f"Rebuilding the zone from {server}"
+    location, history = (
+        _source(zone, observed, task),
+        recovery.pinned_history(task, diagnosis.leader),
+    )
     return start(
-        task, message, now, server=server, preview=sentences, location=_source(zone, observed, task)
+        task, message, now, server=server, preview=sentences, location=location, history=history
     )
 
 
 def _outlook(
-    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask
+    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask, now: datetime
 ) -> tuple[str, list[str]]:
     """Why it cannot be done now, or what will be done and what may be lost."""
     if zone.spec.hibernated:
         return "The zone is hibernated: wake it first (spec.hibernated)", []
     if task.spec.type == "RecoverQuorum":
         return _recovery_outlook(observed, diagnosis, task)
-    return _restore_outlook(zone, observed, diagnosis, task)
+    return _restore_outlook(zone, observed, diagnosis, task, now)
 
 
 def _recovery_outlook(
@@ -176,15 +187,19 @@ def _recovery_outlook(
 
 
 def _restore_outlook(
-    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask
+    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask, now: datetime
 ) -> tuple[str, list[str]]:
     if diagnosis.health in _NEVER_OVER:
         return f"The zone is {diagnosis.health}: nothing is replaced until its state is certain", []
     found = source_of_task(zone, observed, task)
+    if found is None and task.spec.archive is not None:
+        return "The zone has no spec.archive", []
     if found is None:
         return f"Waiting for backup {_backup_name(task)} to exist and to succeed", []
     source = found.location
     refused = find_refused_location(source, found.storage, observed.allowed)
+    if found.target is not None:
+        refused = refused or recovery.find_unreachable(found.target, diagnosis.leader, now)
     if refused is not None:
         return refused, []
     server = _founder(zone, observed, diagnosis, task)
@@ -196,7 +211,9 @@ def _restore_outlook(
             f"All servers are stopped. The zone is rebuilt on {server}, at first its only member,"
             f" from {source}."
         ),
-        "Everything that was changed since that backup was taken is lost.",
+        recovery.describe_loss(found.target)
+        if found.target is not None
+        else "Everything that was changed since that backup was taken is lost.",
         (
             "Users and passwords become those of the backup; oneadmin's password stays the one in"
             " the zone's Secret."

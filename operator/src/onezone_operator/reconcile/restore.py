@@ -68,7 +68,7 @@ def forced_bootstrap_text(zone: OneZone, observed: ObservedZone) -> str:
     if source is None:
         return text
     first = naming.server_name(zone.name, 0)
-    return ForcedBootstrap(zone.metadata.uid, first, source.location).text()
+    return ForcedBootstrap(zone.metadata.uid, first, source.location, source.target).text()
 
 
 def restore_storage(zone: OneZone, observed: ObservedZone) -> BackupStorage | None:

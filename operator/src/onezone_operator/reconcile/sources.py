@@ -8,6 +8,8 @@ from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask
+from onezone_operator.models.recovery import RecoveryTarget
+from onezone_operator.resources.archive import archive_location
 from onezone_operator.resources.importing import CONVERTED
 
 __all__ = ["Source", "source_of_task", "source_of_zone"]
@@ -15,10 +17,11 @@ __all__ = ["Source", "source_of_task", "source_of_zone"]
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """A stored backup. Without a storage, the pod reaches it as it is."""
+    """A backup, or with a target an archive. Without a storage, the pod reaches it as it is."""
 
     location: str
     storage: BackupStorage | None
+    target: RecoveryTarget | None = None
 
 
 def source_of_zone(zone: OneZone, observed: ObservedZone) -> Source | None:
@@ -30,6 +33,9 @@ def source_of_zone(zone: OneZone, observed: ObservedZone) -> Source | None:
         return None
     if restore.backup_ref is not None:
         return _stored(observed, restore.backup_ref.name)
+    if restore.archive is not None and restore.storage is not None:
+        location = archive_location(restore.storage, restore.archive.zone_name)
+        return Source(location, restore.storage, restore.archive)
     if restore.location is None:
         return None
     return Source(restore.location, restore.storage)
@@ -41,9 +47,12 @@ def source_of_task(zone: OneZone, observed: ObservedZone, task: OneZoneTask) -> 
     """
     if task.spec.backup_ref is not None:
         return _stored(observed, task.spec.backup_ref.name)
-    location = task.spec.location
-    if location is None:
+    if task.spec.archive is not None and (archive := zone.spec.archive) is not None:
+        location = archive_location(archive.storage, zone.name)
+        return Source(location, archive.storage, task.spec.archive)
+    if task.spec.location is None:
         return None
+    location = task.spec.location
     storage = zone.spec.backup.storage if zone.spec.backup is not None else None
     if storage is not None and location.startswith("s3://") != (storage.s3 is not None):
         storage = None

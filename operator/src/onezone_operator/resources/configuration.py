@@ -11,6 +11,7 @@ from onezone_operator import naming
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.zone_config import Setting, parse_settings
+from onezone_operator.resources.archive import render_archive
 from onezone_operator.resources.metadata import build_metadata, digest
 
 __all__ = [
@@ -94,6 +95,7 @@ ADMIN = [ LISTEN_ADDRESS = "{address}", PORT = {naming.ADMIN_PORT} ]
 {_api_tls(zone)}\
 {_onegate(zone)}\
 {_retention(zone)}\
+{render_archive(zone)}\
 {events if zone.spec.events.enabled else ""}\
 RAFT_LEADER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "leader {route} {naming.API_PORT}" ]
 RAFT_FOLLOWER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "follower {route} {naming.API_PORT}" ]

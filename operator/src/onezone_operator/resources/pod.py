@@ -7,6 +7,7 @@ from typing import Any
 from onezone_operator import naming
 from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.resources.archive import build_archive_access, share_claim
 from onezone_operator.resources.configuration import config_digest
 from onezone_operator.resources.containers import (
     CONFIG_MOUNT,
@@ -47,7 +48,8 @@ def build_pod_template(
     one: a PVC that one node alone can mount must not hold the servers together. The same goes for
     the source of an import, which ``import_digest`` approves.
     """
-    access = build_access_to(restore_storage, read_only=True)
+    archive = build_archive_access(zone)
+    access = share_claim(build_access_to(restore_storage, read_only=True), archive)
     assert zone.spec.image is not None, "the default image is filled in before planning"
     scheduling = zone.spec.scheduling
     spec: dict[str, Any] = {
@@ -59,6 +61,7 @@ def build_pod_template(
         "volumes": [
             *_volumes(zone),
             *build_outbound_access(zone.spec.outbound).volumes,
+            *archive.volumes,
             *access.volumes,
         ],
     }
@@ -98,7 +101,7 @@ def _spread(zone: OneZone) -> dict[str, Any]:
 
 
 def _container(zone: OneZone) -> dict[str, Any]:
-    outbound = build_outbound_access(zone.spec.outbound)
+    outbound, archive = build_outbound_access(zone.spec.outbound), build_archive_access(zone)
     onegate = {"name": "onegate", "containerPort": naming.ONEGATE_PORT, "protocol": "TCP"}
     events = {"name": "events", "containerPort": naming.EVENTS_PORT, "protocol": "TCP"}
     return {
@@ -110,6 +113,7 @@ def _container(zone: OneZone) -> dict[str, Any]:
             *_environment(zone),
             {"name": "ONED_SSH_DIR", "value": naming.SSH_DIRECTORY},
             *outbound.environment,
+            *archive.environment,
         ],
         "ports": [
             {"name": "api", "containerPort": naming.API_PORT, "protocol": "TCP"},
@@ -130,6 +134,7 @@ def _container(zone: OneZone) -> dict[str, Any]:
             *_hook_mounts(zone),
             *_ldap_mounts(zone),
             *outbound.mounts,
+            *archive.mounts,
             {"name": "ssh", "mountPath": naming.SSH_DIRECTORY, "readOnly": True},
             {
                 "name": "token",

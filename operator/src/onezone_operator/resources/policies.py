@@ -71,6 +71,7 @@ def build_policies(
             # Hosts are registered in the zone: the operator does not know their addresses.
             _rule((_SSH_PORT,)),
             *_to_stores(restored_from),
+            *_to_stores([zone.spec.archive.storage] if zone.spec.archive else []),
             *_to_import(zone),
             *_from_hooks(zone),
             *_to_marketplaces(zone),

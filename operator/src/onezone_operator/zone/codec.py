@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import xmlrpc.client
+from datetime import datetime
 from typing import Any, TypeVar
 from xml.parsers.expat import ExpatError
 
 from onezone_operator.errors import ZoneError, ZoneRefused
 from onezone_operator.models.observed import (
     Member,
+    ReportedArchive,
     ReportedCertificate,
     ReportedLevel,
     ServerReport,
@@ -78,10 +80,20 @@ def parse_report(data: Any) -> ServerReport:
                 for which, each in (data.get("certificates") or {}).items()
             },
             level=_parse_level(data["level"]) if data.get("level") else None,
+            archive=_parse_archive(data["archive"]) if data.get("archive") else None,
             activation=_typed(data.get("activation", "active") or "", str),
         )
-    except (KeyError, TypeError, AttributeError) as error:
+    except (KeyError, TypeError, AttributeError, ValueError) as error:
         raise ZoneError(f"/status is not as agreed: {error}") from error
+
+
+def _parse_archive(data: Any) -> ReportedArchive:
+    return ReportedArchive(
+        history=data["history"] and _typed(data["history"], str),
+        since=data["since"] and datetime.fromisoformat(data["since"]),
+        first_index=_typed(data["first_index"] or 0, int),
+        is_failing="log" in data["errors"],
+    )
 
 
 def _parse_member(data: Any) -> Member:

@@ -1,0 +1,63 @@
+"""A Restore task to a point in the zone's archive: what is checked before the servers stop."""
+
+from __future__ import annotations
+
+from datetime import datetime
+
+from onezone_operator.models.observed import ServerReport
+from onezone_operator.models.onezonetask import OneZoneTask
+from onezone_operator.models.recovery import RecoveryTarget
+
+__all__ = ["describe_loss", "find_unreachable", "pinned_history", "target_of"]
+
+_ADVICE = '"onedb archive-list" in a server\'s pod shows what can be restored'
+
+
+def find_unreachable(
+    target: RecoveryTarget, leader: ServerReport | None, now: datetime
+) -> str | None:
+    """Why the archive cannot have the target, as far as the leader tells; None if it may.
+
+    A restore that fails leaves the zone stopped, so the task waits instead.
+    """
+    time = None if target.time is None else datetime.fromisoformat(target.time)
+    if time is not None and time > now:
+        return f"{target.time} is in the future"
+    if leader is None or (window := leader.archive) is None:
+        return None
+    if target.history not in (None, window.history):
+        return None
+    if window.is_failing or window.since is None:
+        return f"The archive is not up to date: see /status of {leader.name}"
+    if target.index is not None and target.index > leader.commit:
+        return f"The log has no entry {target.index} yet"
+    is_early = target.index is not None and target.index < window.first_index
+    if is_early or (time is not None and time < window.since):
+        return (
+            f"The zone's history {window.history} can be restored from entry {window.first_index},"
+            f" at {window.since.isoformat()}. For an earlier history, name it in a new task:"
+            f" {_ADVICE}"
+        )
+    return None
+
+
+def describe_loss(target: RecoveryTarget) -> str:
+    """A sentence of the task's preview."""
+    point = target.time or (f"entry {target.index}" if target.index else "the end of the archive")
+    return (
+        f"Everything that was changed after {point} is lost. VMs that were created since keep"
+        " running: the log of the container prepare lists them."
+    )
+
+
+def pinned_history(task: OneZoneTask, leader: ServerReport | None) -> str | None:
+    """The history that the task starts with: that of the running zone, unless it names one."""
+    if (target := task.spec.archive) is None:
+        return None
+    return target.history or (leader.archive.history if leader and leader.archive else None)
+
+
+def target_of(task: OneZoneTask) -> RecoveryTarget | None:
+    """The target of a task that has started."""
+    target = task.spec.archive
+    return target and target.model_copy(update={"history": task.status.history})

@@ -1,0 +1,59 @@
+"""What servers need to write spec.archive: a setting, and a mount or the keys of a bucket."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+from onezone_operator.models.backups import BackupStorage
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.resources.storages import MOUNT, Access, build_access_to, file_location
+
+__all__ = ["archive_location", "build_archive_access", "render_archive", "share_claim"]
+
+_VOLUME = "archive"
+"""Differs from the volumes of a restore, which may be of another storage."""
+
+
+def archive_location(storage: BackupStorage, zone: str) -> str:
+    """The URL of a zone's archive, the same in every container."""
+    return file_location(storage, zone, "archive")
+
+
+def render_archive(zone: OneZone) -> str:
+    """The line of oned.conf; empty without an archive."""
+    if (archive := zone.spec.archive) is None:
+        return ""
+    return (
+        f'ARCHIVE = [ LOCATION = "{archive_location(archive.storage, zone.name)}",'
+        f" INTERVAL = {archive.interval_seconds},"
+        f" BASE_INTERVAL = {archive.base_interval_hours * 3600},"
+        f" RETENTION = {archive.retention_days * 86_400}, BACKLOG = {archive.backlog} ]\n"
+    )
+
+
+def build_archive_access(zone: OneZone) -> Access:
+    """For the server's container. It sees only its own folder of a PVC; the kubelet creates it."""
+    if (archive := zone.spec.archive) is None:
+        return Access()
+    access = build_access_to(archive.storage)
+    own: dict[str, Any] = {"name": _VOLUME}
+    if archive.storage.volume is not None:
+        path = archive_location(archive.storage, zone.name).removeprefix("file://")
+        own |= {"mountPath": path, "subPath": path.removeprefix(f"{MOUNT}/")}
+    return replace(
+        access,
+        mounts=tuple(mount | own for mount in access.mounts),
+        volumes=tuple(volume | {"name": _VOLUME} for volume in access.volumes),
+    )
+
+
+def share_claim(restore: Access, archive: Access) -> Access:
+    """Let a restore use the archive's volume: a pod that names one PVC twice may never start."""
+    claims = [
+        [volume.get("persistentVolumeClaim") for volume in each.volumes]
+        for each in (restore, archive)
+    ]
+    if claims[0] != claims[1] or not any(claims[0]):
+        return restore
+    return Access(mounts=tuple(mount | {"name": _VOLUME} for mount in restore.mounts))
