@@ -31,7 +31,9 @@ SECTIONS = {
             (
                 "JSON that makes `onedb prepare` [rebuild the zone](../explanation/recovery.md): "
                 "a unique `id`; the `server` to rebuild from (if empty, every database is moved "
-                "aside); and `source`, a backup's location or null. `ONED_FOUNDING` is an alias."
+                "aside); and `source`, a backup's location or null. With `time`, `index` or "
+                "`latest`, and perhaps `history`, the source is an archive of the log. "
+                "`ONED_FOUNDING` is an alias."
             ),
         ),
     ],

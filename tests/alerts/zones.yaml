@@ -508,6 +508,72 @@ tests:
       - expr: ALERTS{alertname="OneZoneOrderStuck", alertstate="firing"}
         eval_time: 19m
         exp_samples: []
+  - name: "OneZoneArchiveFailing fires when the log is late, across a change of leader"
+    interval: 1m
+    input_series:
+      - series: 'oned_archive_lag_seconds{namespace="n", pod="z-0", zone="z"}'
+        values: '70+60x3 0x6'
+      - series: 'oned_archive_lag_seconds{namespace="n", pod="z-1", zone="z"}'
+        values: '0x3 310+60x6'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneArchiveFailing", alertstate="firing"}
+        eval_time: 7m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneArchiveFailing", alertstate="firing", namespace="n", zone="z", severity="warning"}'
+            value: 1
+  - name: "OneZoneArchiveFailing fires when no base can be taken"
+    interval: 1m
+    input_series:
+      - series: 'oned_archive_lag_seconds{namespace="n", pod="z-0", zone="z"}'
+        values: '5x10'
+      - series: 'oned_archive_failing{namespace="n", part="base", pod="z-0", zone="z"}'
+        values: '1x10'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneArchiveFailing", alertstate="firing"}
+        eval_time: 7m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneArchiveFailing", alertstate="firing", namespace="n", zone="z", severity="warning"}'
+            value: 1
+  - name: "OneZoneArchiveFailing does not fire for an outage of two minutes"
+    interval: 1m
+    input_series:
+      - series: 'oned_archive_lag_seconds{namespace="n", pod="z-0", zone="z"}'
+        values: '5 65 125 5x10'
+      - series: 'oned_archive_failing{namespace="n", part="log", pod="z-0", zone="z"}'
+        values: '0 1 1 0x10'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneArchiveFailing", alertstate="firing"}
+        eval_time: 7m
+        exp_samples: []
+  - name: "OneZoneArchiveGap fires for a recent gap"
+    interval: 1m
+    input_series:
+      - series: 'oned_archive_last_gap_timestamp_seconds{namespace="n", pod="z-0", zone="z"}'
+        values: '0 0 100x10'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneArchiveGap", alertstate="firing"}
+        eval_time: 9m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneArchiveGap", alertstate="firing", namespace="n", zone="z", severity="warning"}'
+            value: 1
+  - name: "OneZoneArchiveGap does not fire for a gap that a follower fills"
+    interval: 1m
+    input_series:
+      - series: 'oned_archive_last_gap_timestamp_seconds{namespace="n", pod="z-0", zone="z"}'
+        values: '0 0 100 0x10'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneArchiveGap", alertstate="firing"}
+        eval_time: 9m
+        exp_samples: []
+  - name: "OneZoneArchiveGap does not fire for an old gap"
+    interval: 1m
+    input_series:
+      - series: 'oned_archive_last_gap_timestamp_seconds{namespace="n", pod="z-0", zone="z"}'
+        values: '0 0 100x70'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneArchiveGap", alertstate="firing"}
+        eval_time: 65m
+        exp_samples: []
   - name: "OneZoneHostDown fires after 5 minutes"
     interval: 1m
     input_series:

@@ -72,6 +72,8 @@ def test_a_new_zone_and_a_task_restore_only_the_first_of_two_writes(
     task.wait_until_over(2 * timeouts.SERVER_BACK)
     zone.wait_until_ready(3, timeouts.SERVER_BACK)
     assert names(zone) == ["kept"]
+    report = ("exec", "first-0", "-c", "oned", "--", "cat", "/var/lib/one/restore-report.txt")
+    assert window["history"] in kube.kubectl("-n", namespace, *report)
     wait_until_archived(zone)
     old, new = windows(zone)
     assert old["history"] == window["history"] != new["history"]

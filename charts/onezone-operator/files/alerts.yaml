@@ -192,6 +192,25 @@ groups:
           summary: An operation on a host of zone {{ $labels.namespace }}/{{ $labels.zone }} does not finish
           description: A VM or an image has been waiting for its host for {{ $value | humanizeDuration }}.
           runbook_url: docs/runbooks/OneZoneOrderStuck.md
+      - alert: OneZoneArchiveFailing
+        expr: max by (namespace, zone) (oned_archive_lag_seconds) > 60 or max by (namespace, zone) (oned_archive_failing) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Zone {{ $labels.namespace }}/{{ $labels.zone }} cannot keep its archive up to date
+          description: Recent changes may not be recoverable. The leader's /status has the reason.
+          runbook_url: docs/runbooks/OneZoneArchiveFailing.md
+      - alert: OneZoneArchiveGap
+        expr: time() - max by (namespace, zone) (oned_archive_last_gap_timestamp_seconds > 0) < 3600
+        # Another server may still fill it.
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The archive of zone {{ $labels.namespace }}/{{ $labels.zone }} has a gap
+          description: A period that ended {{ $value | humanizeDuration }} ago cannot be restored.
+          runbook_url: docs/runbooks/OneZoneArchiveGap.md
       - alert: OneZoneHostDown
         expr: max by (namespace, zone) (oned_hosts_silent + sum without (state) (oned_hosts_fenced)) > 0
         for: 5m

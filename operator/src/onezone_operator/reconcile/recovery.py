@@ -46,7 +46,7 @@ def describe_loss(target: RecoveryTarget) -> str:
     point = target.time or (f"entry {target.index}" if target.index else "the end of the archive")
     return (
         f"Everything that was changed after {point} is lost. VMs that were created since keep"
-        " running: the log of the container prepare lists them."
+        " running: /var/lib/one/restore-report.txt on that server will list them."
     )
 
 

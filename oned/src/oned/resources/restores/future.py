@@ -33,6 +33,7 @@ class Footprint(NamedTuple):
     datastore: int
     port: int
     addresses: tuple[Address, ...]
+    images: tuple[int, ...]
 
     @classmethod
     def of(cls, vm: Vm) -> Self:
@@ -42,11 +43,13 @@ class Footprint(NamedTuple):
             for nic in vm.spec.vectors(name)
             if nic.get("NETWORK_ID", "").isdecimal() and nic.get("MAC")
         )
+        given = (disk.get("IMAGE_ID", "") for disk in vm.spec.vectors("DISK"))
+        used = addresses, tuple(int(each) for each in given if each.isdecimal())
         state = vm.lifecycle_state
         if not (state.is_on_host and (at := vm.record)):
-            return cls(vm.oid, vm.name, state.name, -1, "", -1, 0, addresses)
+            return cls(vm.oid, vm.name, state.name, -1, "", -1, 0, *used)
         port = vnc_ports.port_of(vm) or 0
-        return cls(vm.oid, vm.name, state.name, at.hid, at.hostname, at.ds_id, port, addresses)
+        return cls(vm.oid, vm.name, state.name, at.hid, at.hostname, at.ds_id, port, *used)
 
     def has_left(self, before: Footprint) -> bool:
         """Whether it is on a host or datastore where it was not ``before``."""

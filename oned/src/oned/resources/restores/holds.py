@@ -9,6 +9,7 @@ from oned.model.calls.draft import Draft
 from oned.model.tables import attributes
 from oned.model.tables.entry import Reader
 from oned.model.tables.orders import OpenOrder
+from oned.resources.images import Image
 from oned.resources.vms.model import Vm
 
 RESTORED = "ONED_RESTORED"
@@ -17,7 +18,7 @@ RESTORED = "ONED_RESTORED"
 _BY_RESTORE = -2
 """The REQ_ID of a lock that a restore has set."""
 
-_USE = 1
+_USE, _MANAGE = 1, 2
 
 
 def last_restored_id(reader: Reader) -> int | None:
@@ -34,6 +35,12 @@ def hold_order(draft: Draft, row: OpenOrder) -> None:
 def hold_vm(draft: Draft, vm: Vm) -> None:
     """Lock a VM. Unlike other locks, this also stops what the zone does to it by itself."""
     vm.lock = Lock(_USE, ONEADMIN, draft.call.now, _BY_RESTORE)
+
+
+def hold_image(draft: Draft, image: Image) -> None:
+    """Keep an image from being deleted or changed, and a persistent one from being used."""
+    if image.lock is None or image.persistent or image.lock.level > _MANAGE:
+        image.lock = Lock(_USE if image.persistent else _MANAGE, ONEADMIN, draft.call.now)
 
 
 def reason(call: Call, row: OpenOrder) -> str:

@@ -11,15 +11,18 @@ from oned.model.tables.entry import Reader, Statement
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder
 from oned.model.vm_states import State
+from oned.resources.datastores import Datastore
 from oned.resources.fencing import phases
 from oned.resources.hosts import fences
 from oned.resources.hosts.model import Host
+from oned.resources.hosts.records import LEFTOVERS
 from oned.resources.images import Image
 from oned.resources.restores import holds, reservations
 from oned.resources.restores.future import Footprint, Future
 from oned.resources.vms import lifecycle, transitions
-from oned.resources.vms.lifecycle.run import RETIRE, OpenOperation
-from oned.resources.vms.lifecycle.store import OPERATIONS
+from oned.resources.vms.lifecycle import store
+from oned.resources.vms.lifecycle.declaration import is_idle
+from oned.resources.vms.lifecycle.run import INTERPOSED, RETIRE
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules import running
 from oned.resources.vms.schedules.model import SCHEDULES
@@ -41,7 +44,8 @@ class Findings:
         moved: VMs that went to another host or datastore, as they are there.
         ended: VMs that were terminated, as the restored zone has them.
         held: VMs whose open operation does not continue.
-        locked: VMs that were being removed from a former host, and of which no more is known.
+        locked: VMs that a host would have to stop, where they may run legitimately by now.
+        images: those that unknown VMs write to, or may read from.
         skipped: VMs with scheduled actions that were overdue.
     """
 
@@ -51,6 +55,7 @@ class Findings:
     ended: list[Footprint] = field(default_factory=list)
     held: list[int] = field(default_factory=list)
     locked: list[int] = field(default_factory=list)
+    images: list[int] = field(default_factory=list)
     skipped: list[int] = field(default_factory=list)
 
 
@@ -61,9 +66,10 @@ def take(draft: Draft, future: Future) -> Findings:
     # An imported zone has done nothing on its hosts yet.
     if draft.call.has(Level.VMS) and activation.phase(reader) is activation.Phase.ACTIVE:
         _compare_vms(draft, future, found)
+        _lock_images(draft, found)
         _hold_orders(draft, future, found)
         _skip_overdue(draft, found)
-        _doubt_fences(draft)
+        _doubt_fences(draft, found)
         found.has_hosts = bool(found.unknown or _ids(reader, Host.KIND.table))
     if found.has_hosts:
         for table in (Vm.KIND.table, Image.KIND.table):
@@ -99,6 +105,15 @@ def _compare_vms(draft: Draft, future: Future, found: Findings) -> None:
             reservations.hold_port(draft, later.host_id, later.port, oid, ended)
 
 
+def _lock_images(draft: Draft, found: Findings) -> None:
+    for oid in sorted({oid for vm in found.unknown for oid in vm.images}):
+        if (image := Image.load(draft.call.reader, oid)) is not None:
+            has_clones = draft.call.view(Datastore, image.datastore_id).backend.is_central
+            if image.persistent or has_clones:
+                holds.hold_image(draft, draft.update(image))
+                found.images.append(oid)
+
+
 def _lock(draft: Draft, oid: int, reason: str) -> None:
     """Starting it where the zone believes it to be could run it twice."""
     vm = draft.edit(Vm, oid)
@@ -109,32 +124,33 @@ def _lock(draft: Draft, oid: int, reason: str) -> None:
     transitions.explain(draft, vm, "ERROR", message)
 
 
-def _is_harmless(operation: OpenOperation | None) -> bool:
-    """A first boot destroys nothing, however much has happened since."""
-    return operation is not None and operation.kind == "deploy"
-
-
 def _hold_orders(draft: Draft, future: Future, found: Findings) -> None:
     """The next step of an operation that ended long ago could stop a guest or delete its disks.
 
     Other orders are safe: an image's operation has one step, whose result the host's journal
     repeats, and an order to power a host off expires.
     """
-    held = set()
-    for stored in orders.ROWS.find(draft.call.reader):
-        row = OpenOrder.parse(stored.body)
+    reader, held = draft.call.reader, set()
+    leaving = {each.vm for each in LEFTOVERS.find(reader)}
+    for row in (OpenOrder.parse(each.body) for each in orders.ROWS.find(reader)):
         if row.kind != Vm.KIND.root or row.oid in future.ended:
             continue
-        operation = OPERATIONS.get(draft.call.reader, row.oid)
         if row.purpose == RETIRE:
-            # It cleans up a host that the VM has left, and to which it may have returned.
-            if row.oid not in future.vms:
-                _lock(draft, row.oid, f"it was being removed from {row.target.host}")
-                found.locked.append(row.oid)
-        elif row.order["work"]["action"] != "inspect" and not _is_harmless(operation):
+            leaving.add(row.oid)
+        elif row.purpose == INTERPOSED or not _is_harmless(draft, row.oid):
             holds.hold_order(draft, row)
             held.add(row.oid)
     found.held = sorted(held)
+    # A former host is still to be cleaned up, and the VM may have returned there.
+    for oid in sorted(leaving & _live(reader) - future.vms.keys() - future.ended):
+        _lock(draft, oid, "it was being removed from a former host")
+        found.locked.append(oid)
+
+
+def _is_harmless(draft: Draft, oid: int) -> bool:
+    """A first boot destroys nothing. Nor does a hidden operation, such as an inspection."""
+    run = store.load(draft, draft.call.view(Vm, oid))
+    return is_idle(run) or run.current.kind == "deploy"
 
 
 def _skip_overdue(draft: Draft, found: Findings) -> None:
@@ -147,11 +163,14 @@ def _skip_overdue(draft: Draft, found: Findings) -> None:
     found.skipped = sorted({action.vm for action in overdue})
 
 
-def _doubt_fences(draft: Draft) -> None:
+def _doubt_fences(draft: Draft, found: Findings) -> None:
     """A host that was off may run guests again."""
     for row in fences.FENCES.find(draft.call.reader):
         fence = fences.parse(row.body)
         phases.begin_return(draft, draft.call.view(Host, fence.host_id), fence)
+        for oid in fence.disconnected:  # they would be restarted, perhaps a second time
+            _lock(draft, oid, f"its host {fence.hostname} was on Ceph's blocklist")
+            found.locked.append(oid)
         fences.save(draft, fence)
 
 

@@ -7,7 +7,9 @@ any moment by killing the process. The process ends with its input, and so with 
 from __future__ import annotations
 
 import os
+import signal
 import sys
+from contextlib import suppress
 from pathlib import Path
 
 import msgspec
@@ -18,6 +20,8 @@ from oned.storage.archive import upkeep
 from oned.storage.archive.appending import Appender, Progress
 from oned.storage.archive.catalog import Name
 from oned.storage.export import NICE
+
+_ERROR_CHARACTERS = 500
 
 
 class Setup(msgspec.Struct):
@@ -48,7 +52,11 @@ class Reply(msgspec.Struct):
 
 def main() -> None:
     """Do jobs until stdin ends."""
-    setup = msgspec.json.decode(sys.stdin.buffer.readline(), type=Setup)
+    for number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, signal.SIG_IGN)  # a stopping server has one more job for it
+    if not (first := sys.stdin.buffer.readline()):
+        return
+    setup = msgspec.json.decode(first, type=Setup)
     database, scratch, appender = Path(setup.database), Path(setup.scratch), None
     jobs: msgspec.json.Decoder[Append | KeepUp] = msgspec.json.Decoder(Append | KeepUp)
     for job in map(jobs.decode, sys.stdin.buffer):
@@ -61,9 +69,9 @@ def main() -> None:
                 os.nice(NICE)
                 upkeep.keep_up(database, setup.settings, name, scratch)
         except (StorageError, OSError) as error:
-            appender, reply.error = None, str(error)
-        sys.stdout.buffer.write(msgspec.json.encode(reply) + b"\n")
-        sys.stdout.buffer.flush()
+            appender, reply.error = None, str(error)[:_ERROR_CHARACTERS]
+        with suppress(BrokenPipeError):  # the server was killed
+            os.write(sys.stdout.fileno(), msgspec.json.encode(reply) + b"\n")
 
 
 if __name__ == "__main__":

@@ -104,17 +104,16 @@ def _window(history: History, run: Run) -> dict[str, Any]:
     }
 
 
-def describe(outcome: Outcome) -> None:
-    """Print where a restore ended, and how the hosts differ from it."""
+def describe(outcome: Outcome) -> Iterator[str]:
+    """Say where a restore ended, and how the hosts differ from it."""
     for warning in outcome.warnings:
-        echo(f"Warning: {warning}", err=True)
+        yield f"Warning: {warning}"
     if outcome.history:
-        echo(f"Replayed history {outcome.history} to entry {outcome.index}.")
+        yield f"Replayed history {outcome.history} to entry {outcome.index}."
     if outcome.time_us:
-        echo(f"The last change that was restored is from {moments.show(outcome.time_us)}.")
+        yield f"The last change that was restored is from {moments.show(outcome.time_us)}."
     if outcome.findings.has_hosts:
-        for line in _findings(outcome.findings):
-            echo(line)
+        yield from _findings(outcome.findings)
 
 
 def _findings(found: Findings) -> Iterator[str]:
@@ -130,7 +129,8 @@ def _findings(found: Findings) -> Iterator[str]:
     yield from _vms("These VMs were terminated later, and their disks are gone:", found.ended)
     for heading, ids in (
         ("The operations of these VMs were under way, and wait for 'onevm recover'", found.held),
-        ("These VMs were being removed from a former host, and are locked", found.locked),
+        ("These VMs were leaving a host or had a fenced one, and are locked", found.locked),
+        ("These images are locked, because unknown VMs depend on them", found.images),
         ("Overdue scheduled actions of these VMs are skipped", found.skipped),
     ):
         if ids:

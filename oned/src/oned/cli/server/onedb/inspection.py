@@ -18,8 +18,9 @@ from oned.cli.server.onedb.group import (
 from oned.cli.terminal import echo
 from oned.constants import OPENNEBULA_VERSION
 from oned.errors import StorageError
-from oned.model.tables.entry import Value, decode
+from oned.model.tables.entry import Value, decode, stamp_of
 from oned.storage import levels
+from oned.storage.archive import moments
 from oned.storage.inspection import read_only
 from oned.storage.literals import literal, written_out
 from oned.storage.reading import logged
@@ -107,11 +108,14 @@ def show_log(
 ) -> None:
     """Print the replicated log as SQL. The server may be running.
 
-    Each entry begins with its index, its term and whether this server has applied it.
+    Each entry begins with its index, its term and whether this server has applied it. In a zone
+    that archives its log, the time of the change follows.
     """
     place = database_path(database, config_path)
     for entry, is_applied in logged(place, first, last):
         said = "applied" if is_applied else "not applied"
+        if stamp := stamp_of(entry.data):
+            said += f", {moments.show(stamp.time_us)}"
         echo(f"-- {entry.index}, term {entry.term}, {said}")
         if entry.configuration is not None:
             members = ", ".join(member.name for member in entry.configuration.members)

@@ -33,9 +33,13 @@ from oned.errors import ConfigError, StorageError
 from oned.model.tables.entry import Change
 from oned.server import forced_bootstrap, restoring
 from oned.server.forced_bootstrap import Task
+from oned.storage import backup
 from oned.storage.archive import targets
 from oned.storage.snapshot import Header
 from oned.storage.store import Store
+
+REPORT = "restore-report.txt"
+"""On Kubernetes, the output of ``prepare`` is lost with its pod."""
 
 
 @onedb.command("prepare")
@@ -53,7 +57,8 @@ def prepare(config_path: Path, *, preview: bool, **target: Any) -> None:
     to one.db.replaced-<id>. Each id is carried out once, and again if it was interrupted.
 
     The source is an archive of the log if the JSON has "time", "index" or "latest": true, and
-    perhaps "history". The options of the same names replace them.
+    perhaps "history". The options of the same names replace them. What a restore prints about VMs
+    is also kept in restore-report.txt, beside the database.
     """
     config, environment = settings(config_path)
     asked = forced_bootstrap.parse(forced_bootstrap.requested(os.environ))
@@ -67,9 +72,11 @@ def prepare(config_path: Path, *, preview: bool, **target: Any) -> None:
         echo(json.dumps(asdict(found) if found else None))
         return
     try:
-        done = forced_bootstrap.prepare(asked, config, environment, describe)
+        done = forced_bootstrap.prepare(
+            asked, config, environment, partial(_report, environment.var / REPORT)
+        )
     finally:
-        for name in ("one.db", forced_bootstrap.NOTE):
+        for name in ("one.db", forced_bootstrap.NOTE, REPORT):
             private.give_back(environment.var / name)
     said = {
         Task.NOTHING: "Nothing to prepare.",
@@ -78,6 +85,16 @@ def prepare(config_path: Path, *, preview: bool, **target: Any) -> None:
         Task.MAKE_WAY: "This server starts with an empty database.",
     }
     echo(said[done])
+
+
+def _report(path: Path, outcome: restoring.Outcome) -> None:
+    lines = list(describe(outcome))
+    for line in lines:
+        echo(line)
+    if lines:
+        backup.write_whole(path, "".join(f"{line}\n" for line in lines).encode())
+    else:
+        path.unlink(missing_ok=True)
 
 
 @onedb.command("restore")
@@ -148,7 +165,8 @@ def restore_backup(
             )
         finally:
             private.give_back(new)
-    describe(outcome)
+    for line in describe(outcome):
+        echo(line)
     echo(f"{place} {'would be ' * dry_run}restored up to entry {outcome.index}.")
     if dry_run:
         return
