@@ -140,7 +140,7 @@ SLOW = (
             "tests/cloud/test_pinning.py",
             "tests/cloud/test_storage_contract.py::*[real-",
             "tests/cloud/test_uploads.py",
-            *_files("tests/cloud", "reconfiguration restore undeploy"),
+            *_files("tests/cloud", "reconfiguration restored_zone undeploy"),
             "oned/tests/processes/test_upgrade_with_guests.py",
         ),
         needs=("host lab", "Debian guest"),

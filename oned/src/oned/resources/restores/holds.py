@@ -12,7 +12,7 @@ from oned.model.tables.orders import OpenOrder
 from oned.resources.images import Image
 from oned.resources.vms.model import Vm
 
-RESTORED = "ONED_RESTORED"
+RESTORED = "RESTORED"
 """The row that a restored zone has, with its last VM ID at that time."""
 
 _BY_RESTORE = -2
@@ -60,4 +60,4 @@ def reason(call: Call, row: OpenOrder) -> str:
 
 
 def _name(row: OpenOrder) -> str:
-    return f"ONED_HELD_ORDER_{row.order['id']}"
+    return f"RESTORE_HELD_ORDER_{row.order['id']}"
