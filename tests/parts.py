@@ -170,6 +170,12 @@ SLOW = (
         needs=("host lab", "Open vSwitch", "Debian guest"),
         workers_per_cpu=1,
     ),
+    Part(
+        "marketplaces",
+        ("tests/cloud/test_marketplaces.py",),
+        needs=("host lab", "S3 server"),
+        workers_per_cpu=1,
+    ),
     Part("clients", ("tests/clients/",), needs=("network tools", "Ansible"), workers_per_cpu=1),
     Part("bare-metal", ("tests/hosts/",), needs=("network tools", "MariaDB", "Debian machines")),
     Part("apiserver", ("tests/apiserver/",), needs=("Helm", "API server", "cert-manager")),

@@ -25,7 +25,7 @@ WAIT_SECONDS = 120
 POLL_SECONDS = 0.2
 HOST_MONITORED, IMAGE_READY = "2", "1"
 RECOVER = {"failure": 0, "success": 1, "retry": 2, "delete": 3, "recreate": 4}
-_FILTERS = {"host": (), "datastore": (), "vm": (-2, -1, -1, -1)}
+_FILTERS = {"host": (), "datastore": (), "market": (), "vm": (-2, -1, -1, -1)}
 
 
 def settle(problem: Callable[[], object], seconds: float = WAIT_SECONDS) -> None:

@@ -11,6 +11,7 @@ RESOURCES = {
     "datastore": ("DATASTORE", (), "DS_MAD=dummy TM_MAD=dummy", -1),
     "document": ("DOCUMENT", (*ALL, 7), "BODY=text", 7),
     "hook": ("HOOK", ALL, "TYPE=api CALL=one.user.allocate COMMAND=notify"),
+    "market": ("MARKETPLACE", (), "MARKET_MAD=http BASE_URL=http://127.0.0.1 PUBLIC_DIR=/srv"),
     "secgroup": ("SECURITY_GROUP", ALL, "RULE=[PROTOCOL=TCP,RULE_TYPE=inbound,RANGE=22]"),
     "template": ("VMTEMPLATE", ALL, "CPU=1 MEMORY=64"),
     "vdc": ("VDC", (), "DESCRIPTION=text"),

@@ -11,6 +11,7 @@ from lab.cloudlab.servers import Servers
 from lab.hostlab import guests
 from lab.hostlab.ceph import CAPABILITIES, Ceph
 from oned.model.vm_states import State
+from tests.cloud import markets
 from tests.cloud.ceph_cloud import Pool
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
@@ -102,3 +103,15 @@ def test_the_key_may_be_anywhere(cloud: Cloud, ceph: Ceph, tiny_image: str) -> N
     for each in cloud.lab.hosts:
         pool.wait_for_boots(cloud.deploy(template, each), 1)
     assert "mine" in host.virsh("secret-list")
+
+
+def test_an_rbd_image_is_published_and_exported(cloud: Cloud, zone: Servers, ceph: Ceph) -> None:
+    pool, web = Pool(cloud, ceph), cloud.lab.hosts[1]
+    market = cloud.ensure("market", "web", markets.serve(web, web.address))
+    image = pool.image("data", "TYPE=DATABLOCK SIZE=8 FS=ext4")
+    with markets.leader_killed(cloud, zone, "marketplaceapp", "publish", Moment.DURING) as created:
+        created.append(app := cloud.ensure("marketapp", "data", f"ORIGIN_ID={image}", market))
+    markets.wait(cloud, "marketapp", app)
+    copy = pool.image("copy", f"FROM_APP={app}")
+    assert ceph.read_byte(f"one/one-{copy}", 1080) == 0x53, "the magic number of ext4"
+    pool.delete(image, copy)

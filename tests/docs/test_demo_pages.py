@@ -21,6 +21,7 @@ PAGES = {
     if (blocks := BLOCK.findall(path.read_text()))
 }
 EXPECTED = {
+    "marketplaces": r"IMAGE\n +ID: ",
     "quick-start": r"first +runn",
     "users-and-quotas": r"ann +shop +shop-1",
     "virtual-machines": r"web-1 +poff",

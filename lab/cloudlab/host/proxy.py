@@ -26,6 +26,8 @@ def effect_of(work: dict[str, Any]) -> str:
     match work["action"]:
         case "import" | "remove":
             return str(work["path"])
+        case "publish" | "unpublish":
+            return str(work["file"]["path"])
         case "create":
             return f"{work['directory']}/{work['disk']['name']}"
         case "prepare" | "receive":

@@ -61,7 +61,7 @@ def store_unchecked(zone, noun, text):
         ("image", "PERSISTANT=YES", "Did you mean PERSISTENT"),
         ("image", "PERSISTENT=true", "oneimage persistent 0"),
         ("image", "TYPE=cdrom", "oneimage chtype 0"),
-        ("image", "FROM_APP=0", "not supported"),
+        ("image", "FROM_APP=alpine", "must be an integer"),
         ("datastore", "LIMIT_GB=5", "Did you mean LIMIT_MB"),
         ("datastore", "SAFE_ADDRESSES=localhost", "SAFE_ADDRESSES must be"),
         ("host", "RESERVED_CPU=0.5", "100 is one core"),

@@ -56,7 +56,7 @@ FOLLOWED = frozenset(
         _VMS,
         PROGRESS.name,
         MARKS.name,
-        markets.TABLE,
+        *markets.TABLES,
         planner.TABLE,
         FENCES.name,
         RUNNING.name,
@@ -140,8 +140,8 @@ class _Leadership:
                 self._follow_fence(str(fence["body"]), exists=bool(after))
         elif change.table == planner.TABLE:
             self._planner.follow(int(change.key or 0))
-        elif change.table == markets.TABLE:
-            self._markets.follow(int(change.key or 0))
+        elif change.table in markets.TABLES:
+            self._markets.row_changed(change)
         elif change.table == MARKS.name:
             self._rescheduler.marks_changed()
         elif change.table == PROGRESS.name:

@@ -17,12 +17,13 @@ from oned.model.access.callers import SERVER
 from oned.model.calls.failures import Failure
 from oned.model.pools.objects import NO_OID
 from oned.model.tables.orders import SSH, Target
+from oned.model.tables.row_changes import RowChange
 from oned.net.fetching import FetchError, fetch
 from oned.resources.markets import attributes, keys, listing, monitoring
-from oned.resources.markets.model import HTTP, ONE, Marketplace
+from oned.resources.markets.model import HTTP, ONE, App, AppState, Marketplace
 from oned.transactions.changes import Changes
 
-TABLE = Marketplace.KIND.table
+TABLES = _MARKETS, _APPS = Marketplace.KIND.table, App.KIND.table
 
 REQUEST_SECONDS = 60.0
 
@@ -49,10 +50,19 @@ class Markets:
         self._watched: dict[int, monitoring.Settings] = {}
 
     def load(self) -> None:
-        for (oid,) in self._changes.services.database.reader.rows(f"SELECT oid FROM {TABLE}"):  # noqa: S608
-            self.follow(int(oid or 0))
+        for (oid,) in self._changes.services.database.reader.rows(f"SELECT oid FROM {_MARKETS}"):  # noqa: S608
+            self._follow(int(oid or 0))
 
-    def follow(self, oid: int) -> None:
+    def row_changed(self, change: RowChange) -> None:
+        """Measure a marketplace again when it has gained or lost a file."""
+        if change.table == _MARKETS:
+            self._follow(int(change.key or 0))
+        elif change.before:
+            app = App.parse(str(change.before["body"]))
+            if app.state == AppState.LOCKED and app.market_id in self._watched:
+                self._start(app.market_id)
+
+    def _follow(self, oid: int) -> None:
         """A marketplace was written or deleted. It is asked at once if its settings are new."""
         settings = monitoring.settings(self._load(oid))
         if settings is None:
@@ -60,7 +70,10 @@ class Markets:
             self._tasks.cancel(("marketplace", oid))
         elif self._watched.get(oid) != settings:
             self._watched[oid] = settings
-            self._tasks.start(("marketplace", oid), partial(self._watch, oid))
+            self._start(oid)
+
+    def _start(self, oid: int) -> None:
+        self._tasks.start(("marketplace", oid), partial(self._watch, oid))
 
     def _load(self, oid: int) -> Marketplace | None:
         return Marketplace.load(self._changes.services.database.reader, oid)
@@ -99,7 +112,8 @@ class Markets:
                 await self._changes.decide(monitoring.forget, market, oids)
         skipped = list(listed.skipped)
         for apps in _batches([(ids.get(key, NO_OID), app) for key, app in listed.apps.items()]):
-            skipped += await self._changes.decide(monitoring.take, market, apps)
+            await self._changes.decide(monitoring.take, market, apps)
+            skipped += self._changes.read(monitoring.left_out, market, apps)
             await asyncio.sleep(0)
         return skipped
 

@@ -60,7 +60,7 @@ async def _follow(session: aiohttp.ClientSession, url: URL, bytes_max: int) -> t
                 return response.status, await _read(response, bytes_max)
         following = url.join(URL(location))
         secured = URL.build(scheme="https", host=url.host or "")
-        if following.origin() not in (url.origin(), secured):
+        if not following.host or following.origin() not in (url.origin(), secured):
             raise FetchError("the site redirects to another one. Put that into ENDPOINT")
         url = following
     raise FetchError(f"the site redirects more than {_REDIRECTS_MAX} times")

@@ -87,6 +87,7 @@ class Section(NamedTuple):
         padding: width of the facts' values. It is OpenNebula's, since scripts compare them.
         hidden: attributes of the template that only ``--all`` shows.
         flag: the section is shown only with this option.
+        text: free text, which follows the rest.
     """
 
     title: str
@@ -106,6 +107,7 @@ class Section(NamedTuple):
     flag: Flag | None = None
     keeps_header: bool = True
     when: Callable[[_Element], bool] | None = None
+    text: Value | None = None
 
 
 def id_list(title: str, path: str) -> Section:

@@ -85,6 +85,8 @@ def _print_content(section: Section, subject: _Element, rows: list[_Element]) ->
         echo("\n" * bool(section.facts) + Table(section.columns).render(rows))
     if section.template:
         echo(shown_as_template(subject, section.template, section.hidden))
+    if section.text:
+        echo(section.text(subject).rstrip("\n"))
 
 
 def _print_vms(session: Session, rows: list[_Element]) -> None:

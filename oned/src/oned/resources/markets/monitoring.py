@@ -19,6 +19,8 @@ _S3_TOTAL_MB = 1 << 20
 _SKIPPED_SHOWN = 5
 
 Settings = tuple[str, ...]
+Listed = Sequence[tuple[int, App]]
+"""Apps of a site's list, each with the id that it has in the zone, or ``NO_OID``."""
 
 
 def settings(market: Marketplace | None) -> Settings | None:
@@ -57,33 +59,36 @@ def import_ids(call: Call, oids: Sequence[int]) -> dict[int, str]:
     return {app.oid: app.template.get(IMPORT_ID) for app in App.load_all(call.reader, oids)}
 
 
-def take(call: Call, asked: Marketplace, listed: Sequence[tuple[int, App]]) -> list[str]:
-    """Add or refresh apps. Each comes with the id that it has in the zone, or ``NO_OID``.
-
-    Returns:
-        A line for each app that cannot be added.
-    """
-    if _unchanged(call, asked) is None:
-        return []
-    draft, skipped, added = Draft(call), [], set[str]()
+def take(call: Call, asked: Marketplace, listed: Listed) -> None:
+    """Add or refresh apps. ``left_out`` then explains those that could not be added."""
+    if (market := _unchanged(call, asked)) is None:
+        return
+    draft, added = Draft(call), set[str]()
     for oid, app in listed:
         if oid != NO_OID:
             _refresh(draft, App.load(call.reader, oid), app)
-        elif (
-            app.name in added
-            or objects.named(call.reader, App.KIND, app.name, ONEADMIN) is not None
-        ):
-            skipped.append(f"{app.name}: another app has this name")
-        elif len(call.view(Marketplace, asked.oid).marketplaceapps) + len(added) >= APPS_MAX:
-            skipped.append(f"{app.name}: a marketplace has {APPS_MAX} apps at most")
-        else:
-            market = draft.edit(Marketplace, asked.oid)
-            new = replace(app, market_id=market.oid, market=market.name, zone_id=call.zone_id)
-            market.marketplaceapps.add(draft.insert(new).oid)
-            added.add(app.name)
+        elif app.name not in added and _named(call, app) is None:
+            if len(market.marketplaceapps) < APPS_MAX:
+                new = replace(app, market_id=market.oid, market=market.name, zone_id=call.zone_id)
+                draft.update(market).marketplaceapps.add(draft.insert(new).oid)
+                added.add(app.name)
     if draft.changes():
         draft.commit()
-    return skipped
+
+
+def left_out(call: Call, asked: Marketplace, listed: Listed) -> list[str]:
+    lines = []
+    for app in (app for oid, app in listed if oid == NO_OID):
+        if (found := _named(call, app)) is None:
+            lines.append(f"{app.name}: a marketplace has {APPS_MAX} apps at most")
+        elif (found.market_id, found.source) != (asked.oid, app.source):
+            lines.append(f"{app.name}: app {found.oid} has this name")
+    return lines
+
+
+def _named(call: Call, app: App) -> App | None:
+    oid = objects.named(call.reader, App.KIND, app.name, ONEADMIN)
+    return None if oid is None else App.load(call.reader, oid)
 
 
 def _refresh(draft: Draft, stored: App | None, listed: App) -> None:

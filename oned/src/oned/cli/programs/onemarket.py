@@ -1,0 +1,79 @@
+"""``onemarket``."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from oned.cli.declare import ownership
+from oned.cli.declare.parameters import TemplateFile
+from oned.cli.declare.program import (
+    DELETE,
+    DISABLE,
+    ENABLE,
+    RENAME,
+    UPDATE,
+    Column,
+    Program,
+    Section,
+    amount,
+    create,
+    id_list,
+    identity,
+    name,
+)
+from oned.cli.declare.values import count, number, numbered, size, text
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+
+def _available(market: _Element) -> str:
+    total = number(market, "TOTAL_MB")
+    return f"{number(market, 'FREE_MB') / total:.0%}" if total else "-"
+
+
+PROGRAM = Program(
+    noun="market",
+    plural="marketplaces",
+    root="MARKETPLACE",
+    columns=(
+        identity(),
+        ownership.USER._replace(extra=True),
+        ownership.GROUP._replace(extra=True),
+        name(),
+        amount("SIZE", "Capacity", "TOTAL_MB", "M")._replace(size=10),
+        Column("AVAIL", "Free space, in percent", 10, _available, left=True),
+        Column("APPS", "Number of apps", 6, count("MARKETPLACEAPPS/ID")),
+        Column("MAD", "Driver", 7, text("MARKET_MAD"), left=True),
+        Column("ZONE", "Its zone", 4, text("ZONE_ID")),
+        Column("STAT", "State", 4, numbered("STATE", "on off"), left=True),
+    ),
+    sections=(
+        Section(
+            "MARKETPLACE {ID} INFORMATION",
+            (
+                *ownership.FACTS,
+                ("STATE", numbered("STATE", "ENABLED DISABLED")),
+                ("MARKET_MAD", text("MARKET_MAD")),
+            ),
+            15,
+        ),
+        Section(
+            "MARKETPLACE CAPACITY",
+            tuple((f"{kind}:", size(f"{kind}_MB", "M")) for kind in ("TOTAL", "FREE", "USED")),
+            15,
+        ),
+        ownership.permissions(),
+        Section("MARKETPLACE TEMPLATE", template="TEMPLATE"),
+        id_list("MARKETAPPS", "MARKETPLACEAPPS/ID"),
+    ),
+    commands=(
+        create(TemplateFile()),
+        DELETE,
+        UPDATE,
+        RENAME,
+        ENABLE,
+        DISABLE,
+        *ownership.COMMANDS,
+    ),
+)

@@ -1,0 +1,118 @@
+"""``onemarketapp``; ``export``, ``download`` and the imports are in ``commands``."""
+
+from __future__ import annotations
+
+import base64
+import time
+from typing import TYPE_CHECKING
+
+from oned.cli.declare import ownership
+from oned.cli.declare.parameters import NAME, Given, Option, TemplateFile, attributes, template_text
+from oned.cli.declare.program import (
+    DELETE,
+    DISABLE,
+    ENABLE,
+    RENAME,
+    UPDATE,
+    Column,
+    Program,
+    Section,
+    amount,
+    create,
+    identity,
+    name,
+)
+from oned.cli.declare.values import local_time, number, numbered, size, text
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+STATE = numbered("STATE", "ini rdy lck err dis")
+TYPE = numbered("TYPE", "UNKNOWN IMAGE VMTEMPLATE SERVICE_TEMPLATE")
+
+_PARTS = (
+    NAME,
+    Option("", "--description", "text", "What it is for"),
+    Option("", "--image", "id|name", "The image to publish", of="image"),
+)
+_MARKET = Option("-m", "--marketplace", "id|name", "Its marketplace", of="market", default=None)
+
+
+def decoded(app: _Element, path: str) -> str:
+    """A template that an app has in base64; empty if it has none or a damaged one."""
+    try:
+        return base64.b64decode(app.findtext(path) or "").decode(errors="replace")
+    except ValueError:
+        return ""
+
+
+def _compose(given: Given) -> str:
+    values = attributes(given, NAME="--name", DESCRIPTION="--description", ORIGIN_ID="--image")
+    return template_text(*values.items(), ("TYPE", "IMAGE"))
+
+
+def _date(app: _Element) -> str:
+    return time.strftime("%m/%d/%y", time.localtime(number(app, "REGTIME")))
+
+
+PROGRAM = Program(
+    noun="marketapp",
+    plural="marketplace apps",
+    root="MARKETPLACEAPP",
+    pool_parameters=ownership.POOL_PARAMETERS,
+    columns=(
+        identity(),
+        ownership.USER._replace(extra=True),
+        ownership.GROUP._replace(extra=True),
+        name(20),
+        Column("VERSION", "Version", 10, text("VERSION")),
+        amount("SIZE", "Size", "SIZE", "M")._replace(size=5),
+        Column("ARCH", "Architecture", 7, text("TEMPLATE/ARCHITECTURE")),
+        Column("HYPERVISOR", "Hypervisor", 10, text("TEMPLATE/HYPERVISOR"), left=True),
+        Column("STAT", "State", 4, STATE),
+        Column("TYPE", "Type", 4, numbered("TYPE", "unk img tpl srv")),
+        Column("REGTIME", "When it was created", 8, _date),
+        Column("MARKET", "Its marketplace", 10, text("MARKETPLACE"), left=True),
+        Column("ZONE", "Its zone", 4, text("ZONE_ID")),
+    ),
+    sections=(
+        Section(
+            "MARKETPLACE APP {ID} INFORMATION",
+            (
+                *ownership.FACTS[:2],
+                ("TYPE", TYPE),
+                *ownership.FACTS[2:],
+                ("MARKETPLACE", text("MARKETPLACE")),
+                ("STATE", STATE),
+                ownership.LOCK_FACT,
+            ),
+            15,
+        ),
+        ownership.permissions(),
+        Section(
+            "DETAILS",
+            (
+                *((tag, text(tag)) for tag in ("SOURCE", "MD5")),
+                ("PUBLISHER", text("TEMPLATE/PUBLISHER")),
+                ("REGISTER TIME", local_time("REGTIME")),
+                *((tag, text(tag)) for tag in ("VERSION", "DESCRIPTION")),
+                ("SIZE", size("SIZE", "M")),
+                *((tag, text(tag)) for tag in ("ORIGIN_ID", "FORMAT")),
+            ),
+            15,
+        ),
+        Section("IMPORT TEMPLATE", text=lambda app: decoded(app, "APPTEMPLATE64")),
+        Section("MARKETPLACE APP TEMPLATE", template="TEMPLATE"),
+    ),
+    commands=(
+        create(TemplateFile(_PARTS, _compose), _MARKET),
+        DELETE,
+        UPDATE,
+        RENAME,
+        ENABLE,
+        DISABLE,
+        *ownership.COMMANDS,
+        *ownership.locks("MarketPlaceApp"),
+    ),
+    later=("service-template",),
+)

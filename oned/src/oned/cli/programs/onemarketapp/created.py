@@ -1,0 +1,46 @@
+"""The objects that one command creates. After an error they are deleted again."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from oned.cli.client import ApiError, ClientError
+from oned.cli.terminal import echo
+
+if TYPE_CHECKING:
+    from oned.cli.toolkit.session import Session
+
+
+class Created:
+    """A context manager."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self._objects: list[tuple[str, int]] = []
+
+    def __enter__(self) -> None:
+        return None
+
+    def __exit__(self, error: type[BaseException] | None, *_: object) -> None:
+        for noun, oid in reversed(self._objects) if error else ():
+            try:
+                self._delete(noun, oid)
+            except ClientError as refusal:
+                echo(f"The new {noun} {oid} is left over: {refusal}", err=True)
+
+    def call(self, method: str, *parameters: str | int | bool) -> int:
+        """Call a method that creates an object, and return its ID."""
+        oid = int(self._session.call(method, *parameters))
+        self._objects.append((method.split(".")[1], oid))
+        return oid
+
+    def of(self, noun: str) -> list[int]:
+        return [oid for each, oid in self._objects if each == noun]
+
+    def _delete(self, noun: str, oid: int) -> None:
+        try:
+            self._session.call(f"one.{noun}.delete", oid)
+        except ApiError:
+            if noun != "image":
+                raise
+            self._session.call("one.image.delete", oid, True)  # Administrators can cancel a copy.

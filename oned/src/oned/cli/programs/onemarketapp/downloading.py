@@ -1,0 +1,79 @@
+"""Saves the file of an app on the client's machine."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import tempfile
+import time
+import urllib.request as urllib
+from http.client import HTTPException
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from oned.agent import s3
+from oned.agent.errors import Failed
+from oned.agent.unpacking.readers import Meter
+from oned.cli.declare.values import number
+from oned.cli.programs.onemarketapp import STATE, TYPE
+from oned.cli.toolkit.resource import CommandError
+from oned.resources.markets import attributes
+from oned.template import Template
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+    from oned.cli.toolkit.session import Session
+
+_SILENCE_SECONDS = 60
+
+
+def download(session: Session, oid: int, path: str) -> None:
+    """The file is complete and verified, or absent. An existing one is never replaced."""
+    app, target = session.document("one.marketapp.info", oid), Path(path)
+    if TYPE(app) != "IMAGE" or STATE(app) != "rdy":
+        raise CommandError(f"App {oid} has no file: it must be an image, and READY.")
+    if os.path.lexists(target):
+        raise CommandError(f"{path} exists. Name a new file.")
+    url = _url(session, app)
+    given = {"md5": app.findtext("MD5"), "sha256": app.findtext("TEMPLATE/SHA256")}
+    checksums = {name: digest.lower() for name, digest in given.items() if digest}
+    try:
+        with tempfile.TemporaryDirectory(prefix=".download-", dir=target.parent) as directory:
+            _save(url, partial := Path(directory) / "app", checksums)
+            partial.rename(target)
+    except Failed as error:
+        raise CommandError(str(error)) from None
+    except OSError as error:
+        reason = error.strerror or getattr(error, "reason", type(error).__name__)
+        raise CommandError(f"Cannot download app {oid} to {path}: {reason}") from None
+    except (HTTPException, ValueError) as error:  # These may quote a signed URL.
+        raise CommandError(f"Cannot download app {oid}: {type(error).__name__}") from None
+
+
+def _save(url: str, path: Path, checksums: dict[str, str]) -> None:
+    with urllib.urlopen(url, timeout=_SILENCE_SECONDS) as response, path.open("wb") as file:  # noqa: S310
+        size, meter = response.length, Meter(response, lambda _count: None, checksums)
+        shutil.copyfileobj(meter, file)
+        meter.verify(size)
+
+
+def _url(session: Session, app: _Element) -> str:
+    source = app.findtext("SOURCE", "")
+    if source.startswith(("http://", "https://")):
+        return source
+    if not source.startswith("s3://"):
+        raise CommandError("The app's SOURCE is no HTTP or S3 URL.")
+    market, template = (
+        session.document("one.market.info", number(app, "MARKETPLACE_ID")),
+        Template(),
+    )
+    for each in market.iterfind("TEMPLATE/*"):
+        template.set(str(each.tag), each.text or "")
+    if not all(map(template.get, attributes.KEYS)):
+        raise CommandError(
+            "Only the oneadmin group has the keys to download from an s3 marketplace."
+            " To use the app here: onemarketapp export"
+        )
+    name, _, key = source.removeprefix("s3://").partition("/")
+    return s3.signed_url(attributes.bucket(template, name), "GET", key, now=time.time())
