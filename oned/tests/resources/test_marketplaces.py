@@ -15,6 +15,7 @@ from oned.resources.hooks import bodies
 from oned.resources.images import Image
 from oned.resources.markets import monitoring
 from oned.resources.markets.model import App, AppState, Marketplace
+from oned.template import Template
 
 WEB = "MARKET_MAD=http BASE_URL=http://127.0.0.1:8/apps/ PUBLIC_DIR=/srv/apps BRIDGE_LIST=web"
 S3 = (
@@ -335,3 +336,17 @@ def test_methods_between_zones_say_why_not(known, method):
     with pytest.raises(Failure, match="federation") as error:
         decided(known, ONEADMIN, f"one.{method}")
     assert error.value.code is Code.ACTION
+
+
+def test_a_template_is_read_back_and_replaced_as_terraform_does_it(zone):
+    extra = "SIGNATURE_VERSION=s3 FORCE_PATH_STYLE=YES AWS=no TOTAL_MB=0 READ_LENGTH=0 ENV=prod"
+    oid = market(zone, f"{S3} {extra}")
+
+    def read():
+        return Marketplace.parse(zone(ONEADMIN, "one.market.info", oid, False)).template
+
+    assert read() == Template.parse(f"{S3} {extra}")
+    (changed := read()).set("BUCKET", "other")
+    zone(ONEADMIN, "one.market.update", oid, parse(changed.to_text()), 0)
+    assert read() == changed
+    assert "-key" not in Marketplace.load(zone, oid).body()

@@ -6,8 +6,8 @@ import hashlib
 import hmac
 import html
 import re
-import time
 from collections.abc import Mapping
+from datetime import datetime, timezone
 from urllib.parse import quote, urlsplit
 
 from oned.agent.market_protocol import Bucket
@@ -28,7 +28,7 @@ def signed_url(
     parts = urlsplit(bucket["url"])
     host = parts.netloc.lower().removesuffix(_DEFAULT_PORTS[parts.scheme])
     path = f"{parts.path}/{quote(key)}" if key else parts.path or "/"
-    moment = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(now))
+    moment = f"{datetime.fromtimestamp(now, timezone.utc):%Y%m%dT%H%M%SZ}"
     scope = (moment[:8], bucket["region"], "s3", "aws4_request")
     fields = {
         **(query or {}),
