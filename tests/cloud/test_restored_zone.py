@@ -145,6 +145,7 @@ def test_a_guest_that_only_its_host_knows_keeps_its_address_and_port(
     )
     assert_reserved(cloud, tiny, later.vm, address, port)
     assert cloud.boots(later.vm) == [1]
+    assert "Total errors found: 0" in onedb(zone, "server-0", "fsck")
 
     cloud.lab.hosts[1].run("virsh", "destroy", f"one-{later.vm}")
     new = cloud.call("vm.allocate", f"{tiny} GRAPHICS = [TYPE = vnc, PORT = {port}]", True)

@@ -3,8 +3,12 @@
 from __future__ import annotations
 
 import functools
+import subprocess
+import sys
 import time
 import xmlrpc.client
+from datetime import UTC, datetime
+from pathlib import Path
 
 import pytest
 from mixed_zone import PRESENT, MixedZone, written_to
@@ -48,6 +52,44 @@ def test_upgrade_in_any_order_while_the_leader_is_killed(tmp_path, source_of, co
         cluster = zone.call("one.cluster.allocate", "rack")
         assert cluster == 100
         assert zone.call("one.host.allocate", "host-1", "kvm", "kvm", cluster) == 0
+
+
+@pytest.mark.parametrize("commit", [OLDER, WITH_VMS])
+def test_the_log_is_archived_while_former_releases_follow_and_lead(tmp_path, source_of, commit):
+    zone, archive = MixedZone(tmp_path / "zone"), tmp_path / "archive"
+    archive.mkdir()
+    zone.start_missing(source_of(commit))
+
+    def write(name):
+        zone.call("one.document.allocate", f"NAME={name}", 8)
+        return datetime.now(UTC)
+
+    def lead_and_archive():
+        zone.promote(new)
+        now = datetime.now(UTC).isoformat()
+        status = functools.partial(zone.status, zone.named(new))
+        zone.until(lambda: (((status() or {}).get("archive") or {}).get("until") or "") > now, "it")
+
+    with written_to(zone):
+        new, old, _ = zone.order(2)
+        with (zone.directory / new / "oned.conf").open("a") as file:
+            file.write(f'\nARCHIVE = [ LOCATION = "{archive}", INTERVAL = 1 ]\n')
+        zone.replace(new, PRESENT)
+        lead_and_archive()
+        between = write("first")
+        write("second")
+        zone.promote(old)
+        write("unstamped")
+        lead_and_archive()
+    for name, target, expected in (
+        ("early", ("--time", between.isoformat()), {"first"}),
+        ("late", ("--latest",), {"first", "second", "unstamped"}),
+    ):
+        copy = zone.directory / name / "one.db"
+        onedb = Path(sys.executable).with_name("onedb")
+        subprocess.run([onedb, "restore", archive, "-s", copy, *target], check=True)
+        names = {row[1] for row in zone.tables(name)["document_pool"]}
+        assert {each for each in names if "writer" not in each} == expected
 
 
 def test_a_zone_with_hosts_and_groups_gets_datastores(tmp_path, source_of):

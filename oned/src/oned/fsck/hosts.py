@@ -83,4 +83,6 @@ def _check_ports(content: Content, placed: list[Placement]) -> Iterator[Finding]
             expected[name] = stored[name] if is_right else str(vm)
         if counts[name] > 1:
             yield Finding(f"{_PORTS.describe(name, str(vm))} is also used by another VM")
+    # A restore reserves the ports of guests that the zone does not know.
+    expected |= {name: body for name, body in stored.items() if body.endswith(" unknown")}
     yield from content.compare(_PORTS, expected.items(), rows)

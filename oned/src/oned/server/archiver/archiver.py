@@ -127,7 +127,7 @@ class Archiver:
                 self._leading_since_us = moments.now() if leads else 0
                 due = now if leads else now + self._settings.interval_seconds
             if now >= due and (leads or self._owes()):
-                has_more = await (self._lead() if leads else self._assist())
+                has_more = await self._round(leads=leads)
                 due = now if has_more else now + self._settings.interval_seconds
             elif leads and self._list_again and not self._errors["log"]:
                 due = now  # a base has been added
@@ -140,6 +140,16 @@ class Archiver:
     def _owes(self) -> bool:
         is_usable = self._node.database == "ok" and self._node.store.state.initialised
         return is_usable and self._served != self._role()
+
+    async def _round(self, *, leads: bool) -> bool:
+        """Return whether the next round should follow at once."""
+        try:
+            return await (self._lead() if leads else self._assist())
+        except Exception as error:  # noqa: BLE001  # the root of a task: archiving must go on
+            _log.exception("archiving failed unexpectedly")
+            self._errors["log"] = repr(error)
+            await self._appender.close()
+            return False
 
     async def _assist(self) -> bool:
         role = self._role()
