@@ -162,6 +162,15 @@ SLOW = (
         workers_per_cpu=1,
     ),
     Part(
+        "moving-in",
+        (
+            *_files("tests/cloud", "going_back moving_in moving_in_ceph"),
+            "oned/tests/agent/test_adoption.py",
+        ),
+        needs=("host lab", "Ceph"),
+        workers_per_cpu=1,
+    ),
+    Part(
         "networks",
         (
             *_files("tests/cloud", "firewall routers tenant_networks vlan_kernel"),

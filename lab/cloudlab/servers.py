@@ -16,6 +16,7 @@ from lab.hostlab.lab import Lab
 from lab.zonelab.zone import Zone
 from oned.cli.client import Client
 from oned.cli.server.local_server import ssh_directory
+from oned.cli.server.local_zone import LocalZone
 from oned.net.pki.ssh import KNOWN_HOSTS, PUBLIC_KEY
 
 T = TypeVar("T")
@@ -96,13 +97,15 @@ class Servers:
 
 
 @contextmanager
-def running(directory: Path, lab: Lab) -> Iterator[Servers]:
+def running(
+    directory: Path, lab: Lab, fill: Callable[[LocalZone], None] | None = None
+) -> Iterator[Servers]:
     zone, loop = Zone(directory), asyncio.new_event_loop()
     servers = Servers(zone, loop)
     thread = threading.Thread(target=loop.run_forever, daemon=True)
     thread.start()
     try:
-        servers.run(zone.found(3))
+        servers.run(zone.found(3, fill))
         exchange_keys(directory, lab)
         yield servers
     finally:

@@ -17,6 +17,8 @@ PACKAGES = (
     "zstd",
     # to fence hosts, and for their management controllers
     *("fence-agents", "ipmitool", "openipmi"),
+    # for the rules of an OpenNebula whose guests are adopted
+    *("ipset", "iputils-ping"),
     # to read context CDs in tests
     "genisoimage",
     # to build the guests

@@ -9,7 +9,7 @@ import os
 import signal
 import sqlite3
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -74,8 +74,8 @@ class Zone:
     def processes(self) -> dict[str, int]:
         return {name: entry.pid for name, entry in self.local.entries.items()}
 
-    async def found(self, servers: int) -> None:
-        """Make a zone of so many voters.
+    async def found(self, servers: int, fill: Callable[[LocalZone], None] | None = None) -> None:
+        """Make a zone of so many voters. ``fill`` may give the first one its database.
 
         Raises:
             ServerFailed: a server did not come up.
@@ -98,6 +98,8 @@ class Zone:
                 proxy_port=port,
                 machine=self.machines.get(name),
             )
+        if fill:
+            await asyncio.to_thread(fill, self.local)
         with contextlib.redirect_stdout(io.StringIO()):
             await asyncio.to_thread(self._found)
 

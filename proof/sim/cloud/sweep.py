@@ -121,10 +121,14 @@ def sweep(name: str, chosen: Collection[str], every: int = 1) -> Swept:
     return swept
 
 
+_ADOPTION = Step("adopt", "take_over")
+"""No simulated host has OpenNebula's files. oned/tests/agent/test_adoption.py sweeps real ones."""
+
+
 def unreached(steps: Collection[Step]) -> list[Step]:
     """The declared steps that are not among these."""
     declared = (Step(name, step) for name, kind in lifecycle.KINDS.items() for step in kind.STEPS)
-    return [step for step in declared if step not in steps]
+    return [step for step in declared if step not in (*steps, _ADOPTION)]
 
 
 def _choose(words: Collection[str]) -> list[str]:

@@ -33,6 +33,11 @@ async def require(attempt: Attempt, directory: str) -> None:
         )
 
 
+async def mark(attempt: Attempt, directory: str) -> None:
+    """Record that a directory is this VM's."""
+    await files.replace(attempt.system, f"{directory}/{OWNER}", _owner(attempt))
+
+
 async def claim(attempt: Attempt, directory: str, suffix: str = "") -> None:
     """Create the VM's directory unless it exists. That of another VM is moved aside."""
     system, scratch = attempt.system, scratch_path(attempt, directory, suffix)
@@ -42,7 +47,7 @@ async def claim(attempt: Attempt, directory: str, suffix: str = "") -> None:
             return
         await system.remove(scratch)
         await system.make_directory(scratch)
-        await files.replace(system, f"{scratch}/{OWNER}", _owner(attempt))
+        await mark(attempt, scratch)
         await attempt.check()
         if await system.exists(directory):
             aside = f"{directory}.aside-{attempt.unique_name()}"

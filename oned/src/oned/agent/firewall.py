@@ -37,7 +37,7 @@ async def enforce(system: System, fence: Fence, query: Enforce) -> Result:
             return {"outcome": "cancelled"}
         if old:
             ruleset = _with_strays(system, ruleset, old["ruleset"])
-        zones = _zones(ruleset, old["zones"] if old else {})
+        zones = _zones(ruleset, old["zones"] if old else _zones_in_use(system, query))
         new = _Record(token=fence.token, serial=query["serial"], ruleset=ruleset, zones=zones)
         if new != old:
             await _write(system, new)
@@ -84,12 +84,20 @@ def _with_strays(system: System, new: Ruleset, old: Ruleset) -> Ruleset:
     return Ruleset(ports=ports, groups=groups, networks=networks)
 
 
+def _zones_in_use(system: System, query: Enforce) -> dict[str, int]:
+    """OpenNebula's guests have their connections in zone 0. In another, replies would be lost."""
+    ports = query["ruleset"]["ports"] if query.get("is_imported") else {}
+    return {
+        it["bridge"]: 0 for tap, it in ports.items() if system.facet(PACKET_FILTER).has_tap(tap)
+    }
+
+
 def _zones(ruleset: Ruleset, old: dict[str, int]) -> dict[str, int]:
     """Tenants may use the same addresses. A bridge keeps its zone, and so its connections."""
     unused = count(_FIRST_ZONE)
     taken = set(old.values())
     return {
-        bridge: old.get(bridge) or next(it for it in unused if it not in taken)
+        bridge: old[bridge] if bridge in old else next(it for it in unused if it not in taken)
         for bridge in sorted({port["bridge"] for port in ruleset["ports"].values()})
     }
 

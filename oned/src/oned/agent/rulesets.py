@@ -39,8 +39,15 @@ class Ruleset(TypedDict):
     networks: dict[str, list[list[str]]]
 
 
-class Enforce(TypedDict):
-    """Replace the host's rule set. Within a term, the highest ``serial`` wins."""
+class _EnforceOptions(TypedDict, total=False):
+    is_imported: bool
+
+
+class Enforce(_EnforceOptions):
+    """Replace the host's rule set. Within a term, the highest ``serial`` wins.
+
+    In a zone that ``is_imported``, guests may be running before the host's first rule set.
+    """
 
     query: Literal["enforce"]
     serial: int

@@ -48,6 +48,7 @@ async def save(attempt: Attempt, path: str, image: Location) -> None:
     """Give a persistent image exactly the snapshots of its disk."""
     system, disk = attempt.system, disks.local(path)
     if await system.exists(directory(path)):
+        await remove_former_name(attempt, path)
         kept = await numbers(system, disk)
         await copy(attempt, disk, image, kept)
         for number in await numbers(system, image):
@@ -55,6 +56,15 @@ async def save(attempt: Attempt, path: str, image: Location) -> None:
                 await attempt.check()
                 await system.remove(path_of(image["path"], number), image["host"])
                 await system.sync(directory(image["path"]), image["host"])
+
+
+async def remove_former_name(attempt: Attempt, path: str) -> None:
+    """Remove the link of ``oned.agent.layer_names``, so that it is not copied like a snapshot."""
+    system = attempt.system
+    for number in await numbers(system, disks.local(path)):
+        if await system.real_path(link := path_of(path, number)) == await system.real_path(path):
+            await attempt.check()
+            await system.remove(link)
 
 
 async def delete_all(attempt: Attempt, path: str) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from xml.etree import ElementTree as ET
 
 from oned.agent.errors import Failed
@@ -25,6 +26,14 @@ def describe(name: str, time: int, domain_xml: str, memory: str) -> str:
     for graphics in snapshot.iter("graphics"):
         graphics.attrib.pop("passwd", None)
     return ET.tostring(snapshot, encoding="unicode")
+
+
+def domain_of(snapshot_xml: str) -> str:
+    """Return the domain in a description that libvirt wrote; an empty one if that is lost."""
+    with suppress(Failed):
+        for domain in _parse(snapshot_xml).iterfind("domain"):
+            return ET.tostring(domain, encoding="unicode")
+    return "<domain/>"
 
 
 def creation_time(snapshot_xml: str) -> int:

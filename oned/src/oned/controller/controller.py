@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 
 from oned.agent.protocol import Query, Result, Token
-from oned.controller import firewalls, markets, network_updater, planner, retention
+from oned.controller import activator, firewalls, markets, network_updater, planner, retention
 from oned.controller.drivers.interface import Driver
 from oned.controller.fencer import Fencer, Summary
 from oned.controller.guest_commands import GuestCommands
@@ -21,7 +21,7 @@ from oned.controller.sender import Sender
 from oned.controller.tasks import Tasks
 from oned.controller.timetable import Timetable
 from oned.errors import NotLeader
-from oned.model.activation import Phase
+from oned.model.activation import SURVEY, Phase
 from oned.model.calls.migrations import PROGRESS
 from oned.model.tables import attributes, levels, orders, rows, zone_history
 from oned.model.tables.entry import Value
@@ -177,8 +177,13 @@ class Controller:
     """One for each server; its node calls ``leading``, ``following`` and ``changed``."""
 
     def __init__(
-        self, changes: Changes, drivers: Mapping[str, Driver], execute: Execute = no_commands
+        self,
+        changes: Changes,
+        drivers: Mapping[str, Driver],
+        execute: Execute = no_commands,
+        shell: activator.Shell = activator.no_shell,
     ) -> None:
+        self._shell = shell
         self._changes = changes
         self._services = changes.services
         self._drivers = drivers
@@ -235,6 +240,8 @@ class Controller:
             return
         if self._services.phase is not Phase.ACTIVE:
             Migrator(self._changes, self._tasks).resume()
+            if self._services.phase is Phase.ACTIVATING and "activation" not in self._tasks:
+                self._tasks.start("activation", partial(activator.run, self._changes))
             return
         token = Token(history=zone_history.read(reader), term=self._term)
         links = Links(self._drivers, token, self._tasks)
@@ -257,6 +264,8 @@ class Controller:
             self._are_drivers_ready = True
 
     async def _ask(self, target: Target, query: Query, uid: int) -> Result:
+        if query["query"] == SURVEY:
+            return await activator.survey(self._shell, query)
         if self._leadership is None:
             raise NotLeader("this server does not lead")
         return await self._leadership.links.ask(target, query, uid)

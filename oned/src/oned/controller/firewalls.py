@@ -12,6 +12,7 @@ from oned.agent.rulesets import Enforce
 from oned.controller.drivers.interface import Connection, Unreachable
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
+from oned.model import activation
 from oned.model.tables.row_changes import RowChange
 from oned.resources.hosts.model import Host
 from oned.resources.networks.model import Network
@@ -97,6 +98,8 @@ class Firewalls:
                 firewall.serial, firewall.sent_over = next(self._serials), None
             if firewall.sent_over is not connection:
                 query = Enforce(query="enforce", serial=firewall.serial, ruleset=wanted.ruleset)
+                if activation.read(self._changes.services.database.reader):
+                    query["is_imported"] = True
                 async with asyncio.timeout(ANSWER_SECONDS):
                     result = await connection.ask(query)
                 outcome = result["outcome"]

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, nullcontext
 from functools import partial
 
+from oned.agent.actions.adoption import may_copy
 from oned.agent.protocol import Result
 from oned.controller.drivers.interface import Unreachable
 from oned.controller.firewalls import Firewalls
@@ -104,8 +105,10 @@ class Sender:
             raise
 
     def _slot(self, row: OpenOrder) -> AbstractAsyncContextManager[None]:
-        """Only new images wait. Orders of VMs, and those that cancel a copy, never do."""
+        """Only new images and adoptions wait. Orders that cancel a copy never do."""
         work = row.order["work"]
+        if work["action"] in ("adopt-vm", "adopt-image"):
+            return self._copies.hold(row.target, (work["action"], may_copy(work)))
         if (work.get("work") or work)["action"] not in _COPIES:
             return nullcontext()
         return self._copies.hold(row.target, self._changes.read(results.copy_account, row))

@@ -15,7 +15,7 @@ from oned.resources import apps, images
 from oned.resources.fencing import jobs
 from oned.resources.hosts.fences import POWER_OFF
 from oned.resources.hosts.model import Host
-from oned.resources.images import snapshots
+from oned.resources.images import adoption, snapshots
 from oned.resources.markets import keys
 from oned.resources.markets.model import App
 from oned.resources.vms import gate_tokens
@@ -24,6 +24,10 @@ from oned.resources.vms.model import Vm
 from oned.template import Attribute, Template, Vector
 
 _FINISHERS = {Vm.KIND.root: engine.finish, Host.KIND.root: jobs.finish}
+_IMAGE_FINISHERS = {
+    **dict.fromkeys(snapshots.PURPOSES, snapshots.finish),
+    adoption.PURPOSE: adoption.finish,
+}
 
 
 def finish(call: Call, sent: OpenOrder, result: Result) -> None:
@@ -44,7 +48,7 @@ def _finish_image(draft: Draft, sent: OpenOrder, result: Result) -> None:
     stored = draft.get(orders.ROWS, orders.name(sent.kind, sent.oid))
     if stored and (row := OpenOrder.parse(stored.body)).order["id"] == sent.order["id"]:
         draft.delete(orders.ROWS, stored.name)
-        apply = snapshots.finish if row.purpose in snapshots.PURPOSES else images.finish
+        apply = _IMAGE_FINISHERS.get(row.purpose, images.finish)
         (apps.finish if row.kind == App.KIND.root else apply)(draft, row, result)
 
 

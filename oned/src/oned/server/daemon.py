@@ -381,9 +381,11 @@ def _build(config: Config, environment: Environment, store: Store) -> _Parts:
         config.path,
         config.peer.directory,
     )
-    api.changes.services.streams = SshDriver(environment.ssh_directory)
+    api.changes.services.streams = ssh = SshDriver(environment.ssh_directory)
     commands = HookExecutor(environment.var / "remotes" / "hooks", api.changes.services.streams)
-    cloud = Controller(api.changes, drivers(environment.ssh_directory, own_files), commands.execute)
+    cloud = Controller(
+        api.changes, drivers(environment.ssh_directory, own_files), commands.execute, ssh.run_script
+    )
     controller.Metrics(
         metrics.registry, cloud.ages, cloud.fencing, api.changes.outbox.backlog.values
     )

@@ -99,6 +99,17 @@ class _Cluster:
         assert self._system.disk(path).format == disk_format
         await self._fill(image, replace(self._system.disk(path), format="raw"))
 
+    async def children(self, snapshot: str) -> list[str]:
+        parent = self._open(snapshot)
+        return [name for name, it in images(self._files) if it.parent is parent]
+
+    async def flatten(self, image: str) -> None:
+        await self._system.step(f"flatten {image}")
+        self._open(image).parent = None
+
+    async def overwrite(self, image: str, snapshot: str) -> None:
+        await self._fill(image, self._read(snapshot))
+
     async def roll_back(self, snapshot: str) -> None:
         await self._fill(snapshot.partition("@")[0], self._read(snapshot))
 

@@ -7,7 +7,7 @@ from posixpath import basename
 from typing import Literal, TypedDict
 from xml.etree import ElementTree as ET
 
-from oned.agent import context, machines, network, storage, vm_files
+from oned.agent import context, layer_names, machines, network, storage, vm_files
 from oned.agent.action import Action
 from oned.agent.attempt import Attempt, clock
 from oned.agent.errors import Failed
@@ -75,7 +75,7 @@ async def _attach(attempt: Attempt, machine: Machine, xml: str) -> None:
 async def unplug(attempt: Attempt, work: Hotplug) -> Result:
     machine, next_request, refusal = work["machine"], clock(), ""
     await attempt.say(f"Waiting for the guest to release {_target(work)}")
-    while (found := _match(await _devices(attempt, machine), work["device"])) is not None:
+    while (found := await _find(attempt, await _devices(attempt, machine), work)) is not None:
         if attempt.is_overdue:
             raise Failed(
                 f"The guest did not release {_target(work)} within"
@@ -99,7 +99,7 @@ async def unplug(attempt: Attempt, work: Hotplug) -> Result:
 async def find(attempt: Attempt, work: Hotplug) -> Result:
     """Also completes the network's part of a plug or an unplug that was interrupted."""
     present = await _devices(attempt, work["machine"])
-    is_attached = _match(present, work["device"]) is not None
+    is_attached = await _find(attempt, present, work) is not None
     await (network.after if is_attached else network.clean)(attempt, work["nics"])
     if present is None:
         return {"outcome": "done", "running": False}
@@ -133,6 +133,20 @@ async def _devices(attempt: Attempt, machine: Machine) -> list[ET.Element] | Non
     return _parse(xml).findall("devices/*")
 
 
+async def _find(
+    attempt: Attempt, present: list[ET.Element] | None, work: Hotplug
+) -> ET.Element | None:
+    """A domain of OpenNebula may name an image by the link in the VM's directory."""
+    if (found := _match(present, work["device"])) is not None:
+        return found
+    image, real_path = _value(_parse(work["device"]), "source", "file"), attempt.system.real_path
+    for device in present or ():
+        link = _value(device, "source", "file")
+        if image and link and _value(device, "target", "dev") == _target(work):
+            return device if await real_path(link) == await real_path(image) else None
+    return None
+
+
 def _match(present: list[ET.Element] | None, xml: str) -> ET.Element | None:
     wanted = _identity(_parse(xml))
     return next((device for device in present or () if _identity(device) == wanted), None)
@@ -144,7 +158,8 @@ def _identity(device: ET.Element) -> tuple[str, ...]:
         return device.tag, device.get("type", ""), device.get("index", "")
     source = _value(device, "source", "file") or _value(device, "source", "name")
     mac = _value(device, "mac", "address")
-    return device.tag, _value(device, "target", "dev"), basename(source), mac.lower()
+    name = basename(layer_names.disk_of(source))
+    return device.tag, _value(device, "target", "dev"), name, mac.lower()
 
 
 def _fitted(present: list[ET.Element], xml: str) -> str:

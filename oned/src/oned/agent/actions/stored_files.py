@@ -8,13 +8,13 @@ from __future__ import annotations
 from posixpath import dirname
 from typing import Literal, TypedDict
 
-from oned.agent import directories, disks, machines, storage, trees
+from oned.agent import directories, disks, machines, snapshot_files, storage, trees
 from oned.agent.action import Action
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
 from oned.agent.migration import target
 from oned.agent.migration.protocol import Receive
-from oned.agent.protocol import Location, Machine, Result
+from oned.agent.protocol import SNAPSHOTS_SUFFIX, Location, Machine, Result
 
 
 class Reserve(TypedDict):
@@ -59,6 +59,10 @@ async def store(attempt: Attempt, work: Transfer) -> Result:
         raise Failed(f"{machine['domain']} is running, so its disks cannot be stored")
     await storage.of(attempt, machine).require()
     if stored := work["stored"]:
+        for name in await attempt.system.names(machine["directory"]):
+            if name.endswith(SNAPSHOTS_SUFFIX):
+                path = f"{machine['directory']}/{name.removesuffix(SNAPSHOTS_SUFFIX)}"
+                await snapshot_files.remove_former_name(attempt, path)
         await trees.copy_directory(attempt, disks.local(machine["directory"]), stored)
     return {"outcome": "done"}
 

@@ -49,6 +49,9 @@ class Cluster(Protocol):
     async def remove_snapshot(self, snapshot: str) -> None:
         """Its clones keep their data."""
 
+    async def children(self, snapshot: str) -> list[str]:
+        """The clones that depend on a snapshot."""
+
     # These take long. They may be cancelled, and then leave a partial image.
 
     async def copy(self, source: str, image: str) -> None:
@@ -56,6 +59,12 @@ class Cluster(Protocol):
 
     async def upload(self, path: str, disk_format: str, image: str) -> None:
         """Write a file's content into an empty image."""
+
+    async def flatten(self, image: str) -> None:
+        """Make a clone independent of its parent. A guest may be writing."""
+
+    async def overwrite(self, image: str, snapshot: str) -> None:
+        """Give an image the content and size of another image's snapshot."""
 
     async def roll_back(self, snapshot: str) -> None:
         """Give the image the snapshot's content and size."""

@@ -108,13 +108,30 @@ class _Cluster:
         await self._rbd("copy", "--no-progress", source, image, seconds=None)
 
     async def upload(self, path: str, disk_format: str, image: str) -> None:
-        options = (f"{name}={value}".replace(":", r"\:") for name, value in self._options.items())
-        convert = ("convert", "-n", "-W", "--target-is-zero", "-t", "writeback", "-O", "raw")
-        target = ":".join(("rbd", image, *options))
+        await self._convert("--target-is-zero", "-f", disk_format, path, self._for_qemu(image))
+
+    async def children(self, snapshot: str) -> list[str]:
+        found = await self._query("rbd", "children", snapshot)
+        return [f"{it['pool']}/{it['image']}" for it in found]
+
+    async def flatten(self, image: str) -> None:
+        await self._rbd("flatten", "--no-progress", image, seconds=None, tolerated="has no parent")
+
+    async def overwrite(self, image: str, snapshot: str) -> None:
+        size = (await self._query("rbd", "info", snapshot))["size"]
+        if (await self._query("rbd", "info", image))["size"] != size:
+            options = ("--no-progress", "--allow-shrink", f"--size={size}B")
+            await self._rbd("resize", *options, image, seconds=None)
+        await self._convert("-f", "raw", self._for_qemu(snapshot), self._for_qemu(image))
+
+    def _for_qemu(self, image: str) -> str:
+        words = (image, *(f"{name}={value}" for name, value in self._options.items()))
+        return ":".join(("rbd", *(word.replace(":", r"\:") for word in words)))
+
+    async def _convert(self, *arguments: str) -> None:
+        convert = ("convert", "-n", "-W", "-t", "writeback", "-O", "raw")
         try:
-            await programs.run(
-                "qemu-img", *convert, "-f", disk_format, path, target, lock=self._lock
-            )
+            await programs.run("qemu-img", *convert, *arguments, lock=self._lock)
         except ProgramFailed as error:
             raise _explained(error) from error
 

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from oned.agent.facets.checkpoints import Checkpoints
-from oned.agent.linux import files, libvirt
+from oned.agent.linux import files, libvirt, migrations
 from oned.agent.system import Lock
 
 _COMPLETE = b"LibvirtQemudSave"
 """libvirt writes this header last."""
+_DEFINITION_BYTES_MAX = 1 << 20
 
 
 class _Checkpoints:
@@ -15,16 +16,26 @@ class _Checkpoints:
         await libvirt.change("save", uuid, path, lock=lock, outlives_agent=True)
 
     async def is_complete(self, path: str) -> bool:
-        return await files.in_thread(_header, path) == _COMPLETE
+        return await files.in_thread(_header, path, len(_COMPLETE)) == _COMPLETE
 
     async def restore(self, path: str, lock: Lock) -> None:
-        await libvirt.change("restore", "--paused", path, lock=lock, outlives_agent=True)
+        command, xml = ["restore", "--paused", path], await definition(path)
+        if migrations.names_layers(xml):
+            command, xml = [*command, "--xml=/proc/self/fd/0"], migrations.relocated(xml, {}, 0)
+        await libvirt.change(*command, text=xml, lock=lock, outlives_agent=True)
 
 
 def facet() -> Checkpoints:
     return _Checkpoints()
 
 
-def _header(path: str) -> bytes:
+async def definition(path: str) -> str:
+    """Return the domain XML, which follows the header of a checkpoint; empty if there is none."""
+    head = await files.in_thread(_header, path, _DEFINITION_BYTES_MAX)
+    start = head.find(b"<domain ")
+    return head[start:].partition(b"\0")[0].decode(errors="replace") if start >= 0 else ""
+
+
+def _header(path: str, size: int) -> bytes:
     with open(path, "rb") as file:
-        return file.read(len(_COMPLETE))
+        return file.read(size)

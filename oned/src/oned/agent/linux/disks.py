@@ -7,8 +7,8 @@ import json
 import os
 import re
 import sys
-from collections.abc import Awaitable, Sequence
-from typing import BinaryIO
+from collections.abc import Sequence
+from typing import Any, BinaryIO
 
 from oned.agent import formats
 from oned.agent.errors import Failed
@@ -30,8 +30,7 @@ _DOWNLOAD = "import sys; sys.path[:] = sys.argv[1:]; from oned.agent.download im
 
 
 async def copy(source: Location, target: Location, lock: Lock) -> None:
-    pulls, pushes = await remote.is_remote(source["host"]), await remote.is_remote(target["host"])
-    if not pulls and not pushes:
+    if not (await remote.is_remote(source["host"]) or await remote.is_remote(target["host"])):
         options = ("--reflink=auto", "--sparse=always", "--no-preserve=mode", "-T", "--")
         await programs.run("cp", *options, source["path"], target["path"], lock=lock)
         return
@@ -41,23 +40,30 @@ async def copy(source: Location, target: Location, lock: Lock) -> None:
     directory, name = os.path.split(target["path"])
     name = re.sub(r"[\\&]", r"\\\g<0>", name)
     unpack = ("tar", "-xmf", "-", "-b", "256", f"--transform=s/.*/{name}/", "-C", directory)
+    await pipe(source["host"], pack, target["host"], unpack, lock)
+
+
+async def pipe(
+    source: str, pack: Sequence[str], target: str, unpack: Sequence[str], lock: Lock
+) -> None:
+    """Feed the output of a command on one host to a command on another. Either may be this one."""
+
+    async def run(host: str, command: Sequence[str], end: BinaryIO, stream: str) -> None:
+        options: dict[str, Any] = {stream: end.fileno()}
+        with end:
+            if await remote.is_remote(host):
+                await remote.run(host, *command, **options)
+            else:
+                await programs.run(*command, lock=lock, **options)
+
+    step = -1 if await remote.is_remote(target) else 1  # The far end explains an error best.
     reader, writer = os.pipe()
     with open(reader, "rb") as reading, open(writer, "wb") as writing:  # noqa: ASYNC230
-        if pulls:
-            far = _then_close(remote.run(source["host"], *pack, stdout=writer), writing)
-            near = _then_close(programs.run(*unpack, stdin=reader, lock=lock), reading)
-        else:
-            far = _then_close(remote.run(target["host"], *unpack, stdin=reader), reading)
-            near = _then_close(programs.run(*pack, stdout=writer, lock=lock), writing)
-        outcomes = await asyncio.gather(far, near, return_exceptions=True)
+        ends = [run(source, pack, writing, "stdout"), run(target, unpack, reading, "stdin")]
+        outcomes = await asyncio.gather(*ends[::step], return_exceptions=True)
     if errors := [outcome for outcome in outcomes if outcome is not None]:
         # When one end fails, so does the other. Report the cause.
         raise next((error for error in errors if _FILE_ERROR.search(str(error))), errors[0])
-
-
-async def _then_close(program: Awaitable[str], end_of_pipe: BinaryIO) -> None:
-    with end_of_pipe:
-        await program
 
 
 async def create(path: str, disk_format: str, size_mb: int, filesystem: str, lock: Lock) -> None:

@@ -13,6 +13,7 @@ from typing import Any
 from urllib.parse import quote
 from xml.etree import ElementTree as ET
 
+from oned.agent import layer_names
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.migrations import ARRIVED, Drive, Migrations, Peer, Progress, Transfer
 from oned.agent.linux import libvirt, programs, remote
@@ -84,9 +85,8 @@ class _Migrations:
         command += [f"--desturi=qemu+ssh://{host}/system?no_tty=1", f"--migrateuri=tcp://{host}"]
         if transfer.devices:
             command += ["--copy-storage-all", f"--migrate-disks={','.join(transfer.devices)}"]
-        xml = ""
-        if transfer.port:
-            xml = await _ask("dumpxml", transfer.uuid, "--migratable", "--security-info")
+        xml = await _ask("dumpxml", transfer.uuid, "--migratable", "--security-info")
+        if transfer.port or names_layers(xml):
             xml = relocated(xml, {}, transfer.port)
             command.append(f"--xml={_STDIN}")
         script = ("sh", "-c", _THEN_RENAME, "sh", transfer.marker, transfer.receipt)
@@ -144,7 +144,7 @@ class _Migrations:
             mirror, source = disk.find("mirror"), disk.find("source")
             drive = Drive("" if source is None else source.get("file", ""))
             if mirror is not None:
-                job = _numbers(await _ask("blockjob", uuid, device, "--raw"))
+                job = await block_job(uuid, device)
                 done, total = job.get("cur", 0), job.get("end", 0)
                 is_in_sync = mirror.get("ready") == "yes" and done == total
                 drive = Drive(drive.path, Progress(done, total - done, total), is_in_sync)
@@ -177,18 +177,32 @@ def facet() -> Migrations:
     return _Migrations()
 
 
+async def block_job(uuid: str, device: str) -> dict[str, int]:
+    """Return the figures of a disk's job; none if it has no job."""
+    return _numbers(await _ask("blockjob", uuid, device, "--raw"))
+
+
+def names_layers(xml: str) -> bool:
+    """Whether a domain of OpenNebula has paths that only ``relocated`` makes valid elsewhere."""
+    return ".snap/" in xml and layer_names.replace_layers(ET.fromstring(xml))  # noqa: S314
+
+
 def relocated(xml: str, directories: dict[str, str], port: int) -> str:
     """Return a domain's XML with its files in other directories, and another port unless 0."""
     domain = ET.fromstring(xml)  # noqa: S314
+    layer_names.replace_layers(domain)
+    # OpenNebula writes some paths with a double slash.
+    directories = {os.path.normpath(old): new for old, new in directories.items()}
+
+    def moved(path: str) -> str:
+        directory, name = os.path.split(path)
+        return os.path.join(directories.get(os.path.normpath(directory), directory), name)
+
     for source in domain.iterfind("devices/disk/source[@file]"):
-        directory, name = os.path.split(source.attrib["file"])
-        source.set("file", os.path.join(directories.get(directory, directory), name))
-    for variables in domain.iterfind("os/nvram"):
-        directory, name = os.path.split(variables.text or "")
-        variables.text = os.path.join(directories.get(directory, directory), name)
-    for file in (*domain.iterfind("os/kernel"), *domain.iterfind("os/initrd")):
-        directory, name = os.path.split(file.text or "")
-        file.text = os.path.join(directories.get(directory, directory), name)
+        source.set("file", moved(source.attrib["file"]))
+    for tag in ("nvram", "kernel", "initrd"):
+        for file in domain.iterfind(f"os/{tag}"):
+            file.text = moved(file.text or "")
     for graphics in domain.iterfind("devices/graphics") if port else ():
         graphics.set("port", str(port))
     return ET.tostring(domain, encoding="unicode")

@@ -49,10 +49,17 @@ def install_command(debian: str, rhel: str) -> str:
     return f"sudo dnf install {rhel}" if shutil.which("dnf") else f"sudo apt install {debian}"
 
 
+def is_installed(program: str) -> bool:
+    return _which(program) is not None
+
+
+def _which(program: str) -> str | None:
+    return shutil.which(program) or shutil.which(program, path="/usr/sbin:/sbin")
+
+
 def find(program: str) -> str:
     """Its path; or an error that says how to install it."""
-    path = shutil.which(program) or shutil.which(program, path="/usr/sbin:/sbin")
-    if path is None:
+    if (path := _which(program)) is None:
         command = install_command(*_PACKAGES.get(program, (program, program)))
         raise Failed(f"{program} is not installed. Run on the host: {command}")
     return path

@@ -41,6 +41,11 @@ async def run(host: str, *command: str, **options: Any) -> str:
         raise Failed(f"On {host}: {error}") from error
 
 
+async def run_anywhere(host: str, *command: str) -> str:
+    """As ``run``, on a host that may be this one."""
+    return await (run(host, *command) if await is_remote(host) else programs.run(*command))
+
+
 @asynccontextmanager
 async def session(host: str, *command: str) -> AsyncIterator[asyncio.subprocess.Process]:
     """Run an interactive command, with pipes for its input and output."""

@@ -3,23 +3,19 @@
 from __future__ import annotations
 
 from oned.agent.facets.trees import Trees
-from oned.agent.linux import programs, remote
+from oned.agent.linux import remote
 
 
 class _Trees:
     async def files(self, directory: str, host: str) -> list[str]:
-        found = await _run(host, "find", f"{directory}/", "-type", "f,l", "-printf", r"%P\0")
+        found = await remote.run_anywhere(
+            host, "find", f"{directory}/", "-type", "f,l", "-printf", r"%P\0"
+        )
         return sorted(filter(None, found.split("\0")))
 
     async def make_directory(self, path: str, host: str) -> None:
-        await _run(host, "sh", "-c", '[ -d "$0" ] || mkdir -m 711 -- "$0"', path)
+        await remote.run_anywhere(host, "sh", "-c", '[ -d "$0" ] || mkdir -m 711 -- "$0"', path)
 
 
 def facet() -> Trees:
     return _Trees()
-
-
-async def _run(host: str, *command: str) -> str:
-    if await remote.is_remote(host):
-        return await remote.run(host, *command)
-    return await programs.run(*command)

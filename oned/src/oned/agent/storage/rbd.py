@@ -6,7 +6,7 @@ Each is filled under a temporary name, marked with its owner's subject, and then
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from posixpath import dirname
 
@@ -21,6 +21,7 @@ BASE = "snap"
 """The snapshot of an image from which the disks of VMs are cloned, as in OpenNebula."""
 
 _REVERTING = "onezone.reverting."
+_FORMER = "onezone.former."
 _WATCH_SECONDS = 40
 """Ceph forgets a client 30 seconds after it has died."""
 _POLL_SECONDS = 2
@@ -36,12 +37,40 @@ class RbdImage:
         self._owner = f"{self._zone} {subject}"
         self._partial = f"{self.name}.part-{subject}"
         self._reverting = f"{_REVERTING}{self.name}"  # with the name, since copies inherit keys
+        self._former = f"{_FORMER}{self.name}"
 
     async def metadata(self) -> dict[str, str] | None:
         return await self.cluster.metadata(self.name)
 
     def is_owned(self, metadata: Mapping[str, str] | None) -> bool:
         return metadata is not None and metadata.get(OWNER) == self._owner
+
+    async def adopt(self, former: Sequence[str]) -> None:
+        """Take an image of OpenNebula, whose reverts have left snapshots in ``former`` images."""
+        await self._attempt.check()
+        if former:
+            await self.cluster.set_metadata(self.name, self._former, " ".join(former))
+        await self.cluster.set_metadata(self.name, OWNER, self._owner)
+
+    async def former_snapshots(self, metadata: Mapping[str, str] | None) -> dict[str, str]:
+        """Return the full names of the snapshots in those images, by their short names."""
+        found: dict[str, str] = {}
+        for image in (metadata or {}).get(self._former, "").split():
+            if await self.cluster.metadata(image) is not None:
+                found |= {it: f"{image}@{it}" for it in await self.cluster.snapshots(image)}
+        return found
+
+    async def remove_former_snapshot(self, snapshot: str) -> None:
+        """Its clones get their own copy of its data. Its image goes with its last snapshot."""
+        attempt, cluster, image = self._attempt, self.cluster, snapshot.partition("@")[0]
+        for child in await cluster.children(snapshot):
+            await attempt.say(f"Copying {snapshot} into {child}")
+            await attempt.check()
+            await attempt.interruptible(cluster.flatten(child))
+        await attempt.check()
+        await cluster.remove_snapshot(snapshot)
+        if not await cluster.snapshots(image):
+            await attempt.interruptible(cluster.remove(image))
 
     async def publish(self, write: Callable[[str], Awaitable[None]]) -> None:
         """Have ``write`` create a temporary image and rename that, unless the image exists."""
@@ -105,14 +134,24 @@ class RbdImage:
         if self.is_owned(found):
             await self.require_unused()
             await self.remove_snapshots()
+            if found and self._former in found:
+                await attempt.note(self._former, found[self._former])
         # An interrupted removal leaves data behind, although the name is gone.
         is_foreign = found is not None and not self.is_owned(found)
         for name in (self._partial,) if is_foreign else (self.name, self._partial):
             await attempt.check()
             await attempt.interruptible(cluster.remove(name))
+        for name in (attempt.noted(self._former) or "").split():  # newest first, so clones first
+            for snapshot in (await self.former_snapshots({self._former: name})).values():
+                await self.remove_former_snapshot(snapshot)
+            await attempt.check()
+            await attempt.interruptible(cluster.remove(name))
 
     async def revert(self, snapshot: str) -> None:
-        """A rollback is not atomic. So it is recorded first, and finished before any other use."""
+        """A rollback is not atomic. So it is recorded first, and finished before any other use.
+
+        A snapshot in a former image has its full name.
+        """
         await self.require_unused()
         await self.remove_snapshots(BASE)
         await self._attempt.check()
@@ -123,7 +162,10 @@ class RbdImage:
         if metadata and (snapshot := metadata.get(self._reverting)):
             await self._attempt.say(f"Reverting {self.name} to snapshot {snapshot}")
             await self._attempt.check()
-            await self.cluster.roll_back(f"{self.name}@{snapshot}")
+            if "@" in snapshot:
+                await self.cluster.overwrite(self.name, snapshot)
+            else:
+                await self.cluster.roll_back(f"{self.name}@{snapshot}")
             await self.cluster.remove_metadata(self.name, self._reverting)
 
     async def remove_snapshots(self, only: str = "") -> None:

@@ -32,14 +32,15 @@ class RbdContent:
             await self._guest.resize(size_mb)
 
     async def snapshots(self) -> list[int]:
-        return sorted(map(int, filter(str.isdecimal, await self._cluster.snapshots(self._name))))
+        names = {*await self._cluster.snapshots(self._name), *await self._former()}
+        return sorted(map(int, filter(str.isdecimal, names)))
 
     async def create_snapshot(self, number: int) -> None:
         attempt, name = self._attempt, f"{self._name}@{number}"
         await self._finish_revert()
         # A restored zone gives out IDs again.
         if not attempt.noted("vacated"):
-            if number in await self.snapshots():
+            if str(number) in await self._cluster.snapshots(self._name):
                 await attempt.check()
                 await self._cluster.rename(name, f"{name}.stale-{attempt.unique_name()}")
             await attempt.note("vacated", True)
@@ -48,11 +49,13 @@ class RbdContent:
     async def revert(self, number: int) -> None:
         if number not in await self.snapshots():
             raise Failed(f"{self._name} has no snapshot {number}")
-        await self._image.revert(str(number))
+        await self._image.revert((await self._former()).get(str(number), str(number)))
 
     async def delete_snapshot(self, number: int) -> None:
         await self._finish_revert()
         await self._image.remove_snapshots(str(number))
+        if former := (await self._former()).get(str(number)):
+            await self._image.remove_former_snapshot(former)
 
     async def export(self, image: Location, snapshot: int | None) -> None:
         await self.settle()
@@ -67,6 +70,8 @@ class RbdContent:
         source = f"{self._name}@{_EXPORT if snapshot is None else snapshot}"
         if snapshot is None:
             await self._capture(source)
+        else:
+            source = (await self._former()).get(str(snapshot), source)
         await self._attempt.say(f"Copying {source}")
         await self._cluster.copy(source, target)
 
@@ -77,6 +82,9 @@ class RbdContent:
                 await self._cluster.create_snapshot(snapshot)
         else:
             await self._cluster.create_snapshot(snapshot)
+
+    async def _former(self) -> dict[str, str]:
+        return await self._image.former_snapshots(await self._image.metadata())
 
     async def _finish_revert(self) -> None:
         await self._image.finish_revert(await self._image.metadata())

@@ -10,7 +10,7 @@ from oned.importing.steps.leases import Leases
 from oned.importing.steps.vm_references import References
 from oned.importing.workspace import NO_ACTION, WAIT, Workspace
 from oned.model.vm_states import ACTIVE, State
-from oned.resources.vms import holdings, storing
+from oned.resources.vms import holdings, imported, storing
 from oned.resources.vms.model import HistoryRecord, Vm
 from oned.resources.vms.schedules.model import ScheduledAction
 
@@ -63,6 +63,8 @@ def _living(
         space.unsupported(vm, problem, _CHANGE)
     for problem in vm_attributes.template_faults(vm.template, vectors=False):
         space.note(vm, f"In its USER_TEMPLATE, {problem}", "It is kept, but has no effect.")
+    for problem, action in imported.obstacles(vm):
+        space.unsupported(vm, problem, action)
     history.convert(space, vm)
     if vm.record is None and (
         vm.lifecycle_state.is_on_host or vm.lifecycle_state in storing.STORED

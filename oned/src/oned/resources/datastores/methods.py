@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from oned.model import activation
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft, save
@@ -85,7 +86,11 @@ def _updated(call: Call, datastore: Datastore, former: Template) -> None:
     if is_replaced and (reason := _in_use(call, old)):
         kept = "POOL_NAME, TYPE" if old.backend.has_pool else "TYPE"
         raise internal_error(f"Cannot update template. {kept} and drivers must stay: {reason}")
-    if is_moved and datastore.images:
+    # Activation brings the images of an imported datastore to its storage host.
+    is_fetched = datastore.backend == old.backend and (
+        activation.phase(call.reader) is activation.Phase.INACTIVE
+    )
+    if is_moved and datastore.images and not is_fetched:
         _check_no_dependents(call, old)
         _check_move(call, datastore, is_confirmed=is_confirmed)
     if is_replaced or is_moved:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import PurePosixPath
 
 from oned.agent.protocol import Remove, Result, Work
 from oned.agent.system import MB
 from oned.agent.upload_protocol import EndUpload
+from oned.model import activation
 from oned.model.access.permissions import Right
 from oned.model.calls import ordering
 from oned.model.calls.call import Call
@@ -39,9 +41,21 @@ def _prefix(image: Image) -> str:
     return f"image-{image.oid}-"
 
 
-def _is_registered(image: Image) -> bool:
-    name = PurePosixPath(image.source).name
-    return name != f"one-{image.oid}" if image.is_pooled else not name.startswith(_prefix(image))
+def _is_registered(call: Call, image: Image) -> bool:
+    source = PurePosixPath(image.source)
+    if image.is_pooled:
+        return source.name != f"one-{image.oid}"
+    return not (source.name.startswith(_prefix(image)) or _is_adopted(call, image, source))
+
+
+def _is_adopted(call: Call, image: Image, source: PurePosixPath) -> bool:
+    """OpenNebula names the files that it creates by a hash."""
+    imported = activation.read(call.reader)
+    if imported is None or not re.fullmatch(r"[0-9a-f]{32}", source.name):
+        return False
+    is_earlier = imported.phase is not activation.Phase.ACTIVE or image.oid <= imported.last_image
+    directory = PurePosixPath(call.view(Datastore, image.datastore_id).base_path)
+    return is_earlier and source.parent == directory
 
 
 def for_backend(call: Call, image: Image, work: Work) -> Work:
@@ -68,7 +82,8 @@ def order(
 
 
 def _timeout_seconds(image: Image, work: Work) -> int:
-    if work["action"] == "await-upload":  # Clients may be slow. An idle one times out sooner.
+    # Clients may be slow, and an idle one times out sooner. Adoptions wait for each other.
+    if work["action"] in ("await-upload", "adopt-image"):
         return _TIMEOUT_MAX_SECONDS
     rate: int = work.get("origin", {}).get("reading", {}).get("bytes_per_second", MB)
     return min(_TIMEOUT_SECONDS + image.size * MB // min(rate, MB), _TIMEOUT_MAX_SECONDS)
@@ -86,7 +101,7 @@ def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
     call = draft.call
     found = call.load_authorized(Image, oid, Right.ADMIN if force else Right.MANAGE)
     _check_unused(found, force=force or uploads.waiting_order(call, found) is not None)
-    if found.read_only or _is_registered(found) or (force and found.state == State.DELETE):
+    if found.read_only or _is_registered(call, found) or (force and found.state == State.DELETE):
         _drop(draft, draft.edit(Image, oid))  # a file that was given as SOURCE is not ours
     elif found.state != State.DELETE:
         # Only the host that copies can cancel the copy.

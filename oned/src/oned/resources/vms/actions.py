@@ -103,7 +103,7 @@ def _action(call: Call, name: str, oid: int) -> int:
 def _start(draft: Draft, vm: Vm, action: str, *candidates: lifecycle.Operation) -> None:
     """Begin the one of an action's operations that the VM accepts."""
     run = store.load(draft, vm)
-    operation = next((each for each in candidates if each.may_begin(run)), None)
+    operation = next((each for each in candidates if engine.may_begin(run, each)), None)
     if operation is None:
         raise engine.wrong_state(action, vm)
     lifecycle.start(draft, vm, operation, cause=f"{action} by {draft.call.caller.uname}")

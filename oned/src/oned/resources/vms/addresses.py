@@ -8,7 +8,7 @@ detach, as an item of OS: Terraform takes any DISK or NIC that changes for the n
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import count
 from typing import NamedTuple, TypeAlias
 
@@ -69,6 +69,16 @@ def store(vm: Vm, known: Layout) -> None:
     hardware.set_item(vm, "OS", hardware.ADDRESSES, text or "none")
 
 
+def store_seen(vm: Vm, seen: Layout, following: Iterable[str] = ()) -> None:
+    """Store the addresses of a domain of OpenNebula, and the next free ones for these devices."""
+    found = _with_drives(vm, seen)
+    for key in following:
+        _assign(found, key, "pci", _first_slot(vm))
+    found = _with_pci(vm, found)
+    drives = {key: it for key, it in found.items() if it.bus != "pci"}
+    store(vm, drives if _is_full(vm, found) else found)
+
+
 def root_ports(vm: Vm, found: Layout) -> int:
     """The number of PCI Express root ports to declare."""
     used = _numbers(found, "pci")
@@ -95,9 +105,13 @@ def _with_drives(vm: Vm, known: Layout) -> Layout:
     return found
 
 
+def _first_slot(vm: Vm) -> int:
+    """On pc, slots 0 and 1 are the chipset's, and a video device takes slot 2."""
+    return 1 if hardware.is_express(vm) else 3 if hardware.has_video(vm) else 2
+
+
 def _with_pci(vm: Vm, known: Layout) -> Layout:
-    # On pc, slots 0 and 1 are the chipset's, and a video device takes slot 2.
-    first = 1 if hardware.is_express(vm) else 3 if hardware.has_video(vm) else 2
+    first = _first_slot(vm)
     found, last_disk = dict(known), first
     for key in _pci_devices(vm, known):
         # Linux names disks in the order of their slots, so vdb must not get a gap before vda.

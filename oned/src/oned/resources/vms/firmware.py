@@ -8,6 +8,8 @@ from oned.agent.facets.tpms import TPM_STATE
 from oned.resources.vms import hardware
 from oned.resources.vms.model import Vm
 
+FORMER_SUFFIX = "_VARS.fd"
+
 
 def tpm_model(vm: Vm) -> str:
     """Empty if the VM has no TPM."""
@@ -16,6 +18,17 @@ def tpm_model(vm: Vm) -> str:
 
 def variables_file(vm: Vm) -> str:
     """Empty for BIOS. Each firmware has its own file, since size and enrolled keys differ."""
+    name = _own_name(vm)
+    ours, _, former = hardware.section(vm, "OS").get(hardware.VARIABLES, "").partition(":")
+    return basename(former) if ours == name and former.endswith(FORMER_SUFFIX) else name
+
+
+def keep_variables(vm: Vm, former: str) -> None:
+    """Go on using OpenNebula's file, which a running domain names, until the firmware changes."""
+    hardware.set_item(vm, "OS", hardware.VARIABLES, f"{_own_name(vm)}:{former}")
+
+
+def _own_name(vm: Vm) -> str:
     match hardware.firmware(vm):
         case "BIOS":
             return ""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from base64 import urlsafe_b64encode
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import lru_cache
 from hashlib import sha256
 from math import prod
@@ -43,7 +44,12 @@ _EMPTY = Vector()
 _DEFAULTS = "HARDWARE_DEFAULTS"
 """The item of OS with the defaults that host, cluster and zone had at the first deployment."""
 
-INTERNAL_ITEMS = ("UUID", _VERSION, ADDRESSES, BOOT_DISKS, _DEFAULTS)
+VARIABLES = "UEFI_VARIABLES"
+"""The item of OS with two file names for UEFI variables: ours, a colon, and OpenNebula's."""
+
+_NEW, _IMPORTED = "2", "imported"
+
+INTERNAL_ITEMS = ("UUID", _VERSION, ADDRESSES, BOOT_DISKS, _DEFAULTS, VARIABLES)
 """The items of OS that only the server sets."""
 
 _CAN_BE_OFF = {
@@ -231,10 +237,25 @@ def is_legacy(vm: Vm) -> bool:
     return _VERSION not in section(vm, "OS")
 
 
+def is_imported(vm: Vm) -> bool:
+    """Whether OpenNebula first deployed the VM. Its guest keeps the CPU that it knows."""
+    return section(vm, "OS").get(_VERSION) == _IMPORTED
+
+
+def mark_imported(vm: Vm, fresh: str) -> None:
+    """Give a VM of OpenNebula the items of OS that every VM has here."""
+    set_item(vm, "OS", _VERSION, _IMPORTED if vm.record else _NEW)
+    uuid = UUID(bytes=sha256(f"id {vm.oid} {fresh}".encode()).digest()[:16], version=4)
+    for text in (section(vm, "OS").get("UUID", ""), vm.deploy_id):
+        with suppress(ValueError):
+            uuid = UUID(text)
+    set_item(vm, "OS", "UUID", str(uuid))
+
+
 def _os(values: dict[str, str], uuid: UUID) -> None:
     for key in INTERNAL_ITEMS:  # clients copy OS from other VMs
         values.pop(key, None)
-    values |= {"UUID": str(uuid), _VERSION: "2"}
+    values |= {"UUID": str(uuid), _VERSION: _NEW}
 
 
 def _topology(values: dict[str, str], count: int) -> None:

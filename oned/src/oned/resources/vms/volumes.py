@@ -55,14 +55,20 @@ def bind(draft: Draft, vm: Vm, datastore: Datastore) -> None:
 
 def bind_disk(draft: Draft, vm: Vm, disk: MutableMapping[str, str], datastore: Datastore) -> None:
     """Record on a new DISK how it is created, so that later settings cannot reinterpret it."""
-    call, backend = draft.call, datastore.backend
     if reason := incompatibility([disk], datastore):
         raise action_error(reason)
+    describe(draft.call, vm, disk, datastore)
+    size_mb = system_mb([disk])
+    if size_mb if is_pooled(disk) else datastore.backend.is_shared:
+        draft.edit(Datastore, datastore.oid).debit(size_mb)
+
+
+def describe(call: Call, vm: Vm, disk: MutableMapping[str, str], datastore: Datastore) -> None:
+    """Set the items that say what a DISK is in a system datastore."""
+    backend = datastore.backend
     disk.pop("VOLUME_TYPE", None)
     rbd.bind(disk, vm.oid, datastore)
     if is_pooled(disk):
-        if size_mb := system_mb([disk]):
-            draft.edit(Datastore, datastore.oid).debit(size_mb)
         return
     if "IMAGE_ID" in disk:
         disk["LN_TARGET"] = "SYSTEM"
@@ -74,7 +80,6 @@ def bind_disk(draft: Draft, vm: Vm, disk: MutableMapping[str, str], datastore: D
         is_standalone = checks.is_yes(home.template, "QCOW2_STANDALONE")
         if image.format in backend.thin_formats and not (is_in_place(disk) or is_standalone):
             disk["VOLUME_TYPE"] = "THIN"
-    draft.edit(Datastore, datastore.oid).debit(system_mb([disk]))
 
 
 def refusal(vm: Vm, datastore: Datastore) -> str:

@@ -14,6 +14,7 @@ import click
 from oned.cli.client import Client, ClientError
 from oned.cli.command import argument
 from oned.cli.programs.onezone import PROGRAM, zone_advice
+from oned.cli.programs.onezone.activation import activate
 from oned.cli.programs.onezone.serversync import serversync
 from oned.cli.terminal import echo
 from oned.cli.toolkit.builder import build
@@ -240,6 +241,7 @@ def migrations(session: Session, zoneid: str) -> None:
         echo("No data migration is in progress")
 
 
+onezone.add_command(activate)
 onezone.add_command(serversync)
 
 

@@ -49,6 +49,12 @@ class SshDriver:
         except Unreachable as error:
             raise StreamError(str(error)) from None
 
+    async def run_script(self, host: str, script: str) -> str:
+        """Return the output of a shell script, or raise ``Unreachable``. No agent is installed."""
+        await self.prepare()
+        assert self._launcher is not None
+        return await self._launcher.run_script(host, script)
+
     def _load(self) -> Launcher:
         from oned.controller.drivers.ssh import launch  # noqa: PLC0415 (see the module's docstring)
 

@@ -36,6 +36,7 @@ VERSIONS = ".oned/agents"
 START_SECONDS = 9.0
 STREAM_START_SECONDS = 30.0
 _KEEPALIVE_SECONDS = 10
+_SCRIPT_BYTES_MAX = 8 << 20
 _NOT_INSTALLED = 99
 _COMMAND_NOT_FOUND = 127
 
@@ -98,6 +99,21 @@ class Launcher:
             yield await self._launch(ssh, host, start)
         finally:
             ssh.abort()
+
+    async def run_script(self, host: str, script: str) -> str:
+        ssh, output = await self._login.connect(host), b""
+        try:
+            process = await ssh.create_process(
+                "exec sh -s", encoding=None, input=script.encode(), stderr=asyncssh.DEVNULL
+            )
+            while block := await process.stdout.read(WINDOW_BYTES):
+                if len(output := output + block) > _SCRIPT_BYTES_MAX:
+                    raise Unreachable(f"{host} has answered with too much text")
+        except (asyncssh.Error, OSError) as error:
+            raise Unreachable(f"Cannot run sh on {host}: {one_line(str(error))}") from None
+        finally:
+            ssh.abort()
+        return output.decode(errors="replace")
 
     async def _launch(
         self, ssh: asyncssh.SSHClientConnection, host: str, start: Callable[[], Awaitable[T]]

@@ -71,7 +71,7 @@ def _fallback_model(domain: Domain, *, has_features: bool) -> str:
     vm, configured = domain.vm, CPU_MODEL.canonical(domain.call.config.default_cpu_model)
     if hardware.is_arm(vm):
         return "host-passthrough" if domain.root.get("type") == "kvm" else "cortex-a72"
-    if not _keeps_qemu_default(vm):
+    if not (_keeps_qemu_default(vm) or hardware.is_imported(vm)):
         return configured
     # libvirt takes features only with a model.
     return ("qemu32" if _is_32_bit(vm) else "qemu64") if has_features else ""

@@ -50,6 +50,7 @@ class Kind:
         is_hidden: clients cannot tell from the state that it is open. Other operations may begin
             meanwhile, and wait for its order unless they replace it.
         checks_quota: it is refused if its beginning exceeds a quota.
+        refusal: what other calls are told meanwhile, if the VM's state would not explain it.
     """
 
     name: str
@@ -60,6 +61,7 @@ class Kind:
     replaces: tuple[str, ...] = ()
     is_hidden: bool = False
     checks_quota: bool = True
+    refusal: str = ""
 
 
 @dataclass

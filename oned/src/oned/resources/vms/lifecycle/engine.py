@@ -9,6 +9,7 @@ from contextlib import contextmanager
 import msgspec
 
 from oned.agent.protocol import Result
+from oned.model.access.callers import SERVER
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error
 from oned.model.pools import xml
@@ -33,7 +34,17 @@ from oned.resources.vms.model import Vm
 
 def accepts(draft: Draft, vm: Vm, operation: Operation) -> bool:
     """Whether the operation may begin now."""
-    return operation.may_begin(store.load(draft, vm))
+    return may_begin(store.load(draft, vm), operation)
+
+
+def may_begin(run: Run, operation: Operation) -> bool:
+    """As ``Operation.may_begin``; a user gets the ``refusal`` of the open one as a ``Failure``."""
+    if operation.may_begin(run):
+        return True
+    reason = KINDS[run.open.kind].KIND.refusal if run.open else ""
+    if reason and run.call.caller is not SERVER:
+        raise action_error(reason.format(vm=run.vm.oid))
+    return False
 
 
 def wrong_state(action: str, vm: Vm) -> Failure:
@@ -56,7 +67,7 @@ def start(draft: Draft, vm: Vm, operation: Operation, *, cause: str = "") -> Non
         raise action_error(f"VM [{vm.oid}] was imported read-only: {vm.read_only}")
     cause = cause or f"{kind.name} by {caller.uname}"
     with store.editing(draft, vm) as run, transition(run, cause, check=kind.checks_quota):
-        if not operation.may_begin(run):
+        if not may_begin(run, operation):
             raise wrong_state(kind.name, vm)
         former = run.open
         must_wait = former is not None and is_idle(run) and former.kind not in kind.replaces

@@ -20,15 +20,23 @@ def is_shared(run: Run) -> bool:
 def plan(run: Run, *, keeps_memory: bool) -> None:
     """Add the stored placement as the VM's target. Refuses if its files have nowhere to go."""
     new = _renewed(run, run.placement(Role.HOME))._replace(hostname="")
-    disks = volumes.files(run.vm.spec.vectors("DISK"))
-    has_files = keeps_memory or disks or firmware.state_files(run.vm)
-    if has_files and new.vm_mad != DUMMY and not is_shared(run):
-        keeper = storing.keeper(run.call, run.vm)
-        # No late order, and no restored zone that repeats epochs, can name this directory.
-        directory = f"{keeper.base_path}/stored/{new.vm}-{new.epoch}-{run.call.now}"
-        hostname = "" if keeper.backend.is_shared else keeper.bridge
-        new = new._replace(hostname=hostname, directory=directory)
+    if needs_keeper(run, keeps_memory=keeps_memory):
+        new = kept_by(run, new, storing.keeper(run.call, run.vm))
     run.placements = [*run.placements, new]
+
+
+def needs_keeper(run: Run, *, keeps_memory: bool) -> bool:
+    """Whether the VM has files that cannot stay in its system datastore."""
+    disks = volumes.files(run.vm.spec.vectors("DISK"))
+    has_files = bool(keeps_memory or disks or firmware.state_files(run.vm))
+    return has_files and run.placement(Role.HOME).vm_mad != DUMMY and not is_shared(run)
+
+
+def kept_by(run: Run, stored: Placement, keeper: Datastore) -> Placement:
+    # No late order, and no restored zone that repeats epochs, can name this directory.
+    directory = f"{keeper.base_path}/stored/{stored.vm}-{stored.epoch}-{run.call.now}"
+    hostname = "" if keeper.backend.is_shared else keeper.bridge
+    return stored._replace(hostname=hostname, directory=directory)
 
 
 def required_mb(run: Run) -> int:

@@ -1,0 +1,234 @@
+"""Actions that take over a VM or an image of OpenNebula. They never stop or pause a guest."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from posixpath import dirname
+from typing import Literal, TypedDict
+from xml.etree import ElementTree as ET
+
+from oned.agent import directories, files, network, snapshot_xml, storage
+from oned.agent.action import Action
+from oned.agent.actions.system_snapshots import description_file
+from oned.agent.adoption import fetching, pooled
+from oned.agent.adoption.layers import Chain
+from oned.agent.attempt import Attempt
+from oned.agent.errors import Failed
+from oned.agent.facets.devices import DEVICES
+from oned.agent.facets.disk_files import DISK_FILES
+from oned.agent.facets.migrations import MIGRATIONS
+from oned.agent.facets.opennebula import OPENNEBULA
+from oned.agent.facets.snapshots import SNAPSHOTS
+from oned.agent.facets.tpms import TPM_STATE
+from oned.agent.facets.volumes import VOLUMES
+from oned.agent.protocol import CHECKPOINT, Disk, Location, Machine, Result, Work
+from oned.agent.storage.file_volume import data_path
+from oned.agent.storage.guest import Guest
+
+_DEPLOYMENT = "deployment."
+
+
+class AdoptVm(TypedDict):
+    """Take over a VM's directory, disks, snapshots and NICs. The details are ``Findings``.
+
+    Attributes:
+        disks: by device, each with the IDs of its snapshots.
+        has_directory: False for an undeployed VM that has only RBD disks.
+        former_directory: where the ``front_ends`` have the files of a stored VM; or empty.
+        memory: the VM's MEMORY, for its system snapshots.
+    """
+
+    action: Literal["adopt-vm"]
+    machine: Machine
+    disks: dict[str, Disk]
+    has_directory: bool
+    former_directory: str
+    front_ends: list[str]
+    system_snapshots: list[str]
+    memory: str
+
+
+class Findings(TypedDict):
+    """What the database of OpenNebula does not tell.
+
+    Attributes:
+        definition: the domain's XML as the guest last saw it, without passwords; may be empty.
+        thin: the devices whose disk has its image as backing file.
+        reserved: by device, the snapshot ID whose file name the running domain uses.
+    """
+
+    definition: str
+    thin: list[str]
+    reserved: dict[str, int]
+
+
+class AdoptImage(TypedDict):
+    """Take over an image. If this host lacks it, it comes from one of the ``front_ends``.
+
+    ``snapshots`` is None if the file must stay as it is: it is raw, or the base of thin clones.
+    """
+
+    action: Literal["adopt-image"]
+    image: Location
+    snapshots: list[int] | None
+    front_ends: list[str]
+
+
+def may_copy(work: Work) -> bool:
+    """Whether an adoption may take long, so that quick ones should not queue behind it."""
+    holders = work["disks"].values() if "disks" in work else [work]
+    return bool(work["front_ends"]) or any(it.get("snapshots") for it in holders)
+
+
+async def adopt_vm(attempt: Attempt, work: AdoptVm) -> Result:
+    machine, uuid = work["machine"], None
+    if not machine.get("is_stored"):
+        # By name: old VMs have no UUID in their template.
+        uuid = (await attempt.system.domains()).get(machine["domain"])
+    found = Findings(definition="", thin=[], reserved={})
+    for disk in work["disks"].values():
+        if "volume" in disk and disk.get("kind") != "link":
+            await pooled.claim(attempt, disk["volume"])
+    if work["has_directory"]:
+        await _claim_directory(attempt, work)
+        found["definition"] = await _definition(attempt, machine, uuid)
+        await _adopt_tpm(attempt, machine, found["definition"], is_running=uuid is not None)
+        await _adopt_files(attempt, work, uuid, found)
+        await _adopt_system_snapshots(attempt, work, uuid)
+    if uuid:
+        await network.after(attempt, machine.get("nics", ()))  # checks that our rules are loaded
+    await _remove_old_rules(attempt, machine)
+    return {"outcome": "done", "running": uuid is not None, "details": {**found}}
+
+
+async def adopt_image(attempt: Attempt, work: AdoptImage) -> Result:
+    path, layers = work["image"]["path"], work["snapshots"]
+    if "ceph" in work["image"]:
+        await pooled.claim(attempt, work["image"])
+        return {"outcome": "done"}
+    if work["front_ends"]:
+        await fetching.image(attempt, path, work["front_ends"], layers)
+    if layers is not None:
+        await Chain(attempt, path, "", None).convert(layers)
+    elif not await attempt.system.exists(path):
+        raise Failed(f"{path} is missing. Check that its datastore is mounted")
+    return {"outcome": "done"}
+
+
+async def _claim_directory(attempt: Attempt, work: AdoptVm) -> None:
+    system, machine = attempt.system, work["machine"]
+    directory = machine["directory"]
+    if work["former_directory"]:
+        await fetching.vm_directory(
+            attempt, directory, work["former_directory"], work["front_ends"]
+        )
+    elif not await system.names(directory):
+        raise Failed(f"{directory} is missing. Check that its datastore is mounted")
+    elif not await system.exists(f"{directory}/{directories.OWNER}"):
+        await attempt.check()
+        await directories.mark(attempt, directory)
+    await directories.require(attempt, directory)
+    await storage.of(attempt, machine).claim()
+
+
+async def _adopt_files(attempt: Attempt, work: AdoptVm, uuid: str | None, found: Findings) -> None:
+    system, machine = attempt.system, work["machine"]
+    drives = await system.facet(MIGRATIONS).drives(uuid) if uuid else {}
+    for device, disk in work["disks"].items():
+        if "volume" in disk:
+            continue
+        path, image = data_path(machine, disk), disk["source"]
+        if disk["format"] == "qcow2" and not disk.get("is_cdrom"):
+            guest = Guest(attempt, uuid, device) if uuid and device in drives else None
+            base = image["path"] if image and disk.get("kind") == "thin" else ""
+            chain = Chain(attempt, path, base, guest)
+            await chain.convert(disk.get("snapshots", ()))
+            if await chain.is_thin():
+                found["thin"].append(device)
+            if (number := await chain.reserved_number()) >= 0:
+                found["reserved"][device] = number
+        elif not await system.exists(await system.real_path(path)):
+            raise Failed(f"{path} is missing. Check that its datastore is mounted")
+        if disk.get("kind") == "link":
+            await _link_to_image(attempt, machine, disk)
+
+
+async def _link_to_image(attempt: Attempt, machine: Machine, disk: Disk) -> None:
+    """OpenNebula links to the image's top layer, whose name a later snapshot may get."""
+    system, link = attempt.system, f"{machine['directory']}/{disk['name']}"
+    await attempt.check()
+    await system.remove(temporary := f"{link}.part-link")
+    await system.facet(VOLUMES).link(temporary, data_path(machine, disk))
+    await files.rename(system, temporary, link)
+
+
+async def _definition(attempt: Attempt, machine: Machine, uuid: str | None) -> str:
+    """Take it from the domain, or its checkpoint, or the file from which it last booted."""
+    system, directory = attempt.system, machine["directory"]
+    names = await system.names(directory)
+    suffixes = (it.removeprefix(_DEPLOYMENT) for it in names if it.startswith(_DEPLOYMENT))
+    xml = ""
+    if uuid:
+        xml = await system.facet(DEVICES).domain_xml(uuid)
+    elif CHECKPOINT in names:
+        xml = await system.facet(OPENNEBULA).saved_definition(f"{directory}/{CHECKPOINT}")
+    elif last := max(filter(str.isdecimal, suffixes), key=int, default=""):
+        xml = (await system.read(f"{directory}/{_DEPLOYMENT}{last}") or b"").decode(
+            errors="replace"
+        )
+    with suppress(ET.ParseError):
+        domain = ET.fromstring(xml)  # noqa: S314 (written by libvirt or OpenNebula)
+        for graphics in domain.iter("graphics"):
+            graphics.attrib.pop("passwd", None)
+        return ET.tostring(domain, encoding="unicode")
+    return ""
+
+
+async def _adopt_tpm(attempt: Attempt, machine: Machine, xml: str, *, is_running: bool) -> None:
+    if is_running and "<tpm " in xml:
+        raise Failed(
+            "libvirt has the state of this guest's TPM, and deletes it when the guest stops. Run on"
+            f" the host: sudo /var/tmp/one/vtpm_setup backup {machine['uuid']}"
+            f" {machine['directory']}; then shut the guest down from inside"
+        )
+    system, path = attempt.system, f"{machine['directory']}/{TPM_STATE}"
+    if not await system.exists(path):
+        if state := await system.read(f"{machine['directory']}/tpm/{TPM_STATE}"):
+            await attempt.check()
+            await files.replace(system, path, state)
+
+
+async def _adopt_system_snapshots(attempt: Attempt, work: AdoptVm, uuid: str | None) -> None:
+    """Rewrite their descriptions. libvirt must forget them, or it refuses to migrate the guest."""
+    system, machine = attempt.system, work["machine"]
+    for name in work["system_snapshots"]:
+        times = [0]
+        for disk in work["disks"].values():
+            if disk["format"] == "qcow2" and "volume" not in disk:
+                info = await system.facet(DISK_FILES).describe(data_path(machine, disk), "qcow2")
+                times.append(info.internal.get(name, 0))
+        path = f"{machine['directory']}/{description_file(name)}"
+        domain = snapshot_xml.domain_of((await system.read(path) or b"").decode(errors="replace"))
+        xml = snapshot_xml.describe(name, max(times), domain, work["memory"])
+        await attempt.check()
+        await files.replace(system, path, xml.encode())
+        if uuid:
+            await system.facet(SNAPSHOTS).forget(uuid, name, attempt.lock)
+
+
+async def _remove_old_rules(attempt: Attempt, machine: Machine) -> None:
+    """They would go on filtering by the security groups as they were."""
+    for nic in machine.get("nics", ()):
+        if nic.get("is_filtered"):
+            await attempt.check()
+            await attempt.system.facet(OPENNEBULA).remove_rules(nic["tap"], attempt.lock)
+
+
+def _image_mounts(work: AdoptImage) -> list[str]:
+    return [] if "ceph" in work["image"] else [dirname(work["image"]["path"])]
+
+
+ACTIONS = {
+    "adopt-vm": Action(adopt_vm, lambda it: storage.mounts(it["machine"], it["disks"].values())),
+    "adopt-image": Action(adopt_image, _image_mounts),
+}

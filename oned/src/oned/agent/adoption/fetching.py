@@ -1,0 +1,76 @@
+"""Copies images and the files of stopped VMs from the old front-end, which keeps its own."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from posixpath import dirname, split
+
+from oned.agent import directories, files, snapshot_files
+from oned.agent.adoption import turns
+from oned.agent.adoption.layers import Chain
+from oned.agent.attempt import Attempt
+from oned.agent.errors import Failed
+from oned.agent.facets.opennebula import OPENNEBULA
+from oned.agent.protocol import Location
+
+
+async def image(
+    attempt: Attempt, path: str, front_ends: Sequence[str], layers: Sequence[int] | None
+) -> None:
+    """Fetch an image and its snapshots, unless it is here. With ``layers``, it is converted."""
+    system, (directory, name) = attempt.system, split(path)
+    scratch, snapshots = f"{path}.part-fetch", snapshot_files.directory(name)
+    if not await system.exists(path):
+        host = await _holder(attempt, path, front_ends)
+        has_snapshots = await system.exists(snapshot_files.directory(path), host)
+        names = [snapshots, name] if has_snapshots else [name]
+        await _copy(attempt, Location(host=host, path=directory), names, scratch)
+        if layers is not None:
+            await Chain(attempt, f"{scratch}/{name}", "", None).convert(layers)
+        # The image comes last. A VM may have saved its newer disk there meanwhile.
+        if not await system.exists(path):
+            await snapshot_files.delete_all(attempt, path)
+            for each in names:
+                await attempt.check()
+                await files.rename(system, f"{scratch}/{each}", f"{directory}/{each}")
+    await system.remove(scratch)
+
+
+async def vm_directory(
+    attempt: Attempt, directory: str, former: str, front_ends: Sequence[str]
+) -> None:
+    """Fetch the directory of a stopped or undeployed VM, unless that is done."""
+    system = attempt.system
+    if not await directories.is_owned(attempt, directory):
+        # This host is last, for an administrator who has copied the files by hand.
+        source = Location(host=await _holder(attempt, former, [*front_ends, ""]), path=former)
+        scratch = directories.scratch_path(attempt, directory, "")
+        await _copy(attempt, source, ["."], scratch)
+        await directories.mark(attempt, scratch)
+        await attempt.check()
+        await system.rename(scratch, directory)
+    await system.sync(dirname(directory))
+
+
+async def _holder(attempt: Attempt, path: str, hosts: Sequence[str]) -> str:
+    for host in hosts:
+        if await attempt.system.exists(path, host):
+            return host
+    where = "".join(f" and on {host}" for host in hosts if host)
+    raise Failed(f"{path} is missing on this host{where}")
+
+
+async def _copy(attempt: Attempt, source: Location, names: list[str], scratch: str) -> None:
+    system, leftovers = attempt.system, attempt.system.facet(OPENNEBULA)
+    await attempt.check()
+    await system.remove(scratch)
+    await system.make_directory(scratch)
+    size_mb = await leftovers.used_mb(source, names)
+    purpose = f"copy {source['path']}/{names[-1]}".removesuffix("/.")
+    try:
+        async with turns.taken(attempt, dirname(scratch), size_mb, purpose):
+            await attempt.say(f"Copying {size_mb} MB from {source['host'] or source['path']}")
+            await attempt.interruptible(leftovers.fetch(source, names, scratch, attempt.lock))
+    except Failed:
+        await system.remove(scratch)
+        raise

@@ -1,0 +1,226 @@
+"""Turns OpenNebula's chain of qcow2 layers into a disk file and independent snapshots, in place.
+
+There, ``<disk>.snap/<n>`` is snapshot n, with its parent as backing file, and the guest writes to
+the layer with the highest number. ``<n>.current`` names the file of a snapshot whose parent was
+deleted. A persistent image on shared storage is its own first layer, through a link.
+
+First each layer gets the data of those below it, which changes no content. Then files are only
+renamed. A disk without snapshots has one layer, and no data is copied.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from posixpath import basename, dirname
+
+from oned.agent import disks, files, layer_names, progress, snapshot_files
+from oned.agent.adoption import turns
+from oned.agent.attempt import POLL_SECONDS, Attempt
+from oned.agent.errors import Failed
+from oned.agent.facets.disk_files import DISK_FILES
+from oned.agent.facets.migrations import MIGRATIONS
+from oned.agent.facets.opennebula import OPENNEBULA
+from oned.agent.facets.transfers import TRANSFERS
+from oned.agent.facets.volumes import VOLUMES
+from oned.agent.storage.guest import Guest
+from oned.agent.system import MB
+
+_CURRENT = ".current"
+_DEPTH_MAX = 256
+
+
+class Chain:
+    """One qcow2 disk or image. Each step inspects first, so it can be killed anywhere.
+
+    Args:
+        attempt: the order's.
+        path: the name that the disk has afterwards.
+        base: the image that it may keep as its backing file; empty if it must stand alone.
+        guest: the running guest that has it open.
+    """
+
+    def __init__(self, attempt: Attempt, path: str, base: str, guest: Guest | None) -> None:
+        self._attempt, self._system, self._guest = attempt, attempt.system, guest
+        self._path, self._base = path, base
+        self._directory = snapshot_files.directory(path)
+        self._qemu = attempt.system.facet(DISK_FILES)
+        self._leftovers = attempt.system.facet(OPENNEBULA)
+
+    async def convert(self, snapshots: Sequence[int]) -> None:
+        """Keep these snapshots. Layers that the database does not know are set aside."""
+        layers = {it: found for it in snapshots if (found := await self._layer_of(it))}
+        top = await self._top(list(layers.values()))
+        if not await self._system.exists(top):
+            raise Failed(f"{self._path} is missing. Check that its datastore is mounted")
+        if top in layers.values():
+            raise Failed(f"{top} is both a snapshot and the disk. Import the database again")
+        await self._check_guest(top)
+        await self._repair_names([top, *layers.values()])
+        # A disk is thin or not, also after a revert.
+        if not all([(await self._below(it))[1] for it in (top, *layers.values())]):
+            self._base = ""
+        await self._merge(top, self._guest, is_top=True)
+        for number in sorted(layers, reverse=True):
+            await self._merge(layers[number], None, is_top=False)
+        for number, layer in layers.items():
+            await self._rename(layer, snapshot_files.path_of(self._path, number))
+        await self._tidy(top, layers)
+        await self._rename(top, self._path)
+        await self._remove(self._marker)
+        await self._leave_link()
+
+    async def is_thin(self) -> bool:
+        return bool(await self._backing(self._path))
+
+    async def reserved_number(self) -> int:
+        """Return the snapshot ID whose file name the running domain still uses; -1 if none."""
+        name = basename(await self._former_name())
+        return int(name) if name.isdecimal() else -1
+
+    @property
+    def _marker(self) -> str:
+        """A link to its own directory, through which layers on shared storage name each other."""
+        return f"{self._directory}/{basename(self._directory)}"
+
+    async def _layer_of(self, number: int) -> str:
+        path = snapshot_files.path_of(self._path, number)
+        if not await self._system.exists(path):
+            named = await self._system.read(path + _CURRENT) or b""
+            path = f"{self._directory}/{basename(named.decode(errors='replace').strip())}"
+            if not named or not await self._system.exists(path):
+                return ""
+        return await self._system.real_path(path)
+
+    async def _top(self, snapshots: list[str]) -> str:
+        if await self._system.exists(self._marker) and not await self._is_link(self._path):
+            numbers = await snapshot_files.numbers(self._system, disks.local(self._path))
+            for number in numbers[-1:]:
+                last = await self._system.real_path(snapshot_files.path_of(self._path, number))
+                if last not in snapshots:
+                    return last
+        return await self._system.real_path(self._path)
+
+    async def _check_guest(self, top: str) -> None:
+        path = await self._guest_path()
+        if path and await self._system.exists(path) and await self._system.real_path(path) != top:
+            raise Failed(f"The guest writes to {path}, but the disk's top layer is {top}")
+
+    async def _repair_names(self, layers: list[str]) -> None:
+        """Layers that were copied here may name their backing files in the former directory."""
+        seen: set[str] = set()
+        while layers:
+            if (layer := layers.pop()) in seen or not (backing := await self._backing(layer)):
+                continue
+            seen.add(layer)
+            if layer_names.disk_of(backing) != backing:
+                own = f"{self._directory}/{basename(backing)}"
+                real = await self._system.real_path(own)
+                if self._guest is None and await self._system.real_path(backing) != real:
+                    await self._attempt.check()
+                    await self._leftovers.rebase(layer, own, self._attempt.lock, is_same=True)
+                layers.append(real)
+
+    async def _merge(self, layer: str, guest: Guest | None, *, is_top: bool) -> None:
+        """Make a layer depend on nothing but the base."""
+        if guest:
+            await self._wait_for_pull(guest)
+        lower, base = await self._below(layer)
+        if not lower:
+            return
+        attempt, info = self._attempt, await self._qemu.describe(layer, "qcow2")
+        if info.internal and is_top:
+            raise Failed(
+                f"{self._path} has disk snapshots and the system snapshot {min(info.internal)},"
+                " which would be damaged. Delete that with virsh snapshot-delete or qemu-img"
+            )
+        size = sum([await self._system.facet(TRANSFERS).size(it) for it in lower])
+        size_mb = min(size // MB + 1, info.size_mb)
+        async with turns.taken(
+            attempt, dirname(layer), size_mb, f"separate {layer} from its parent"
+        ):
+            await attempt.say(f"Merging the layers below {layer}")
+            await attempt.check()
+            if guest:
+                await self._leftovers.start_pull(
+                    guest.uuid, guest.device, attempt.lock, keeps_base=bool(base)
+                )
+                await self._wait_for_pull(guest)
+            else:
+                await self._leftovers.rebase(layer, base, attempt.lock)
+        await self._system.sync(layer)
+        if (await self._below(layer))[0]:
+            raise Failed(f"The layers below {layer} were not merged. Is its datastore full?")
+
+    async def _wait_for_pull(self, guest: Guest) -> None:
+        delay = POLL_SECONDS
+        while job := await self._leftovers.pull_progress(guest.uuid, guest.device):
+            await self._attempt.say(progress.line(f"Merging the layers of {self._path}", *job))
+            await self._attempt.pause(delay)
+            delay = progress.SECONDS
+
+    async def _below(self, layer: str) -> tuple[list[str], str]:
+        """Return the files between a layer and the base, and the base if the chain ends there."""
+        base = self._base and await self._system.real_path(self._base)
+        lower: list[str] = []
+        while backing := await self._backing(layer):
+            if (layer := await self._system.real_path(backing)) == base:
+                return lower, self._base
+            if len(lower) == _DEPTH_MAX:
+                raise Failed(f"The layers of {self._path} form a loop")
+            lower.append(layer)
+        return lower, ""
+
+    async def _backing(self, layer: str) -> str:
+        return (await self._qemu.describe(layer, "qcow2")).backing
+
+    async def _tidy(self, top: str, layers: dict[int, str]) -> None:
+        """Afterwards, only the top layer is out of place."""
+        in_use = basename(await self._former_name())
+        for name in await self._system.names(self._directory):
+            path = f"{self._directory}/{name}"
+            if name.endswith(_CURRENT):
+                await self._remove(path)
+            elif not name.isdecimal() or int(name) in layers:
+                continue
+            elif await self._is_link(path):
+                if name != in_use:
+                    await self._remove(path)
+            elif await self._system.real_path(path) != top:
+                await self._rename(path, f"{path}.stale-{self._attempt.unique_name()}")
+
+    async def _leave_link(self) -> None:
+        """Keep the path in the running domain's definition valid."""
+        if (former := await self._former_name()) and not await self._system.exists(former):
+            await self._attempt.check()
+            await self._system.facet(VOLUMES).link(former, f"../{basename(self._path)}")
+            await self._system.sync(self._directory)
+
+    async def _former_name(self) -> str:
+        """Return the layer that the running domain names, if it names one."""
+        path = await self._guest_path()
+        return path if layer_names.disk_of(path) != path else ""
+
+    async def _guest_path(self) -> str:
+        if self._guest is None:
+            return ""
+        drives = await self._system.facet(MIGRATIONS).drives(self._guest.uuid)
+        return drives[self._guest.device].path if self._guest.device in drives else ""
+
+    async def _is_link(self, path: str) -> bool:
+        return await self._system.real_path(path) != await self._own_name(path)
+
+    async def _own_name(self, path: str) -> str:
+        """Resolve the directory, but not the last part: datastores are often links."""
+        return f"{await self._system.real_path(dirname(path))}/{basename(path)}"
+
+    async def _rename(self, path: str, target: str) -> None:
+        if await self._own_name(path) != await self._own_name(target):
+            await self._attempt.check()
+            await files.rename(self._system, path, target)
+            await self._system.sync(dirname(path))
+
+    async def _remove(self, path: str) -> None:
+        if await self._system.exists(path):
+            await self._attempt.check()
+            await self._system.remove(path)
+            await self._system.sync(self._directory)

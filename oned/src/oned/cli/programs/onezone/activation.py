@@ -1,0 +1,93 @@
+"""``onezone activate``."""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING
+
+import click
+
+from oned.cli.command import argument
+from oned.cli.terminal import echo
+from oned.cli.toolkit import outages
+from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.resource import ZONE, CommandError
+from oned.cli.toolkit.session import Session
+from oned.template import Template
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+
+@click.command("activate")
+@argument("zoneid")
+@click.option("--check", is_flag=True, help="Change nothing; in an active zone, show the progress")
+@click.option(
+    "--front-end", "front_ends", metavar="host", multiple=True, help="A front-end of OpenNebula"
+)
+@click.option("--skip", metavar="host", multiple=True, help="A front-end or host that is off")
+@click.option(
+    "--wait",
+    metavar="seconds",
+    type=click.IntRange(0),
+    default=3600,
+    help="How long to follow the adoption (default: 3600)",
+)
+@connected
+def activate(
+    session: Session,
+    *,
+    zoneid: str,
+    check: bool,
+    front_ends: tuple[str, ...],
+    skip: tuple[str, ...],
+    wait: int,
+) -> None:
+    """Let a zone that was imported from OpenNebula take over its hosts, VMs and images.
+
+    It first checks over SSH that OpenNebula is stopped on its front-ends and hosts. After that
+    there is no way back. In an active zone, it repeats the adoptions that have failed.
+    """
+    zone, options = session.identify(ZONE, zoneid), Template()
+    for name, values in (("FRONT_ENDS", front_ends), ("SKIP", skip)):
+        if values:
+            options.set(name, " ".join(values))
+
+    def ask(*, check_only: bool) -> _Element:
+        return outages.through_outages(
+            lambda: session.document("one.zone.activate", zone, check_only, options.to_text())
+        )
+
+    answer, shown = ask(check_only=check), ""
+    for note in answer.iterfind("NOTE"):
+        echo(f"Note: {note.text}")
+    deadline = time.monotonic() + (0 if check else wait)
+    while progress := _progress(answer):
+        if progress != shown:
+            echo(shown := progress)
+        if time.monotonic() >= deadline:
+            break
+        time.sleep(outages.POLL_SECONDS)
+        answer = ask(check_only=True)
+    _conclude(answer, zone)
+
+
+def _progress(answer: _Element) -> str:
+    if answer.findtext("PHASE") == "activating":
+        return "Activating"
+    vms, images = (int(answer.findtext(it, "0")) for it in ("OPEN_VMS", "OPEN_IMAGES"))
+    return f"Still to adopt: VMs {vms}, images {images}" if vms or images else ""
+
+
+def _conclude(answer: _Element, zone: int) -> None:
+    is_inactive = answer.findtext("PHASE") == "inactive"
+    if lines := "".join(f"\n  {it.text}" for it in answer.iterfind("PROBLEM")):
+        if is_inactive:
+            raise CommandError(f"Zone {zone} cannot be activated yet:{lines}")
+        raise CommandError(f"Not adopted. To try again, run 'onezone activate {zone}':{lines}")
+    if is_inactive:
+        echo(f"Zone {zone} can be activated.")
+    elif _progress(answer):
+        echo(f"The zone goes on by itself. To follow it: onezone activate {zone} --check")
+    else:
+        echo(f"Zone {zone} is active.")

@@ -1,0 +1,92 @@
+"""Writes the orders that adopt images and VMs, a few in each entry, and then activates the zone."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from oned.model import activation
+from oned.model.activation import Import, Phase
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.tables import attributes, rows
+from oned.model.vm_states import State
+from oned.resources.datastores import Datastore
+from oned.resources.images import Image, adoption
+from oned.resources.vms import allocation, hardware, lifecycle, storing, transitions
+from oned.resources.vms.lifecycle.placements import PLACEMENTS
+from oned.resources.vms.model import Vm
+from oned.resources.vms.operations.adopt import Adopt
+
+OBJECTS = 16
+"""In one entry."""
+
+_IMAGES = rows.loose("image_pool", "SELECT oid FROM image_pool WHERE oid > ? ORDER BY 1 LIMIT ?")
+_VMS = rows.loose(
+    "vm_pool", "SELECT oid FROM vm_pool WHERE oid > ? AND state != ? ORDER BY 1 LIMIT ?"
+)
+
+
+def advance(call: Call, limit: int = OBJECTS) -> None:
+    """Decide the next batch. Images come first, because a pending VM has to wait for its own."""
+    state, images, vms = _next(call, limit)
+    if state.phase is not Phase.ACTIVATING:
+        return
+    with Draft(call) as draft:
+        for oid in images:
+            image = call.load(Image, oid)
+            if not (image.read_only or _is_in_place(call, image)):
+                adoption.order(draft, image, state.front_ends)
+        for oid in vms:
+            if not (vm := call.load(Vm, oid)).read_only:
+                _adopt(draft, draft.update(vm))
+        _record(draft, state, images, vms)
+
+
+def skip(call: Call, reason: str) -> None:
+    """Go on without the next object, and say why on it."""
+    state, images, vms = _next(call, 1)
+    with Draft(call) as draft:
+        for oid in images:
+            draft.edit(Image, oid).fail(adoption.FAILED + reason, call.now)
+        for oid in vms:
+            transitions.explain(draft, draft.edit(Vm, oid), "ERROR", f"Cannot adopt VM: {reason}")
+        _record(draft, state, images, vms)
+
+
+def _next(call: Call, limit: int) -> tuple[Import, list[int], list[int]]:
+    state = activation.read(call.reader)
+    assert state is not None
+    if images := call.reader.rows(*_IMAGES(state.last_image, limit)):
+        return state, [int(oid or 0) for (oid,) in images], []
+    vms = call.reader.rows(*_VMS(state.last_vm, State.DONE.value[0], limit))
+    return state, [], [int(oid or 0) for (oid,) in vms]
+
+
+def _record(draft: Draft, state: Import, images: list[int], vms: list[int]) -> None:
+    state = replace(
+        state,
+        phase=Phase.ACTIVATING if images or vms else Phase.ACTIVE,
+        last_image=max(images, default=state.last_image),
+        last_vm=max(vms, default=state.last_vm),
+    )
+    draft.put(attributes.ROWS, state.row())
+
+
+def _is_in_place(call: Call, image: Image) -> bool:
+    """Whether a VM writes to the image's own file. That VM's order then covers it."""
+    if not (image.persistent and call.view(Datastore, image.datastore_id).backend.is_shared):
+        return False
+    return any(
+        call.view(Datastore, placement.ds_id).backend.is_shared
+        for vm in image.vms
+        for placement in PLACEMENTS.find(call.reader, vm=vm)
+    )
+
+
+def _adopt(draft: Draft, vm: Vm) -> None:
+    if hardware.is_legacy(vm):  # Otherwise it was created after the import.
+        lifecycle.start(draft, vm, Adopt(), cause="adopted from OpenNebula")
+    if vm.lifecycle_state is State.PENDING and not storing.is_stored(vm):
+        vm.spec.remove("SUBMIT_ON_HOLD")
+        if (state := allocation.readiness(draft.call, vm)) is not State.PENDING:
+            allocation.submit(draft, vm, state, cause="its images are being adopted")

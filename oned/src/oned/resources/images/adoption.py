@@ -1,0 +1,52 @@
+"""The order that takes over an image of OpenNebula, and its result."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from oned.agent.actions.adoption import AdoptImage
+from oned.agent.protocol import Result
+from oned.model.calls.draft import Draft
+from oned.model.tables.orders import OpenOrder
+from oned.resources import datastores
+from oned.resources.datastores import Datastore
+from oned.resources.images import disks, files
+from oned.resources.images.model import Image, State
+
+PURPOSE = "adoption"
+FAILED = "Error adopting image: "
+"""Begins the ERROR of an image whose adoption can be tried again."""
+
+
+def order(draft: Draft, image: Image, front_ends: Sequence[str]) -> None:
+    """Lock an image until its storage host has it in our form."""
+    datastore = draft.call.view(Datastore, image.datastore_id)
+    if datastore.is_dummy or datastore.is_backup or not image.source:
+        return
+    target = datastores.required_target(draft.call, datastore)
+    is_base = datastore.backend.is_shared and bool(image.vms)
+    is_disk = image.format == "qcow2" and image.may_persist
+    work = AdoptImage(
+        action="adopt-image",
+        image=disks.location(draft.call, image),
+        snapshots=image.snapshots.ids if is_disk and not is_base else None,
+        front_ends=[] if datastore.backend.is_central else list(front_ends),
+    )
+    image = draft.edit(Image, image.oid)
+    if image.state != State.DISABLED and (not image.has_failed or has_failed(image)):
+        image.state = State.LOCKED
+        image.update_state()
+    files.order(draft, image, target, work, PURPOSE)
+
+
+def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
+    image = draft.edit(Image, sent.oid)
+    if result["outcome"] != "done":
+        if not image.has_failed:  # It was broken before: its file may never have existed.
+            image.fail(FAILED + result["message"], draft.call.now)
+    elif image.is_locked:
+        image.make_ready()
+
+
+def has_failed(image: Image) -> bool:
+    return image.has_failed and FAILED in image.template.get("ERROR")

@@ -1,0 +1,224 @@
+"""An imported zone before and during its activation. The hosts' answers are given."""
+
+import json
+from xml.etree import ElementTree as ET
+
+import pyone
+import pytest
+
+from lab.opennebula import Database
+from oned.controller import activator
+from oned.controller.drivers.interface import Unreachable
+from oned.importing import conversion
+from oned.model.activation import Phase
+from oned.model.tables import orders
+from oned.model.tables.orders import OpenOrder
+from oned.resources import results
+from oned.resources.activation import batches
+from oned.resources.hooks.queue import QUEUE
+from oned.resources.vms import work
+from oned.resources.vms.model import Vm
+from oned.storage import tables
+
+OPTIONS = 'FRONT_ENDS = "old"'
+FINDINGS = {"definition": "", "thin": [], "reserved": {}}
+
+
+def convert(old, folder, use):
+    old.write_sqlite(folder / "one.db")
+    with conversion.convert(conversion.Request(str(folder / "one.db")), folder) as result:
+        return use(result)
+
+
+@pytest.fixture
+def old():
+    made = Database()
+    host, image = made.host("node1"), made.image("os")
+    made.objects["DATASTORE"][1]["TEMPLATE"]["BRIDGE_LIST"] = "nas"
+    for state in ("RUNNING", "STOPPED", "DONE"):
+        made.vm(state.lower(), host=host, images=[image], state=state)
+    made.vm("pending", images=[image], state="PENDING")
+    made.add("HOOK", "h", TYPE="api", TEMPLATE={"CALL": "one.group.allocate", "COMMAND": "x"})
+    return made
+
+
+@pytest.fixture
+def outputs(old, server, database, tmp_path):
+    """Imports the zone, and has what its machines answer."""
+
+    def load(result):
+        assert result.report.status == "ready", result.report.to_json()
+        for table in tables.REPLICATED:
+            database.rows(f"DELETE FROM {table}")
+            for row in result.database.rows(f"SELECT * FROM {table}"):
+                database.rows(f"INSERT INTO {table} VALUES ({','.join('?' * len(row))})", row)
+            database.versions[table] += 1
+
+    async def shell(host, _script):
+        if host not in answers:
+            raise Unreachable("No route to host.")
+        return f"{answers[host]}\nend\n"
+
+    convert(old, tmp_path, load)
+    answers = {"old": "", "nas": "", "node1": "domain one-0\n0 0"}
+    server.changes.ask = lambda _target, query, _uid: activator.survey(shell, query)
+    return answers
+
+
+@pytest.fixture
+async def active(outputs, server, one):
+    await one("zone.activate", 0, False, OPTIONS)
+    await activator.run(server.changes)
+
+
+def open_orders(database) -> dict[str, OpenOrder]:
+    return {it.name: OpenOrder.parse(it.body) for it in orders.ROWS.find(database)}
+
+
+async def finish(server, database, name, **result):
+    await server.changes.decide(results.finish, open_orders(database)[name], result)
+
+
+@pytest.mark.parametrize(
+    "call",
+    [
+        ("vm.action", "poweroff", 0),
+        ("vm.deploy", 3, 0),
+        ("image.allocate", "NAME=new PATH=/var/tmp/file", 1, False),
+    ],
+)
+async def test_calls_that_need_a_host_are_refused(outputs, database, one, call):
+    applied = database.applied
+    with pytest.raises(pyone.OneActionException, match="is not activated"):
+        await one(*call)
+    assert database.applied == applied
+
+
+async def test_hooks_are_triggered_only_after_the_activation(outputs, database, server, one):
+    await one("group.allocate", "early")
+    assert not QUEUE.find(database)
+    await one("zone.activate", 0, False, OPTIONS)
+    await activator.run(server.changes)
+    await one("group.allocate", "late")
+    assert len(QUEUE.find(database)) == 1
+
+
+@pytest.mark.parametrize(
+    ("host", "output", "problem"),
+    [
+        ("old", "process 7 /usr/bin/oned -f", "OpenNebula's oned runs on old"),
+        ("old", "unit enabled", "would start again when old boots"),
+        ("old", None, "old cannot be checked. No route to host. If it is off, add: --skip old"),
+        ("node1", "0 0\nprocess 9 ruby /var/tmp/one/im/kvm.d/monitord-client.rb kvm", "kill 9"),
+        ("node1", "0 0\nmissing nft", "node1 cannot use nft"),
+        ("node1", "0 0\ndomain one-1", "VM 1 runs on node1, where it should not"),
+        ("node1", "0 0\ndomain one-4", "VM 4 runs on node1, where it should not"),
+        ("node1", "", "node1 has no directory /var/lib/one//datastores/0/0"),
+        ("nas", "refused old", "nas must fetch files from old"),
+    ],
+)
+async def test_a_problem_prevents_the_activation(outputs, server, typed, *, host, output, problem):
+    outputs[host] = output
+    if output is None:
+        del outputs[host]
+    for options in (["--check"], []):
+        code, _, errors = await typed("onezone", "activate", 0, "--front-end", "old", *options)
+        assert (code != 0, problem in errors) == (True, True), errors
+    assert server.changes.services.phase is Phase.INACTIVE
+
+
+async def test_harmless_findings_do_not_prevent_it(outputs, server, typed):
+    del outputs["old"]
+    outputs["node1"] += "\ndomain one-2\nprocess 5 /usr/bin/python3 /usr/bin/oned serve"
+    assert "Not activated" in (await typed("onezone", "show", 0))[1]
+    arguments = ("onezone", "activate", 0, "--front-end", "old", "--skip", "old")
+    code, output, _ = await typed(*arguments, "--check")
+    assert (code, output.count("Note: ")) == (0, 2)
+    assert server.changes.services.phase is Phase.INACTIVE
+    assert (await typed(*arguments, "--wait", 0))[0] == 0
+    assert server.changes.services.phase is Phase.ACTIVATING
+
+
+@pytest.mark.parametrize(
+    "options", ["", "FRONT_END=old", 'FRONT_ENDS="old;id"', f"{OPTIONS} SKIP=x"]
+)
+async def test_wrong_options_change_nothing(outputs, server, one, options):
+    with pytest.raises(pyone.OneException):
+        await one("zone.activate", 0, False, options)
+    assert server.changes.services.phase is Phase.INACTIVE
+
+
+@pytest.mark.parametrize("entries", range(6))
+async def test_the_next_leader_continues_after_any_entry(outputs, database, server, one, entries):
+    await one("zone.activate", 0, False, OPTIONS)
+    for _ in range(entries):
+        await server.changes.decide(batches.advance, 1)
+    written = open_orders(database)
+    await activator.run(server.changes)
+    found = open_orders(database)
+    assert {name: it.target.host for name, it in found.items()} == {
+        "image-0": "nas",
+        "vm-0": "node1",
+        "vm-1": "nas",
+    }
+    assert written.items() <= found.items()
+    assert [(await one("vm.info", oid)).STATE for oid in range(4)] == [3, 4, 6, 10]
+
+
+async def test_one_odd_vm_does_not_keep_the_zone_down(outputs, database, server, one):
+    await one("zone.activate", 0, False, OPTIONS)
+    database.rows("UPDATE vm_pool SET body = replace(body, 'TARGET>', 'ODD>') WHERE oid = 0")
+    await activator.run(server.changes)
+    assert list(open_orders(database)) == ["image-0", "vm-1"]
+    assert "Cannot adopt VM" in Vm.load(database, 0).template.get("ERROR")
+
+
+async def test_failed_adoptions_are_reported_and_repeated(active, database, server, one, typed):
+    await finish(server, database, "vm-1", outcome="done", details=FINDINGS)
+    for name in ("vm-0", "image-0"):
+        await finish(server, database, name, outcome="failed", message=f"{name} is full")
+    code, _, errors = await typed("onezone", "activate", 0, "--check")
+    assert (code != 0, errors.count("is full")) == (True, 2)
+    with pytest.raises(pyone.OneActionException, match="has not been adopted"):
+        await one("vm.action", "terminate-hard", 0)
+
+    assert "VMs 1, images 1" in (await typed("onezone", "activate", 0, "--wait", 0))[1]
+    for name in ("vm-0", "image-0"):
+        await finish(server, database, name, outcome="done", details=FINDINGS)
+    assert await typed("onezone", "activate", 0) == (0, "Zone 0 is active.\n", "")
+    assert not Vm.load(database, 0).template.get("ERROR")
+    assert (await one("image.info", 0)).STATE == 2
+    await one("vm.action", "terminate-hard", 0)
+
+
+async def test_the_next_boot_has_the_hardware_that_the_host_has_found(active, database, server):
+    uuid = "11111111-2222-4333-8444-555555555555"
+    definition = f"""<domain><uuid>{uuid}</uuid>
+        <os><type arch='x86_64' machine='pc-q35-7.2'/>
+          <loader>/usr/share/OVMF/OVMF_CODE.fd</loader><nvram>/x/0/0/my vm_VARS.fd</nvram></os>
+        <features><acpi/></features><clock offset='localtime'/>
+        <cpu mode='custom'><model>Haswell</model></cpu>
+        <devices><controller type='pci' index='7' model='pcie-root-port'/>
+          <disk><target dev='vda' bus='virtio'/><address type='pci' bus='0x07' slot='0x00'/></disk>
+          <memballoon><address type='pci' bus='0x11' slot='0x01'/></memballoon>
+        </devices></domain>"""
+    details = FINDINGS | {"definition": definition, "reserved": {"vda": 0}}
+    await finish(server, database, "vm-0", outcome="done", details=details)
+    vm = Vm.load(database, 0)
+    domain = ET.fromstring(server.changes.read(work.boot, vm)["xml"])
+    assert (vm.deploy_id, vm.snapshots[0].next_id) == (uuid, 1)
+    assert domain.findtext("os/nvram") == "/var/lib/one//datastores/0/0/my vm_VARS.fd"
+    assert domain.findtext("cpu/model") == "Haswell"
+    for path in (
+        "os/type[@machine='q35']",
+        "clock[@offset='localtime']",
+        "*/disk/address[@bus='7']",
+    ):
+        assert domain.find(path) is not None, path
+
+
+def test_the_dry_run_names_what_cannot_be_adopted(old, tmp_path):
+    for state in ("RUNNING", "POWEROFF"):
+        old.vm(f"tpm-{state}", host=0, state=state, spec={"TPM": {"MODEL": "tpm-crb"}})
+    report = convert(old, tmp_path, lambda result: json.loads(result.report.to_json()))
+    assert [it["name"] for it in report["findings"] if "TPM" in it["problem"]] == ["tpm-RUNNING"]
