@@ -5,12 +5,15 @@ Nothing here comes from our own generators. The last host of the lab is the fron
 
 from __future__ import annotations
 
+import shlex
 from base64 import b64encode
 from pathlib import Path
+from tempfile import gettempdir
 
 from lab.cloudlab.cloud import settle
 from lab.hostlab import guests
-from lab.hostlab.lab import Host, Lab
+from lab.hostlab.lab import VIRSH, Host, Lab
+from lab.hostlab.processes import run
 from lab.opennebula import Database
 
 SYSTEMCTL = """#!/bin/bash
@@ -92,7 +95,16 @@ SECRET = "6f88b54b-5dae-41fe-a43e-b2763f601cfc"
 
 
 def sh(host: Host, script: str, *arguments: str, stdin: str = "") -> str:
-    return host.run("bash", "-ec", script, *arguments, stdin=stdin)
+    """Run a script as oneadmin. One connection serves all: logins would take most of the time."""
+    program, *options = host.ssh()
+    socket = f"{gettempdir()}/hostlab-{host.pid}.ssh"  # The path of a socket must be short.
+    shared = ("-oControlMaster=auto", "-oControlPersist=20", f"-oControlPath={socket}")
+    command = shlex.join(("bash", "-ec", script, *arguments))
+    return run(program, *shared, *options, command, stdin=stdin)
+
+
+def virsh(host: Host, *arguments: str) -> str:
+    return sh(host, shlex.join((*VIRSH, *arguments)))
 
 
 class OldCloud:
@@ -171,7 +183,10 @@ class OldVm:
         memory = guests.LINUX_MEMORY_MB if self.is_linux else guests.TINY_MEMORY_MB
         self.oid = db.vm(
             name,
-            host=host, datastore=datastore, images=images, state=state,
+            host=host,
+            datastore=datastore,
+            images=images,
+            state=state,
             networks=[cloud.network],
             spec={"CPU": 0.1, "MEMORY": memory},
         )
@@ -189,7 +204,7 @@ class OldVm:
         return sh(self.host, f"cd {self.directory}\n{script}", *arguments, stdin=stdin)
 
     def start(self) -> None:
-        self.host.run("mkdir", "-p", self.directory)
+        sh(self.host, f"mkdir -p {self.directory}")
         context = "".join(f"{key}='{value}'\n" for key, value in self.spec["CONTEXT"].items())
         number = self.spec["CONTEXT"]["DISK_ID"]
         iso = f"genisoimage -quiet -V CONTEXT -J -R -o disk.{number} context.sh; rm context.sh"
@@ -214,7 +229,7 @@ class OldVm:
         )
         self.sh("cat >deployment.0; virsh -q -c qemu:///system create deployment.0", stdin=xml)
         sh(self.host, RULES.format(ip=self.ip), f"{self.domain}-0")
-        self.started_as = self.host.virsh("dumpxml", self.domain)
+        self.started_as = virsh(self.host, "dumpxml", self.domain)
         if not self.is_linux:
             wait_for_write(self.host, self.domain)
 
@@ -256,7 +271,8 @@ class OldVm:
         others = [
             f"--diskspec={it['TARGET']},snapshot=no" for it in self.spec["DISK"] if it != disk
         ]
-        self.host.virsh(
+        virsh(
+            self.host,
             *("snapshot-create-as", self.domain, "--disk-only", "--atomic", "--no-metadata"),
             *("--reuse-external", f"--diskspec={disk['TARGET']},file={path}", *others),
         )
@@ -279,23 +295,25 @@ class OldVm:
         return number
 
     def system_snapshot(self) -> None:
-        self.host.virsh("snapshot-create-as", self.domain, "--name", "snap-0")
-        self.sh("cat >snap-0.xml", stdin=self.host.virsh("snapshot-dumpxml", self.domain, "snap-0"))
+        virsh(self.host, "snapshot-create-as", self.domain, "--name", "snap-0")
+        self.sh(
+            "cat >snap-0.xml", stdin=virsh(self.host, "snapshot-dumpxml", self.domain, "snap-0")
+        )
         self.spec["SNAPSHOT"] = {"SNAPSHOT_ID": 0, "HYPERVISOR_ID": "snap-0", "NAME": "old"}
         self.spec["SNAPSHOT"] |= {"TIME": 1, "SYSTEM_DISK_SIZE": 16}
 
     def reset(self) -> None:
         """Let the tiny guest count another boot."""
         before = writes(self.host, self.domain)
-        self.host.virsh("reset", self.domain)
+        virsh(self.host, "reset", self.domain)
         wait_for_write(self.host, self.domain, before)
 
     def finish(self) -> OldVm:
         if self.state in ("SUSPENDED", "STOPPED"):
             self.sh("touch checkpoint; chmod 666 checkpoint")
-            self.host.virsh("save", self.domain, f"{self.directory}/checkpoint")
+            virsh(self.host, "save", self.domain, f"{self.directory}/checkpoint")
         elif self.state != "RUNNING":
-            self.host.virsh("destroy", self.domain)
+            virsh(self.host, "destroy", self.domain)
         if self.state in ("STOPPED", "UNDEPLOYED") and self.tm_mad != "qcow2":
             parent, ssh = Path(self.directory).parent, f"ssh {self.cloud.front_end.address}"
             self.sh(f"cd ..; tar -cS {self.oid} | {ssh} 'mkdir -p {parent}; tar -xC {parent}'")
@@ -304,7 +322,7 @@ class OldVm:
 
 
 def writes(host: Host, domain: str) -> int:
-    return int(host.virsh("domblkstat", domain, "vda").split("wr_req")[1].split()[0])
+    return int(virsh(host, "domblkstat", domain, "vda").split("wr_req")[1].split()[0])
 
 
 def wait_for_write(host: Host, domain: str, before: int = 0) -> None:
