@@ -60,7 +60,7 @@ async def test_the_write_ahead_log_restarts_although_writes_overlap_checkpoints(
 
 async def test_writes_cannot_outrun_the_purge(tmp_path, monkeypatch):
     monkeypatch.setattr("oned.storage.log_outline.LARGE_RECORDS", 4 * SIZE)
-    monkeypatch.setattr("oned.storage.store.PURGE_BYTES", SIZE)
+    monkeypatch.setattr("oned.storage.purging.PURGE_BYTES", SIZE)
     async with running_zone(tmp_path, servers=1) as zone:
         node = await zone.leader()
         node.commits._checkpoint = lambda: asyncio.sleep(0.01)  # slow, while writes take no time

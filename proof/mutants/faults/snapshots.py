@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from proof.mutants.faults import LEADER_STATE, MACHINE, SNAPSHOT, SNAPSHOTS, STORE
+from proof.mutants.faults import LEADER_STATE, MACHINE, REPLACING, SNAPSHOT, SNAPSHOTS
 from proof.mutants.mutant import Edit, Mutant
 
 _COMPACTED = "progress.next <= self.log.base_index"
@@ -32,7 +32,7 @@ MUTANTS = (
                 "        if offer.index < core.commit:\n            return core.commit\n",
                 "",
             ),
-            Edit(STORE, "if header.index < before.applied:", "if header.index < 0:"),
+            Edit(REPLACING, "if header.index < before.applied:", "if header.index < 0:"),
         ),
         scenario="older-snapshot",
     ),
@@ -42,7 +42,7 @@ MUTANTS = (
         (
             Edit(MACHINE, _AGREES_IN_CORE, "agrees = index < 0"),
             Edit(
-                STORE,
+                REPLACING,
                 _AGREES_ON_DISK,
                 '"SELECT 1 FROM logdb WHERE log_index=? AND term=? AND log_index<0"',
             ),
@@ -53,7 +53,9 @@ MUTANTS = (
         "Entries behind a snapshot go when the log does not agree with its end.",
         (
             Edit(MACHINE, _AGREES_IN_CORE, "agrees = index <= self.log.last_index"),
-            Edit(STORE, _AGREES_ON_DISK, '"SELECT 1 FROM logdb WHERE log_index=? AND term<>-1-?"'),
+            Edit(
+                REPLACING, _AGREES_ON_DISK, '"SELECT 1 FROM logdb WHERE log_index=? AND term<>-1-?"'
+            ),
         ),
         scenario="snapshot-before-a-tail",
     ),
@@ -89,7 +91,7 @@ MUTANTS = (
         "An entry that a snapshot contains is not applied on top of it.",
         (
             Edit(
-                STORE,
+                REPLACING,
                 "[e for e in self._unapplied if e.index > header.index] if agrees else []",
                 "list(self._unapplied)",
             ),
@@ -100,7 +102,7 @@ MUTANTS = (
         "A snapshot is acknowledged once it is synced.",
         (
             Edit(
-                STORE,
+                REPLACING,
                 "self._transaction():\n            header = snapshot.restore",
                 "self._transaction(sync=False):\n            header = snapshot.restore",
             ),

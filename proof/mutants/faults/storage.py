@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from proof.mutants.faults import APPLYING, RECORDS, STORE
+from proof.mutants.faults import APPLYING, PURGING, RECORDS, STORE, WRITING
 from proof.mutants.mutant import Edit, Mutant
 
 MUTANTS = (
@@ -11,7 +11,7 @@ MUTANTS = (
         "An entry and the note that it is applied are one transaction.",
         (
             Edit(
-                STORE,
+                WRITING,
                 "            after = self._save(after)\n"
                 "        self.state, self._unapplied = after, pending\n",
                 "            behind = self._save(after._replace(applied=before.applied))\n"
@@ -60,7 +60,7 @@ MUTANTS = (
         "Entries are applied in the order of the log.",
         (
             Edit(
-                STORE,
+                WRITING,
                 "                while pending and pending[0].index <= write.apply_to:\n"
                 "                    entry = pending.popleft()\n",
                 "                batch = []\n"
@@ -76,7 +76,7 @@ MUTANTS = (
         "An entry that was removed from the log is never applied.",
         (
             Edit(
-                STORE,
+                WRITING,
                 "                while pending and pending[-1].index >= write.truncate_from:\n"
                 "                    pending.pop()\n",
                 "",
@@ -88,7 +88,7 @@ MUTANTS = (
         "The log on disk is the log in memory.",
         (
             Edit(
-                STORE,
+                WRITING,
                 'self._writer.execute("DELETE FROM logdb WHERE log_index>=?",'
                 " (write.truncate_from,))",
                 "pass",
@@ -101,7 +101,7 @@ MUTANTS = (
         "Only applied records are purged.",
         (
             Edit(
-                STORE,
+                PURGING,
                 "min(self.state.applied - retention, self.state.base_index + limit)",
                 "min(self.last()[0], self.state.base_index + limit)",
             ),
@@ -110,7 +110,7 @@ MUTANTS = (
     Mutant(
         "purge-forgets-the-members",
         "The member set survives the purge of the record that made it.",
-        (Edit(STORE, "base_term=term, base_configuration=configuration", "base_term=term"),),
+        (Edit(PURGING, "base_term=term, base_configuration=configuration", "base_term=term"),),
     ),
     Mutant(
         "purged-before-raft-knows",

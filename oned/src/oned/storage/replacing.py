@@ -1,0 +1,168 @@
+"""Gives a store other content or another identity: a new zone, a rebuilt one, or a snapshot."""
+
+from __future__ import annotations
+
+from collections import deque
+from dataclasses import replace
+from pathlib import Path
+
+from oned.errors import (
+    StorageError,
+)
+from oned.model.tables.entry import Change
+from oned.raft.types import Configuration, HardState, Index, ServerId
+from oned.raft.writes import Write
+from oned.storage import snapshot, tables
+from oned.storage.engine import (
+    CHECKPOINT_BYTES,
+)
+from oned.storage.log_outline import LogOutline
+from oned.storage.server_state import ServerState
+from oned.storage.writing import Writing
+
+BOOTSTRAP_INDEX = Index(1)
+"""A new zone counts as a snapshot that ends here: it is in no log, so others must be sent it."""
+
+
+class Replacing(Writing):
+    """The part of a store that changes it outside the log. Each change is one transaction."""
+
+    def bootstrap(
+        self, change: Change, *, zone_uuid: str, server_id: ServerId, configuration: Configuration
+    ) -> None:
+        """Make a new zone in an empty database.
+
+        Raises:
+            StorageError: the database holds a zone already.
+        """
+        if self.state.initialised:
+            raise StorageError(f"the database {self._engine.path} holds a zone already")
+        if self._mirror is not None:
+            self._mirror.refuse_to_lose()
+        after = self.state._replace(
+            zone_uuid=zone_uuid,
+            server_id=server_id,
+            initialised=True,
+            applied=BOOTSTRAP_INDEX,
+            base_index=BOOTSTRAP_INDEX,
+            base_configuration=configuration,
+        )
+        with self._transaction():
+            for statement in change.statements:
+                self._writer.execute(statement.sql, statement.parameters)
+            after = self._save(self._begun(after))
+        self._content_replaced(after)
+
+    def apply_all(self) -> None:
+        """Apply every entry of the log, committed or not: nothing but this server is left."""
+        last, _ = self.last()
+        if last > self.state.applied:
+            self.write(Write(None, None, (), last, ()))
+
+    def force_bootstrap(
+        self, change: Change, *, zone_uuid: str, server_id: ServerId, configuration: Configuration
+    ) -> None:
+        """Make a zone of its own of the content that is here, with these servers alone.
+
+        The log ends: it holds who the servers were. All of it must be applied. The term is no lower
+        than that of the last entry, which a backup brings along: logs are compared by their last
+        terms, so that entries of a lower one would count for less than their absence. The disk's
+        identity is the one that the configuration has for this server.
+        """
+        last, term = self.last()
+        assert last == self.state.applied, f"entry {last} is not applied, {self.state.applied}"
+        before = self.state
+        if term > before.term:
+            before = before.with_hard_state(HardState(term, server_id))
+        server = configuration.get(server_id)
+        after = before._replace(
+            disk=before.disk if server is None else server.disk,
+            zone_uuid=zone_uuid,
+            server_id=server_id,
+            base_index=last,
+            base_term=term,
+            base_configuration=configuration,
+        )
+        with self._transaction():
+            self._writer.execute("DELETE FROM logdb")
+            self._outline = LogOutline()
+            for statement in change.statements:
+                self._writer.execute(statement.sql, statement.parameters)
+            after = self._save(self._begun(after))
+        self._content_replaced(after)
+
+    def adopt(self, *, zone_uuid: str, server_id: ServerId, hard_state: HardState) -> None:
+        """Become the server that the zone's leader says this is.
+
+        The leader's term is kept as one in which this server has voted for it: whatever
+        this server promised under its former identity, it will not promise again.
+        """
+        newer = hard_state.term >= self.state.term
+        after = (self.state.with_hard_state(hard_state) if newer else self.state)._replace(
+            zone_uuid=zone_uuid,
+            server_id=server_id,
+        )
+        with self._transaction():
+            after = self._save(after)
+        self.state = after
+        if self._mirror is not None:
+            self._mirror.rename(after)
+
+    def install(self, path: Path) -> snapshot.Header:
+        """Replace log and tables by the snapshot in ``path``, in one transaction.
+
+        Raises:
+            StorageError: it is damaged, or of another zone; nothing has changed.
+        """
+        before = self.state
+        with self._transaction():
+            header = snapshot.restore(self._writer, path)
+            if before.zone_uuid and header.zone_uuid != before.zone_uuid:
+                raise StorageError(f"the snapshot is of zone {header.zone_uuid}")
+            if header.index < before.applied:
+                raise StorageError(f"entry {before.applied} is applied here already")
+            # Entries behind the snapshot may have been acknowledged: they stay if the logs agree
+            # at its end (paper, figure 13).
+            end = (header.index, header.term)
+            agrees = (
+                end == (before.base_index, before.base_term)
+                or self._writer.execute(
+                    "SELECT 1 FROM logdb WHERE log_index=? AND term=?", end
+                ).fetchone()
+            )
+            self._writer.execute(
+                "DELETE FROM logdb WHERE log_index<=?" if agrees else "DELETE FROM logdb",
+                (header.index,) if agrees else (),
+            )
+            after = before._replace(
+                zone_uuid=header.zone_uuid,
+                initialised=True,
+                applied=header.index,
+                base_index=header.index,
+                base_term=header.term,
+                base_configuration=header.configuration,
+            )
+            after = self._save(self._levelled(after))
+        kept = [e for e in self._unapplied if e.index > header.index] if agrees else []
+        self._unapplied = deque(kept)
+        if agrees:
+            self._outline.compact(header.index)
+        else:
+            self._outline = LogOutline()
+        self._ahead += CHECKPOINT_BYTES
+        self._content_replaced(after)
+        return header
+
+    def _begun(self, after: ServerState) -> ServerState:
+        """The same, for a log that begins with what is here."""
+        after = self._levelled(after)
+        configuration = replace(after.base_configuration, level=after.level)
+        return after._replace(base_configuration=configuration)
+
+    def _content_replaced(self, after: ServerState) -> None:
+        """Other content than before is committed, with this state."""
+        self.state = after
+        self._others = self._others_vote()
+        self.table_versions.update(tables.REPLICATED.keys())
+        if self._mirror is not None:
+            self._mirror.fill(self.state)

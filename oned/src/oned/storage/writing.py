@@ -1,0 +1,229 @@
+"""Writes to a store's database: the log, the application of its entries, and checkpoints."""
+
+from __future__ import annotations
+
+from collections import Counter, deque
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from functools import partial
+
+from oned.errors import (
+    DatabaseFailed,
+    StorageError,
+)
+from oned.raft.types import Entry
+from oned.raft.writes import Write
+from oned.sources import Sources
+from oned.storage import levels, records, server_state
+from oned.storage.applying import Applied, apply_entry
+from oned.storage.digests import ReadBack
+from oned.storage.durability_note import Note, NoteFile
+from oned.storage.engine import (
+    CHECKPOINT_BYTES,
+    Connection,
+    DriverError,
+    translated,
+)
+from oned.storage.mirror import Mirror
+from oned.storage.mirror_schema import Step
+from oned.storage.reading import Reading
+from oned.storage.server_state import ServerState
+
+PAGE = 4096
+"""The unit in which the write-ahead log grows."""
+
+ATTRIBUTES = "system_attributes"
+
+
+def _failure(error: BaseException) -> StorageError:
+    """A write that was not made, or a sync of which nobody knows how far it got.
+
+    Whatever SQLite finds wrong with a statement of ours here is wrong with the file.
+    """
+    found = translated(error, "write the database")
+    return found if type(found) is not StorageError else DatabaseFailed(str(found))
+
+
+class Writing(Reading):
+    """The part of a store that makes transactions, and makes them durable."""
+
+    followed: frozenset[str]
+    table_versions: Counter[str]
+    _sources: Sources
+    _mirror: Mirror | None
+    _writer: Connection
+    _note_file: NoteFile
+    _unapplied: deque[Entry]
+    _ahead: int
+    """Bytes written since the last checkpoint began."""
+    _must_sync: bool
+    _others: bool
+    """Whether other servers vote in the zone."""
+
+    @contextmanager
+    def _transaction(self, *, sync: bool = True) -> Iterator[None]:
+        try:
+            self._writer.execute("BEGIN IMMEDIATE")
+            yield
+            self._writer.execute("COMMIT")
+            if sync:
+                self._engine.sync()
+        except BaseException as error:
+            with suppress(DriverError):
+                if self._writer.in_transaction:
+                    self._writer.execute("ROLLBACK")
+            if isinstance(error, DriverError | OSError):
+                raise _failure(error) from error
+            raise
+
+    def write(self, write: Write) -> Applied:
+        """Carry out one write of the core; all of it or, when it raises, nothing.
+
+        It is visible at once, and durable after the next ``sync``.
+
+        Raises:
+            DatabaseFailed: the database cannot be written.
+            DatabaseDamaged: it is not what was written to it.
+            NewerRelease: a committed statement is not for the tables of this release.
+            Nondeterminism: a committed statement fails here, by no fault of its tables.
+        """
+        applied = Applied()
+        steps: list[Step] = []
+        before = self.state
+        after = before if write.hard_state is None else before.with_hard_state(write.hard_state)
+        pending = deque(self._unapplied)
+        size = 2 * PAGE  # the server's state, and the end of the log
+        with self._transaction(sync=False):
+            if write.truncate_from is not None:
+                self._writer.execute("DELETE FROM logdb WHERE log_index>=?", (write.truncate_from,))
+                while pending and pending[-1].index >= write.truncate_from:
+                    pending.pop()
+            if write.entries:
+                now = int(self._sources.wall())
+                rows = (records.row(entry, now) for entry in write.entries)
+                self._writer.executemany(records.INSERT, rows)
+                pending.extend(write.entries)
+            if write.apply_to > before.applied:
+                while pending and pending[0].index <= write.apply_to:
+                    entry = pending.popleft()
+                    statements = apply_entry(self._writer, entry, self.followed, applied)
+                    size += len(entry.data) + PAGE
+                    if self._mirror is not None:
+                        steps.append(Step(entry.index, entry.term, entry.configuration, statements))
+                self._writer.execute(records.MARK_APPLIED, (before.applied, write.apply_to))
+                after = after._replace(applied=write.apply_to)
+                if ATTRIBUTES in applied.tables:
+                    after = self._levelled(after)
+            after = self._save(after)
+        self.state, self._unapplied = after, pending
+        if self._mirror is not None:
+            self._must_sync |= write.must_sync
+            self._mirror.add(steps)
+        self._ahead += size
+        self._track_log(write)
+        self.table_versions.update(applied.tables)
+        return applied
+
+    def _track_log(self, write: Write) -> None:
+        """Update what is kept in memory about the log, after a committed write."""
+        if write.truncate_from is not None:
+            self._outline.truncate(write.truncate_from)
+        for entry in write.entries:
+            size, has_configuration = len(entry.data), entry.configuration is not None
+            self._outline.append(entry.index, size, has_configuration=has_configuration)
+            self._ahead += size
+        if write.truncate_from is not None or any(e.configuration for e in write.entries):
+            self._others = self._others_vote()
+
+    def sync(self) -> None:
+        """Return once everything that was written is durable.
+
+        Raises:
+            DatabaseFailed: it is not known what is.
+        """
+        if self._must_sync or self._mirror is None:
+            try:
+                self._engine.sync()
+            except OSError as error:
+                raise _failure(error) from error
+            self._must_sync = False
+            self._note()
+        if self._mirror is not None:
+            self._mirror.drain()
+
+    @property
+    def must_sync_applied(self) -> bool:
+        """Whether a write counts only after a ``sync`` if it did nothing but apply entries."""
+        return self._mirror is not None
+
+    def _note(self) -> None:
+        state = self.state
+        if state.initialised:
+            # Before that, the note of a former database shows that there was one.
+            self._note_file.write(Note(state.disk, state.writes, self._others))
+
+    def _levelled(self, after: ServerState) -> ServerState:
+        """The state with the content's level, which the transaction may have changed."""
+        return after._replace(level=levels.level(self._writer))
+
+    def _save(self, after: ServerState) -> ServerState:
+        """Write the fields that differ, inside the transaction that this counts."""
+        after = after._replace(writes=self.state.writes + 1)
+        return server_state.save(self._writer, self.state, after)
+
+    @property
+    def wants_checkpoint(self) -> bool:
+        """Whether so much is written ahead that ``checkpoint`` should be called."""
+        return self._ahead > CHECKPOINT_BYTES
+
+    @property
+    def is_nearly_checkpointed(self) -> bool:
+        """Whether little was written since the last checkpoint began."""
+        return self._ahead <= CHECKPOINT_BYTES // 8
+
+    def checkpoint(self) -> bool:
+        """Copy the write-ahead log into the database file. Writes may continue meanwhile.
+
+        Returns:
+            False if a reader's snapshot kept some of it from being copied.
+
+        Raises:
+            DatabaseFailed: the database cannot be written.
+        """
+        self._ahead = 0
+        try:
+            whole = self._engine.checkpoint()
+        except (DriverError, OSError) as error:
+            raise _failure(error) from error
+        self._note_file.sync()
+        return whole
+
+    def rewind(self) -> None:
+        """Finish a checkpoint while nothing else writes, and restart the write-ahead log.
+
+        Raises:
+            DatabaseFailed: the database cannot be written.
+        """
+        if self.checkpoint():
+            # The next commit syncs the log's header, so it should not run on the event loop.
+            with self._transaction(sync=False):
+                after = self._save(self.state)
+            self.state = after
+
+    def read_back(self) -> ReadBack:
+        """The tables as they are now, for a reader that trusts no memory.
+
+        Raises:
+            StorageError: the database cannot be read.
+        """
+        try:
+            compare = None
+            if self._mirror is not None:
+                compare = partial(self._mirror.compare, read_back=self._engine.read_back)
+            return ReadBack(self._engine.read_back(), self._engine.forget_cache, compare)
+        except DriverError as error:
+            raise translated(error, "read the database back") from error
+
+    def _others_vote(self) -> bool:
+        configuration = self.configurations()[-1][1]
+        return bool(configuration.voters - {self.state.server_id})
