@@ -22,7 +22,7 @@ from oned.node import Node, Observers, Runtime, Settings
 from oned.raft.timing import Options
 from oned.raft.writes import Write
 from oned.resources.catalogue import LATEST, all_methods
-from oned.server import daemon
+from oned.server import database
 from oned.storage import durability_note, export, snapshot
 from oned.storage.applying import Applied
 from oned.storage.mirror import Mirror
@@ -204,10 +204,10 @@ class Machine(Host):
         environment: Any = SimpleNamespace(
             var=self.directory, may_bootstrap=False, server_name=self.name
         )
-        store = await daemon._open(
+        store = await database.wait_until_open(
             self.config, environment, partial(WatchedStore, self), self.engine
         )
-        daemon._settle_identity(store, self.config, environment, self.world.zone_uuid)
+        database.settle_identity(store, self.config, environment, self.world.zone_uuid)
         snapshots = self.directory / "snapshots"
         node = Node(
             store, self._settings(), snapshots, observers=self._observers(), runtime=self.runtime()

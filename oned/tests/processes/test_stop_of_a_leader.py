@@ -17,7 +17,7 @@ from urllib.parse import urlsplit
 import pytest
 from local_zone import LocalZone
 
-from oned.server.daemon import FIRST_NEWS
+from oned.server.stopping import FIRST_NEWS
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(120)]
 

@@ -1,0 +1,147 @@
+"""Opens a starting server's database, and creates the zone in it or checks whose it is."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import secrets
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+import structlog
+
+from oned.config import Config, Environment
+from oned.errors import (
+    DatabaseDamaged,
+    DatabaseFailed,
+    PeerError,
+)
+from oned.net.pki import ssh
+from oned.raft.types import Configuration, ServerId
+from oned.server import forced_bootstrap, identity, service_files
+from oned.server.identity import Owner
+from oned.storage.backends import open_store
+from oned.storage.bootstrap import bootstrap_change
+from oned.storage.engine import Engine, SQLiteEngine
+from oned.storage.mirror import Mirror
+from oned.storage.store import Store
+
+SEED = ServerId(0)
+"""Id of the server that makes the zone."""
+
+OPEN_PAUSE_SECONDS = (0.2, 2.0)
+"""First and longest pause before a database that a full or bad disk refuses is tried again."""
+
+_log = structlog.get_logger()
+
+
+async def wait_until_open(
+    config: Config,
+    environment: Environment,
+    kind: Callable[[Path, Mirror | None], Store] = Store,
+    engine: Callable[[Path], Engine] = SQLiteEngine,
+) -> Store:
+    """The database of this server, as soon as the disk gives it.
+
+    One that is damaged is replaced by an empty one, which the zone fills, where the zone has
+    other voters.
+
+    Raises:
+        StorageError: it cannot be used, and waiting does not help.
+    """
+    path = environment.var / "one.db"
+    loop = asyncio.get_running_loop()
+    pause, longest = OPEN_PAUSE_SECONDS
+
+    def opened() -> Store:
+        server, solo = environment.server_name, config.federation.solo
+        return open_store(path, config.database, server, solo=solo, kind=kind)
+
+    while True:
+        try:
+            return await loop.run_in_executor(None, opened)
+        except DatabaseFailed as error:
+            _log.error("the database cannot be opened, it is tried again", error=str(error))
+            await asyncio.sleep(pause)
+            pause = min(2 * pause, longest)
+        except DatabaseDamaged as error:
+            if config.federation.solo or not Store.others_vote(path):
+                raise identity.damaged(path, error) from error
+            aside = Store.put_aside(path, engine=engine)
+            _log.error("the database is put aside", error=str(error), path=str(aside))
+
+
+def bootstrap(store: Store, config: Config, environment: Environment, *, zone_uuid: str) -> None:
+    """Make a zone: with this server as its only voter, or solo with no server at all."""
+    solo = config.federation.solo
+    server = None
+    if not solo:
+        server = forced_bootstrap.member(store, environment, SEED)
+    change = bootstrap_change(
+        oneadmin=forced_bootstrap.read_credentials(environment.auth_file),
+        serveradmin_password=secrets.token_hex(16),
+        zone_endpoint=config.federation.master_oned or environment.zone_endpoint,
+        server=server,
+        now=int(time.time()),
+        config=config,
+    )
+    store.bootstrap(
+        change,
+        zone_uuid=zone_uuid,
+        server_id=ServerId(-1) if server is None else SEED,
+        configuration=Configuration(() if server is None else (server,)),
+    )
+    service_files.provide(environment.var, store)
+    _write_key(environment.key_file)
+    try:
+        ssh.create_key(environment.ssh_directory)
+    except PeerError as error:
+        _log.warning("the SSH key for hosts cannot be created", error=str(error))
+    _log.info("zone created", server=environment.server_name, solo=solo)
+
+
+def _write_key(path: Path) -> None:
+    """Make the key of encrypted attributes, unless it is provided with the credentials."""
+    try:
+        _write_secret(path, f"{secrets.token_hex(32)}\n")
+    except OSError as error:
+        _log.info("no key is made", path=str(path), reason=error.strerror)
+
+
+def _write_secret(path: Path, text: str) -> None:
+    descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+    with open(descriptor, "w") as file:  # noqa: PTH123 (a descriptor)
+        file.write(text)
+
+
+def settle_identity(
+    store: Store, config: Config, environment: Environment, zone_uuid: str | None
+) -> None:
+    """Make the database fit who this server is, or refuse to go on with it.
+
+    ``zone_uuid`` is the zone in this server's certificate; None for a solo server.
+    """
+    state = store.state
+    if not state.initialised and store.replaces:
+        identity.refuse_to_lose(store.path, solo=config.federation.solo)
+        _log.warning("the database is new in place of another one: the zone has to send its copy")
+        return
+    if not state.initialised:
+        if config.federation.solo:
+            bootstrap(store, config, environment, zone_uuid="")
+        elif environment.may_bootstrap and forced_bootstrap.has_run(environment):
+            _log.warning("the zone was rebuilt on another server, which has to send its copy")
+        elif environment.may_bootstrap and zone_uuid is not None:
+            bootstrap(store, config, environment, zone_uuid=zone_uuid)
+        else:
+            _log.warning(
+                "no zone yet: the leader sends it once this server is added there with 'onezone"
+                " server-add'",
+                name=environment.server_name,
+            )
+        return
+    server_id = identity.server_id(Owner.of(store), config.federation.server_id, zone_uuid)
+    if zone_uuid is not None and (state.zone_uuid, state.server_id) != (zone_uuid, server_id):
+        # Born solo, or a copy that no leader has adopted under its former id.
+        store.adopt(zone_uuid=zone_uuid, server_id=server_id, hard_state=state.hard_state)
