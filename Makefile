@@ -12,7 +12,7 @@ CPUS := $(shell nproc)
 # Servers and tests start hundreds of times, each time faster when Python keeps what it compiled.
 unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
-.PHONY: help run stop test-all deps prepare up cloud hosts cloud-down down test test-databases lint unit integration e2e sim mutants exhaust chaos chaos-cloud bench bench-compare bench-cloud bench-migration bench-firewall bench-scale bench-operator image package sbom lock crds tables docs check-generated failover soak
+.PHONY: help run stop test-all deps prepare up cloud hosts cloud-down down test test-databases lint unit integration e2e sim mutants exhaust chaos chaos-cloud bench bench-compare bench-cloud bench-migration bench-import bench-firewall bench-scale bench-operator image package sbom lock crds tables docs check-generated failover soak
 
 help:             ## list the verbs
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -108,6 +108,10 @@ bench-cloud: deps ## how soon an order continues after a failover, and a VM answ
 bench-migration: deps ## how long a guest is silent in a live migration, beside virsh (BENCH_ARGS=--write-table)
 	$(BIN)/python -m lab.hostlab prepare
 	$(BIN)/python -m benchmarks.migration $(BENCH_ARGS)
+
+bench-import: deps ## the time and memory of onedb import for 20,000 VMs
+	$(BIN)/python -m lab.apt mariadbd mariadb-dump
+	$(BIN)/python -m benchmarks.importing
 
 bench-firewall: deps ## how soon a rule change is in force on 1,000 taps
 	$(BIN)/python -m lab.hostlab prepare

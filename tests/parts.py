@@ -116,6 +116,7 @@ SLOW = (
         "services",
         (
             "oned/tests/api/test_ldap_logins.py",
+            "oned/tests/importing/test_import_from_mariadb.py",
             "oned/tests/processes/test_zone_with_mysql.py",
             "oned/tests/storage/test_mysql.py",
             "tests/alerts/test_alerts.py::test_alerts_fire_and_rest",

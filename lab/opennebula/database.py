@@ -12,8 +12,10 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any
 
+import pymysql
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 
+from lab.mariadb import MariaDB
 from lab.opennebula import tables
 from lab.opennebula.objects import TIME, Items, Objects
 from lab.opennebula.tables import POOLS, to_xml
@@ -233,7 +235,17 @@ class Database(Objects):
                 "".join(f"{line}\n" for line in connection.iterdump()), encoding="utf-8"
             )
 
-    def statements(self, mark: str = "?") -> Iterator[tuple[str, list[Any]]]:
+    def write_mysql(self, server: MariaDB, schema: str, charset: str = "utf8mb4") -> None:
+        """Create a schema. Like OpenNebula, send UTF-8 whatever its character set is."""
+        server.run(f"CREATE DATABASE {schema} CHARACTER SET {charset}")
+        connection = pymysql.connect(unix_socket=str(server.socket), user="root", database=schema)
+        with connection, connection.cursor() as cursor:
+            cursor.execute(f"SET NAMES {charset}")
+            for sql, values in self._statements("%s"):
+                cursor.execute(sql, values)
+            connection.commit()
+
+    def _statements(self, mark: str) -> Iterator[tuple[str, list[Any]]]:
         """Yield the SQL that creates the database, with ``mark`` for each parameter."""
         for table, columns in tables.columns(self.version).items():
             yield tables.create(table, columns), []
@@ -242,7 +254,7 @@ class Database(Objects):
                 yield insert, [row.get(column, 0) for column in columns]
 
     def _fill(self, connection: sqlite3.Connection) -> None:
-        for sql, values in self.statements():
+        for sql, values in self._statements("?"):
             connection.execute(sql, values)
 
     def _rows(self, table: str) -> Iterator[Items]:

@@ -1,4 +1,4 @@
-"""``python -m proof.fuzz``: mutated calls and frames against the shipped code, in one process."""
+"""``python -m proof.fuzz``: mutated calls, frames and dumps against the shipped code."""
 
 from __future__ import annotations
 
@@ -13,12 +13,13 @@ from pathlib import Path
 import structlog
 
 from proof.fuzz.calls import Target
+from proof.fuzz.dumps import fuzz_dump
 from proof.fuzz.frames import fuzz_frame
 
 MEMORY = Path("/dev/shm")  # a directory of our own is made in it
 
 
-async def run(seed: int, calls: int, frames: int, directory: Path) -> str:
+async def run(seed: int, calls: int, frames: int, dumps: int, directory: Path) -> str:
     """Fuzz; the run in one line.
 
     Raises:
@@ -31,6 +32,11 @@ async def run(seed: int, calls: int, frames: int, directory: Path) -> str:
             became[f"{fuzz_frame(seed, number)} frames"] += 1
         except Exception as error:
             raise AssertionError(f"--seed {seed}: frame {number}: {error!r}") from error
+    for number in range(dumps):
+        try:
+            became[f"{fuzz_dump(seed, number, directory)} dumps"] += 1
+        except Exception as error:
+            raise AssertionError(f"--seed {seed}: dump {number}: {error!r}") from error
     target = Target(directory)
     await target.start()
     for number in range(calls):
@@ -41,7 +47,7 @@ async def run(seed: int, calls: int, frames: int, directory: Path) -> str:
     await target.stop()
     outcomes = ", ".join(f"{count:,} {name}" for name, count in sorted(became.items()))
     return (
-        f"fuzz: seed {seed}, {calls:,} calls and {frames:,} frames"
+        f"fuzz: seed {seed}, {calls:,} calls, {frames:,} frames and {dumps:,} dumps"
         f" in {time.monotonic() - started:.0f} s: {outcomes}: pass"
     )
 
@@ -52,12 +58,15 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=0)
     parser.add_argument("--calls", type=int, default=1_000_000)
     parser.add_argument("--frames", type=int, default=100_000)
+    parser.add_argument("--dumps", type=int, default=20_000)
     given = parser.parse_args()
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(50))
     place = MEMORY if MEMORY.is_dir() else None
     with tempfile.TemporaryDirectory(prefix="fuzz-", dir=place) as directory:
         try:
-            line = asyncio.run(run(given.seed, given.calls, given.frames, Path(directory)))
+            line = asyncio.run(
+                run(given.seed, given.calls, given.frames, given.dumps, Path(directory))
+            )
         except AssertionError as error:
             print(f"fuzz: {error}: FAIL")
             return 1

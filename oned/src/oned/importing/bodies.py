@@ -6,7 +6,6 @@ of them, so templates are rebuilt attribute by attribute.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator
 from typing import TypeAlias, TypeVar
 
 from lxml import etree
@@ -27,7 +26,10 @@ _PARSER = etree.XMLParser(
     remove_pis=True,
     encoding="utf-8",
 )
+_TOO_DEEP = etree.XPath("boolean(*/*/*)")
+_HAS_CDATA_END = etree.XPath("contains(., ']]>')")
 _TEMPLATES = ("TEMPLATE", "USER_TEMPLATE")
+_ADAPTED = (*_TEMPLATES, READ_ONLY, "PREV_STATE", "PREV_LCM_STATE", "LOCK")
 
 
 def parse(text: str, root: str) -> Element:
@@ -41,32 +43,27 @@ def parse(text: str, root: str) -> Element:
     return element
 
 
-def template(element: Element | None, only: Container[str] | None = None) -> Template:
+def template(element: Element | None, only: tuple[str, ...] = ()) -> Template:
     """Build a template of an element's children, or of those with certain names."""
-    return Template() if element is None else Template.stored(_attributes(element, only))
+    if element is None:
+        return Template()
+    if _TOO_DEEP(element) or (
+        _HAS_CDATA_END(element) and any("]]>" in it for it in element.itertext())
+    ):
+        raise ValueError(f"its {element.tag} has a value with markup")
+    return Template.stored(
+        Attribute(str(it.tag), Vector.stored(fields(it)) if len(it) else it.text or "")
+        for it in element.iterchildren(*only)
+    )
 
 
-def _attributes(element: Element, only: Container[str] | None) -> Iterator[Attribute]:
-    for child in element:
-        name = str(child.tag)
-        if only is not None and name not in only:
-            continue
-        if len(child):
-            yield Attribute(name, Vector.stored({str(it.tag): _text(it) for it in child}))
-        else:
-            yield Attribute(name, _text(child))
-
-
-def _text(element: Element) -> str:
-    text = element.text or ""
-    if len(element) or "]]>" in text:
-        raise ValueError(f"{element.tag} holds markup")
-    return text
+def children(element: Element) -> dict[str, Element]:
+    return {child.tag: child for child in element}  # type: ignore[misc]
 
 
 def fields(element: Element | None) -> dict[str, str]:
     """Return the texts of an element's children, by name."""
-    return {} if element is None else {str(child.tag): child.text or "" for child in element}
+    return {} if element is None else {it.tag: it.text or "" for it in element}  # type: ignore[misc]
 
 
 def set_text(element: Element, tag: str, text: str) -> None:
@@ -78,11 +75,12 @@ def set_text(element: Element, tag: str, text: str) -> None:
 def build(model: type[T], element: Element) -> T:
     """Build an object. Its templates are removed from ``element``."""
     templates = {}
-    for child in list(element):
+    for child in list(element.iterchildren(*_ADAPTED)):
         tag = str(child.tag)
         if tag in _TEMPLATES:
             templates[tag] = template(child)
-        if tag in (*_TEMPLATES, READ_ONLY):
+            element.remove(child)
+        elif tag == READ_ONLY:
             element.remove(child)
         elif tag.startswith("PREV_"):  # Our models have one attribute for both.
             child.text = element.findtext(tag.removeprefix("PREV_"))

@@ -54,3 +54,13 @@ class Scratch:
         """Write the content in the format of ``onedb backup``, as a zone without servers."""
         header = snapshot.Header(snapshot.FORMAT, "", BOOTSTRAP_INDEX, Term(0), Configuration(()))
         snapshot.write(self._connection, header, path)
+
+
+class NoRows(Scratch):
+    """The same without any row, and without a connection, which a forked process must not use."""
+
+    def __init__(self, of: Scratch) -> None:
+        self.cipher, self.observed = of.cipher, of.observed
+
+    def rows(self, _sql: str, _parameters: tuple[Value, ...] = ()) -> list[Row]:  # type: ignore[override]
+        return []

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from oned import textfiles
@@ -12,6 +13,7 @@ from oned.importing.staging import SourceError
 from oned.model.pools import encryption
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.pools.objects import PoolObject
+from oned.resources.vms.model import Vm
 
 OF_OPENNEBULA = {
     "VM": ("CONTEXT/PASSWORD", "ONEAPP_ONEKS_CLUSTER_SPEC"),
@@ -39,6 +41,18 @@ def read_key(path: Path) -> str:
     return key
 
 
+@dataclass(slots=True)
+class Trials:
+    """Whether the key has opened any value, and a finding for each that it has not."""
+
+    has_opened: bool = False
+    closed: list[Finding] = field(default_factory=list)
+
+    def add(self, other: Trials) -> None:
+        self.has_opened |= other.has_opened
+        self.closed += other.closed
+
+
 class KeyCheck:
     """Tries the key on each value that the old daemon has encrypted."""
 
@@ -46,28 +60,32 @@ class KeyCheck:
         self, cipher: AttributeCipher | None, paths: Mapping[str, tuple[str, ...]]
     ) -> None:
         self._cipher, self._paths = cipher, paths
-        self._has_opened = False
-        self._closed: list[Finding] = []
+        self.trials = Trials()
+
+    def fresh(self) -> KeyCheck:
+        return KeyCheck(self._cipher, self._paths)
 
     def examine(self, found: PoolObject) -> None:
+        parts = [found.template, *([found.spec] if isinstance(found, Vm) else [])]
         for path in self._paths.get(found.KIND.setting_prefix, ()):
-            parts = found.template, getattr(found, "spec", None)
-            for value in (it for part in parts if part for it in encryption.values(part, [path])):
+            for value in (it for part in parts for it in encryption.values(part, [path])):
                 if not _CIPHERTEXT.fullmatch(value):
                     continue
                 if self._cipher and self._cipher.open(value) is not None:
-                    self._has_opened = True
+                    self.trials.has_opened = True
                     continue
                 subject = found.KIND.root, found.oid, found.name
                 problem = f"The key does not open {path}, so the value counts as clear text."
-                self._closed.append(Finding(Severity.NOTE, *subject, problem, "Set it again."))
+                self.trials.closed.append(
+                    Finding(Severity.NOTE, *subject, problem, "Set it again.")
+                )
 
     def findings(self) -> Iterator[Finding]:
         """A key that opens no value is the wrong one. Single values may predate the right one."""
-        if self._has_opened or not self._closed:
-            yield from self._closed
+        if self.trials.has_opened or not self.trials.closed:
+            yield from self.trials.closed
             return
-        first = self._closed[0].subject
+        first = self.trials.closed[0].subject
         cause = "This key opens none of them" if self._cipher else "No key is given"
-        problem = f"{len(self._closed)} values are encrypted, the first in {first}. {cause}."
+        problem = f"{len(self.trials.closed)} values are encrypted, the first in {first}. {cause}."
         yield Finding(Severity.ERROR, "KEY", None, "", problem, _WHERE)

@@ -66,6 +66,14 @@ def compare(attributes: Template, old: Config, new: Config) -> Iterator[Finding]
             if lost := [it for it in attributes.attributes(name) if not _covers(known, it)]:
                 yield _copy(lost, effect)
     yield from _of_the_zone(attributes)
+    before, after = old.database, new.database
+    if before.backend == after.backend == "mysql" and (
+        before.server,
+        before.port,
+        before.schema,
+    ) == (after.server, after.port, after.schema):
+        problem = "The new oned.conf names the old daemon's schema, which must stay as it is."
+        yield Finding(Severity.ERROR, _KIND, None, "DB", problem, "Give it another DB_NAME.")
     is_used = (RESTRICTED_SUFFIX, ENCRYPTED_SUFFIX)
     if unused := sorted(
         it for it in attributes.names() if not (it in pairs or it.endswith(is_used))

@@ -6,26 +6,27 @@ import sqlite3
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
-from decimal import Decimal
-from typing import Any, TypeAlias, TypeVar, cast
+from copy import copy
+from typing import Any, NamedTuple, TypeAlias, TypeVar, cast
 
 from oned.config import Config
 from oned.errors import TemplateError
 from oned.importing import bodies
 from oned.importing.bodies import Element
 from oned.importing.findings import Finding, Severity
-from oned.importing.scratch import Scratch
-from oned.importing.secrets import KeyCheck
+from oned.importing.scratch import NoRows, Scratch
+from oned.importing.secrets import KeyCheck, Trials
 from oned.importing.staging import Staging
 from oned.model.access.callers import SERVER
 from oned.model.accounts.quotas import Usage
-from oned.model.calls.call import Call
+from oned.model.calls.call import Call, Facts
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables import levels
-from oned.model.tables.entry import Row
+from oned.model.tables.counters import OID_MAX
+from oned.model.tables.entry import Row, Statement
 from oned.model.tables.table import Layout
 
 T = TypeVar("T", bound=PoolObject)
@@ -39,11 +40,21 @@ WAIT = "Let it finish in OpenNebula, or recover or delete it there."
 _MALFORMED = (LookupError, ValueError, ArithmeticError, TemplateError, Failure)
 
 
+class Part(NamedTuple):
+    """The results of a branch. They can be sent to another process."""
+
+    statements: list[Statement]
+    findings: list[Finding]
+    usage: dict[tuple[int, int], Usage]
+    trials: Trials
+
+
 class Workspace:
     """The state of one conversion.
 
     Attributes:
         config: the settings of the old daemon if they are known, else those of this server.
+        names: those of users and groups, which other objects repeat.
         usage: what each user and group together use, counted from the objects.
     """
 
@@ -63,16 +74,10 @@ class Workspace:
         self.findings: list[Finding] = []
         self.counts: Counter[str] = Counter()
         self.usage: defaultdict[tuple[int, int], Usage] = defaultdict(dict)
+        self.names: dict[tuple[str, int], str] = {}
         self._held: dict[type[PoolObject], dict[int, Any]] = defaultdict(dict)
-        self._call = Call(
-            method="import",
-            caller=SERVER,
-            facts=target,
-            servers=cast("Any", None),
-            config=config,
-            now=now,
-            level=levels.LATEST,
-        )
+        self._facts: Facts = target
+        self._collected: list[Statement] | None = None
 
     def held(self, model: type[T]) -> dict[int, T]:
         """Return the objects of a kind that later steps read or change."""
@@ -82,7 +87,16 @@ class Workspace:
         self._held[type(found)][found.oid] = found
 
     def draft(self) -> Draft:
-        return Draft(self._call.again())
+        call = Call(
+            method="import",
+            caller=SERVER,
+            facts=self._facts,
+            servers=cast("Any", None),
+            config=self.config,
+            now=self.now,
+            level=levels.LATEST,
+        )
+        return Draft(call)
 
     def each(
         self,
@@ -105,13 +119,49 @@ class Workspace:
                 element = bodies.parse(body, kind.root)
                 if prepare:
                     prepare(element)
-                found = bodies.build(model, element)
-                if found.oid != oid or not 0 <= oid < 2**31:
-                    raise ValueError(f"its body has the ID {found.oid}")
-                self.keys.examine(found)
-                convert(found, element)
-            self.counts[kind.root] += 1
-            self._progress(kind.root, self.counts[kind.root], total)
+                convert(self.build(model, oid, element), element)
+            self.count(kind.root, total)
+
+    def build(self, model: type[T], oid: int, element: Element) -> T:
+        """Build the object in a row, and try the key on its encrypted values."""
+        found = bodies.build(model, element)
+        if found.oid != oid or not 0 <= oid <= OID_MAX:
+            raise ValueError(f"its body has the ID {found.oid}")
+        found.uname = self.names.get(("USER", found.uid), found.uname)
+        found.gname = self.names.get(("GROUP", found.gid), found.gname)
+        self.keys.examine(found)
+        return found
+
+    def count(self, kind: str, total: int) -> None:
+        self.counts[kind] += 1
+        self._progress(kind, self.counts[kind], total)
+
+    def branch(self, *, reads: bool) -> Workspace:
+        """Return a workspace that collects its results in a ``Part``, and changes nothing.
+
+        Its drafts see the rows that are stored only if ``reads`` is set.
+        """
+        branch = copy(self)
+        branch.findings, branch.usage, branch.keys = [], defaultdict(dict), self.keys.fresh()
+        facts = self.target if reads else NoRows(self.target)
+        branch._collected, branch._facts = [], facts  # noqa: SLF001  # its own class
+        return branch
+
+    def part(self) -> Part:
+        return Part(self._collected or [], self.findings, dict(self.usage), self.keys.trials)
+
+    def merge(self, part: Part) -> None:
+        self.findings += part.findings
+        self.keys.trials.add(part.trials)
+        for owners, usage in part.usage.items():
+            self._charge(owners, usage)
+        self._write(part.statements)
+
+    def _write(self, statements: Iterable[Statement]) -> None:
+        if self._collected is None:
+            self.target.execute(statements)
+        else:
+            self._collected += statements
 
     @contextmanager
     def reading(self, kind: str, oid: int | None) -> Iterator[None]:
@@ -155,9 +205,12 @@ class Workspace:
             self.unsupported(about, f"It needs {other}, which is not supported", f"See {other}.")
 
     def charge(self, owner: PoolObject, usage: Usage) -> None:
-        totals = self.usage[owner.uid, owner.gid]
+        self._charge((owner.uid, owner.gid), usage)
+
+    def _charge(self, owners: tuple[int, int], usage: Usage) -> None:
+        totals = self.usage[owners]
         for metric, amount in usage.items():
-            totals[metric] = totals.get(metric, Decimal()) + amount
+            totals[metric] = totals.get(metric, 0) + amount
 
     def store(self, found: PoolObject, draft: Draft | None = None) -> None:
         """Write an object with its derived rows, and the other rows of ``draft``."""
@@ -166,10 +219,10 @@ class Workspace:
             members.added |= members.inline
             members.inline = set()
         draft.update(found)
-        self.target.execute(draft.statements())
+        self._write(draft.statements())
 
     def insert(self, table: Layout, rows: Iterable[Row]) -> None:
-        self.target.execute(map(table.insert, rows))
+        self._write(map(table.insert, rows))
 
     def ids(self, kind: Kind) -> set[int]:
         return self.staging.keys(kind.table)

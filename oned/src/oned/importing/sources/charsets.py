@@ -11,7 +11,7 @@ from contextlib import suppress
 
 from oned.importing.staging import SourceError
 
-LATIN1 = "latin1"
+LATIN1, UNKNOWN = "latin1", "?"
 
 # MySQL's latin1 is Windows-1252, with that code page's five gaps filled from ISO 8859-1.
 _CHARACTERS = "".join(bytes([it]).decode("cp1252", "ignore") or chr(it) for it in range(256))
@@ -19,14 +19,24 @@ _BYTES = {ord(character): byte for byte, character in enumerate(_CHARACTERS)}
 
 
 def decode(data: bytes, *, table: str = "", connection: str = "") -> str:
-    """Decode a value, given the character sets of its table and of the transfer, if known."""
+    """Decode a value, given the character sets of its table and of the transfer.
+
+    Either is ``UNKNOWN`` if a dump does not state it. Text that is valid UTF-8 again after the
+    reversal has hardly become so by chance.
+    """
     try:
         text = data.decode()
     except UnicodeDecodeError:
         if LATIN1 not in (table, connection):
-            raise SourceError("a value is not UTF-8") from None
+            raise SourceError(
+                "a value is not UTF-8: dump with --default-character-set=utf8mb4"
+            ) from None
         return codecs.charmap_decode(data, "strict", _CHARACTERS)[0]  # type: ignore[arg-type]
-    if table == LATIN1 and connection.startswith("utf8") and not text.isascii():
+    if (
+        table in (LATIN1, UNKNOWN)
+        and connection.startswith(("utf8", UNKNOWN))
+        and not text.isascii()
+    ):
         with suppress(UnicodeError):
             return codecs.charmap_encode(text, "strict", _BYTES)[0].decode()
     return text

@@ -207,5 +207,7 @@ class _Parser:
 
     def _decoded(self, value: values.Literal, charset: str) -> int | str | None:
         if isinstance(value, bytes):
-            return charsets.decode(value, table=charset, connection=self._connection_charset)
+            unknown = charsets.UNKNOWN if self.tokens.has_escapes else ""
+            connection = self._connection_charset or unknown
+            return charsets.decode(value, table=charset or unknown, connection=connection)
         return value

@@ -11,15 +11,17 @@ TOKEN_BYTES_MAX = 4 * BODY_BYTES_MAX
 END = b""
 
 _CHUNK_BYTES = 1 << 20
-# Comments and strings also match up to the end of the buffer, which then is refilled.
-_FORMS = rb"""\s*+(
-    [xX]?'(?:%s)*+(?:'|\\?\Z)
-  | [\w$\x80-\xff]++ | `[^`]*+`? | "[^"]*+"?
-  | --[^\n]*+ | \#[^\n]*+ | /\*.*?(?:\*/|\Z)
-  | . | \Z
-)"""
-_STANDARD = re.compile(_FORMS % rb"[^']++|''", re.VERBOSE | re.DOTALL)
-_MYSQL = re.compile(_FORMS % rb"[^'\\]++|\\.|''", re.VERBOSE | re.DOTALL)
+# Comments and names also match up to the end of the buffer, which then is refilled.
+_TOKEN = re.compile(
+    rb"""\s*+(
+        [xX]?' | [\w$\x80-\xff]++ | `[^`]*+`? | "[^"]*+"?
+      | --[^\n]*+ | \#[^\n]*+ | /\*.*?(?:\*/|\Z)
+      | . | \Z
+    )""",
+    re.VERBOSE | re.DOTALL,
+)
+_OPENINGS = (b"'", b"x'", b"X'")
+_QUOTE, _BACKSLASH = b"'\\"
 _COMMENTS = (b"--", b"#", b"/*")
 _ESCAPE = re.compile(rb"\\(.)|''", re.DOTALL)
 _ESCAPED = {
@@ -60,16 +62,33 @@ class Tokens:
     def next(self) -> bytes:
         """Return the next token that is no comment."""
         while True:
-            pattern = _MYSQL if self.has_escapes else _STANDARD
-            found = pattern.match(self._buffer, self._position)
+            found = _TOKEN.match(self._buffer, self._position)
             assert found is not None
-            if found.end() == len(self._buffer) and not self._has_ended:
-                self._refill(found.start(1))
+            start, end = found.span(1)
+            if found[1] in _OPENINGS:
+                end = self._end_of_string(end)
+            if end == len(self._buffer) and not self._has_ended:
+                self._refill(start)
                 continue
-            self._position, token = found.end(), found[1]
+            self._position, token = end, self._buffer[start:end]
             if not token.startswith(_COMMENTS):
                 return token
             self._comment(token)
+
+    def _end_of_string(self, position: int) -> int:
+        """Searching for quotes is many times faster than a pattern that reads each byte."""
+        buffer = self._buffer
+        while (quote := buffer.find(_QUOTE, position)) >= 0:
+            escapes = quote
+            while self.has_escapes and buffer[escapes - 1] == _BACKSLASH:
+                escapes -= 1
+            if (quote - escapes) % 2:
+                position = quote + 1
+            elif buffer.startswith(b"''", quote):
+                position = quote + 2
+            else:
+                return quote + 1
+        return len(buffer)
 
     def string(self, token: bytes) -> bytes:
         """Return the content of a token in single quotes."""

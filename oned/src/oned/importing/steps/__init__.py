@@ -12,10 +12,10 @@ from oned.importing.steps import (
     quotas,
     routers,
     storage,
-    vms,
     zone,
 )
 from oned.importing.steps.leases import Leases
+from oned.importing.steps.vms import Vms
 from oned.importing.workspace import Workspace
 
 
@@ -33,7 +33,8 @@ def run(space: Workspace, version: str) -> None:
     networks.read(space, leases)
     routers.read(space, leases)
 
-    users = vms.convert(space, leases)
+    users = Vms(space, leases)
+    users.convert()
 
     routers.store(space, users.routers)
     leases.store()

@@ -37,6 +37,10 @@ def convert(space: Workspace) -> None:
         space.recount(found, "admins", found.admins & members[found.oid])
         space.store(found)
 
+    for kind in (User.KIND, Group.KIND):
+        for oid, body in space.staging.rows(kind.table):
+            with space.reading(kind.root, oid):
+                space.names[kind.root, oid] = bodies.parse(body, kind.root).findtext("NAME") or ""
     space.each(User, user)
     space.each(Group, group)
     if with_ldap:

@@ -40,7 +40,8 @@ class Backups:
         self._jobs |= dict.fromkeys(job.vms, job.oid)
         self._space.store(job)
 
-    def link(self, vm: Vm) -> None:
+    def link(self, space: Workspace, vm: Vm) -> dict[int, set[int]]:
+        """Return the disks in each of its backups, if the version does not record them."""
         images, backups = self._images.get(vm.oid, []), vm.backups
         ids = frozenset(each.oid for each in images)
         if backups.images != ids:
@@ -51,10 +52,10 @@ class Backups:
         if (job := -1 if is_done else self._jobs.get(vm.oid, -1)) != backups.job:
             backups = backups.configured(BACKUP_JOB_ID=job if job >= 0 else "")
         if not is_done and checks.is_yes(backups.config, "ACTIVE_FLATTEN"):
-            self._space.unsupported(vm, "The increments of its backup are being merged", WAIT)
+            space.unsupported(vm, "The increments of its backup are being merged", WAIT)
         vm.backups = backups
-        if self._space.version < (6, 10):  # Its images do not say which disks they hold.
-            left_out = ("swap",) if backups.has_volatile else ("swap", "fs")
-            disks = [it for it in vm.spec.vectors("DISK") if it["TYPE"].lower() not in left_out]
-            for image in images:
-                image.backup_disk_ids = {int(disk["DISK_ID"]) for disk in disks}
+        if space.version >= (6, 10) or not images:
+            return {}
+        left_out = ("swap",) if backups.has_volatile else ("swap", "fs")
+        disks = [it for it in vm.spec.vectors("DISK") if it["TYPE"].lower() not in left_out]
+        return {image.oid: {int(disk["DISK_ID"]) for disk in disks} for image in images}

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import fields, replace
+from dataclasses import fields
+from itertools import pairwise
 from typing import Any, NamedTuple
 
 from oned.importing import bodies
 from oned.importing.bodies import Element
 from oned.importing.workspace import Workspace
+from oned.model.calls.draft import Draft
 from oned.model.pools import xml
 from oned.model.tables import series
 from oned.model.vm_states import State
@@ -20,22 +22,25 @@ _SINCE_7 = {"PLAN_ID": "-2", "ACTION_ID": "-1"}
 _FIELDS = [
     (it.name, it.name.upper(), int if it.type == "int" else str) for it in fields(HistoryRecord)
 ]
-_NUMBERS = ("UID", "GID", "STATE", "LCM_STATE", "STIME", "ETIME")
-_TEXTS = ("NAME", "UNAME", "GNAME", "DEPLOY_ID")
+_OF_VM = {
+    **dict.fromkeys(("UID", "GID", "STATE", "LCM_STATE", "STIME", "ETIME"), int),
+    **dict.fromkeys(("NAME", "UNAME", "GNAME", "DEPLOY_ID"), str),
+}
 
 
 class _Stay(NamedTuple):
-    """A record, with OpenNebula's copy of the VM at that time."""
+    """A record, and its row with OpenNebula's copy of the VM at that time, if there is one."""
 
     record: HistoryRecord
-    copy: Element | None
+    body: str
 
 
 def detach_last(element: Element) -> HistoryRecord | None:
     """Remove the records from a VM's XML, and return the last one."""
-    records = [_record(each) for each in element.iterfind("HISTORY_RECORDS/HISTORY")]
-    for each in element.findall("HISTORY_RECORDS"):
-        element.remove(each)
+    records = []
+    for holder in list(element.iterchildren("HISTORY_RECORDS")):
+        records += map(_record, holder)
+        element.remove(holder)
     return max(records, key=lambda it: it.seq, default=None)
 
 
@@ -45,53 +50,56 @@ def _record(element: Element) -> HistoryRecord:
     return HistoryRecord(**values)
 
 
-def convert(space: Workspace, vm: Vm) -> None:
+def convert(space: Workspace, draft: Draft, vm: Vm, rows: list[tuple[int, str]]) -> None:
     """Write the rows of all records. Only the last one of a VM on a host stays open."""
-    last, previous = vm.record, None
-    for _, seq, body in space.staging.rows("history", vm.oid):
-        element = bodies.parse(body, "HISTORY")
-        stay = _Stay(replace(_record(element), oid=vm.oid, seq=seq), element.find("VM"))
-        if previous:
-            _store_former(space, vm, previous, stay.record.stime)
-        previous = stay
-    if last and (previous is None or previous.record.seq < last.seq):
-        if previous:
-            _store_former(space, vm, previous, last.stime)
-        previous = _Stay(last, None)
-    if previous is None:
+    stays = [_Stay(_head(vm.oid, seq, body), body) for seq, body in rows]
+    if vm.record and (not stays or stays[-1].record.seq < vm.record.seq):
+        stays.append(_Stay(vm.record, ""))
+    if not stays:
         return
-    vm.record = record = previous.record
+    for stay, following in pairwise(stays):
+        space.insert(LEDGER, [_closed(vm, stay, following.record.stime)])
+        row = series.HISTORY.row(vm.oid, stay.record.seq, stay.record.to_xml())
+        space.insert(series.HISTORY.rows, [row])
+    vm.record = record = stays[-1].record
     if vm.lifecycle_state.is_on_host:
         record.etime = 0
-        space.insert(LEDGER, [ledger.opened(vm, record)])
+        draft.put(LEDGER, ledger.opened(vm, record))
     else:
         is_done = vm.lifecycle_state is State.DONE
-        space.insert(LEDGER, [_closed(vm, previous, vm.etime if is_done else record.retime)])
+        draft.put(LEDGER, _closed(vm, stays[-1], vm.etime if is_done else record.retime))
 
 
-def _store_former(space: Workspace, vm: Vm, stay: _Stay, until: int) -> None:
-    space.insert(LEDGER, [_closed(vm, stay, until)])
-    row = series.HISTORY.row(vm.oid, stay.record.seq, stay.record.to_xml())
-    space.insert(series.HISTORY.rows, [row])
+def _head(oid: int, seq: int, body: str) -> HistoryRecord:
+    """Parse a record without its VM, which comes last and is far larger."""
+    head, has_vm, rest = body.partition("<VM>")
+    is_last = has_vm and rest.rstrip().removesuffix("</HISTORY>").rstrip().endswith("</VM>")
+    record = _record(bodies.parse(f"{head}</HISTORY>" if is_last else body, "HISTORY"))
+    record.oid, record.seq = oid, seq
+    return record
 
 
 def _closed(vm: Vm, stay: _Stay, until: int) -> Account:
-    record, then, traffic = stay.record, ledger.summarize(vm), ""
+    record = stay.record
     if not record.etime:
         record.close(max(until, record.stime, 1))
-    if stay.copy is not None:
-        given = bodies.fields(stay.copy)
-        then = replace(
-            then,
-            spec=bodies.template(stay.copy.find("TEMPLATE"), ledger.KEPT),
-            template=bodies.template(stay.copy.find("USER_TEMPLATE"), ("LABELS",)),
-            **{tag.lower(): int(given[tag]) for tag in _NUMBERS if given.get(tag)},  # type: ignore[arg-type]
-            **{tag.lower(): given[tag] for tag in _TEXTS if tag in given},  # type: ignore[arg-type]
-        )
-        sample = bodies.fields(stay.copy.find("MONITORING"))
-        counters = [tag for tag in ("NETRX", "NETTX") if sample.get(tag, "").isdecimal()]
-        traffic = "".join(f"<{tag}>{sample[tag]}</{tag}>" for tag in counters)
-    return ledger.closed(then, record, traffic)
+    copy = bodies.children(bodies.parse(stay.body, "HISTORY")).get("VM") if stay.body else None
+    if copy is None:
+        return ledger.closed(vm, record, "")
+    given = bodies.children(copy)
+    values: dict[str, Any] = {
+        tag.lower(): read(given[tag].text or "") for tag, read in _OF_VM.items() if tag in given
+    }
+    then = Vm(
+        **{"name": vm.name, "stime": vm.stime, **values},
+        oid=vm.oid,
+        permissions=vm.permissions,
+        spec=bodies.template(given.get("TEMPLATE"), ledger.KEPT),
+        template=bodies.template(given.get("USER_TEMPLATE"), ("LABELS",)),
+    )
+    sample = bodies.fields(given.get("MONITORING"))
+    counters = [tag for tag in ("NETRX", "NETTX") if sample.get(tag, "").isdecimal()]
+    return ledger.closed(then, record, "".join(f"<{it}>{sample[it]}</{it}>" for it in counters))
 
 
 def convert_bills(space: Workspace) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from dataclasses import replace
+from functools import cache
 
 from oned.agent.hook_protocol import Outcome
 from oned.importing import bodies
@@ -21,7 +22,7 @@ def convert(space: Workspace) -> None:
     def hook(found: Hook, _element: Element) -> None:
         normal = replace(found, template=found.template.copy())
         with space.checking(found, "Change or delete the hook in OpenNebula."):
-            attributes.normalize(normal, methods, space.config)
+            attributes.normalize(normal, methods(), space.config)
             where = "the hosts" if found.is_remote else "the new servers"
             program = found.template.get("COMMAND").split()[0]
             space.note(found, f"It runs {program} after activation", f"Install that on {where}.")
@@ -35,7 +36,7 @@ def convert(space: Workspace) -> None:
                 problem = f"Its log record {execution} cannot be read, and is left out"
                 space.report(Severity.NOTE, found, problem, NO_ACTION)
 
-    methods = all_methods()
+    methods = cache(all_methods)
     space.each(Hook, hook)
 
 

@@ -8,12 +8,12 @@ from collections.abc import Mapping
 from oned.importing.findings import Severity
 from oned.importing.workspace import REPAIR, Workspace
 from oned.model.access.acl import ID, ObjectType
-from oned.model.pools.objects import PoolObject
+from oned.model.pools.objects import Kind
 from oned.resources.networks import holders, ranges, shared_leases
 from oned.resources.networks.holders import HELD
 from oned.resources.networks.lease_rows import GAPS, LEASES
 from oned.resources.networks.model import Network
-from oned.resources.networks.ranges import Lease, Range
+from oned.resources.networks.ranges import Range
 
 _Uses = Counter[tuple[int, int]]
 """The number of NICs by index and holder."""
@@ -37,20 +37,19 @@ class Leases:
                 (index, HELD if is_hold else holders.of(ObjectType(packed & ~ID), packed & ID))
             )
 
-    def find(self, nic: Mapping[str, str], prefix: str = "") -> Lease | None:
-        """Return the address in a NIC's items with a prefix; None if its range is gone."""
+    def find(self, nic: Mapping[str, str], prefix: str = "") -> tuple[int, int, int] | None:
+        """Return the network, range and index of a NIC's address; None if its range is gone."""
         network = self._space.held(Network).get(int(nic["NETWORK_ID"]))
         among = network.ranges if network else []
         for each in sorted(among, key=lambda it: str(it.id) != nic.get("AR_ID")):
             key = next(iter(each.firsts()))
             if address := nic.get(prefix + key):
                 for found in ranges.matching([each], {key: address}):
-                    return found
+                    return int(nic["NETWORK_ID"]), each.id, found.offset
         return None
 
-    def take(self, holder: PoolObject, nic: Mapping[str, str], lease: Lease) -> None:
-        used = self._used[int(nic["NETWORK_ID"]), lease.range.id]
-        used[lease.offset, holders.of(holder.KIND.type, holder.oid)] += 1
+    def take(self, kind: Kind, oid: int, lease: tuple[int, int, int]) -> None:
+        self._used[lease[:2]][lease[2], holders.of(kind.type, oid)] += 1
 
     def store(self) -> None:
         networks = self._space.held(Network)

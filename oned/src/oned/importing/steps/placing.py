@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from oned.importing import bodies
 from oned.importing.steps import hosts
+from oned.importing.steps.vm_uses import Uses
 from oned.importing.workspace import Workspace
 from oned.model.calls.draft import Draft
 from oned.model.tables import attributes
 from oned.resources.datastores import Datastore
+from oned.resources.datastores.backends import BY_TM_MAD
 from oned.resources.hosts.inventory import BOOKINGS, Booking, BookingRow, Cell
-from oned.resources.hosts.model import Host
+from oned.resources.hosts.model import DRIVERS, Host
 from oned.resources.vms import storing, vnc_ports, volumes
 from oned.resources.vms.attributes.dedicated import PCI_IDS
 from oned.resources.vms.dedicated import pci
@@ -20,7 +22,7 @@ from oned.resources.vms.model import Vm
 _NO_HOST = -2
 
 
-def place(space: Workspace, draft: Draft, vm: Vm) -> None:
+def place(space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
     """Give a VM that has not ended the placement of its last history record, if that applies."""
     _name_selectors(vm)
     if vm.lifecycle_state in storing.STORED and not storing.is_stored(vm):
@@ -32,19 +34,22 @@ def place(space: Workspace, draft: Draft, vm: Vm) -> None:
     datastore = space.held(Datastore).get(at.ds_id)
     if datastore is None:
         raise ValueError(f"its system datastore {at.ds_id} does not exist")
+    host = space.held(Host).get(at.hid) if vm.lifecycle_state.is_on_host else None
     space.depends(vm, datastore)
+    space.depends(vm, host)
+    for name, driver, known in (("VM_MAD", at.vm_mad, DRIVERS), ("TM_MAD", at.tm_mad, BY_TM_MAD)):
+        if driver not in known and not vm.read_only:
+            space.unsupported(vm, f"It was deployed with {name} {driver}", "Deploy it anew.")
     placement = level3.placement(vm)._replace(booking=_booking(vm))
     if not vm.lifecycle_state.is_on_host:
         nothing = dict.fromkeys(("cpu", "memory_kb", "disk_mb", "port"), 0)
         draft.put(PLACEMENTS, placement._replace(host_id=_NO_HOST, hostname="", **nothing))  # type: ignore[arg-type]
-        if at.action == storing.STOP or placement.port:
+        if placement.port:
             vnc_ports.show(vm, 0)
         return
-    host = space.held(Host).get(at.hid)
     if host is None:
         raise ValueError(f"its host {at.hid} does not exist")
-    space.depends(vm, host)
-    at.hostname, at.cid = host.name, host.cluster_id
+    at.hostname, at.cid, former_port = host.name, host.cluster_id, placement.port
     placement = placement._replace(
         hostname=host.name,
         cluster_id=host.cluster_id,
@@ -52,7 +57,7 @@ def place(space: Workspace, draft: Draft, vm: Vm) -> None:
         port=_take_port(space, draft, vm),
     )
     draft.put(PLACEMENTS, placement)
-    host.book(vm.oid, placement.booked, arrives=True)
+    uses.home, uses.has_new_port = placement, placement.port != former_port
     if placement.booking:
         draft.put(BOOKINGS, BookingRow(host.oid, vm.oid, placement.booking))
 
@@ -64,6 +69,8 @@ def _take_port(space: Workspace, draft: Draft, vm: Vm) -> int:
             attributes.ROWS, attributes.Attribute(vnc_ports.row_name(host_id, port), str(vm.oid))
         )
         return port
+    if "GRAPHICS" not in vm.spec:
+        return 0
     vnc_ports.show(vm, 0)
     if other := vnc_ports.assign(draft, vm, host_id):
         vnc_ports.show(vm, other)

@@ -42,8 +42,8 @@ def _floating(router: VirtualRouter, nic: dict[str, str], leases: Leases) -> dic
         if "IP6" in nic:  # OpenNebula leaves this one without the prefix.
             nic["VROUTER_IP6"] = nic.pop("IP6")
         if lease := leases.find(nic, "VROUTER_"):
-            leases.take(router, nic, lease)
-            nic["VROUTER_AR_ID"] = str(lease.range.id)
+            leases.take(router.KIND, router.oid, lease)
+            nic["VROUTER_AR_ID"] = str(lease[1])
     return nic
 
 

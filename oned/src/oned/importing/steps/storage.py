@@ -35,7 +35,8 @@ def _datastore(space: Workspace, datastore: Datastore) -> None:
         datastore.template.set("BRIDGE_LIST", first)
     with space.checking(datastore, _MOVE):
         trial = replace(datastore, template=datastore.template.copy())
-        trial.template.remove("TYPE")
+        for name in ("TYPE", "DS_MAD", "TM_MAD"):  # The elements count, as in OpenNebula.
+            trial.template.remove(name)
         attributes.apply_template(trial, lambda _level: True)
         checks.validate(attributes.SCHEMA, datastore.template)
         for problem in attributes.SCHEMA.warnings(datastore.template):

@@ -15,12 +15,14 @@ from oned.model.common import checks
 from oned.resources.networks import attributes as network_attributes
 from oned.resources.vms import attributes, written
 from oned.resources.vms.model import Vm
-from oned.template import Template
+from oned.template import Attribute, Template
 from oned.template.schema import Schema
 from oned.template.types import bare
 
-_OF_NETWORKS = frozenset({*network_attributes.NETWORK.fields, *network_attributes.RANGE.fields})
-_OWN_OF_NICS = frozenset({"IP", "MAC", *network_attributes.GUEST, "EXTERNAL"})
+_OF_NETWORKS = frozenset({*network_attributes.NETWORK.fields, *network_attributes.RANGE.fields}) - {
+    "EXTERNAL"
+}
+_OWN_OF_NICS = frozenset({"IP", "MAC", *network_attributes.GUEST})
 _RESOLVED = {
     **dict.fromkeys(("NIC", "NIC_ALIAS", "NIC_DEFAULT"), _OF_NETWORKS | _OWN_OF_NICS),
     "PCI": _OF_NETWORKS | _OWN_OF_NICS | {"VM_BUS"},
@@ -30,28 +32,33 @@ _RESOLVED = {
     "DISK": frozenset({"SIZE"}),
 }
 """Items that are checked with the network or not at all, because the old daemon has set them."""
+_JUDGED = {
+    name: frozenset(schema.fields).difference(_RESOLVED.get(name, ()))
+    for name, schema in attributes.VECTORS.items()
+}
 _DUMMY = ("dummy", "dummy_format")
 _SINGLES = Schema(attributes.SINGLES)
 
 
 def normalize(vm: Vm, secrets: tuple[str, ...]) -> list[str]:
     """Make a VM's TEMPLATE canonical, and return what in it is not supported."""
-    given, faults, is_respelt = vm.spec.copy(), [], False
-    for name in given.names():
-        if name in attributes.VECTORS and (vectors := given.vectors(name)):
-            canonical = [_items(name, vector, faults) for vector in vectors]
-            if name != "CONTEXT" and canonical != [dict(each) for each in vectors]:
-                bodies.replace(vm.spec, name, [each for each in canonical if each])
-                is_respelt = True
+    spec, faults, respelt = vm.spec, list[str](), list[Attribute]()
+    for name in spec.names():
+        if name in attributes.VECTORS:
+            changes = [(it, _changes(name, it, faults)) for it in spec.vectors(name)]
+            if name != "CONTEXT" and any(changed for _, changed in changes):
+                respelt += spec.attributes(name)
+                canonical = [_applied(*each) for each in changes]
+                bodies.replace(spec, name, [each for each in canonical if each])
         elif name in attributes.SINGLES:
-            text, fault = _judge("", name, given.get(name))
+            text, fault = _judge("", name, spec.get(name))
             faults += [fault] if fault else []
-            if text != given.get(name) and name not in ("CPU", "MEMORY"):
-                vm.spec.set(name, text)
-        elif fault := _other_fault(name, given):
+            if text != spec.get(name) and name not in ("CPU", "MEMORY"):
+                spec.set(name, text)
+        elif fault := _other_fault(name, spec):
             faults.append(fault)
-    if is_respelt:
-        written.record(vm, given, secrets)
+    if respelt:
+        written.record(vm, Template.stored(respelt), secrets)
     return faults
 
 
@@ -61,23 +68,26 @@ def template_faults(template: Template, *, vectors: bool = True) -> Iterator[str
         if name in attributes.VECTORS:
             faults: list[str] = []
             for vector in template.vectors(name) if vectors else ():
-                _items(name, {k: it for k, it in vector.items() if "$" not in it}, faults)
+                _changes(name, {k: it for k, it in vector.items() if "$" not in it}, faults)
             yield from faults
         elif name not in attributes.SINGLES and (fault := _other_fault(name, template)):
             yield fault
 
 
-def _items(name: str, vector: Mapping[str, str], faults: list[str]) -> dict[str, str]:
-    fields, resolved = attributes.VECTORS[name].fields, _RESOLVED.get(name, ())
-    items = {}
-    for key, given in vector.items():
-        text = given
-        if key in fields and key not in resolved:
-            text, fault = _judge(name, key, given)
-            faults += [fault] if fault else []
-        if text or key not in fields:
-            items[key] = text
-    return items
+def _changes(name: str, vector: Mapping[str, str], faults: list[str]) -> dict[str, str]:
+    """Return the canonical form of the items that are written otherwise, or are empty."""
+    changes = {}
+    for key in sorted(_JUDGED[name].intersection(vector)):
+        text, fault = _judge(name, key, given := vector[key])
+        if fault:
+            faults.append(fault)
+        if text != given or not text:
+            changes[key] = text
+    return changes
+
+
+def _applied(vector: Mapping[str, str], changes: Mapping[str, str]) -> dict[str, str]:
+    return {key: it for key, it in {**vector, **changes}.items() if it or key not in changes}
 
 
 @lru_cache(maxsize=4096)

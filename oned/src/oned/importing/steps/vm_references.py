@@ -3,22 +3,25 @@
 from __future__ import annotations
 
 import re
-from collections import defaultdict
+from collections.abc import Mapping
 
+from oned.config.restricted import BANDWIDTH_LIMITS
 from oned.importing import bodies
 from oned.importing.steps import routers
 from oned.importing.steps.leases import Leases
+from oned.importing.steps.vm_uses import Uses
 from oned.importing.workspace import Workspace
 from oned.model.calls.draft import Draft
 from oned.model.common import checks
 from oned.resources.datastores import Datastore
 from oned.resources.images import Image
-from oned.resources.networks import filtering
+from oned.resources.networks import filtering, links
+from oned.resources.networks.drivers import DRIVERS
 from oned.resources.networks.model import Network
 from oned.resources.networks.router_ports import PORTS
 from oned.resources.secgroups.model import SecurityGroup
 from oned.resources.vmgroups.model import MEMBERS, NOWHERE, VmGroup
-from oned.resources.vms import file_images, hardware, membership, nics
+from oned.resources.vms import file_images, hardware, membership, nic_links, nics
 from oned.resources.vms.model import Vm
 from oned.resources.vrouters import interfaces
 from oned.resources.vrouters.model import VirtualRouter
@@ -27,29 +30,25 @@ _CONTEXT_FILE = re.compile(r"(\S+):'([^']*)'")
 
 
 class References:
-    """Attributes:
-    images: the VMs that use each image.
-    routers: the VMs of each virtual router.
-    """
+    """Those of one VM that has not ended."""
 
-    def __init__(self, space: Workspace, leases: Leases) -> None:
-        self.images: defaultdict[int, set[int]] = defaultdict(set)
-        self.routers: defaultdict[int, set[int]] = defaultdict(set)
-        self._space, self._leases = space, leases
-        self._files = {it.source: it for it in space.held(Image).values() if it.is_file}
+    def __init__(self, space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
+        self._space, self._draft, self._vm, self._uses = space, draft, vm, uses
 
-    def add(self, draft: Draft, vm: Vm) -> None:
-        """Record those of a VM that has not ended."""
+    def add(self, leases: Leases, files: Mapping[str, Image]) -> None:
+        """Record them. ``files`` has the images of file datastores by their SOURCE."""
+        vm = self._vm
         self._disks(vm)
-        self._file_images(vm)
-        self._router(draft, vm)
-        self._nics(vm)
+        self._file_images(vm, files)
+        self._router(vm)
+        self._nics(vm, leases)
         self._security_groups(vm)
-        self._vm_group(draft, vm)
+        self._own_limits(vm)
+        self._vm_group(vm)
 
     def _use(self, vm: Vm, image: Image) -> None:
         self._space.depends(vm, image)
-        self.images[image.oid].add(vm.oid)
+        self._uses.images.add(image.oid)
 
     def _disks(self, vm: Vm) -> None:
         for disk in vm.spec.vectors("DISK"):
@@ -57,15 +56,18 @@ class References:
                 if (image := self._space.held(Image).get(int(disk["IMAGE_ID"]))) is None:
                     raise ValueError(f"its image {disk['IMAGE_ID']} does not exist")
                 self._use(vm, image)
+                if image.is_pooled and disk.get("TM_MAD_SYSTEM", "").lower() in ("ssh", "local"):
+                    problem = f"DISK {disk['DISK_ID']} is a local copy of a Ceph image"
+                    self._space.unsupported(vm, problem, "Save it as an image, and use that.")
 
-    def _file_images(self, vm: Vm) -> None:
+    def _file_images(self, vm: Vm, files: Mapping[str, Image]) -> None:
         """OpenNebula has resolved these to paths, and does not keep the images from deletion."""
         system, context = hardware.section(vm, "OS"), vm.spec.vector("CONTEXT") or {}
         named = [(use, system.get(f"{use}_DS_SOURCE")) for use in ("KERNEL", "INITRD")]
         named += [("CONTEXT", it[1]) for it in _CONTEXT_FILE.finditer(context.get("FILES_DS", ""))]
         vm.spec.remove(file_images.VECTOR)
         for use, source in named:
-            if image := self._files.get(source or "-"):
+            if image := files.get(source or "-"):
                 clusters = self._space.held(Datastore)[image.datastore_id].clusters
                 vm.spec.add(file_images.VECTOR, file_images.build_record(image, use, clusters))
                 self._use(vm, image)
@@ -73,7 +75,7 @@ class References:
                 problem = f"The image of its {use} file {source} was deleted"
                 self._space.note(vm, problem, "Change it with 'onevm updateconf'.")
 
-    def _router(self, draft: Draft, vm: Vm) -> None:
+    def _router(self, vm: Vm) -> None:
         if not (given := vm.spec.get("VROUTER_ID")):
             return
         if (router := self._space.held(VirtualRouter).get(int(given))) is None:
@@ -82,12 +84,12 @@ class References:
         own = [dict(each) for each in vm.spec.vectors("NIC")]
         routers.link(router, own)
         bodies.replace(vm.spec, "NIC", own)
-        self.routers[router.oid].add(vm.oid)
+        self._uses.router = router.oid
         for nic in own:
             if interfaces.ROUTER_NIC_ID in nic:
-                draft.put(PORTS, interfaces.port(router.oid, nic, vm.oid))
+                self._draft.put(PORTS, interfaces.port(router.oid, nic, vm.oid))
 
-    def _nics(self, vm: Vm) -> None:
+    def _nics(self, vm: Vm, leases: Leases) -> None:
         space = self._space
         for nic in nics.unconnected(vm):
             if nic.get("NETWORK_MODE") != "auto":
@@ -95,10 +97,13 @@ class References:
                 space.unsupported(vm, problem, "Detach it, and attach one from a network.")
         for nic in nics.with_aliases(vm):
             space.depends(vm, space.held(Network).get(int(nic["NETWORK_ID"])))
+            if nic.get("VN_MAD", "dummy") not in DRIVERS and not vm.read_only:
+                problem = f"NIC {nic['NIC_ID']} has VN_MAD {nic['VN_MAD']}"
+                space.unsupported(vm, problem, "Detach it, and attach it again.")
             if "VROUTER_AR_ID" in nic and checks.is_yes(nic, "FLOATING_ONLY"):
                 continue
-            if lease := self._leases.find(nic):
-                self._leases.take(vm, nic, lease)
+            if lease := leases.find(nic):
+                self._uses.leases.append(lease)
             else:
                 space.note(vm, f"The address range of NIC {nic['NIC_ID']} no longer exists")
 
@@ -113,8 +118,22 @@ class References:
                 nic[filtering.GROUPS] = ",".join(map(str, sorted(named & known.keys())))
                 bodies.replace(vm.spec, "NIC", own)
 
-    def _vm_group(self, draft: Draft, vm: Vm) -> None:
+    def _own_limits(self, vm: Vm) -> None:
+        """Mark the bandwidth limits that differ from the network's, so that updates keep them."""
+        own = [dict(each) for each in vm.spec.vectors("NIC")]
+        for nic in (
+            it for it in own if not (vm.read_only or it.keys().isdisjoint(BANDWIDTH_LIMITS))
+        ):
+            if network := self._space.held(Network).get(int(nic.get("NETWORK_ID", -1))):
+                link = links.of(network, int(nic["AR_ID"]))
+                if keys := [
+                    it for it in BANDWIDTH_LIMITS if nic.get(it) not in (None, link.get(it))
+                ]:
+                    nic.update(nic_links.own_limits(nic, keys))
+                    bodies.replace(vm.spec, "NIC", own)
+
+    def _vm_group(self, vm: Vm) -> None:
         member = membership.of(vm)
         if member and member.group_id in self._space.held(VmGroup):
             host_id = vm.current_history.hid if vm.lifecycle_state.is_on_host else NOWHERE
-            draft.put(MEMBERS, member._replace(host_id=host_id))
+            self._draft.put(MEMBERS, member._replace(host_id=host_id))

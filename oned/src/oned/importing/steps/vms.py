@@ -1,96 +1,99 @@
-"""Virtual machines. Each is converted and stored before the next is read."""
+"""Converts all VMs, in several processes if there are many, and books what they use."""
 
 from __future__ import annotations
 
-from oned.importing.bodies import Element
+from collections import defaultdict
+from collections.abc import Iterator
+
+from oned.importing import workers
 from oned.importing.findings import Severity
-from oned.importing.steps import history, placing, schedules, vm_attributes
+from oned.importing.steps import history, schedules
 from oned.importing.steps.backups import Backups
 from oned.importing.steps.leases import Leases
-from oned.importing.steps.vm_references import References
-from oned.importing.workspace import NO_ACTION, WAIT, Workspace
-from oned.model.vm_states import ACTIVE, State
-from oned.resources.vms import holdings, imported, storing
-from oned.resources.vms.model import HistoryRecord, Vm
-from oned.resources.vms.schedules.model import ScheduledAction
+from oned.importing.steps.single_vm import VmConverter
+from oned.importing.steps.vm_uses import Uses, VmRows
+from oned.importing.workspace import NO_ACTION, Part, Workspace
+from oned.resources.hosts.model import Host
+from oned.resources.images import Image
+from oned.resources.vms.model import Vm
 
-_STEADY = (
-    *(State.PENDING, State.HOLD, State.RUNNING, State.UNKNOWN, State.POWEROFF, State.SUSPENDED),
-    *storing.STORED,
-)
-_STATES = {each.value: each for each in State}
-_CHANGE = "Change it in OpenNebula, for example with 'onevm updateconf'."
-_RECOVER = "Run 'onevm recover' in OpenNebula."
+PARALLEL_FROM = 256
+"""With fewer VMs, starting processes costs more than it saves."""
+
+_BATCH_CHARACTERS = 512 << 10
 
 
-def convert(space: Workspace, leases: Leases) -> References:
-    """Store all VMs, and return what they use."""
-    references, actions = References(space, leases), schedules.read(space)
-    backups = Backups(space, actions)
-    wild, last = space.staging.keys("vm_import"), list[HistoryRecord | None]()
+class Vms:
+    """The VMs of a source.
 
-    def vm(found: Vm, _element: Element) -> None:
-        found.record = last.pop()
-        if found.state != ACTIVE:
-            found.lcm_state = 0
-        backups.link(found)
-        own = actions.pop(("VM", found.oid), [])
-        if found.state == State.DONE.value[0]:
-            found.sched_actions = set()
-            history.convert(space, found)
-            space.store(found)
-            return
-        if found.oid in wild:
-            space.unsupported(found, "It is a wild VM that was imported from its host", _RECOVER)
-        _living(space, found, references, own)
+    Attributes:
+        images: the VMs that use each image.
+        routers: the VMs of each virtual router.
+    """
 
-    space.each(Vm, vm, prepare=lambda element: last.append(history.detach_last(element)))
-    history.convert_bills(space)
-    for (kind, oid), orphans in actions.items():
-        for each in orphans:
-            problem = f"Its {kind} {oid} does not exist, so it is left out"
-            space.add(Severity.NOTE, "SCHED_ACTION", each.id, problem, NO_ACTION)
-    return references
+    def __init__(self, space: Workspace, leases: Leases) -> None:
+        self.images: defaultdict[int, set[int]] = defaultdict(set)
+        self.routers: defaultdict[int, set[int]] = defaultdict(set)
+        self._space, self._leases = space, leases
+        self._ports: set[tuple[int, int]] = set()
+
+    def convert(self) -> None:
+        space, oids = self._space, self._space.ids(Vm.KIND)
+        actions = schedules.read(space)
+        converter = VmConverter(space, self._leases, Backups(space, actions), actions)
+        deferred = []
+        for batch in workers.mapped(
+            lambda batch: [(rows.oid, *converter.convert(rows)) for rows in batch],
+            self._batches(),
+            is_large=len(oids) >= PARALLEL_FROM,
+        ):
+            for oid, part, uses in batch:
+                if uses.has_new_port or (uses.home and _port(uses) in self._ports):
+                    deferred.append(oid)
+                else:
+                    self._book(oid, part, uses)
+                space.count(Vm.KIND.root, len(oids))
+        # These need a free port, which is known only when all others have theirs.
+        for oid in deferred:
+            ((_, body),) = space.staging.rows(Vm.KIND.table, oid)
+            self._book(oid, *converter.convert(self._rows(oid, body), sees_ports=True))
+        history.convert_bills(space)
+        for (kind, oid), own in actions.items():
+            for each in own if kind != Vm.KIND.root or oid not in oids else ():
+                problem = f"Its {kind} {oid} does not exist, so it is left out"
+                space.add(Severity.NOTE, "SCHED_ACTION", each.id, problem, NO_ACTION)
+
+    def _rows(self, oid: int, body: str) -> VmRows:
+        return VmRows(oid, body, [row[1:] for row in self._space.staging.rows("history", oid)])
+
+    def _batches(self) -> Iterator[list[VmRows]]:
+        batch, size = list[VmRows](), 0
+        for oid, body in self._space.staging.rows(Vm.KIND.table):
+            batch.append(rows := self._rows(oid, body))
+            size += len(body) + sum(len(text) for _, text in rows.history)
+            if size >= _BATCH_CHARACTERS:
+                yield batch
+                batch, size = [], 0
+        yield batch
+
+    def _book(self, oid: int, part: Part, uses: Uses) -> None:
+        space = self._space
+        with space.reading(Vm.KIND.root, oid):
+            space.merge(part)
+        for image_id in uses.images:
+            self.images[image_id].add(oid)
+        for lease in uses.leases:
+            self._leases.take(Vm.KIND, oid, lease)
+        if uses.router is not None:
+            self.routers[uses.router].add(oid)
+        if uses.home:
+            space.held(Host)[uses.home.host_id].book(oid, uses.home.booked, arrives=True)
+            if uses.home.port:
+                self._ports.add(_port(uses))
+        for image_id, disks in uses.saved_disks.items():
+            space.held(Image)[image_id].backup_disk_ids = disks
 
 
-def _living(
-    space: Workspace, vm: Vm, references: References, actions: list[ScheduledAction]
-) -> None:
-    draft = space.draft()
-    _check_state(space, vm)
-    vm.spec.remove("SECURITY_GROUP_RULE")  # They are shown from the groups.
-    for problem in vm_attributes.normalize(vm, space.config.encrypted_attributes.get("VM", ())):
-        space.unsupported(vm, problem, _CHANGE)
-    for problem in vm_attributes.template_faults(vm.template, vectors=False):
-        space.note(vm, f"In its USER_TEMPLATE, {problem}", "It is kept, but has no effect.")
-    for problem, action in imported.obstacles(vm):
-        space.unsupported(vm, problem, action)
-    history.convert(space, vm)
-    if vm.record is None and (
-        vm.lifecycle_state.is_on_host or vm.lifecycle_state in storing.STORED
-    ):
-        raise ValueError("it has no history record")
-    references.add(draft, vm)
-    placing.place(space, draft, vm)
-    schedules.store(space, vm, actions)
-    if vm.read_only and vm.lifecycle_state is State.PENDING:
-        vm.state = State.HOLD.value[0]
-    vm.resched = 0 if vm.read_only else vm.resched
-    space.charge(vm, holdings.usage(vm))
-    space.store(vm, draft)
-
-
-def _check_state(space: Workspace, vm: Vm) -> None:
-    """A read-only VM has no operation, so it gets the steady state that holds the same."""
-    state = _STATES.get((vm.state, vm.lcm_state))
-    if state in _STEADY:
-        return
-    if state and state.is_failure:
-        space.unsupported(vm, f"It is in the state {state.name}", _RECOVER)
-    else:
-        name = state.name if state else f"{vm.state}/{vm.lcm_state}"
-        space.unsupported(vm, f"It is in the transient state {name}", WAIT)
-    steady = State.UNKNOWN if vm.state == ACTIVE else State.HOLD
-    if state and state.exists and not state.counts_as_running:
-        steady = State.POWEROFF if state.is_on_host else State.UNDEPLOYED
-    vm.state, vm.lcm_state = steady.value
+def _port(uses: Uses) -> tuple[int, int]:
+    assert uses.home is not None
+    return uses.home.host_id, uses.home.port

@@ -88,7 +88,8 @@ def finish(space: Workspace) -> None:
     staging, last = space.staging, dict(space.staging.rows("pool_control"))
     for theirs, ours in _COUNTERS.items():
         highest = min(max([last.get(theirs, -1), *staging.keys(theirs)]), counters.OID_MAX)
-        space.target.execute([counters.raise_to(ours, highest)])
+        is_next = ours == SCHEDULES.name  # This counter is one ahead of its IDs.
+        space.target.execute([counters.raise_to(ours, highest + is_next)])
     for table in sorted(staging.others):
         problem = f"The table {table[:64]} is none of OpenNebula's, and is not imported"
         space.add(Severity.NOTE, "DATABASE", None, problem, "Keep the source if you need it.")

@@ -72,7 +72,14 @@ class HistoryRecord:
                 setattr(self, f"{phase}etime", now)
 
     def to_xml(self) -> str:
-        return xml.record("HISTORY", {it.name: getattr(self, it.name) for it in fields(self)})
+        texts = map(xml.escape, (self.hostname, self.vm_mad, self.tm_mad))
+        return _RECORD_XML.format(self, *texts)
+
+
+_ESCAPED = {"hostname": "{1}", "vm_mad": "{2}", "tm_mad": "{3}"}
+_RECORD_XML = xml.record(
+    "HISTORY", {it.name: _ESCAPED.get(it.name, f"{{0.{it.name}}}") for it in fields(HistoryRecord)}
+)
 
 
 def _write_record(record: HistoryRecord | None) -> str:

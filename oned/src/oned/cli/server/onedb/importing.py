@@ -86,6 +86,9 @@ def import_database(**given: Any) -> int:
     the import is refused, also in a dry run.
     """
     options = _Options(**given)
+    for output in (options.destination, options.report, options.short_report):
+        if _is_same(options.source, output) or (output and str(output) == options.source):
+            raise click.UsageError(f"{output} is the source, which is never written to")
     try:
         with ends_in_order():
             report = _run(options)
@@ -132,10 +135,10 @@ def _config(options: _Options) -> Config:
 
 
 def _check_place(options: _Options, key: str) -> None:
-    """Refuse early what would be overwritten. The source and the old key never are."""
+    """Refuse before the conversion what could not be written after it."""
     _, environment = settings(options.config_path)
     database = environment.var / "one.db"
-    if options.source and database.exists() and _is_same(options.source, database):
+    if _is_same(options.source, database):
         raise StorageError(f"{database} is where the new database belongs: import a copy of it")
     if database.exists() and not options.force:
         raise StorageError(f"the database {database} exists: -f puts it aside")
@@ -143,10 +146,10 @@ def _check_place(options: _Options, key: str) -> None:
         raise StorageError(f"{environment.key_file} is another key: -f puts it aside")
 
 
-def _is_same(source: str, path: Path) -> bool:
-    place = locations.place(source) if not source.startswith(("mysql", "maria")) else None
-    is_file = isinstance(place, locations.Directory) and place.path.exists()
-    return is_file and place.path.samefile(path)  # type: ignore[union-attr]
+def _is_same(one: str | None, other: str | Path | None) -> bool:
+    """Whether two paths or URLs name one file."""
+    paths = [Path(str(it or "").removeprefix("file://")) for it in (one, other)]
+    return all(it.is_file() for it in paths) and paths[0].samefile(paths[1])
 
 
 def _has_other_key(path: Path, key: str) -> bool:
@@ -160,11 +163,7 @@ def _deliver(result: Result, options: _Options, key: str, path: Path) -> None:
     echo("Writing the zone", err=True)
     result.database.write_backup(path)
     if options.destination:
-        place = locations.place(options.destination)
-        if isinstance(place, locations.Directory) and place.path.exists():
-            if _is_same(options.source or "mysql", place.path):
-                raise StorageError(f"{place.path} is the source")
-        place.put(path, replace=options.force)
+        locations.place(options.destination).put(path, replace=options.force)
         return
     config, environment = settings(options.config_path)
     database, name = environment.var / "one.db", str(int(time.time()))

@@ -1,0 +1,95 @@
+"""Converts one VM. It changes no other object, so VMs can be converted in any process."""
+
+from __future__ import annotations
+
+from oned.importing import bodies
+from oned.importing.steps import history, placing, schedules, vm_attributes
+from oned.importing.steps.backups import Backups
+from oned.importing.steps.leases import Leases
+from oned.importing.steps.vm_references import References
+from oned.importing.steps.vm_uses import Uses, VmRows
+from oned.importing.workspace import WAIT, Part, Workspace
+from oned.model.calls.draft import Draft
+from oned.model.vm_states import ACTIVE, State
+from oned.resources.images import Image
+from oned.resources.vms import holdings, imported, storing
+from oned.resources.vms.model import Vm
+
+_STEADY = (
+    *(State.PENDING, State.HOLD, State.RUNNING, State.UNKNOWN, State.POWEROFF, State.SUSPENDED),
+    *storing.STORED,
+)
+_STATES = {each.value: each for each in State}
+_CHANGE = "Change it in OpenNebula, for example with 'onevm updateconf'."
+_RECOVER = "Run 'onevm recover' in OpenNebula."
+
+
+class VmConverter:
+    """Has all that the conversion of a VM looks up."""
+
+    def __init__(
+        self, space: Workspace, leases: Leases, backups: Backups, actions: schedules.Actions
+    ) -> None:
+        self._space, self._leases, self._backups, self._actions = space, leases, backups, actions
+        self._wild = space.staging.keys("vm_import")
+        self._files = {it.source: it for it in space.held(Image).values() if it.is_file}
+
+    def convert(self, rows: VmRows, *, sees_ports: bool = False) -> tuple[Part, Uses]:
+        """Return a VM's rows and findings. Without ``sees_ports``, no database is read."""
+        space, uses = self._space.branch(reads=sees_ports), Uses()
+        with space.reading(Vm.KIND.root, rows.oid):
+            element = bodies.parse(rows.body, Vm.KIND.root)
+            last = history.detach_last(element)
+            vm, draft = space.build(Vm, rows.oid, element), space.draft()
+            vm.record, vm.lcm_state = last, vm.lcm_state if vm.state == ACTIVE else 0
+            uses.saved_disks = self._backups.link(space, vm)
+            if vm.state == State.DONE.value[0]:
+                vm.sched_actions = set()
+                history.convert(space, draft, vm, rows.history)
+            else:
+                self._check(space, vm)
+                history.convert(space, draft, vm, rows.history)
+                self._hold(space, draft, vm, uses)
+            space.store(vm, draft)
+        return space.part(), uses
+
+    def _check(self, space: Workspace, vm: Vm) -> None:
+        _check_state(space, vm)
+        if vm.oid in self._wild:
+            action = f"Release it with 'onevm recover --delete-db {vm.oid}'."
+            space.unsupported(vm, "It is a wild VM that was imported from its host", action)
+        vm.spec.remove("SECURITY_GROUP_RULE")  # They are shown from the groups.
+        for problem in vm_attributes.normalize(vm, space.config.encrypted_attributes.get("VM", ())):
+            space.unsupported(vm, problem, _CHANGE)
+        for problem in vm_attributes.template_faults(vm.template, vectors=False):
+            space.note(vm, f"In its USER_TEMPLATE, {problem}", "It is kept, but has no effect.")
+        for problem, action in imported.obstacles(vm):
+            space.unsupported(vm, problem, action)
+
+    def _hold(self, space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
+        state = vm.lifecycle_state
+        if vm.record is None and (state.is_on_host or state in storing.STORED):
+            raise ValueError("it has no history record")
+        References(space, draft, vm, uses).add(self._leases, self._files)
+        placing.place(space, draft, vm, uses)
+        schedules.store(space, vm, self._actions.get((Vm.KIND.root, vm.oid), []))
+        if vm.read_only:  # The scheduler must pass it by.
+            vm.resched = 0
+            vm.state = State.HOLD.value[0] if state is State.PENDING else vm.state
+        space.charge(vm, holdings.usage(vm))
+
+
+def _check_state(space: Workspace, vm: Vm) -> None:
+    """A read-only VM has no operation, so it gets the steady state that holds the same."""
+    state = _STATES.get((vm.state, vm.lcm_state))
+    if state in _STEADY:
+        return
+    if state and state.is_failure:
+        space.unsupported(vm, f"It is in the state {state.name}", _RECOVER)
+    else:
+        name = state.name if state else f"{vm.state}/{vm.lcm_state}"
+        space.unsupported(vm, f"It is in the transient state {name}", WAIT)
+    steady = State.UNKNOWN if vm.state == ACTIVE else State.HOLD
+    if state and state.exists and not state.counts_as_running:
+        steady = State.POWEROFF if state.is_on_host else State.UNDEPLOYED
+    vm.state, vm.lcm_state = steady.value

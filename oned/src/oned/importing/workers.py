@@ -1,0 +1,61 @@
+"""Maps a function over batches in forked processes, which inherit all that it refers to."""
+
+from __future__ import annotations
+
+import multiprocessing
+import os
+import signal
+import threading
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import BrokenExecutor, Future, ProcessPoolExecutor
+from typing import Any, TypeVar
+
+from oned.errors import OnedError
+
+B = TypeVar("B")
+R = TypeVar("R")
+
+PROCESSES_MAX = 3
+"""More would wait for the parent, which alone writes the database."""
+
+_inherited: list[Callable[[Any], Any]] = []
+
+
+def mapped(function: Callable[[B], R], batches: Iterable[B], *, is_large: bool) -> Iterator[R]:
+    """Yield the results in order. Only a few batches are in memory at a time."""
+    count = min(len(os.sched_getaffinity(0)), PROCESSES_MAX)
+    if not is_large or count == 1:
+        yield from map(function, batches)
+        return
+    pending: deque[Future[R]] = deque()
+    pool = ProcessPoolExecutor(count, multiprocessing.get_context("fork"), _begin, (function,))
+    try:
+        for batch in batches:
+            pending.append(pool.submit(_call, batch))
+            if len(pending) > 2 * count:
+                yield pending.popleft().result()
+        while pending:
+            yield pending.popleft().result()
+    except BrokenExecutor:
+        raise OnedError("a process of the import was killed, perhaps for lack of memory") from None
+    finally:
+        pool.shutdown(cancel_futures=True)
+
+
+def _begin(function: Callable[[Any], Any]) -> None:
+    _inherited.append(function)
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
+    signal.signal(signal.SIGTERM, signal.SIG_DFL)
+    threading.Thread(target=_end_with_parent, daemon=True).start()
+
+
+def _end_with_parent() -> None:
+    parent = multiprocessing.parent_process()
+    assert parent is not None
+    parent.join()
+    os._exit(1)
+
+
+def _call(batch: Any) -> Any:
+    return _inherited[0](batch)
