@@ -44,10 +44,10 @@ def restore(cloud: Cloud, zone: Servers, *source: object) -> str:
             file.unlink()
     first, *others = zone.local.servers
     said = onedb(zone, first, "restore", *source, "--first-server")
-    zone.local.start(first)
+    for name in (first, *others):
+        zone.local.start(name)
     for name in others:
         zone.local.register(name)
-        zone.local.start(name)
         zone.local.wait_until_voter(name)
     cloud.client = zone.client()
     return said
