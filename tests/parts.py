@@ -154,9 +154,15 @@ SLOW = (
         workers_per_cpu=1,
     ),
     Part(
+        "vm-backups",
+        ("tests/cloud/test_backups.py", "oned/tests/processes/test_vm_backups.py"),
+        needs=("host lab",),
+        workers_per_cpu=1,
+    ),
+    Part(
         "ceph",
         (
-            *_files("tests/cloud", "ceph ceph_fencing"),
+            *_files("tests/cloud", "ceph ceph_backups ceph_fencing"),
             "tests/cloud/test_storage_contract.py::*[real-ceph",
         ),
         needs=("host lab", "Ceph"),

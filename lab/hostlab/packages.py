@@ -15,6 +15,8 @@ PACKAGES = (
     *("openssh-server", "openssh-client", "sudo", "iproute2", "iptables", "nftables", "procps"),
     # to unpack images
     "zstd",
+    # for backup datastores
+    *("restic", "rsync"),
     # to fence hosts, and for their management controllers
     *("fence-agents", "ipmitool", "openipmi"),
     # for the rules of an OpenNebula whose guests are adopted

@@ -12,6 +12,7 @@ from proof.tenants.census import Census, Element, number, numbers
 _RUNNING = (1, 2, 3, 10, 11)
 _ON_HOST = (3, 5, 8)
 _APP_LOCKED = 2
+_BACKUP = 6
 _VM_METRICS = [prefix + name for prefix in ("", "RUNNING_") for name in ("VMS", "CPU", "MEMORY")]
 _METRICS = {"VM": _VM_METRICS, "NETWORK": ["LEASES"], "IMAGE": ["RVMS"], "DATASTORE": ["IMAGES"]}
 
@@ -22,6 +23,8 @@ LINKS = (
     ("vm", "TEMPLATE/*[NIC_ID]/NETWORK_ID", "vn", "{status}_VMS/ID"),
     ("vm", "TEMPLATE/NIC/SECURITY_GROUPS", "secgroup", "{status}_VMS/ID"),
     ("vrouter", "TEMPLATE/NIC/NETWORK_ID", "vn", "VROUTERS/ID"),
+    ("vm", "BACKUPS/BACKUP_IDS/ID", "image", ""),
+    ("vm", "BACKUPS/BACKUP_CONFIG/BACKUP_JOB_ID", "backupjob", ""),
     ("image", "DATASTORE_ID", "datastore", "IMAGES/ID"),
     ("marketapp", "MARKETPLACE_ID", "market", "MARKETPLACEAPPS/ID"),
     ("host", "CLUSTER_ID", "cluster", "HOSTS/ID"),
@@ -157,6 +160,7 @@ def _references(census: Census) -> Iterator[str]:
             shown = Counter(
                 (target, oid)
                 for target, found in census[other].items()
+                if not (other == "image" and number(found, "TYPE") == _BACKUP)  # names its VM
                 for each in paths
                 for oid in numbers(found, each)
             )

@@ -10,6 +10,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 PASSWORD = "password"
+VAULT = 100
+"""The backup datastore that all tenants may use."""
 
 _NIC, _DISK = "NIC=[NETWORK_ID={vn}]", "DISK=[IMAGE_ID={image}]"
 _ALIAS = "NIC_ALIAS=[NETWORK_ID={vn}, PARENT=NIC0]"
@@ -35,6 +37,7 @@ _NETWORKS = [
     f"NAME={{name}} VN_MAD={driver} PHYDEV=eth0 AUTOMATIC_VLAN_ID=YES {each}"
     for driver, each in zip(("vxlan", "802.1Q", "vxlan"), _RANGES, strict=True)
 ]
+_JOB = f"DATASTORE_ID={VAULT} BACKUP_VMS={{vm}}"
 _NOTE = "DESCRIPTION={name}"
 _PUBLISHED = "NAME={name} ORIGIN_ID={image}"
 _RULE = "RULE=[PROTOCOL=TCP, RULE_TYPE=inbound, RANGE=2{n}]"
@@ -42,6 +45,12 @@ _PEERS = "RULE=[PROTOCOL=ALL, RULE_TYPE=inbound, NETWORK_ID={vn}]"
 
 TEMPLATES: dict[str, Sequence[str]] = {
     "allocate": ["NAME={name}"],
+    "backupjob.allocate": [f"NAME={{name}} DATASTORE_ID={VAULT}", "NAME={name} " + _JOB],
+    "backupjob.update": [_JOB, _JOB + " MODE=INCREMENT KEEP_LAST=1"],
+    **dict.fromkeys(
+        ("backupjob.schedadd", "backupjob.schedupdate"), ("SCHED_ACTION=[TIME=+9000]",)
+    ),
+    "image.restore": ["NAME={name} NO_IP=YES"],
     "datastore.allocate": ["NAME={name} DS_MAD=dummy TM_MAD=dummy"],
     "hook.allocate": ["NAME={name} TYPE=api CALL=one.zone.rename COMMAND=absent"],
     "image.allocate": [
@@ -105,6 +114,9 @@ VALUES: dict[str, Sequence[object]] = {
     "zone.purge data": ("done",),
     "repairs": ("[]",),
     "action": _ACTIONS.split(),
+    "increment_id": (-1, -1, 0),
+    "priority": (10, 60),
+    "vm.backup datastore_id": (VAULT,),
     "append": (1, 1, 1, 1, 0),
     "filter": (-4, -3, -2, -2, -1, 2, 3, 4),
     "force": (False,),  # it breaks references on purpose

@@ -17,7 +17,7 @@ from proof.linearizability import Outcome
 from proof.tenants import census, isolation, recount
 from proof.tenants.census import METHODS, NOUNS, Census, number, numbers
 from proof.tenants.users import OPERATOR, PUBLIC, Owners, User
-from proof.tenants.vocabulary import PASSWORD, TEMPLATES
+from proof.tenants.vocabulary import PASSWORD, TEMPLATES, VAULT
 
 TENANTS = (100, 101, 102)
 IDLE = TENANTS[-1]
@@ -31,6 +31,7 @@ _OWNED = {
         for noun in "image secgroup vntemplate vmgroup template document vrouter vm".split()  # noqa: SIM905
     },
     "marketapp": ObjectType.MARKETPLACEAPP,
+    "backupjob": ObjectType.BACKUPJOB,
 }
 _NOT_FOR_ONEADMIN = ("zone.", "acl.", "userquota.", "groupquota.")
 """These would change what tenants may do. Tenants try them, and must be refused."""
@@ -109,6 +110,8 @@ class Workload:
             await self._must("host.allocate", f"host-{oid}", "dummy", "dummy", -1)
             await self._allow(_ALL, ObjectType.HOST.value | _USER | oid, 0b11)
             await self._allow(_ALL, ObjectType.DATASTORE.value | _USER | oid, 0b1)
+        await self._must("datastore.allocate", "NAME=vault TYPE=BACKUP_DS DS_MAD=dummy", -1)
+        await self._allow(_ALL, ObjectType.DATASTORE.value | _USER | VAULT, 0b1)
         network = TEMPLATES["vn.allocate"][0].format(name="public").replace("=12", "=60")
         for noun in ("vn", "vntemplate"):
             oid = await self._must(f"{noun}.allocate", network)

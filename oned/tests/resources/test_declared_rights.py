@@ -70,6 +70,7 @@ def filled(known):
     known(ONEADMIN, "one.market.allocate", TemplateArgument.parse(market))
     app = "NAME=a TYPE=VMTEMPLATE ORIGIN_ID=-1"
     known(ONEADMIN, "one.marketapp.allocate", TemplateArgument.parse(app), 100)
+    known(ONEADMIN, "one.backupjob.allocate", TemplateArgument.parse("NAME=a"))
     hook = "NAME=a\nTYPE=api\nCALL=one.vm.action\nCOMMAND=a"
     known(ONEADMIN, "one.hook.allocate", TemplateArgument.parse(hook))
     for rule in known.rules.rules:  # by which groups see zones, hosts, networks and datastores

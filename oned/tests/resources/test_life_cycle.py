@@ -381,7 +381,7 @@ def test_in_every_state_an_order_is_open_where_one_is_awaited_and_the_books_are_
     )
 
 
-@pytest.mark.parametrize("call", [("vm.backup",)])
+@pytest.mark.parametrize("call", [("system.sql",)])
 def test_what_is_missing_says_so(cloud, call):
     cloud.create()
     with pytest.raises(Failure, match="is not supported yet"):

@@ -82,7 +82,7 @@ VERBS = {
     "zonepool": "info",
 }
 OPENNEBULA = {f"one.{noun}.{verb}" for noun, verbs in VERBS.items() for verb in verbs.split()}
-LEFT_OUT = {name for name in OPENNEBULA if re.search(r"\.(backup|restore|sql)", name)}
+LEFT_OUT = {name for name in OPENNEBULA if re.search(r"\.sql", name)}
 
 
 def test_all_other_methods_are_registered():
@@ -99,5 +99,4 @@ def test_methods_that_are_left_out_say_so():
 def test_no_registered_method_is_listed_as_unsupported():
     for name in OPENNEBULA - LEFT_OUT:
         _, noun, verb = name.split(".")
-        assert noun not in unsupported.RESOURCES
         assert verb not in unsupported.METHODS.get(noun, "").split()

@@ -166,7 +166,7 @@ def test_an_update_with_an_outdated_time_repeats_no_run(zone):
         ("TIME=1", "No ACTION"),
         ("ACTION=reboot", "No TIME"),
         ("ACTION=explode, TIME=1", "ACTION must be"),
-        ("ACTION=backup, TIME=1", "not supported yet"),
+        ("ACTION=backup, TIME=1, ARGS=vault", "must be datastore_id"),
         ("ACTION=reboot, TIME=tomorrow", "TIME must be"),
         ("ACTION=reboot, TIME=1, ARGS=x", "takes no ARGS"),
         ("ACTION=reboot, TIME=1, REPAET=1", "REPEAT"),
@@ -219,7 +219,7 @@ def test_every_action_has_its_method(name):
     args = ",".join("1" for _ in SNAPSHOT_ACTIONS.get(name, ()))
     method, arguments = reading.api_call(ScheduledAction(0, 0, name, args))
     assert METHODS.get(method).bind(arguments) == arguments
-    assert name in (*SNAPSHOT_ACTIONS, *actions.names())
+    assert name in (*SNAPSHOT_ACTIONS, "backup", *actions.names())
 
 
 @pytest.mark.parametrize(

@@ -16,8 +16,7 @@ from oned.template import Template, Vector
 
 REFUSED = {
     "SCHED_RANK=FREE_CPU+": "SCHED_RANK must be arithmetic",
-    "SCHED_ACTION=[ACTION=backup]": "is not supported yet",
-    "BACKUP_CONFIG=[KEEP_LAST=3]": "BACKUP_CONFIG: KEEP_LAST is not supported yet",
+    "BACKUP_CONFIG=[INTERACTIVE=YES]": "BACKUP_CONFIG: INTERACTIVE is not supported yet",
     "DISK=[IMAGE_ID=0, TM_MAD_SYSTEM=lvm]": "DISK 0: TM_MAD_SYSTEM other than",
     "DISK=[IMAGE_ID=0, SIZ=9000]": "Did you mean SIZE",
     "NIC=[NETWORK_ID=0, NETWORK_MASK=24x]": "NIC 0: NETWORK_MASK must be",
@@ -112,7 +111,7 @@ def test_sizes_take_units_and_cpu_is_exact(inventory):
         'OS=[ARCH=X86_64, MACHINE="", BOOT="", KERNEL="", FIRMWARE_SECURE=false]',
         'FEATURES=[ACPI=yes, HYPERV=no, IOTHREADS=0, GIC=""] CPU_MODEL=[MODEL=""] RAW=[TYPE=kvm]',
         'GRAPHICS=[TYPE=vnc, PASSWD=longer-than-eight, PORT="", LISTEN=localhost]',
-        "GRAPHICS=[LISTEN=0.0.0.0] VIDEO=[] TPM=[] DISK=[] NIC=[] BACKUP_CONFIG=[MODE=FULL]",
+        "GRAPHICS=[LISTEN=0.0.0.0] VIDEO=[] TPM=[] DISK=[] NIC=[]",
         'DISK=[] DISK=[IMAGE_ID=0, DEV_PREFIX=VD, CACHE=NONE, SERIAL="", TM_MAD_SYSTEM=ssh]',
         'NIC=[NETWORK_ID=0, MODEL=VirtIO, NETWORK_MASK=/22, FLOATING_IP=false, NETWORK_MODE=""]',
         'CONTEXT=[NETWORK=true, TOKEN=false, A=""]',

@@ -42,6 +42,7 @@ class Domain:
         commands: the status of each one that its guest agent has started.
         has_locks: whether it holds QEMU's image locks, which a migration passes on.
         migration: the outgoing one that is in progress.
+        backup: the backup job that runs; ``has_backed_up`` if the last one has succeeded.
     """
 
     def __init__(self, xml: str, files: FileSystem, counter: int | None = None) -> None:
@@ -55,6 +56,8 @@ class Domain:
         self.commands: list[dict[str, Any]] = []
         self.has_locks = False
         self.is_frozen = False
+        self.backup: object = None
+        self.has_backed_up = False
         self.migration: Migration | None = None
         for device in self.devices:
             self.disks |= self.open(device)

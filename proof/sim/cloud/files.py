@@ -24,7 +24,8 @@ class Internal:
 class DiskImage:
     """The content of a disk; ``writes`` has a number for each time that a guest wrote to it.
 
-    A checkpoint is one too, with its domain's ``xml`` and the last write.
+    A checkpoint is one too, with its domain's ``xml`` and the last write. ``checkpoints`` has the
+    number of writes before each dirty bitmap, and ``base`` the writes that an increment leaves out.
     """
 
     format: str = "raw"
@@ -34,6 +35,8 @@ class DiskImage:
     writes: tuple[int, ...] = ()
     xml: str = ""
     internal: tuple[Internal, ...] = ()
+    checkpoints: tuple[tuple[str, int], ...] = ()
+    base: tuple[int, ...] = ()
 
 
 Content = bytes | DiskImage

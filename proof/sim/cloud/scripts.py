@@ -26,6 +26,7 @@ _IMAGE_CALLS: dict[str, Callable[[CloudTrial], Awaitable[None]]] = {
     "image-clone": lambda it: it.users.clone_image(OS_IMAGE),
     "image-delete": lambda it: it.users.delete_image(OS_IMAGE),
     "image-delete-newest": lambda it: it.users.delete_image(max(it.world.judge.tables.images)),
+    "image-restore": lambda it: it.users.restore_image(max(it.world.judge.tables.images)),
     "add-files": lambda it: it.users.add_files(),
 }
 _FILES = 'OS = [KERNEL_DS = "$FILE[IMAGE=KERNEL]"] CONTEXT = [FILES_DS = "$FILE[IMAGE=CONTEXT]"]'

@@ -19,6 +19,7 @@ from proof.sim.cloud.tables import (
     Tables,
     Vm,
     image_state,
+    is_backup,
     is_in_place,
 )
 
@@ -29,6 +30,7 @@ FINAL_NAME = re.compile(
 """Of a VM's directory, a disk or an image."""
 
 _IMAGES = f"{DATASTORES}/{IMAGE_DATASTORE}/"
+_IN_PLACE = ("disk-snapshot-revert", "backup-restore")
 _FOREIGN_DISK = DiskImage(writes=(-1,))
 
 
@@ -85,7 +87,9 @@ class Storage:
         yield from self._foreign_directories()
         yield from self._stored_directories(tables)
         for oid, image in tables.images.items():
-            if image_state(image) in ("READY", "USED", "USED_PERS", "CLONE"):
+            if image_state(image) in ("READY", "USED", "USED_PERS", "CLONE") and not is_backup(
+                image
+            ):
                 if not _has(self._synced(STORAGE_HOST, image.findtext("SOURCE", ""))):
                     yield "no image is without its file", f"image {oid}"
         for vm in tables.vms.values():
@@ -134,8 +138,8 @@ class Storage:
         if requests.is_overruled or (vm.state.startswith("CLEANUP") and is_discarded):
             writes.clear()
             return
-        if tables.step_of(vm).kind.endswith("-revert"):
-            writes.clear()  # ``checks.snapshots`` has the rules for a revert
+        if tables.step_of(vm).kind.endswith(("-revert", "backup-restore")):
+            writes.clear()  # ``checks`` has the rules for a revert and a restore
         for target in sorted(writes.keys() - {disk["TARGET"] for disk in vm.disks}):
             last, detached = writes.pop(target)
             if self._is_unsaved(tables, detached, last):
@@ -148,7 +152,7 @@ class Storage:
             # An RBD rollback is not atomic, but ends before the VM can boot.
             is_optional |= "RBD_NAME" in disk and vm.state == "DISK_SNAPSHOT_REVERT_POWEROFF"
             # RBD rolls back in place. The disk must be whole again when the operation ends.
-            is_optional |= "RBD_NAME" in disk and tables.step_of(vm).kind == "disk-snapshot-revert"
+            is_optional |= "RBD_NAME" in disk and tables.step_of(vm).kind in _IN_PLACE
             copies = self._copies(tables, vm, disk)
             if vm.host and not (is_optional or is_unprepared or any(map(_has, copies))):
                 yield "no VM is without its disks", f"{vm} lacks disk {disk['DISK_ID']}"

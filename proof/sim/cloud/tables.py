@@ -39,6 +39,10 @@ def image_state(image: ET.Element) -> str:
     return _IMAGE_STATES[number(image, "STATE")]
 
 
+def is_backup(image: ET.Element) -> bool:
+    return image.findtext("TYPE") == "6"
+
+
 class Placement(NamedTuple):
     role: str
     host: str
@@ -129,6 +133,7 @@ class Tables:
         )
         self.plans = reference.rows("SELECT cluster_id, state FROM cluster_plans")
         self.network_updates = reference.rows("SELECT vm_id, status FROM network_updates")
+        self.backups = reference.rows("SELECT vm, image FROM vm_backups")
         self.schedules = reference.rows("SELECT vm, done, message FROM scheduled_actions")
         self.image_users = reference.rows(
             "SELECT owner_id, member_id FROM object_references WHERE relation = 'IMAGE/VMS'"

@@ -13,12 +13,14 @@ from proof.sim.clients import SimCaller
 from proof.sim.cloud import uploads
 from proof.sim.cloud.catalogue import VERBS
 from proof.sim.cloud.declarations import CEPH, LOCAL, OS_IMAGE
+from proof.sim.cloud.operations.backups import VAULT
 from proof.sim.cloud.storage import STORAGE_HOST
 from proof.sim.cloud.tables import IMAGE_DATASTORE, SYSTEM_DATASTORES, Vm
 from proof.sim.cloud.world import HYPERVISORS, UPLOAD, CloudWorld
 from proof.sim.world import SESSION
 
 POLL_SECONDS = 0.02
+_VAULT = f"NAME=vault TYPE=BACKUP_DS DS_MAD=rsync RSYNC_USER=oneadmin RSYNC_HOST={STORAGE_HOST}"
 _NETWORK = (
     'NAME = "net"\nVN_MAD = "bridge"\nBRIDGE = "br0"\n'
     'AR = [ TYPE = "IP4", IP = "10.0.0.1", SIZE = 4 ]'
@@ -102,6 +104,7 @@ class Users:
         text += "".join(f"DISK = [ IMAGE_ID = {oid} ]\n" for oid in images) + extra
         if resize_mode:
             text += f"VCPU_MAX = 2\nMEMORY_MAX = 2048\nMEMORY_RESIZE_MODE = {resize_mode}\n"
+        text += "BACKUP_CONFIG = [ MODE = INCREMENT, KEEP_LAST = 2, FS_FREEZE = AGENT ]\n"
         operation = "create-on-hold" if hold else "create"
         if as_admin:
             text += 'DISK = [ TYPE = "swap", SIZE = 4 ]\nGRAPHICS = [ TYPE = "vnc" ]'
@@ -114,6 +117,8 @@ class Users:
     async def act(self, vm: Vm, operation: str) -> None:
         """Call a verb: as the VM's owner, unless only oneadmin may."""
         verb, caller = VERBS[operation], self._admin
+        if operation == "backup" and VAULT not in self._judge.tables.datastores:
+            await self._call("add-vault", self._admin, "one.datastore.allocate", _VAULT, -1)
         if verb.method:
             method, arguments = verb.method, (vm.oid, *verb.arguments(self._judge.tables, vm))
         else:
@@ -168,6 +173,11 @@ class Users:
 
     async def flatten_image(self, oid: int) -> None:
         await self._call("image-flatten", self._alice, "one.image.snapshotflatten", oid, 0)
+
+    async def restore_image(self, oid: int) -> None:
+        await self._call(
+            "image-restore", self._alice, "one.image.restore", oid, IMAGE_DATASTORE, ""
+        )
 
     async def delete_image(self, oid: int) -> None:
         await self._call("image-delete", self._alice, "one.image.delete", oid)

@@ -9,6 +9,7 @@ from typing import TypeVar, cast
 from oned.agent import firewall, footprints, images, journal, machines
 from oned.agent.actions import declared, guest_commands
 from oned.agent.attempt import POLL_SECONDS, Attempt, clock
+from oned.agent.backups import transfer
 from oned.agent.errors import AgentError, Failed, Superseded, Unavailable, Uncertain
 from oned.agent.facets.devices import DEVICES
 from oned.agent.fence import Fence
@@ -99,6 +100,8 @@ class Agent:
                 xml = self._system.facet(DEVICES).domain_xml
                 found = {it: footprints.parse(await xml(it)) for it in query["uuids"]}
                 return {"outcome": "done", "details": found}
+            if query["query"] == "backup":
+                return await transfer.describe(self._system, query)
             if query["query"] == "stat":
                 return await images.stat(self._mounts, query["origin"])
             return await measure(self._mounts, query)

@@ -248,6 +248,14 @@ class XmlRpcSettings:
 
 
 @dataclass(frozen=True, slots=True)
+class BackupSettings:
+    """How many backups of VMs may run before queued ones wait; 0 is no limit."""
+
+    most: int = lenient("MAX_BACKUPS", types.Integer(0), 5)
+    per_host: int = lenient("MAX_BACKUPS_HOST", types.Integer(0), 2)
+
+
+@dataclass(frozen=True, slots=True)
 class VmOperationSettings:
     """Which right each operation on a VM needs; MANAGE where none is named."""
 
@@ -329,6 +337,7 @@ class Config:
     shutdown_timeout_seconds: int = single("SHUTDOWN_TIMEOUT", types.Integer(1), 180)
     context_allow_eth_updates: bool = lenient("CONTEXT_ALLOW_ETH_UPDATES", types.BOOLEAN, False)
     vm_submit_on_hold: bool = single("VM_SUBMIT_ON_HOLD", types.BOOLEAN, False)
+    backups: BackupSettings = group(BackupSettings)
     migration: MigrationSettings = group(MigrationSettings)
     scheduler: SchedulerSettings = group(SchedulerSettings)
     host_policy: HostPolicy = section("DEFAULT_SCHED", HostPolicy)

@@ -8,6 +8,7 @@ from functools import partial
 
 from oned.agent.protocol import Query, Result, Token
 from oned.controller import activator, firewalls, markets, network_updater, planner, retention
+from oned.controller.backups import BackupQueue
 from oned.controller.drivers.interface import Driver
 from oned.controller.fencer import Fencer, Summary
 from oned.controller.guest_commands import GuestCommands
@@ -29,18 +30,21 @@ from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder, Target
 from oned.model.tables.row_changes import RowChange
 from oned.raft.types import Term
+from oned.resources.backupjobs import schedules as job_schedules
+from oned.resources.backupjobs.model import BackupJob
 from oned.resources.datastores import Datastore
 from oned.resources.hooks.queue import QUEUE
 from oned.resources.hosts import fences
 from oned.resources.hosts.fences import FENCES
 from oned.resources.hosts.model import Host
 from oned.resources.images import Image
+from oned.resources.vms.backups.rows import BACKUPS
 from oned.resources.vms.guest_commands import RUNNING
 from oned.resources.vms.migration.tables import MARKS
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import scheduling
 from oned.resources.vms.scheduler.offers import Offers
-from oned.resources.vms.schedules.model import SCHEDULES
+from oned.resources.vms.schedules.model import JOB_SCHEDULES, SCHEDULES
 from oned.transactions.changes import Changes
 
 _HOSTS, _DATASTORES, _VMS = Host.KIND.table, Datastore.KIND.table, Vm.KIND.table
@@ -61,6 +65,7 @@ FOLLOWED = frozenset(
         FENCES.name,
         RUNNING.name,
         SCHEDULES.name,
+        *(BACKUPS.name, BackupJob.KIND.table, JOB_SCHEDULES.name),
         QUEUE.name,
         *network_updater.TABLES,
         *firewalls.TABLES,
@@ -84,6 +89,8 @@ class _Leadership:
         self._migrator = Migrator(changes, tasks)
         self._timetable = Timetable(changes)
         self._retain = partial(retention.run, changes)
+        self._job_timetable = Timetable(changes, JOB_SCHEDULES, job_schedules.run_due)
+        self._backups = BackupQueue(changes)
         self._commands = GuestCommands(changes, links, tasks)
         self._networks = network_updater.NetworkUpdater(changes)
         self._hooks = HookRunner(changes, tasks, execute)
@@ -109,6 +116,8 @@ class _Leadership:
         self._tasks.start("waiting VMs", self._scheduler.retry_waiting)
         self._tasks.start("marked VMs", self._rescheduler.run)
         self._tasks.start("scheduled actions", self._timetable.run)
+        self._tasks.start("backup jobs", self._job_timetable.run)
+        self._tasks.start("backups", self._backups.run)
         self._tasks.start("network updates", self._networks.run)
         self._tasks.start("retention", self._retain)
         self._commands.load()
@@ -121,12 +130,20 @@ class _Leadership:
         after = change.after or {}
         if change.table == _VMS:
             self._networks.vm_changed(int(change.key or 0))
+            self._backups.zone_changed()
             self._timetable.vm_changed(int(change.key or 0))
             self._scheduler.follow(
                 int(change.key or 0), after.get("state"), int(after.get("uid") or 0)
             )
         elif change.table == SCHEDULES.name:
             self._timetable.actions_changed(int((change.before or after).get("vm") or 0))
+        elif change.table == JOB_SCHEDULES.name:
+            self._job_timetable.actions_changed(int((change.before or after).get("vm") or 0))
+        elif change.table == BackupJob.KIND.table:
+            self._job_timetable.vm_changed(int(change.key or 0))
+            self._backups.zone_changed()
+        elif change.table == BACKUPS.name:
+            self._backups.rows_changed()
         elif change.table in network_updater.TABLES:
             self._networks.row_changed(change)
         elif change.table in firewalls.TABLES:
@@ -155,6 +172,7 @@ class _Leadership:
 
     def _follow_fence(self, body: str, *, exists: bool) -> None:
         fence = fences.parse(body)
+        self._backups.zone_changed()
         self.sender.follow_fence(fence.hostname, fence.phase if exists else None)
         self.fencer.follow_fence(fence.host_id, fence if exists else None)
 

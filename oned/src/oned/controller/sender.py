@@ -33,7 +33,7 @@ HELD_SECONDS = 2
 COPIES_PER_USER = 4
 """Images of one user that a host writes to one datastore at once. The others stay LOCKED."""
 
-_COPIES = ("import", "create", "await-upload", "publish")
+_COPIES = ("import", "create", "await-upload", "restore-image", "publish")
 
 
 class Sender:

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import math
+from collections.abc import Callable
 from functools import cache
 
 import structlog
 
 from oned.errors import NotLeader
+from oned.model.calls.call import Call
+from oned.model.tables.table import Table
 from oned.resources.catalogue import all_methods
 from oned.resources.vms.schedules import running
-from oned.resources.vms.schedules.model import SCHEDULES
+from oned.resources.vms.schedules.model import SCHEDULES, ScheduledAction
 from oned.transactions.changes import Changes
 
 TICK_SECONDS = 0.5
@@ -19,15 +22,25 @@ TICK_SECONDS = 0.5
 RETRY_SECONDS = (2, 300)
 """The first and the longest pause after a refusal. Any change of the VM ends the pause."""
 
-_FIRST_TIMES = f"SELECT vm, MIN(time) FROM {SCHEDULES.name} WHERE time > done GROUP BY vm"  # noqa: S608
+_FIRST_TIMES = "SELECT vm, MIN(time) FROM {} WHERE time > done GROUP BY vm"
 _methods = cache(all_methods)
 _log = structlog.get_logger()
 
 
-class Timetable:
-    """The next time to visit each VM that has pending actions."""
+def run_due(call: Call, oid: int) -> None:
+    running.run_due(call, _methods(), oid)
 
-    def __init__(self, changes: Changes) -> None:
+
+class Timetable:
+    """The next time to visit each VM, or each backup job, that has pending actions."""
+
+    def __init__(
+        self,
+        changes: Changes,
+        table: Table[ScheduledAction] = SCHEDULES,
+        decision: Callable[[Call, int], None] = run_due,
+    ) -> None:
+        self._table, self._decision = table, decision
         self._changes, self._services = changes, changes.services
         self._visits: dict[int, int] = {}
         self._earliest = math.inf
@@ -42,7 +55,7 @@ class Timetable:
             self._plan(oid, 0)
 
     async def run(self) -> None:
-        for oid, time in self._services.database.reader.rows(_FIRST_TIMES):
+        for oid, time in self._services.database.reader.rows(_FIRST_TIMES.format(self._table.name)):
             self._plan(int(oid or 0), int(time or 0))
         while True:
             await self._has_visits.wait()
@@ -65,13 +78,13 @@ class Timetable:
         del self._visits[oid]
         now, (first, longest) = self._services.now(), RETRY_SECONDS
         try:
-            await self._changes.decide(running.run_due, _methods(), oid)
+            await self._changes.decide(self._decision, oid)
         except NotLeader:
             raise
         except Exception as error:  # noqa: BLE001 (one VM must not stop the others)
             _log.warning("a scheduled action is retried", vm=oid, error=repr(error))
         pause = min(2 * self._pauses.pop(oid, 0) or first, longest)
-        for action in self._changes.read(running.pending, oid):
+        for action in self._changes.read(running.pending, oid, self._table):
             if action.time <= now:
                 self._pauses[oid] = pause
             self._plan(oid, action.time if action.time > now else now + pause)

@@ -126,5 +126,16 @@ class State(Enum):
         return cast("tuple[int, int]", self._value_)
 
     @property
+    def is_backup(self) -> bool:
+        return self in (State.BACKUP, State.BACKUP_POWEROFF)
+
+    @property
+    def without_backup(self) -> State:
+        """The state in which another operation finds the VM, since a backup gives way."""
+        if self.is_backup:
+            return State.RUNNING if self is State.BACKUP else State.POWEROFF
+        return self
+
+    @property
     def is_failure(self) -> bool:
         return self.name.endswith("_FAILURE")

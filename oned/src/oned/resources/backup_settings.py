@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
+from typing import Any
 
 from oned.model.pools import xml
 from oned.model.pools.elements import Element
@@ -22,7 +23,7 @@ class _DiskIds(types.ListOf[int]):
 DISK_IDS = _DiskIds(types.Integer(), ",", most=64)
 KEEP_LAST = types.Integer()
 
-FIELDS = {
+FIELDS: dict[str, types.Type[Any]] = {
     "MODE": types.Choice("FULL", "INCREMENT"),
     "INCREMENT_MODE": types.Choice("CBT", "SNAPSHOT"),
     "KEEP_LAST": KEEP_LAST,

@@ -12,13 +12,15 @@ from oned.model.pools import xml
 from oned.model.tables import orders
 from oned.model.tables.orders import OpenOrder
 from oned.resources import apps, images
+from oned.resources.datastores import repositories
 from oned.resources.fencing import jobs
 from oned.resources.hosts.fences import POWER_OFF
 from oned.resources.hosts.model import Host
-from oned.resources.images import adoption, snapshots
+from oned.resources.images import adoption, backups, snapshots
 from oned.resources.markets import keys
 from oned.resources.markets.model import App
 from oned.resources.vms import gate_tokens
+from oned.resources.vms.backups import storing
 from oned.resources.vms.lifecycle import engine
 from oned.resources.vms.model import Vm
 from oned.template import Attribute, Template, Vector
@@ -26,6 +28,7 @@ from oned.template import Attribute, Template, Vector
 _FINISHERS = {Vm.KIND.root: engine.finish, Host.KIND.root: jobs.finish}
 _IMAGE_FINISHERS = {
     **dict.fromkeys(snapshots.PURPOSES, snapshots.finish),
+    **dict.fromkeys(backups.PURPOSES, storing.finish),
     adoption.PURPOSE: adoption.finish,
 }
 
@@ -72,6 +75,9 @@ def decrypted(call: Call, order: Order) -> Order:
         return {**order, "work": jobs.with_device(call, work)}
     if "bucket" in work:
         return {**order, "work": keys.for_host(call, work)}
+    if "repository" in work:
+        repository = repositories.with_password(call, work["repository"])
+        return {**order, "work": {**work, "repository": repository}}
     if "context" not in work:
         return order
     template = Template.stored([Attribute("CONTEXT", Vector(work["context"]))])

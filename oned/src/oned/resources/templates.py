@@ -171,12 +171,13 @@ def _allocate(call: Call, given: TemplateArgument) -> int:
     _check_user_inputs(call, new, Template())
     sealing.check_own(call, KIND, new, old=Template())
     with Draft(call) as draft:
-        made = _insert(draft, new.get("NAME"), new)
+        made = insert(draft, new.get("NAME"), new)
         leniency.check_template(given.accept(), Template())  # as given: ``new`` is encrypted now
     return made.oid
 
 
-def _insert(draft: Draft, name: str, new: Template) -> VmTemplate:
+def insert(draft: Draft, name: str, new: Template) -> VmTemplate:
+    """Create a template of the caller."""
     call = draft.call
     call.authorize(create(KIND))
     verbs.check_restricted(call, RESOURCE, new, called="VM Template")
@@ -194,7 +195,7 @@ def _clone(call: Call, oid: int, name: str, recursive: bool) -> int:
     source = call.load(VmTemplate, oid)
     call.authorize(needs(Right.USE, source, KIND), create(KIND))
     with Draft(call) as draft:
-        made = _insert(draft, name, source.template)
+        made = insert(draft, name, source.template)
         if recursive:
             _clone_images(draft, made, source.uid, persistent=False)
     return made.oid
@@ -241,7 +242,7 @@ def _create_vm(
         origin.warnings.append("VROUTER of the template is ignored: only YES marks a router")
     with Draft(call) as draft:
         if persistent:
-            source = _insert(draft, name or f"{source.name}-copy", source.template)
+            source = insert(draft, name or f"{source.name}-copy", source.template)
             _clone_images(draft, source, call.caller.uid, persistent=True)
         return create_vm(draft, source, name, origin, hold=hold)
 

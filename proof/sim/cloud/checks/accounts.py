@@ -8,10 +8,10 @@ from xml.etree import ElementTree as ET
 
 from proof.sim.cloud.evidence import Evidence, Findings
 from proof.sim.cloud.hypervisor import CORES, MEMORY_KB
-from proof.sim.cloud.tables import Tables, Vm, ids, image_state, is_in_place, number
+from proof.sim.cloud.tables import Tables, Vm, ids, image_state, is_backup, is_in_place, number
 
 _WORK_WHILE_OFF = re.compile(
-    r"((HOTPLUG|DISK)_\w+|PROLOG_MIGRATE)_(STOPPED|UNDEPLOYED|POWEROFF|SUSPEND)"
+    r"((HOTPLUG|DISK)_\w+|PROLOG_MIGRATE)_(STOPPED|UNDEPLOYED|POWEROFF|SUSPEND)|BACKUP_POWEROFF|RESTORE"
 )
 _QUOTA_TABLES = {"UID": "user_quotas", "GID": "group_quotas"}
 
@@ -61,7 +61,9 @@ def _usage(tables: Tables, owner: str, oid: int) -> Counter[str]:
     for image in (image for image in tables.images.values() if number(image, owner) == oid):
         datastore = f"DATASTORE/{number(image, 'DATASTORE_ID')}"
         used[f"{datastore}/IMAGES"] += 100
-        used[f"{datastore}/SIZE"] += 100 * _total(image, ".//SIZE")
+        used[f"{datastore}/SIZE"] += 100 * (
+            _total(image, "SIZE") + _total(image, "*/SNAPSHOT/SIZE")
+        )
     return used
 
 
@@ -129,6 +131,8 @@ def _references(tables: Tables) -> Findings:
             users.setdefault(number(holder, "IMAGE_ID"), set()).add(vm.oid)
     for oid in sorted(users.keys() | tables.images.keys()):
         image, vms = tables.images.get(oid), users.get(oid, set())
+        if image is not None and is_backup(image):
+            continue
         in_rows = {vm for owner, vm in tables.image_users if owner == oid}
         if (
             image is None

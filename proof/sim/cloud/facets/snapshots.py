@@ -41,6 +41,7 @@ class _Snapshots:
 
     async def revert(self, uuid: str, name: str, xml: str, lock: Lock) -> None:  # noqa: ARG002
         def load(disk: DiskImage) -> DiskImage:
+            assert not disk.checkpoints, "QEMU would exit: Device has active dirty bitmaps"
             (snapshot,) = (it for it in disk.internal if it.name == name)
             return replace(disk, writes=snapshot.writes)
 

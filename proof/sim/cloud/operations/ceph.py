@@ -9,5 +9,6 @@ ON_CEPH = (
     *("disk-resize", "disk-resize-off", "disk-saveas", "image-flatten"),
     *("disk-snapshot-create", "disk-snapshot-revert", "disk-snapshot-delete"),
     *("undeploy", "undeployed-resume", "undeployed-terminate", "stopped-deploy"),
+    *("backup", "backup-increment", "backup-restored"),
     *("fence", "fence-migration-source"),
 )

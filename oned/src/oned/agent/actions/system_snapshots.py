@@ -7,6 +7,7 @@ from typing import Literal, TypedDict
 from oned.agent import disks, files, machines, network, snapshot_xml, storage
 from oned.agent.action import Action
 from oned.agent.attempt import Attempt
+from oned.agent.backups import tracking
 from oned.agent.errors import Failed
 from oned.agent.facets.disk_files import DISK_FILES
 from oned.agent.facets.snapshots import SNAPSHOTS
@@ -63,6 +64,7 @@ async def revert(attempt: Attempt, work: SystemSnapshot) -> Result:
         for disk in work["disks"]:
             if times.get(data_path(machine, disk)) != snapshot_xml.creation_time(saved):
                 raise Failed(f"{disk['name']} is not the disk that the VM had at the snapshot")
+        await tracking.remove_bitmaps(attempt, machine, work["disks"])  # QEMU refuses with any
         await network.before(attempt, machine.get("nics", ()))  # QEMU may be restarted
         await machines.note_issued(attempt)
         await system.facet(SNAPSHOTS).revert(machine["uuid"], name, xml, attempt.lock)

@@ -22,6 +22,11 @@ def file_name(disk: str, increment: int) -> str:
     return f"{disk}.{increment}"
 
 
+def staged(staging: str, vm: int) -> str:
+    """Return the directory with a backup's files. OpenNebula reads the VM's id from this path."""
+    return f"{staging}/{vm}/backup"
+
+
 class Link(TypedDict):
     """A backup in a chain: its increment's id, and its name in the repository."""
 
@@ -55,6 +60,7 @@ class Capture(TypedDict):
     machine: Machine
     disks: list[SourceDisk]
     staging: str
+    vm: int
     label: str
     parent: str
     increment: int
@@ -95,6 +101,7 @@ class Merge(TypedDict):
 
     action: Literal["merge-backups"]
     repository: Repository
+    staging: str
     vm: int
     label: str
     chain: list[Link]

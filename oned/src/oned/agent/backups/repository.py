@@ -15,7 +15,6 @@ class Repository(_RepositoryOptions):
     Attributes:
         datastore: its id. The leader adds its ``password`` when it sends an order.
         options: further arguments of the driver's program.
-        scratch: a directory for temporary copies.
     """
 
     datastore: int
@@ -24,7 +23,6 @@ class Repository(_RepositoryOptions):
     host: str
     path: str
     options: list[str]
-    scratch: str
 
 
 class Describe(TypedDict):

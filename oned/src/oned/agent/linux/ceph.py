@@ -26,7 +26,7 @@ _LOG_PREFIX = re.compile(r"\d{4}-\d\d-\d\dT\S+ \w+ +-?\d+ ")
 _NO_IMAGE = r"(error opening image \S+|delete error): \(2\)"
 
 
-class _Cluster:
+class Cluster:
     def __init__(self, ceph: Ceph, lock: Lock | None = None) -> None:
         self._ceph, self._lock = ceph, lock
         options = {
@@ -108,7 +108,7 @@ class _Cluster:
         await self._rbd("copy", "--no-progress", source, image, seconds=None)
 
     async def upload(self, path: str, disk_format: str, image: str) -> None:
-        await self._convert("--target-is-zero", "-f", disk_format, path, self._for_qemu(image))
+        await self._convert("--target-is-zero", "-f", disk_format, path, self.qemu_name(image))
 
     async def children(self, snapshot: str) -> list[str]:
         found = await self._query("rbd", "children", snapshot)
@@ -122,9 +122,10 @@ class _Cluster:
         if (await self._query("rbd", "info", image))["size"] != size:
             options = ("--no-progress", "--allow-shrink", f"--size={size}B")
             await self._rbd("resize", *options, image, seconds=None)
-        await self._convert("-f", "raw", self._for_qemu(snapshot), self._for_qemu(image))
+        await self._convert("-f", "raw", self.qemu_name(snapshot), self.qemu_name(image))
 
-    def _for_qemu(self, image: str) -> str:
+    def qemu_name(self, image: str) -> str:
+        """Return the file name under which QEMU's tools open an image or a snapshot."""
         words = (image, *(f"{name}={value}" for name, value in self._options.items()))
         return ":".join(("rbd", *(word.replace(":", r"\:") for word in words)))
 
@@ -137,6 +138,12 @@ class _Cluster:
 
     async def export(self, image: str, path: str) -> None:
         await self._rbd("export", "--no-progress", image, path, seconds=None)
+
+    async def changes(self, snapshot: str, since: str) -> list[tuple[int, int]]:
+        """List offset and length of what was written or discarded between two snapshots."""
+        command = ("diff", "--format=json", f"--from-snap={since}", snapshot)
+        output = await self._run("rbd", *command, seconds=None)
+        return [(it["offset"], it["length"]) for it in json.loads(output.strip() or "[]")]
 
     async def roll_back(self, snapshot: str) -> None:
         await self._rbd("snap", "rollback", "--no-progress", snapshot, seconds=None)
@@ -185,11 +192,11 @@ class _Cluster:
 
 async def export(ceph: Ceph, image: str, path: str, lock: Lock) -> None:
     """Copy an image to a new raw file, with its holes."""
-    await _Cluster(ceph, lock).export(image, path)
+    await Cluster(ceph, lock).export(image, path)
 
 
 def facet() -> Clusters:
-    return _Cluster
+    return Cluster
 
 
 def _explained(error: ProgramFailed) -> Exception:

@@ -13,13 +13,13 @@ from oned.agent.system import Lock
 
 class _DiskFiles:
     async def describe(self, path: str, disk_format: str) -> FileInfo:
-        info = await _info(path, disk_format)
+        info = await image_info(path, disk_format)
         internal = {it["name"]: it["date-sec"] for it in info.get("snapshots", ())}
         backing = info.get("full-backing-filename", "")
         return FileInfo(formats.megabytes(info["virtual-size"]), backing, internal)
 
     async def create_like(self, source: str, path: str, disk_format: str, lock: Lock) -> None:
-        info, options = await _info(source, disk_format), ["-f", disk_format]
+        info, options = await image_info(source, disk_format), ["-f", disk_format]
         if backing := info.get("full-backing-filename"):
             options += ["-u", "-F", "qcow2", "-b", backing]
         size = str(info["virtual-size"])
@@ -32,22 +32,22 @@ class _DiskFiles:
         await programs.run("qemu-img", "convert", *options, source, path, lock=lock)
 
     async def resize(self, path: str, disk_format: str, size_mb: int, lock: Lock) -> None:
-        await _edit(lock, "resize", "-f", disk_format, path, f"{size_mb}M")
+        await edit(lock, "resize", "-f", disk_format, path, f"{size_mb}M")
 
     async def delete_internal(self, path: str, name: str, lock: Lock) -> None:
         file = f"driver=qcow2,file.filename={path.replace(',', ',,')}"
-        await _edit(lock, "snapshot", "-d", name, "--image-opts", file)
+        await edit(lock, "snapshot", "-d", name, "--image-opts", file)
 
 
 def facet() -> DiskFiles:
     return _DiskFiles()
 
 
-async def _info(path: str, disk_format: str) -> Any:
+async def image_info(path: str, disk_format: str) -> Any:
     options = ("--output=json", "--force-share", "-f", disk_format)
     return json.loads(await programs.run("qemu-img", "info", *options, path))
 
 
-async def _edit(lock: Lock, *arguments: str) -> None:
+async def edit(lock: Lock, *arguments: str) -> None:
     """Change a file in place. Killing qemu-img halfway would leak clusters."""
     await programs.run("qemu-img", *arguments, lock=lock, outlives_agent=True)

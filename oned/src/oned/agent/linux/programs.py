@@ -18,6 +18,8 @@ _PACKAGES = {
     # program: its package in Debian, and in RHEL
     "virsh": ("libvirt-daemon-system", "libvirt"),
     "qemu-img": ("qemu-utils", "qemu-img"),
+    "qemu-io": ("qemu-utils", "qemu-img"),
+    "qemu-nbd": ("qemu-utils", "qemu-img"),
     "ssh": ("openssh-client", "openssh-clients"),
     "ip": ("iproute2", "iproute"),
     "ovs-vsctl": ("openvswitch-switch", "openvswitch"),

@@ -13,7 +13,7 @@ from oned.agent.errors import AgentError, Failed, Unavailable
 from oned.agent.linux import programs
 
 _SSH_ITSELF_FAILED = 255
-_OPTIONS = (
+OPTIONS = (
     "-T",
     "-oBatchMode=yes",
     "-oConnectTimeout=10",
@@ -34,7 +34,7 @@ async def is_remote(host: str) -> bool:
 async def run(host: str, *command: str, **options: Any) -> str:
     """As ``programs.run``."""
     try:
-        return await programs.run("ssh", *_OPTIONS, "--", host, shlex.join(command), **options)
+        return await programs.run("ssh", *OPTIONS, "--", host, shlex.join(command), **options)
     except programs.ProgramFailed as error:
         if error.status == _SSH_ITSELF_FAILED:
             raise _explain(host, str(error).rstrip(".")) from error
@@ -51,7 +51,7 @@ async def session(host: str, *command: str) -> AsyncIterator[asyncio.subprocess.
     """Run an interactive command, with pipes for its input and output."""
     try:
         process = await asyncio.create_subprocess_exec(
-            *(programs.find("ssh"), *_OPTIONS, "--", host, shlex.join(command)),
+            *(programs.find("ssh"), *OPTIONS, "--", host, shlex.join(command)),
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.DEVNULL,

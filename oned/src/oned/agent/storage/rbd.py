@@ -22,6 +22,7 @@ BASE = "snap"
 
 _REVERTING = "onezone.reverting."
 _FORMER = "onezone.former."
+_OVERWRITTEN = "before-restore"
 _WATCH_SECONDS = 40
 """Ceph forgets a client 30 seconds after it has died."""
 _POLL_SECONDS = 2
@@ -157,6 +158,21 @@ class RbdImage:
         await self._attempt.check()
         await self.cluster.set_metadata(self.name, self._reverting, snapshot)
         await self.finish_revert({self._reverting: snapshot})
+
+    async def begin_overwrite(self) -> None:
+        """Have the present content come back before any other use, unless the overwrite ends."""
+        await self.require_unused()
+        await self._attempt.check()
+        await self.cluster.create_snapshot(f"{self.name}@{_OVERWRITTEN}")
+        await self.cluster.set_metadata(self.name, self._reverting, _OVERWRITTEN)
+
+    async def end_overwrite(self, *, is_complete: bool) -> None:
+        """Keep the new content, or go back to the former one."""
+        if is_complete:
+            await self._attempt.check()
+            await self.cluster.remove_metadata(self.name, self._reverting)
+        await self.finish_revert(await self.metadata())
+        await self.remove_snapshots(_OVERWRITTEN)
 
     async def finish_revert(self, metadata: Mapping[str, str] | None) -> None:
         if metadata and (snapshot := metadata.get(self._reverting)):

@@ -230,6 +230,7 @@ class Program(NamedTuple):
         info_parameters: of ``info``, between the id and ``decrypt``.
         beside: a resource whose list is put into this one's, since columns look at it.
         device: the vector and the attribute by which VM templates use one; it has ``orphans``.
+        filters: options of ``list`` that each stand for a ``--filter``, which is their value.
         later: commands of OpenNebula that are reported as unsupported unless it has them.
     """
 
@@ -250,6 +251,7 @@ class Program(NamedTuple):
     info_parameters: tuple[Flag, ...] = ()
     beside: str = ""
     device: tuple[str, str] | None = None
+    filters: tuple[Flag, ...] = ()
     later: tuple[str, ...] = ()
 
     def describe(self, description: str) -> str:

@@ -66,11 +66,14 @@ def _add_list(group: click.Group, program: Program, prepare: Prepare) -> None:
     resource = Resource(program.noun)
     table = Table(program.columns)
 
-    takes = inputs.takes(*program.pool_parameters, *[_EXTENDED] * bool(program.extended_pool))
+    extended = [_EXTENDED] * bool(program.extended_pool)
+    takes = inputs.takes(*program.pool_parameters, *program.filters, *extended)
 
     def command(
         session: Session, options: ListOptions, form: str | None, typed: inputs.Words
     ) -> None:
+        chosen = (str(each.value) for each in program.filters if each.name in typed)
+        options = replace(options, filters=(*options.filters, *chosen))
         wanted = table if form else layouts.read(str(group.name), options.layout, program.columns)
         needs_more = wanted.needed(options).intersection(program.extended_columns)
         method = program.extended_pool if _EXTENDED.name in typed or needs_more else resource.pool

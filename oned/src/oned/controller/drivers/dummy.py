@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 
 from oned.agent.actions.guest_commands import Ending
+from oned.agent.backups.protocol import DUMMY_SOURCE
 from oned.agent.inventory import Device, Inventory, Node
 from oned.agent.market_protocol import PRETENDED_MD5
 from oned.agent.protocol import Order, Query, Report, Result, Space, Token
@@ -76,7 +77,11 @@ class DummyConnection:
             return Result(outcome="done", format=disk["format"], size_mb=disk["size_mb"])
         if work["action"] in {"boot", "shutdown", "destroy"}:
             return Result(outcome="done", running=work["action"] == "boot")
-        if work["action"] in {"remove", "publish"}:
+        if work["action"] in {"capture", "store-backup", "merge-backups"}:
+            return Result(outcome="done", size_mb=IMAGE_MB, details={"source": DUMMY_SOURCE})
+        if work["action"] == "await-backup":
+            await asyncio.sleep(order["timeout_seconds"])
+        if work["action"] in {"remove", "publish", "delete-backups"}:
             await asyncio.sleep(_REMOVE_SECONDS)
         if details := _DETAILS.get(work["action"]):
             return Result(outcome="done", details={**details})

@@ -9,6 +9,7 @@ from oned.model.access.acl import ObjectType
 from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, ids, number
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.tables.levels import Level
+from oned.resources.backup_settings import FIELDS
 from oned.template import types
 
 DEFAULT_PRIORITY = 50
@@ -53,6 +54,11 @@ class BackupJob(PoolObject):
     def vms(self) -> tuple[int, ...]:
         """In the order of their backups. Some may not exist."""
         return tuple(dict.fromkeys(VMS.read(self.template.get("BACKUP_VMS"), ())))
+
+    @property
+    def settings(self) -> dict[str, str]:
+        """The items that it writes into the BACKUP_CONFIG of its VMs."""
+        return {name: self.template.get(name) for name in FIELDS if name in self.template}
 
     @property
     def is_running(self) -> bool:

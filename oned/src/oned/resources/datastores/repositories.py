@@ -102,7 +102,6 @@ def address(datastore: Datastore) -> tuple[str, str]:
 def repository(datastore: Datastore, name: str = "") -> Repository:
     """Describe a directory of the datastore, without the password."""
     user, host = address(datastore)
-    scratch = datastore.template.get(f"{datastore.ds_mad.upper()}_TMP_DIR")
     return Repository(
         datastore=datastore.oid,
         driver=datastore.ds_mad,
@@ -110,8 +109,13 @@ def repository(datastore: Datastore, name: str = "") -> Repository:
         host=host,
         path=f"{datastore.base_path}/{name}".rstrip("/"),
         options=_options(datastore),
-        scratch=_DIRECTORY.read(scratch, "/var/tmp"),  # noqa: S108
     )
+
+
+def scratch(datastore: Datastore) -> str:
+    """Return the directory in which increments are merged."""
+    given = datastore.template.get(f"{datastore.ds_mad.upper()}_TMP_DIR")
+    return _DIRECTORY.read(given, datastore.base_path)
 
 
 def with_password(call: Call, given: Repository) -> Repository:

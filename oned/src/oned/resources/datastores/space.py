@@ -17,7 +17,7 @@ from oned.template import types
 
 _HOSTS = rows.loose(Host.KIND.table, "SELECT body FROM host_pool ORDER BY oid")
 _NAMED = rows.loose(Host.KIND.table, "SELECT body FROM host_pool WHERE name = ?")
-_DUMMY = Target(DUMMY, "dummy-storage")
+DUMMY_STORAGE = Target(DUMMY, "dummy-storage")
 
 
 def target(call: Call, datastore: Datastore, turn: int = 0) -> Target | None:
@@ -28,7 +28,7 @@ def target(call: Call, datastore: Datastore, turn: int = 0) -> Target | None:
     if not datastore.has_own_space:
         return None
     if datastore.is_dummy:
-        return _DUMMY
+        return DUMMY_STORAGE
     if datastore.bridge:
         return Target(SSH, _choose_bridge(call, datastore.bridges, turn))
     user, server = repositories.address(datastore)
@@ -48,7 +48,7 @@ def target(call: Call, datastore: Datastore, turn: int = 0) -> Target | None:
                 break
     if working:
         return working[turn % len(working)]
-    return _DUMMY if datastore.is_system and drivers == {DUMMY} else None
+    return DUMMY_STORAGE if datastore.is_system and drivers == {DUMMY} else None
 
 
 def _choose_bridge(call: Call, names: list[str], turn: int) -> str:

@@ -198,6 +198,18 @@ def reserve_for_disk(draft: Draft, oid: int, name: str, type_name: str, size_mb:
     return image
 
 
+def insert_copy(draft: Draft, image: Image, original: Image, datastore_id: int) -> None:
+    """Add a locked image of the caller. ``original`` stays until the image's order has ended."""
+    call, datastore = draft.call, draft.edit(Datastore, datastore_id)
+    call.authorize(create(Image.KIND), needs(Right.USE, datastore, Datastore.KIND))
+    with verbs.creating(Image.KIND):
+        verbs.check_free_name(call, RESOURCE, image.name)
+    datastores.check_space(call, datastore, image.size)
+    image.cloning_id = original.oid
+    _insert(draft, image, datastore)
+    original.clones.add(image.oid)
+
+
 def _is_copy_persistent(call: Call, original: Image) -> bool:
     wanted = _default(call, "DEFAULT_IMAGE_PERSISTENT") or call.config.images.persistent_clone
     return types.BOOLEAN.read(wanted, original.persistent)

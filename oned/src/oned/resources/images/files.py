@@ -20,7 +20,7 @@ from oned.model.tables import orders
 from oned.model.tables.orders import OpenOrder, Target
 from oned.resources import datastores
 from oned.resources.datastores import Datastore, ceph
-from oned.resources.images import uploads
+from oned.resources.images import backups, uploads
 from oned.resources.images.disks import location
 from oned.resources.images.model import RESOURCE, SAVE_AS, Image, State
 
@@ -100,9 +100,17 @@ def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
     """
     call = draft.call
     found = call.load_authorized(Image, oid, Right.ADMIN if force else Right.MANAGE)
+    if found.is_backup:
+        backups.check_unused(call, found)
+        if found.read_only or (force and (found.state == State.DELETE or not found.source)):
+            drop(draft, draft.edit(Image, oid))
+        elif found.state != State.DELETE:
+            _check_unlocked(found, force=force)
+            delete_backup(draft, draft.edit(Image, oid), force=force)
+        return
     _check_unused(found, force=force or uploads.waiting_order(call, found) is not None)
     if found.read_only or _is_registered(call, found) or (force and found.state == State.DELETE):
-        _drop(draft, draft.edit(Image, oid))  # a file that was given as SOURCE is not ours
+        drop(draft, draft.edit(Image, oid))  # a file that was given as SOURCE is not ours
     elif found.state != State.DELETE:
         # Only the host that copies can cancel the copy.
         if copying := orders.load(call.reader, Image.KIND.root, oid):
@@ -113,6 +121,13 @@ def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
         image.state = State.DELETE
         work = Remove(action="remove", path=image.source)
         order(draft, image, target, work, _FORCED if force else "", staged=uploads.staged(copying))
+
+
+def delete_backup(draft: Draft, image: Image, *, force: bool = False) -> None:
+    """Order the deletion of a backup that nothing reads or writes."""
+    work = backups.deletion(draft.call, image, backups.chain(image))
+    order(draft, image, backups.worker(draft.call, image), work, _FORCED if force else "")
+    image.state = State.DELETE
 
 
 def _check_unused(image: Image, *, force: bool) -> None:
@@ -127,6 +142,10 @@ def _check_unused(image: Image, *, force: bool) -> None:
             "Cannot delete image. A disk is being saved to it. To cancel that:"
             f" onevm recover --failure {image.template.get('SAVED_VM_ID')}"
         )
+    _check_unlocked(image, force=force)
+
+
+def _check_unlocked(image: Image, *, force: bool) -> None:
     if image.is_locked and not force:
         raise internal_error("Image locked, use --force flag to remove the image.")
 
@@ -138,7 +157,7 @@ def finish(draft: Draft, open_order: OpenOrder, result: Result) -> None:
     _end_cloning(draft, image)
     if image.state == State.DELETE:
         if is_done or open_order.purpose == _FORCED:
-            _drop(draft, image)
+            drop(draft, image)
         else:
             image.fail(f"Error removing image from datastore: {reason}", now)
     elif uploads.is_waiting(open_order):
@@ -180,7 +199,8 @@ def _end_cloning(draft: Draft, image: Image) -> None:
         original.update_state()
 
 
-def _drop(draft: Draft, image: Image) -> None:
+def drop(draft: Draft, image: Image) -> None:
+    """Delete an image from the tables only."""
     listed = draft.edit(Datastore, image.datastore_id).images
     if image.oid not in listed:  # a template that is deleted may name an image twice
         return

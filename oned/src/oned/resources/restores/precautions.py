@@ -24,7 +24,7 @@ from oned.resources.vms.lifecycle import store
 from oned.resources.vms.lifecycle.declaration import is_idle
 from oned.resources.vms.lifecycle.run import INTERPOSED, RETIRE
 from oned.resources.vms.model import Vm
-from oned.resources.vms.schedules import running
+from oned.resources.vms.schedules import recurrence
 from oned.resources.vms.schedules.model import SCHEDULES
 
 SKIPPED_IDS = 1000
@@ -158,7 +158,7 @@ def _skip_overdue(draft: Draft, found: Findings) -> None:
     now = draft.call.now
     overdue = [it for it in SCHEDULES.find(draft.call.reader) if it.is_pending and it.time <= now]
     for action in overdue:
-        skipped = running.after_run(action, now)
+        skipped = recurrence.after_run(action, now)
         draft.put(SCHEDULES, skipped._replace(message="Skipped: it was due before a restore"))
     found.skipped = sorted({action.vm for action in overdue})
 

@@ -15,6 +15,7 @@ work         what orders tell hosts; ``domain`` is the XML for libvirt
 scheduler    where a pending VM goes; ``deployment`` puts it there
 membership   its VM group, which ``group_methods`` changes; ``affinity`` applies the rules
 schedules    scheduled actions; ``guest_commands`` follows ``exec``; ``tunnels`` admits consoles
+backups      their settings, queue and images
 monitoring   what the reports of hosts lead to
 actions      the methods that change a VM; ``views`` and ``progress`` are those that read
 """

@@ -22,6 +22,7 @@ from oned.resources.vms import (
     vnc_ports,
     written,
 )
+from oned.resources.vms.backups import settings as backups
 from oned.resources.vms.dedicated import pci
 from oned.resources.vms.lifecycle import Role, Run
 from oned.resources.vms.model import Vm
@@ -30,7 +31,7 @@ from oned.template.types import bare, is_off
 
 _MACHINE = ("OS", "FEATURES", "INPUT", "GRAPHICS", "VIDEO", "RAW", "CPU_MODEL")
 NAMES = (*_MACHINE, "CONTEXT")
-_CHECKED = (*NAMES, "BACKUP_CONFIG")
+_CHECKED = (*NAMES, backups.NAME)
 _FIXED = ("UUID", "KERNEL_DS", "INITRD_DS")
 """Prefixes of the items of OS that stay as the VM was created."""
 _IGNORED_SHOWN = 10
@@ -50,6 +51,8 @@ def update(run: Run, given: Template, *, appends: bool) -> None:
         for vector in _merge(call, name, shown.vectors(name), given.vectors(name), appends=appends):
             merged.add(name, vector)
 
+    if (config := given.vector(backups.NAME)) is not None:
+        backups.update(call, vm, config, appends=appends)
     _set_machine(run, merged)
     _keep_port(run)
     _fit_devices(vm, old)
@@ -72,7 +75,7 @@ def _relevant(run: Run, given: Template, shown: Template) -> Template:
         kept.remove("CONTEXT")
         kept.add("CONTEXT", Vector({key: it for each in contexts for key, it in each.items()}))
     others = [it for it in given.names() if it not in kept and given.values(it) != shown.values(it)]
-    message = f"updateconf changes only {', '.join(NAMES)}"
+    message = f"updateconf changes only {', '.join(_CHECKED)}"
     if given and not kept:
         raise internal_error(f"{message}. See also 'onevm resize' and 'onevm update'")
     if others:
@@ -142,7 +145,10 @@ def _fit_devices(vm: Vm, old: Vm) -> None:
         spec.reset_boot_order(vm)
     has_new_buses = _buses(vm) != _buses(old)
     if has_new_buses or firmware.state_files(vm) != firmware.state_files(old):
-        if vm.lifecycle_state is State.RUNNING and vm.current_history.vm_mad != DUMMY:
+        if (
+            vm.lifecycle_state.without_backup is State.RUNNING
+            and vm.current_history.vm_mad != DUMMY
+        ):
             raise internal_error(
                 "The machine type, firmware and disk buses cannot change while the VM runs."
                 " Power it off first, or use --append to keep the items of OS that you omit"

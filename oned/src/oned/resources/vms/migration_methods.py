@@ -60,7 +60,7 @@ def _migrate(  # noqa: PLR0917
 
 def choose(vm: Vm, *, live: bool, mode: int) -> Move:
     """The operation that migrates a VM in its present state, still without a target."""
-    state = vm.lifecycle_state
+    state = vm.lifecycle_state.without_backup
     if state not in Migrate.KIND.begins_in:
         why = ""
         if state is State.UNKNOWN:

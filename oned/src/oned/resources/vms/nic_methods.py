@@ -27,7 +27,7 @@ def _attach(call: Call, oid: int, given: TemplateArgument) -> int:
     name: devices.Name = "NIC_ALIAS" if "NIC_ALIAS" in given.accept() else "NIC"
     nic = methods.read_device(call, vm, name, given)
     items = attributes.items(name, nic)
-    is_ready = vm.lifecycle_state in AttachNic.KIND.begins_in
+    is_ready = vm.lifecycle_state.without_backup in AttachNic.KIND.begins_in
     if is_ready and name == "NIC" and nics.is_automatic(vm, items):
         nic["NETWORK_ID"] = str(networks.choose_for_hotplug(call, vm, items))
     return methods.start(call, oid, AttachNic(nic, name), "Could not add a new NIC to")

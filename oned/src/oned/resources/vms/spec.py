@@ -28,6 +28,7 @@ from oned.resources.vms import (
     written,
 )
 from oned.resources.vms.attributes.placement import RANKS
+from oned.resources.vms.backups import settings as backups
 from oned.resources.vms.dedicated import numa, pci
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
@@ -75,6 +76,7 @@ def updated(call: Call, vm: Vm, old: Template) -> None:
     )
     attributes.validate(replace(vm, template=checked), old)
     schedules.check_update(vm, old)
+    backups.check_update(vm, old)
     membership.check_update(vm, old)
     attributes.check_level(call, Template.stored(it for it in checked if it.name in RANKS), old)
     ha_settings.check_level(call, vm.template, old)
@@ -115,6 +117,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
             vm.spec.add(name, Vector(device))
     set_automatic_requirements(vm, _common_clusters(vm))
     volumes.check_pooled_mode(vm)
+    backups.take(draft.call, vm, origin)
 
     variables = Variables(draft, vm, wanted_context or {})
     if wanted_context is not None:

@@ -31,6 +31,7 @@ from oned.cli.declare.program import (
     amount,
 )
 from oned.cli.declare.values import if_set, local_time, numbered, size, text
+from oned.cli.programs.oneimage import backups
 
 _STATE = numbered("STATE", "init rdy used disa lock err clon dele used lock lock")
 _TYPES = "OS, CDROM, DATABLOCK; KERNEL, RAMDISK, CONTEXT"
@@ -88,6 +89,7 @@ PROGRAM = Program(
     has_top=True,
     pool_parameters=ownership.POOL_PARAMETERS,
     device=("DISK", "IMAGE"),
+    filters=(Flag("", "--backup", "Only backups of VMs", "TYPE=BK"),),
     columns=(
         *ownership.COLUMNS,
         Column("DATASTORE", "Its datastore", 10, text("DATASTORE"), left=True),
@@ -140,6 +142,7 @@ PROGRAM = Program(
             "IMAGE SNAPSHOTS", rows="SNAPSHOTS/SNAPSHOT", columns=snapshots.columns(), optional=True
         ),
         Section("IMAGE TEMPLATE", template="TEMPLATE"),
+        *backups.SECTIONS,
         Section("VIRTUAL MACHINES", rows="VMS/ID", lists_vms=True, keeps_header=False),
     ),
     commands=(
@@ -181,5 +184,4 @@ PROGRAM = Program(
         *ownership.COMMANDS,
         *ownership.locks("Image"),
     ),
-    later=("restore",),
 )

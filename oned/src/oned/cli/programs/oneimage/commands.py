@@ -1,15 +1,17 @@
-"""``oneimage create``; the rest is declared."""
+"""``oneimage create`` and ``restore``; the rest is declared."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from oned.cli.declare.parameters import Choice, Flag
+from oned.cli.command import argument
+from oned.cli.declare.parameters import Choice, Flag, Option, integer, template_text
 from oned.cli.programs.oneimage import DATASTORE, PROGRAM, TEMPLATE
 from oned.cli.terminal import echo
 from oned.cli.toolkit import inputs
 from oned.cli.toolkit.builder import build
 from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.resource import Resource
 
 if TYPE_CHECKING:
     from oned.cli.toolkit.session import Session
@@ -23,6 +25,14 @@ _PARAMETERS = (
     Flag("", "--no_check_capacity", "Skip the check for free space (administrators)"),
     Choice((_ALWAYS, _NEVER), default=""),
 )
+
+_RESTORE_OPTIONS: dict[str, Option | Flag] = {
+    "NAME": Option("", "--name", "name", "Of the new template; its images begin with it"),
+    "NO_IP": Flag("", "--no_ip", "Do not keep the addresses of the NICs", "YES", ""),
+    "NO_NIC": Flag("", "--no_nic", "Do not keep the NICs", "YES", ""),
+    "INCREMENT_ID": Option("", "--increment", "id", "Not the last, but this one", convert=integer),
+    "DISK_ID": Option("", "--disk-id", "id", "Only this disk, and no template", convert=integer),
+}
 
 oneimage = build(PROGRAM)
 
@@ -48,3 +58,19 @@ def create(session: Session, typed: inputs.Words) -> None:
     else:
         oid = session.call("one.image.allocate", text, datastore, unchecked)
     echo(f"ID: {oid}")
+
+
+@oneimage.command("restore")
+@argument("imageid")
+@inputs.takes(DATASTORE, *_RESTORE_OPTIONS.values())
+@connected
+def restore(session: Session, imageid: str, typed: inputs.Words) -> None:
+    """Restore a backup as a new VM template, with new images in an image datastore."""
+    datastore, *values = inputs.values(session, (DATASTORE, *_RESTORE_OPTIONS.values()), typed)
+    given = zip(_RESTORE_OPTIONS, map(str, values), strict=True)
+    options = template_text(*(pair for pair in given if pair[1]))
+    oid = session.identify(Resource("image"), imageid)
+    template, *images = session.call("one.image.restore", oid, datastore, options).split()
+    if template != "-1":
+        echo(f"VM Template: {template}")
+    echo(f"Images: {' '.join(images)}")

@@ -7,6 +7,7 @@ from oned.cli.declare.parameters import Option
 from oned.cli.declare.program import RENAME, UPDATE, Column, Program, amount
 from oned.cli.declare.values import byte_size, duration, text
 from oned.cli.programs.onevm import (
+    backups,
     configuration,
     devices,
     lifecycle,
@@ -67,11 +68,11 @@ PROGRAM = Program(
         *snapshots.COMMANDS,
         *configuration.COMMANDS,
         *schedules.COMMANDS,
+        *backups.COMMANDS,
         UPDATE._replace(shown=("USER_TEMPLATE",)),
         RENAME,
         *ownership.COMMANDS,
         *ownership.locks("VM"),
     ),
     lists=("TEMPLATE/DISK", "TEMPLATE/NIC", "TEMPLATE/NIC_ALIAS", "HISTORY_RECORDS/HISTORY"),
-    later=(*("backup", "backup-cancel", "backupmode", "restore"),),
 )

@@ -27,9 +27,9 @@ COMMANDS = (
     ),
     Edit(
         "updateconf",
-        f"Change these attributes of a VM: {', '.join(_VECTORS)}.\n\n"
+        f"Change these attributes of a VM: {', '.join(_VECTORS)}, BACKUP_CONFIG.\n\n"
         "A running guest gets a new context at once, and the rest after a poweroff.",
-        tuple(f"TEMPLATE/{name}" for name in _VECTORS),
+        (*(f"TEMPLATE/{name}" for name in _VECTORS), "BACKUPS/BACKUP_CONFIG[MODE]"),
         appends=True,
         shows_vectors=True,
     ),

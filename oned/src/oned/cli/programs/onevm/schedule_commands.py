@@ -25,13 +25,15 @@ _DEFAULT_CHARTER = [("suspend", 14 * _DAY, _DAY), ("terminate", 14 * _DAY, _DAY)
 _READ_ONLY = ("ID", "PARENT_ID", "TYPE", "DONE", "MESSAGE")
 
 
-def _update_command(name: str) -> click.Command:
+def update_command(name: str, owner: Resource = _VM, called: str = "vmid") -> click.Command:
+    """Build the command for a VM or a backup job, whose argument is ``called``."""
+
     @click.command(name, ResourceCommand)
-    @argument("vmid")
+    @argument(called)
     @inputs.takes(SCHED_ID)
     @argument("file", required=False)
     @connected
-    def update(session: Session, vmid: str, file: str | None, typed: inputs.Words) -> None:
+    def update(session: Session, file: str | None, typed: inputs.Words, **named: str) -> None:
         """Change a scheduled action, with lines such as TIME = 1900000000.
 
         Without a file they are read from a pipe, or $EDITOR is opened.
@@ -39,19 +41,19 @@ def _update_command(name: str) -> click.Command:
         from oned.template import Template  # noqa: PLC0415 (--help needs no XML parser)
 
         (sched_id,) = inputs.values(session, [SCHED_ID], typed)
-        vm = session.identify(_VM, vmid)
-        found = session.document("one.vm.info", vm).find(f"{PATH}[ID='{sched_id}']")
+        oid = session.identify(owner, named[called])
+        found = session.document(f"{owner.prefix}.info", oid).find(f"{PATH}[ID='{sched_id}']")
         if found is None:
-            raise CommandError(f"VM {vm} has no scheduled action {sched_id}.")
+            raise CommandError(f"{owner.noun.upper()} {oid} has no scheduled action {sched_id}.")
         items = [(str(it.tag), it.text or "") for it in found if it.tag not in _READ_ONLY]
         text = edited(file, lambda: template_text(*items))
         if _NAME not in (given := Template.parse(text)):
             text = template_text((_NAME, {key: given.get(key) for key in given.names()}))
         session.act(
-            _VM,
-            vm,
+            owner,
+            oid,
             "scheduled action updated",
-            lambda _: session.call("one.vm.schedupdate", vm, sched_id, text),
+            lambda _: session.call(f"{owner.prefix}.schedupdate", oid, sched_id, text),
         )
 
     return update
@@ -102,4 +104,4 @@ def _read_charter(content: dict[str, object]) -> list[tuple[str, int, int]]:
     return charter
 
 
-CLICK_COMMANDS = (_update_command("sched-update"), _update_command("update-chart"), create_chart)
+CLICK_COMMANDS = (update_command("sched-update"), update_command("update-chart"), create_chart)

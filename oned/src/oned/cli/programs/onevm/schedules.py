@@ -64,14 +64,12 @@ SECTION = Section(
     optional=True,
 )
 
-COMMANDS = tuple(
-    Command(
-        name,
-        "Delete a scheduled action.",
-        "scheduled action deleted",
-        On.ONE,
-        "scheddelete",
-        (SCHED_ID,),
-    )
-    for name in ("sched-delete", "delete-chart")
+DELETE = Command(
+    "sched-delete",
+    "Delete a scheduled action.",
+    "scheduled action deleted",
+    On.ONE,
+    "scheddelete",
+    (SCHED_ID,),
 )
+COMMANDS = (DELETE, DELETE._replace(name="delete-chart"))

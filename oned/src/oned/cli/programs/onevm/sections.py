@@ -10,7 +10,7 @@ from oned.cli.declare.program import (
     Section,
 )
 from oned.cli.declare.values import duration, if_set, local_time, numbered, text
-from oned.cli.programs.onevm import schedules, security, snapshots
+from oned.cli.programs.onevm import backups, schedules, security, snapshots
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
@@ -152,6 +152,7 @@ SECTIONS = (
         optional=True,
     ),
     schedules.SECTION,
+    *backups.SECTIONS,
     Section("USER TEMPLATE", rows="USER_TEMPLATE/*", template="USER_TEMPLATE", optional=True),
     Section(
         "VIRTUAL MACHINE TEMPLATE",

@@ -8,6 +8,7 @@ from oned.template.types import Choice, Integer, Pattern, Text
 
 NAME = "SCHED_ACTION"
 ACTIONS_MAX = 32
+BACKUP = "backup"
 
 _STATE_ACTIONS = (
     *("hold", "release", "stop", "suspend", "resume"),
@@ -31,7 +32,7 @@ _TIME = Pattern(r"\+?[0-9]{1,10}", "seconds since 1970, or +seconds after the VM
 
 SCHEMA = Schema(
     {
-        "ACTION": Choice(*_STATE_ACTIONS, *SNAPSHOT_ACTIONS, later=("backup",)),
+        "ACTION": Choice(*_STATE_ACTIONS, *SNAPSHOT_ACTIONS, BACKUP),
         "ARGS": Text(256),
         "TIME": _TIME,
         "WARNING": _TIME,

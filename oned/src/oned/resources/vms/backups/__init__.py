@@ -8,5 +8,5 @@ rows      a row for each backup that waits or runs
 queue     which waiting backup starts next
 images    reserves the image or increment, and gives it back
 storing   follows the image's orders: store, merge, delete
-copies    ``one.image.restore``; ``blueprint`` derives its VM template
+blueprint the VM template that ``one.image.restore`` creates
 """

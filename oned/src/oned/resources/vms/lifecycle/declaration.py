@@ -132,7 +132,8 @@ class Operation(Struct):
         members = {name: it for base in reversed(cls.__mro__) for name, it in vars(base).items()}
         cls.STEPS = {name: it for name, it in members.items() if isinstance(it, Step)}
         if "KIND" in vars(cls):
-            KINDS[cls.KIND.name] = cls
+            former = KINDS.setdefault(cls.KIND.name, cls)
+            assert former is cls, f"{former.__name__} has the kind {cls.KIND.name} too"
 
     def may_begin(self, run: Run) -> bool:
         """Whether the VM's state and its open operation allow this one."""
@@ -151,6 +152,18 @@ class Operation(Struct):
     def abort(self, run: Run, /) -> State:
         """Undo the reservations, and return the VM's next state."""
         return run.began_in
+
+    def afterwards(self, _outcome: Outcome, /) -> Operation | None:
+        """Return a hidden operation to begin when this one has ended, if the host needs one."""
+        return None
+
+    def yields_to(self, _run: Run, _other: Operation, /) -> bool:
+        """Whether it ends at once for an operation that could begin without it."""
+        return False
+
+    def give_way(self, _run: Run, _other: Operation, /) -> Next:
+        """Prepare for that, and return ``COMMIT`` or ``ABORT``."""
+        raise NotImplementedError
 
     def recover(self, run: Run, /, *, success: bool) -> Next:
         """Handle ``recover --success`` or ``--failure``."""

@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager
+from copy import copy
+from dataclasses import replace
 
 import msgspec
 
@@ -39,12 +41,25 @@ def accepts(draft: Draft, vm: Vm, operation: Operation) -> bool:
 
 def may_begin(run: Run, operation: Operation) -> bool:
     """As ``Operation.may_begin``; a user gets the ``refusal`` of the open one as a ``Failure``."""
-    if operation.may_begin(run):
+    if _displaces(run, operation) or operation.may_begin(run):
         return True
     reason = KINDS[run.open.kind].KIND.refusal if run.open else ""
     if reason and run.call.caller is not SERVER:
         raise action_error(reason.format(vm=run.vm.oid))
     return False
+
+
+def conclude(run: Run, outcome: Next) -> None:
+    """Commit or abort the open operation without waiting for its order."""
+    _continue(run, operation_of(run), outcome)
+
+
+def _displaces(run: Run, operation: Operation) -> bool:
+    if run.open is None or not operation_of(run).yields_to(run, operation):
+        return False
+    freed, (state, lcm_state) = copy(run), run.began_in.value
+    freed.open, freed.vm = None, replace(run.vm, state=state, lcm_state=lcm_state)
+    return operation.may_begin(freed)
 
 
 def wrong_state(action: str, vm: Vm) -> Failure:
@@ -67,6 +82,8 @@ def start(draft: Draft, vm: Vm, operation: Operation, *, cause: str = "") -> Non
         raise action_error(f"VM [{vm.oid}] was imported read-only: {vm.read_only}")
     cause = cause or f"{kind.name} by {caller.uname}"
     with store.editing(draft, vm) as run, transition(run, cause, check=kind.checks_quota):
+        if _displaces(run, operation):
+            conclude(run, operation_of(run).give_way(run, operation))
         if not may_begin(run, operation):
             raise wrong_state(kind.name, vm)
         former = run.open
@@ -243,6 +260,8 @@ def _continue(run: Run, operation: Operation, following: Next, *, must_wait: boo
         _end(run, operation.commit(run) if following is Outcome.COMMIT else operation.abort(run))
         if restarts and (restart := create("restart")).may_begin(run):
             impose(run, restart)
+        elif cleanup := operation.afterwards(following):
+            impose(run, cleanup)
         return
     step = following if isinstance(following, Step) else operation.STEPS[run.step]
     verdict = int(bool(run.verdict)) if following is Outcome.INSPECT else -1

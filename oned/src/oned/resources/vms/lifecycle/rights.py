@@ -7,7 +7,7 @@ from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
 
-_ADMIN_UNLESS_NAMED = ("migrate", "resched")
+_ADMIN_UNLESS_NAMED = ("migrate", "resched", "backup", "restore")
 """An oned.conf from release 0.2 does not name these, and must not open them to every owner."""
 
 

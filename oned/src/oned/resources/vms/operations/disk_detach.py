@@ -8,6 +8,7 @@ from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer
 from oned.model.vm_states import State
 from oned.resources.vms import volumes
+from oned.resources.vms.backups import settings as backups
 from oned.resources.vms.hotplug import devices, methods, orders
 from oned.resources.vms.lifecycle import (
     ABORT,
@@ -38,6 +39,7 @@ class DetachDisk(Operation):
             raise action_error("VM disk does not exist")
         devices.mark(run.vm, "DISK", self.disk_id)
         run.split_record(_HISTORY_ACTION)
+        backups.rewrite_disk(run.vm, self.disk_id)
         if run.began_in is State.POWEROFF:
             return self._dispose(run)
         devices.check_hotpluggable(run.vm, disk)

@@ -9,6 +9,7 @@ from oned.model.calls.registry import Registry, integer, string
 from oned.model.vm_states import State
 from oned.resources.images.attributes import SIZE
 from oned.resources.vms import disks
+from oned.resources.vms.backups import settings as backups
 from oned.resources.vms.hotplug.methods import start
 from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Run, right, step
 from oned.resources.vms.model import Vm
@@ -44,6 +45,7 @@ class ResizeDisk(DiskChange):
         checks.image_rights(run, disk)
         checks.reserve_space(run, disk, self.size_mb - self.former_mb)
         run.split_record(_HISTORY_ACTION)
+        backups.rewrite_disk(run.vm, self.disk_id)
         records.set_size(run.draft, run.vm, self.disk_id, self.size_mb, check=True)
         return self.grow
 

@@ -9,6 +9,7 @@ from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer, string
 from oned.model.vm_states import State
 from oned.resources.vms import disks, lifecycle
+from oned.resources.vms.backups import settings as backups
 from oned.resources.vms.hotplug import devices
 from oned.resources.vms.lifecycle import ABORT, COMMIT, COPY_SECONDS, Kind, Next, Run, step
 from oned.resources.vms.model import Vm
@@ -101,6 +102,7 @@ class RevertDiskSnapshot(DiskChange):
             raise action_error("A read-only disk cannot be reverted")
         checks.no_system_snapshots(run.vm, "revert a disk")
         run.split_record(_HISTORY_REVERT)
+        backups.rewrite_disk(run.vm, self.disk_id)
         self.size_mb, wanted_mb = int(disk["SIZE"]), self.tree(run).get(self.snapshot_id).size
         if wanted_mb > self.size_mb:
             checks.reserve_space(run, disk, wanted_mb - self.size_mb)

@@ -158,7 +158,7 @@ def _cancel(call: Call, oid: int) -> int:
 
 def _load(call: Call, oid: int, refusal: str) -> Vm:
     vm = call.load_authorized(Vm, oid, lifecycle.right(call, "exec"))
-    if vm.lifecycle_state is not State.RUNNING:
+    if vm.lifecycle_state.without_backup is not State.RUNNING:
         raise action_error(f"{refusal}, VM must be in running, but is {vm.lifecycle_state.name}")
     return vm
 

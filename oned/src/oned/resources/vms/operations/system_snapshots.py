@@ -132,6 +132,7 @@ class RevertSnapshot(_SnapshotChange):
 
     def begin(self, run: Run) -> Next:
         self.mark(run, "REVERT")
+        run.vm.backups = run.vm.backups.without_chain()  # No bitmap records a revert.
         return self.revert
 
     @step(State.HOTPLUG_SNAPSHOT, seconds=COPY_SECONDS)

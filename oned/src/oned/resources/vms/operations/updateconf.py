@@ -65,7 +65,7 @@ def _update(call: Call, oid: int, given: TemplateArgument, how: int) -> int:
     vm = call.load_authorized(Vm, oid, lifecycle.right(call, "updateconf"))
     if how not in (verbs.REPLACE, verbs.APPEND):
         raise wrong_parameter("Wrong update type")
-    state = State.STOPPED if storing.has_memory(vm) else vm.lifecycle_state
+    state = State.STOPPED if storing.has_memory(vm) else vm.lifecycle_state.without_backup
     if state.name not in _STATES:
         raise internal_error(f"configuration cannot be updated in state {state.name}")
     context = hardware.section(vm, "CONTEXT")

@@ -7,9 +7,10 @@ from collections.abc import Mapping
 
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
-from oned.resources.vms.attributes.schedules import SCHEMA, SNAPSHOT_ACTIONS
+from oned.resources.vms.attributes.schedules import BACKUP, SCHEMA, SNAPSHOT_ACTIONS
 from oned.resources.vms.schedules import recurrence
 from oned.resources.vms.schedules.model import End, Repeat, ScheduledAction
+from oned.template import types
 
 _DAYS: dict[int, tuple[str, int, int]] = {
     Repeat.WEEKLY: ("Days in a week", 0, 6),
@@ -76,11 +77,15 @@ def _repeated(action: ScheduledAction) -> ScheduledAction:
 def operation(action: ScheduledAction) -> str:
     """Return its name in VM_*_OPERATIONS."""
     name = action.action
+    if name == BACKUP:  # As in OpenNebula, owners may schedule what only administrators may start.
+        return "sched-action"
     return name.rpartition("-")[0] if name in SNAPSHOT_ACTIONS else name.removesuffix("-hard")
 
 
 def api_call(action: ScheduledAction) -> tuple[str, list[int | str]]:
     """Return its method and arguments, or raise ``Failure`` if ARGS do not fit."""
+    if action.action == BACKUP:
+        return "one.vm.backup", [action.vm, *_backup_arguments(action.args)]
     names = SNAPSHOT_ACTIONS.get(action.action)
     if names is None:
         if action.args.strip():
@@ -93,3 +98,13 @@ def api_call(action: ScheduledAction) -> tuple[str, list[int | str]]:
             raise internal_error(f"ARGS of {action.action} must be {','.join(names)}")
         arguments.append(word if name == "name" else int(word))
     return f"one.vm.{action.action.replace('-', '')}", arguments
+
+
+def _backup_arguments(text: str) -> list[int]:
+    datastore, _, reset = text.partition(",")
+    try:
+        return [types.Integer(-1).parse(datastore or "-1"), types.BOOLEAN.parse(reset or "0")]
+    except types.BadValue:
+        raise internal_error(
+            f"ARGS of {BACKUP} must be datastore_id or datastore_id,reset"
+        ) from None

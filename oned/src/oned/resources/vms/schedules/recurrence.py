@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime
 from itertools import count
 
-from oned.resources.vms.schedules.model import Repeat, ScheduledAction
+from oned.resources.vms.schedules.model import End, Repeat, ScheduledAction
 
 _HOUR, _DAY = 3600, 86400
 
@@ -49,3 +49,13 @@ def _day(action: ScheduledAction, time: int) -> int:
     if action.period == Repeat.WEEKLY:
         return date.isoweekday() % 7
     return date.day if action.period == Repeat.MONTHLY else date.timetuple().tm_yday - 1
+
+
+def after_run(action: ScheduledAction, now: int) -> ScheduledAction:
+    """Mark an action as done, and move a repeated one to its next time."""
+    done = action._replace(done=now, message="")
+    if action.period == Repeat.NONE:
+        return done
+    left = action.end_value - (action.end_type == End.COUNT)
+    repeated = done._replace(time=following(action, now), end_value=left)
+    return repeated if repeated.is_pending else done._replace(end_value=left)

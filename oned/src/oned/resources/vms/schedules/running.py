@@ -6,22 +6,20 @@ the leader fails.
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from oned.errors import TemplateError
-from oned.model.access.callers import Caller
-from oned.model.accounts.groups import Group
-from oned.model.accounts.users import NO_EGID, User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import Code, Failure, dated, unauthorized
+from oned.model.calls.failures import Code, Failure, dated
 from oned.model.calls.registry import Registry
 from oned.model.tables.entry import Statement
+from oned.model.tables.table import Table
 from oned.model.vm_states import State
-from oned.resources.vms import transitions
+from oned.resources.vms import lifecycle, transitions
+from oned.resources.vms.attributes.schedules import BACKUP
+from oned.resources.vms.backups import queue
 from oned.resources.vms.model import Vm
-from oned.resources.vms.schedules import reading, recurrence
-from oned.resources.vms.schedules.model import OWNER, SCHEDULES, End, Repeat, ScheduledAction
+from oned.resources.vms.schedules import callers, reading, recurrence
+from oned.resources.vms.schedules.model import OWNER, SCHEDULES, ScheduledAction
 
 _GOALS = {
     "hold": State.HOLD,
@@ -35,8 +33,10 @@ _GOALS = {
 """An action is done if the VM is in this state. Retrying it would undo the user's next change."""
 
 
-def pending(call: Call, oid: int) -> list[ScheduledAction]:
-    return [each for each in SCHEDULES.find(call.reader, vm=oid) if each.is_pending]
+def pending(
+    call: Call, oid: int, table: Table[ScheduledAction] = SCHEDULES
+) -> list[ScheduledAction]:
+    return [each for each in table.find(call.reader, vm=oid) if each.is_pending]
 
 
 def run_due(call: Call, methods: Registry, oid: int) -> None:
@@ -53,7 +53,7 @@ def run_due(call: Call, methods: Registry, oid: int) -> None:
                 draft.put(SCHEDULES, action._replace(message=dated(str(refusal), call.now)))
                 transitions.log(draft, vm, "W", f"{title} will be retried: {refusal}")
         else:
-            draft.put(SCHEDULES, after_run(action, call.now))
+            draft.put(SCHEDULES, recurrence.after_run(action, call.now))
             transitions.log(
                 draft, vm, "I", f"{title} {'has begun' if started else 'is not needed'}"
             )
@@ -66,10 +66,11 @@ def _start(call: Call, methods: Registry, vm: Vm, action: ScheduledAction) -> tu
     """Return the change that the user's own call would make now."""
     own = call.again()
     own.method, arguments = reading.api_call(action)
-    own.caller, own.ids = _caller(call, vm, action), call.ids
+    uid = vm.uid if action.uid == OWNER else action.uid
+    own.caller, own.ids = callers.caller(call, uid, action.egid), call.ids
     method = methods.get(own.method)
     try:
-        method.handler(own, *method.bind(arguments))
+        (_queue_backup if action.action == BACKUP else method.handler)(own, *method.bind(arguments))
     except Failure as failure:
         if (
             failure.code is Code.ACTION
@@ -80,26 +81,8 @@ def _start(call: Call, methods: Registry, vm: Vm, action: ScheduledAction) -> tu
     return own.changes
 
 
-def _caller(call: Call, vm: Vm, action: ScheduledAction) -> Caller:
-    uid = vm.uid if action.uid == OWNER else action.uid
-    user = User.load(call.reader, uid)
-    if user is None or not user.enabled:
-        raise unauthorized(uid, "The user is deleted or disabled")
-    caller = Caller(uid, user.gid, user.name, user.gname, frozenset(user.groups), call.caller.umask)
-    if action.egid == NO_EGID:
-        return caller
-    if action.egid not in user.groups:
-        raise unauthorized(uid, f"The user has left group {action.egid}")
-    group = call.view(Group, action.egid)
-    return replace(
-        caller, gid=group.oid, gname=group.name, groups=frozenset([group.oid]), restricted=True
-    )
-
-
-def after_run(action: ScheduledAction, now: int) -> ScheduledAction:
-    done = action._replace(done=now, message="")
-    if action.period == Repeat.NONE:
-        return done
-    left = action.end_value - (action.end_type == End.COUNT)
-    following = done._replace(time=recurrence.following(action, now), end_value=left)
-    return following if following.is_pending else done._replace(end_value=left)
+def _queue_backup(call: Call, oid: int, datastore_id: int, reset: bool) -> None:
+    """Unlike a user's call, it waits for its turn within MAX_BACKUPS."""
+    with Draft(call) as draft:
+        vm = call.load_authorized(Vm, oid, lifecycle.right(call, "sched-action"))
+        queue.request(draft, vm, datastore_id, reset=reset)

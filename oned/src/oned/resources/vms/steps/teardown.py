@@ -109,6 +109,7 @@ def leave_hosts(run: Run) -> None:
     """End the placements that are not retired, their snapshots, and the interrupted operation."""
     engine.abandon_interrupted(run)
     records.discard_unsaved(run.draft, run.vm)
+    run.vm.backups = run.vm.backups.without_chain()
     for role in _roles(run):
         run.unplace(role)
 

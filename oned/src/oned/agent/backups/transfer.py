@@ -1,0 +1,145 @@
+"""Stores, merges, deletes and describes the backups in a repository.
+
+No backup is changed in place. A merge adds a new one, and a later order deletes the old ones, after
+the log has recorded that. So a failure leaves at most a backup too many.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from contextlib import suppress
+
+from oned.agent import formats
+from oned.agent.attempt import Attempt
+from oned.agent.backups import protocol
+from oned.agent.backups.protocol import DESCRIPTION, Delete, Link, Merge, Store
+from oned.agent.backups.repository import Describe, Repository
+from oned.agent.errors import Failed, Superseded, Unavailable
+from oned.agent.facets.backups import BACKUPS
+from oned.agent.facets.repositories import REPOSITORIES, Archive
+from oned.agent.facets.transfers import TRANSFERS
+from oned.agent.protocol import Result
+from oned.agent.system import System
+
+_DISK = re.compile(r"(disk\.[0-9]+)\.[0-9]+")
+
+
+def archive_of(attempt: Attempt, repository: Repository) -> Archive:
+    return attempt.system.facet(REPOSITORIES)(repository, attempt.lock)
+
+
+async def store(attempt: Attempt, work: Store) -> Result:
+    archive, system = archive_of(attempt, work["repository"]), attempt.system
+    labels = await attempt.interruptible(archive.labels())
+    if any(each["source"] not in labels for each in work["parents"]):
+        return {"outcome": "done", "details": {"is_broken": True}}
+    if not (source := _find(labels, work["label"])):
+        directory = protocol.staged(work["staging"], work["vm"])
+        if not await system.exists(f"{directory}/{DESCRIPTION}"):
+            raise Failed(f"{directory} is missing")
+        await attempt.say(f"Sending the backup to {work['repository']['host']}")
+        source = await _store(attempt, archive, directory, work)
+    await attempt.check()
+    await system.remove(work["staging"])
+    return {"outcome": "done", "details": {"source": source}}
+
+
+async def discard(attempt: Attempt, work: Store) -> Result:
+    archive = archive_of(attempt, work["repository"])
+    await attempt.check()
+    await attempt.system.remove(work["staging"])
+    await attempt.interruptible(archive.discard(work["label"]))
+    if source := _find(await attempt.interruptible(archive.labels()), work["label"]):
+        await attempt.check()
+        await attempt.interruptible(archive.delete([source]))
+    return {"outcome": "done"}
+
+
+async def merge(attempt: Attempt, work: Merge) -> Result:
+    archive, system, staging = (
+        archive_of(attempt, work["repository"]),
+        attempt.system,
+        work["staging"],
+    )
+    directory, last = protocol.staged(staging, work["vm"]), work["chain"][-1]
+
+    async def write() -> int:
+        size = 0
+        await system.remove(staging)
+        await system.make_directory(directory)
+        for disk in _disks(await archive.names(last["source"])):
+            await attempt.say(f"Merging the increments of {disk}")
+            chain = await fetch(system, archive, work["chain"], disk, f"{staging}/{disk}")
+            path = f"{directory}/{protocol.file_name(disk, last['id'])}"
+            await system.facet(BACKUPS).flatten(chain, path, "qcow2", attempt.lock)
+            await system.sync(path)
+            await system.remove(f"{staging}/{disk}")
+            size += await system.facet(TRANSFERS).size(path)
+        if not size:
+            raise Failed(f"The backup {last['source']} is missing")
+        description = await archive.read(last["source"], DESCRIPTION)
+        await system.write(f"{directory}/{DESCRIPTION}", description.encode())
+        await system.sync(f"{directory}/{DESCRIPTION}")
+        await system.sync(directory)
+        return formats.megabytes(size)
+
+    try:
+        source = _find(await attempt.interruptible(archive.labels()), work["label"])
+        if not (attempt.noted("size") and (source or await system.exists(directory))):
+            await attempt.check()
+            await attempt.note("size", await attempt.interruptible(write()))
+        source = source or await _store(attempt, archive, directory, work)
+    except (Failed, Superseded):
+        with suppress(Failed, Unavailable):
+            await system.remove(staging)
+            await archive.discard(work["label"])
+        raise
+    await system.remove(staging)
+    return {"outcome": "done", "size_mb": attempt.noted("size"), "details": {"source": source}}
+
+
+async def delete(attempt: Attempt, work: Delete) -> Result:
+    await attempt.check()
+    await attempt.interruptible(archive_of(attempt, work["repository"]).delete(work["sources"]))
+    return {"outcome": "done"}
+
+
+async def describe(system: System, query: Describe) -> Result:
+    archive, source = system.facet(REPOSITORIES)(query["repository"], None), query["source"]
+    if not source:
+        return {"outcome": "done", "space": await archive.space()}
+    names = await archive.names(source)
+    if DESCRIPTION not in names:
+        raise Failed(f"The backup {source} is missing in {query['repository']['path']}")
+    details = {"description": await archive.read(source, DESCRIPTION), "disks": _disks(names)}
+    return {"outcome": "done", "details": details}
+
+
+async def fetch(
+    system: System, archive: Archive, chain: Sequence[Link], disk: str, directory: str
+) -> list[str]:
+    """Return local files with the layers of one disk, the full copy first."""
+    await system.make_directory(directory)
+    paths = []
+    for link in chain:
+        name = protocol.file_name(disk, link["id"])
+        if name not in await archive.names(link["source"]):
+            raise Failed(f"{name} is missing in the backup {link['source']}")
+        paths.append(await archive.fetch(link["source"], name, f"{directory}/{name}"))
+    return paths
+
+
+async def _store(attempt: Attempt, archive: Archive, directory: str, work: Store | Merge) -> str:
+    await attempt.check()
+    if attempt.entry["attempts"] > 1:
+        await attempt.interruptible(archive.discard(work["label"]))
+    return await attempt.interruptible(archive.store(directory, work["label"], work["vm"]))
+
+
+def _find(labels: dict[str, str], label: str) -> str:
+    return next((source for source, each in labels.items() if each == label), "")
+
+
+def _disks(names: Sequence[str]) -> list[str]:
+    return [found[1] for found in map(_DISK.fullmatch, names) if found]

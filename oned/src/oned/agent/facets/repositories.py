@@ -1,0 +1,46 @@
+"""Primitives for the backups in a restic repository, or in a directory that rsync fills."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Optional, Protocol
+
+from oned.agent.backups.repository import Repository
+from oned.agent.protocol import Space
+from oned.agent.system import Facet, Lock
+
+
+class Archive(Protocol):
+    """A backup is a set of files that is complete or absent, and never changes.
+
+    Its *label* is chosen before it is stored, and its *source* is the driver's name for it.
+    Each method may be cancelled, and raises ``Unavailable`` while the repository is locked.
+    """
+
+    async def space(self) -> Space: ...
+
+    async def labels(self) -> dict[str, str]:
+        """Return the label of each complete backup, by source. OpenNebula's have none."""
+
+    async def store(self, directory: str, label: str, vm: int) -> str:
+        """Add the files in a local directory durably, and return their source."""
+
+    async def names(self, source: str) -> list[str]:
+        """List the files of a backup."""
+
+    async def read(self, source: str, name: str) -> str:
+        """Return the text of a small file."""
+
+    async def fetch(self, source: str, name: str, path: str) -> str:
+        """Return a local path to read a file from: ``path``, unless it needs no copy."""
+
+    async def delete(self, sources: Sequence[str]) -> None:
+        """Delete backups and free their space. Missing ones are skipped."""
+
+    async def discard(self, label: str) -> None:
+        """Clean up after a ``store`` on this host that was interrupted."""
+
+
+Archives = Callable[[Repository, Optional[Lock]], Archive]
+
+REPOSITORIES = Facet[Archives]("repositories")

@@ -1,0 +1,184 @@
+"""Backups of disks: through libvirt's backup job while a guest runs, and otherwise qemu-img."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+import tempfile
+import time
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from typing import Any
+from xml.etree import ElementTree as ET
+
+from oned.agent.errors import Failed, Unavailable
+from oned.agent.facets.backups import DiskBackups, DiskFile
+from oned.agent.facets.migrations import Progress
+from oned.agent.linux import ceph, disk_files, extents, libvirt, programs
+from oned.agent.protocol import Location
+from oned.agent.system import Lock
+
+_ANSWER_SECONDS = 20
+_ABORT_POLLS, _ABORT_POLL_SECONDS = 300, 0.2
+_STDIN = "/proc/self/fd/0"
+# virDomainJobType and virDomainJobOperation
+_NO_JOB, _COMPLETED, _BACKUP = "0", "3", "9"
+
+
+class _Backups:
+    async def checkpoints(self, file: DiskFile) -> dict[str, bool] | None:
+        details = (await disk_files.image_info(file.path, file.format)).get("format-specific", {})
+        if details.get("data", {}).get("compat") != "1.1":
+            return None
+        if file.uuid:  # QEMU writes its bitmaps only when it closes the file.
+            return {
+                it["name"]: it["recording"] and not it.get("inconsistent")
+                for it in (await _node(file)).get("dirty-bitmaps", ())
+                if it["persistent"]
+            }
+        return {it["name"]: it["flags"] == ["auto"] for it in details["data"].get("bitmaps", ())}
+
+    async def add_checkpoint(self, path: str, name: str, lock: Lock) -> None:
+        await disk_files.edit(lock, "bitmap", "--add", "-f", "qcow2", path, name)
+
+    async def remove_checkpoint(self, file: DiskFile, name: str, lock: Lock) -> None:
+        if file.uuid:
+            node = (await _node(file))["node-name"]
+            await _monitor(file.uuid, "block-dirty-bitmap-remove", node=node, name=name)
+        else:
+            await disk_files.edit(lock, "bitmap", "--remove", "-f", "qcow2", file.path, name)
+
+    async def export(
+        self, disk: Location, disk_format: str, since: str, path: str, lock: Lock
+    ) -> None:
+        source = _qemu_name(disk)
+        if not since:
+            await _convert(lock, "-f", disk_format, "-O", "qcow2", source, path)
+            return
+        if "ceph" in disk:
+            changed = await ceph.Cluster(disk["ceph"], lock).changes(disk["path"], since)
+        else:
+            changed = await extents.dirty(source, since, lock)
+        await extents.copy(source, disk_format, changed, path, lock)
+
+    async def start_job(
+        self, copies: Mapping[DiskFile, str], since: str, checkpoint: str, lock: Lock
+    ) -> None:
+        backup, (uuid,) = ET.Element("domainbackup", mode="push"), {it.uuid for it in copies}
+        if since:
+            ET.SubElement(backup, "incremental").text = since
+            known = _checkpoint_xml(since, list(copies))
+            await _change(lock, "checkpoint-create", uuid, _STDIN, "--redefine", text=known)
+        disks = ET.SubElement(backup, "disks")
+        for file, path in copies.items():
+            size = str((await disk_files.image_info(file.path, file.format))["virtual-size"])
+            await programs.run("qemu-img", "create", "-f", "qcow2", path, size, lock=lock)
+            disk = ET.SubElement(disks, "disk", name=file.device, backup="yes", type="file")
+            ET.SubElement(disk, "driver", type="qcow2")
+            ET.SubElement(disk, "target", file=path)
+        arguments = ["backup-begin", uuid, "--reuse-external", f"--backupxml={_STDIN}"]
+        with tempfile.NamedTemporaryFile("w") as second:
+            if checkpoint:
+                print(_checkpoint_xml(checkpoint, list(copies)), file=second, flush=True)
+                arguments.append(f"--checkpointxml={second.name}")
+            await _change(lock, *arguments, text=ET.tostring(backup, encoding="unicode"))
+
+    async def job(self, uuid: str) -> Progress | None:
+        stats = await _job_stats(uuid)
+        if stats["type"] != _NO_JOB:
+            done, total = (int(stats.get(f"disk_{it}", 0)) for it in ("processed", "total"))
+            return Progress(done, total - done, total)
+        stats = await _job_stats(uuid, "--completed", "--keep-completed")
+        if (stats["type"], stats.get("operation")) != (_COMPLETED, _BACKUP):
+            raise Failed(f"The copy has failed: {stats.get('errmsg', 'it was aborted')}")
+        return None
+
+    async def end_job(self, uuid: str, lock: Lock) -> None:
+        for _ in range(_ABORT_POLLS):
+            stats = await _job_stats(uuid)
+            if stats["type"] == _NO_JOB or stats.get("operation") != _BACKUP:
+                break
+            with suppress(Failed):  # It may have just ended.
+                await _change(lock, "domjobabort", uuid)
+            await asyncio.sleep(_ABORT_POLL_SECONDS)
+        else:
+            raise Unavailable("QEMU does not end its backup job")
+        # With checkpoints, libvirt refuses some snapshots and block jobs.
+        for name in (await _ask("checkpoint-list", uuid, "--name")).split():
+            await _change(lock, "checkpoint-delete", uuid, name, "--metadata")
+
+    async def pause(self, uuid: str, lock: Lock) -> None:
+        await _change(lock, "suspend", uuid)
+
+    async def flatten(self, chain: Sequence[str], path: str, disk_format: str, lock: Lock) -> None:
+        await _convert(lock, "-O", disk_format, _layered(chain), path)
+
+    async def overwrite(
+        self, chain: Sequence[str], disk: Location, disk_format: str, lock: Lock
+    ) -> None:
+        options = ("-n", "-t", "writeback", "-O", disk_format)
+        await _convert(lock, *options, _layered(chain), _qemu_name(disk))
+
+
+def facet() -> DiskBackups:
+    return _Backups()
+
+
+def _qemu_name(disk: Location) -> str:
+    return ceph.Cluster(disk["ceph"]).qemu_name(disk["path"]) if "ceph" in disk else disk["path"]
+
+
+def _layered(chain: Sequence[str]) -> str:
+    """Name each backing file: the headers have none, or in OpenNebula's backups a dead one."""
+    top: object = None
+    for path in chain:
+        top = {"driver": "qcow2", "file": {"driver": "file", "filename": path}, "backing": top}
+    return f"json:{json.dumps(top, separators=(',', ':'))}"
+
+
+def _checkpoint_xml(name: str, disks: Sequence[DiskFile]) -> str:
+    checkpoint = ET.Element("domaincheckpoint")
+    ET.SubElement(checkpoint, "name").text = name
+    ET.SubElement(checkpoint, "creationTime").text = str(int(time.time()))
+    listed = ET.SubElement(checkpoint, "disks")
+    for disk in disks:
+        ET.SubElement(listed, "disk", name=disk.device, checkpoint="bitmap", bitmap=name)
+    return ET.tostring(checkpoint, encoding="unicode")
+
+
+async def _node(file: DiskFile) -> Any:
+    """Return QEMU's description of the top layer. libvirt cannot list or sweep bitmaps."""
+    domain = ET.fromstring(await _ask("dumpxml", file.uuid))  # noqa: S314
+    source = domain.find(f"devices/disk/target[@dev='{file.device}']/../source")
+    name = "" if source is None else f"libvirt-{source.get('index')}-format"
+    for node in await _monitor(file.uuid, "query-named-block-nodes", flat=True):
+        if node["node-name"] == name:
+            return node
+    raise Failed(f"The domain has no disk {file.device}")
+
+
+async def _monitor(uuid: str, command: str, **arguments: object) -> Any:
+    request = json.dumps({"execute": command, "arguments": arguments})
+    answer = json.loads(await _ask("qemu-monitor-command", uuid, request))
+    if "error" in answer:
+        raise Failed(f"{command}: {answer['error'].get('desc')}")
+    return answer["return"]
+
+
+async def _job_stats(uuid: str, *options: str) -> dict[str, str]:
+    output = await _ask("domjobinfo", uuid, "--rawstats", "--anystats", *options)
+    stats = dict(re.findall(r"^(?:Job )?(\w+) *[:=] *(.*?) *$", output, re.MULTILINE))
+    return {"type": _NO_JOB, **stats}
+
+
+async def _convert(lock: Lock, *arguments: str) -> None:
+    await programs.run("qemu-img", "convert", *arguments, lock=lock)
+
+
+async def _ask(*arguments: str) -> str:
+    return await libvirt.change(*arguments, seconds=_ANSWER_SECONDS)
+
+
+async def _change(lock: Lock, *arguments: str, text: str = "") -> None:
+    await libvirt.change(*arguments, text=text, lock=lock, outlives_agent=True)

@@ -1,0 +1,212 @@
+"""Backup datastores, through rsync and restic, in the layout that OpenNebula's drivers use."""
+
+from __future__ import annotations
+
+import json
+import os
+import pwd
+import re
+import shlex
+from collections.abc import Sequence
+from contextlib import suppress
+from posixpath import basename
+from typing import Any
+
+from oned.agent.backups.repository import Repository
+from oned.agent.errors import Failed, Unavailable
+from oned.agent.facets.repositories import Archive, Archives
+from oned.agent.linux import files, programs, remote
+from oned.agent.linux.programs import ProgramFailed
+from oned.agent.protocol import Space
+from oned.agent.system import Lock
+
+_TAG = "onezone-"
+_SOURCE = re.compile(r"[0-9a-f]{6,64}")
+_PRUNING = ("--max-unused=", "--max-repack-size=")
+_NO_CONNECTION = re.compile(
+    "Connection (reset|refused|closed|timed out)|connection (lost|unexpectedly closed)|Broken pipe"
+    "|No route to host|Network is unreachable|not responding|ssh command exited|io timeout"
+)
+_LASTING = re.compile("No space left|quota exceeded|not found|Permission denied|Read-only")
+_PUBLISH = 'sync -- "$1"/* "$1" && mv -T -- "$1" "$2" && sync -- "$3" "$3/.."'
+
+
+class _Server:
+    """The repository's host, which may be this one."""
+
+    def __init__(self, repository: Repository, lock: Lock | None) -> None:
+        self._repository, self._lock, self._path = repository, lock, repository["path"]
+        self._login = f"{repository['user']}@{repository['host']}"
+        self._ssh = ("ssh", *remote.OPTIONS, f"-l{repository['user']}")
+
+    async def space(self) -> Space:
+        output = await self._shell('mkdir -p -- "$1" && df -Pm -- "$1"', self._path)
+        if not (found := re.search(r" (\d+) +(\d+) +(\d+) +\S+ +/", output)):
+            raise Failed(f"df on {self._repository['host']} does not show {self._path}")
+        total, used, free = map(int, found.groups())
+        return Space(total_mb=total, used_mb=used, free_mb=free)
+
+    async def _is_local(self) -> bool:
+        is_own = self._repository["user"] == pwd.getpwuid(os.getuid()).pw_name
+        return is_own and not await remote.is_remote(self._repository["host"])
+
+    async def _shell(self, script: str, *arguments: str) -> str:
+        command = ("sh", "-c", f"umask 077; {script}", "sh", *arguments)
+        if await self._is_local():
+            return await programs.run(*command, lock=self._lock)
+        return await remote.run(self._login, *command, lock=self._lock)
+
+    async def _list(self, directory: str) -> list[str]:
+        return (await self._shell('[ ! -e "$1" ] || ls -- "$1"', directory)).splitlines()
+
+    async def _run(self, program: str, *arguments: str, **options: Any) -> str:
+        try:
+            return await programs.run(program, *arguments, lock=self._lock, **options)
+        except ProgramFailed as error:
+            message = f"{program} on {self._repository['host']}:{self._path}: {error}"
+            is_passing = error.status < 0 or _NO_CONNECTION.search(message)
+            if is_passing and not _LASTING.search(message):
+                raise Unavailable(message) from error
+            raise Failed(message) from error
+
+
+class _Rsync(_Server):
+    """A backup is a directory. Its label is its source."""
+
+    async def labels(self) -> dict[str, str]:
+        return {name: name for name in await self._list(self._path) if _SOURCE.fullmatch(name)}
+
+    async def store(self, directory: str, label: str, vm: int) -> str:  # noqa: ARG002
+        partial = f"{self._directory(label)}.part"
+        await self._shell('mkdir -p -- "$1"', partial)
+        target = await self._address(f"{partial}/")
+        await self._rsync("--recursive", "--partial", "--delete", "--", f"{directory}/", target)
+        await self._shell(_PUBLISH, partial, self._directory(label), self._path)
+        return label
+
+    async def names(self, source: str) -> list[str]:
+        return await self._list(self._directory(source))
+
+    async def read(self, source: str, name: str) -> str:
+        return await self._shell('cat -- "$1"', f"{self._directory(source)}/{name}")
+
+    async def fetch(self, source: str, name: str, path: str) -> str:
+        stored = f"{self._directory(source)}/{name}"
+        if await self._is_local():
+            return stored
+        await self._rsync("--", await self._address(stored), path)
+        return path
+
+    async def delete(self, sources: Sequence[str]) -> None:
+        # Renamed first, so that no half of a backup is ever listed.
+        script = 'for it; do [ ! -e "$it" ] || mv -T -- "$it" "$it.old" || exit; rm -rf "$it.old"'
+        await self._shell(f"{script} || exit; done", *map(self._directory, sources))
+
+    async def discard(self, label: str) -> None:
+        await self._shell('rm -rf -- "$1"', f"{self._directory(label)}.part")
+
+    def _directory(self, source: str) -> str:
+        if not _SOURCE.fullmatch(source):
+            raise Failed(f"{source[:64]!r} is not the name of a backup")
+        return f"{self._path}/{source}"
+
+    async def _address(self, path: str) -> str:
+        host = self._repository["host"]
+        return path if await self._is_local() else f"{f'[{host}]' if ':' in host else host}:{path}"
+
+    async def _rsync(self, *arguments: str) -> None:
+        options = ("--sparse", "--times", "--protect-args", f"--rsh={' '.join(self._ssh)}")
+        await self._run("rsync", *self._repository["options"], "--quiet", *options, *arguments)
+
+
+class _Restic(_Server):
+    """A backup is a snapshot, tagged with its label. Its source is its short ID."""
+
+    _snapshots: dict[str, Any] | None = None
+
+    async def labels(self) -> dict[str, str]:
+        return {
+            source: next((it[len(_TAG) :] for it in found.get("tags", ()) if _TAG in it), "")
+            for source, found in (await self._listed()).items()
+        }
+
+    async def store(self, directory: str, label: str, vm: int) -> str:
+        if not await self._exists():
+            # restic cannot repair a repository whose creation was interrupted.
+            new = f"{self._path}.new"
+            await self._shell('rm -rf -- "$1"; mkdir -p -- "$1"', new)
+            await self._restic("init", path=new)
+            await self._shell('mv -T -- "$1" "$2" && sync -f -- "$2"', new, self._path)
+        paths = [f"{directory}/{name}" for name in await files.names(directory)]
+        tags, self._snapshots = (f"--tag=one-{vm}", f"--tag={_TAG}{label}"), None
+        output = await self._restic("backup", "--json", "--force", *tags, "--", *paths)
+        if not (found := re.search(r'"snapshot_id": ?"([0-9a-f]{8})', output)):
+            raise Failed("restic has not named the new snapshot")
+        return found[1]
+
+    async def names(self, source: str) -> list[str]:
+        return sorted(await self._paths(source))
+
+    async def read(self, source: str, name: str) -> str:
+        return await self._restic("dump", "--no-lock", source, (await self._paths(source))[name])
+
+    async def fetch(self, source: str, name: str, path: str) -> str:
+        stored, flags = (await self._paths(source))[name], os.O_WRONLY | os.O_CREAT | os.O_TRUNC
+        descriptor = await files.in_thread(os.open, path, flags, 0o600)
+        try:
+            await self._restic("dump", source, stored, stdout=descriptor)
+        finally:
+            os.close(descriptor)
+        return path
+
+    async def delete(self, sources: Sequence[str]) -> None:
+        if await self._exists():
+            present = sorted(set(sources) & (await self._listed()).keys())
+            pruning = [it for it in self._repository["options"] if it.startswith(_PRUNING)]
+            command = ("forget", "--prune", *present) if present else ("prune",)
+            self._snapshots = None
+            await self._restic(*command, *pruning)
+
+    async def discard(self, label: str) -> None:  # noqa: ARG002
+        # Only this host can tell at once that its killed restic no longer needs its lock.
+        if await self._exists():
+            await self._restic("unlock")
+
+    async def _exists(self) -> bool:
+        return "config" in await self._list(self._path)
+
+    async def _listed(self) -> dict[str, Any]:
+        if self._snapshots is None:
+            text = await self._exists() and await self._restic("snapshots", "--no-lock", "--json")
+            self._snapshots = {it["id"][:8]: it for it in json.loads(text or "[]") or ()}
+        return self._snapshots
+
+    async def _paths(self, source: str) -> dict[str, str]:
+        return {basename(it): it for it in (await self._listed()).get(source, {}).get("paths", ())}
+
+    async def _restic(self, command: str, *arguments: str, path: str = "", **options: Any) -> str:
+        settings = [it for it in self._repository["options"] if not it.startswith(_PRUNING)]
+        settings += ["--no-cache", "--quiet", "--password-file=/proc/self/fd/0"]
+        if await self._is_local():
+            settings.append(f"--repo={path or self._path}")
+        else:
+            ssh = shlex.join((*self._ssh, "-s", "--", self._repository["host"], "sftp"))
+            settings += [f"--repo=sftp:server:{path or self._path}", f"--option=sftp.command={ssh}"]
+        password = self._repository.get("password", "")
+        try:
+            return await self._run(
+                "restic", command, *settings, *arguments, text=password, **options
+            )
+        except Failed as error:
+            if "already locked" not in str(error):
+                raise
+            with suppress(Failed):  # This removes only the locks of dead processes.
+                await self._run("restic", "unlock", *settings, text=password)
+            raise Unavailable(f"Waiting for another restic to unlock {self._path}") from error
+
+
+def facet() -> Archives:
+    def archive(repository: Repository, lock: Lock | None) -> Archive:
+        return (_Restic if repository["driver"] == "restic" else _Rsync)(repository, lock)
+
+    return archive

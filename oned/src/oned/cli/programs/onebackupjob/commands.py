@@ -1,0 +1,53 @@
+"""``onebackupjob create`` and ``sched-update``; the rest is declared."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from oned.cli.declare import scheduling
+from oned.cli.declare.parameters import NAME, Given, Option, TemplateFile, attributes, template_text
+from oned.cli.programs.onebackupjob import PROGRAM
+from oned.cli.programs.onevm.schedule_commands import update_command
+from oned.cli.terminal import echo
+from oned.cli.toolkit import inputs
+from oned.cli.toolkit.builder import build
+from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.resource import Resource
+
+if TYPE_CHECKING:
+    from oned.cli.toolkit.session import Session
+
+_ATTRIBUTES = {
+    "NAME": NAME,
+    "DESCRIPTION": Option("", "--description", "text", "What it is for"),
+    "BACKUP_VMS": Option("", "--vms", "id,id", "Its VMs, in the order of their backups"),
+    "DATASTORE_ID": Option("-d", "--datastore", "id|name", "Its backup datastore", "datastore"),
+    "KEEP_LAST": Option("", "--keep", "number", "Backups or increments to keep of each VM"),
+    "MODE": Option("", "--mode", "full|increment", "The kind of backups", convert=str.upper),
+}
+
+
+def _compose(given: Given) -> str:
+    options = {attribute: option.name for attribute, option in _ATTRIBUTES.items()}
+    return template_text(*attributes(given, **options).items())
+
+
+_TEMPLATE = TemplateFile(tuple(_ATTRIBUTES.values()), _compose)
+
+onebackupjob = build(PROGRAM)
+onebackupjob.add_command(update_command("sched-update", Resource(PROGRAM.noun), "bjid"))
+
+
+@onebackupjob.command("create")
+@inputs.takes(_TEMPLATE, *scheduling.OPTIONS)
+@connected
+def create(session: Session, typed: inputs.Words) -> None:
+    """Create a backup job from a file, a pipe or the options."""
+    from oned.template import Template  # noqa: PLC0415 (--help needs no XML parser)
+
+    text = inputs.template(session, _TEMPLATE, typed)
+    if any(each.name in typed for each in scheduling.OPTIONS):
+        # In one call, so that a wrong schedule leaves no job behind.
+        (action,) = inputs.values(session, [scheduling.template("backup", [])], typed)
+        text = f"{Template.parse(text).to_text()}\n{action}"
+    echo(f"ID: {session.call('one.backupjob.allocate', text)}")

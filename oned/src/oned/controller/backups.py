@@ -1,0 +1,40 @@
+"""Starts the backups that wait. Their queue is in the tables, so the next leader continues."""
+
+from __future__ import annotations
+
+import asyncio
+
+from oned.resources.vms.backups import queue
+from oned.resources.vms.backups.rows import BACKUPS
+from oned.transactions.changes import Changes
+
+PAUSE_SECONDS = 0.25
+"""Between two looks at the queue, since each change of any VM asks for one."""
+
+
+class BackupQueue:
+    def __init__(self, changes: Changes) -> None:
+        self._changes, self._services = changes, changes.services
+        self._is_empty = False
+        self._has_changed = asyncio.Event()
+
+    def rows_changed(self) -> None:
+        self._has_changed.set()
+
+    def zone_changed(self) -> None:
+        """A VM, a job or the fence of a host has changed."""
+        if not self._is_empty:
+            self._has_changed.set()
+
+    async def run(self) -> None:
+        while True:
+            self._has_changed.clear()
+            self._is_empty = not BACKUPS.find(self._services.database.reader, limit=1)
+            if self._services.zone_disabled:
+                self._has_changed.set()
+            elif not self._is_empty and (oid := self._changes.read(queue.next_vm)) is not None:
+                await self._changes.decide(queue.visit, oid)
+                await asyncio.sleep(0)
+                continue
+            await asyncio.sleep(PAUSE_SECONDS)
+            await self._has_changed.wait()

@@ -1,0 +1,180 @@
+"""``one.vm.backup``, ``one.vm.backupcancel`` and ``one.image.restore``."""
+
+from __future__ import annotations
+
+import binascii
+from base64 import b64decode
+
+from oned.agent.backups.protocol import RestoreImage
+from oned.agent.backups.repository import Describe
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error, internal_error
+from oned.model.calls.registry import Parameter, Registry, Type, integer, template
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import checks, sealing, verbs
+from oned.model.tables.levels import Level
+from oned.resources import datastores, templates
+from oned.resources.datastores import Datastore, repositories
+from oned.resources.images import Image, backups, creation, files
+from oned.resources.images import Type as ImageType
+from oned.resources.vms import lifecycle
+from oned.resources.vms.backups import blueprint, queue
+from oned.resources.vms.backups.blueprint import Saved
+from oned.resources.vms.backups.rows import BACKUPS
+from oned.resources.vms.model import Vm
+from oned.resources.vms.operations.backup import BackUp
+from oned.template import Template, Vector, types
+from oned.template.schema import Schema
+
+_ID = types.Integer(-1)
+_OPTIONS = Schema(
+    {
+        "NAME": types.TEXT,
+        **dict.fromkeys(("NO_IP", "NO_NIC"), types.BOOLEAN),
+        **dict.fromkeys(("INCREMENT_ID", "DISK_ID"), _ID),
+    },
+    closed=True,
+)
+
+
+def register(registry: Registry) -> None:
+    """Declare them."""
+    rights = verbs.needed(Right.ADMIN, Vm.KIND)
+    with registry.since(Level.OPERATIONS):
+        registry.write(
+            "one.vm.backup",
+            _back_up,
+            *(integer("id"), Parameter("datastore_id", Type.INT, default=-1)),
+            Parameter("reset", Type.BOOLEAN, default=False),
+            rights=rights,
+            summary="Back up a VM; also needs USE DATASTORE. reset begins a new chain",
+        )
+        registry.write(
+            "one.vm.backupcancel",
+            _cancel,
+            integer("id"),
+            rights=rights,
+            summary="Cancel the backup of a virtual machine",
+        )
+        registry.write(
+            "one.image.restore",
+            _restore,
+            *(integer("id"), integer("datastore_id"), template("options")),
+            rights=verbs.needed(Right.USE, Image.KIND),
+            summary="Create a VM template and images from a backup, with the rights for those",
+        )
+
+
+def _back_up(call: Call, oid: int, datastore_id: int, reset: bool) -> int:
+    with Draft(call) as draft:
+        vm = draft.update(call.load_authorized(Vm, oid, lifecycle.right(call, "backup")))
+        queue.request(draft, vm, datastore_id, reset=reset)
+        lifecycle.start(draft, vm, BackUp())
+    return oid
+
+
+def _cancel(call: Call, oid: int) -> int:
+    call.load_authorized(Vm, oid, lifecycle.right(call, "backup"))
+    if (backup := BACKUPS.get(call.reader, oid)) is None:
+        raise internal_error(f"Could not cancel backup for VM {oid}, no backup in progress")
+    with Draft(call) as draft:
+        queue.cancel(draft, backup, f"Cancelled by {call.caller.uname}")
+    return oid
+
+
+def _restore(call: Call, oid: int, datastore_id: int, given: TemplateArgument) -> str:
+    if not call.load_authorized(Image, oid, Right.USE).is_backup:
+        raise action_error("Can only restore images of type BACKUP")
+    datastore = call.load_authorized(Datastore, datastore_id, Right.USE)
+    checks.validate(_OPTIONS, options := given.accept())
+    increment, only = (_ID.read(options.get(name), -1) for name in ("INCREMENT_ID", "DISK_ID"))
+    backup = backups.load_readable(call, oid, increment)
+    _check(backup, datastore, only)
+    chain = backups.chain(backup, increment)
+    saved, disk_ids = _describe(call, backup, chain[-1]["source"])
+    if only >= 0 and only not in disk_ids:
+        raise action_error(f"Cannot restore disk {only}, it is not part of the backup")
+    name, made = options.get("NAME") or f"{backups.saved_vm(backup)}-{chain[-1]['source']}", {}
+    with Draft(call) as draft:
+        for disk in saved.spec.vectors("DISK"):
+            if (number := int(disk["DISK_ID"])) in disk_ids and only in (-1, number):
+                image = _new_image(f"{name}-disk-{number}", disk, backup, datastore)
+                creation.insert_copy(draft, image, draft.edit(Image, oid), datastore_id)
+                work = RestoreImage(
+                    action="restore-image",
+                    path=image.source,
+                    format=image.format,
+                    size_mb=image.size,
+                    disk=f"disk.{number}",
+                    repository=backups.repository(call, backup),
+                    chain=chain,
+                )
+                files.order(draft, image, datastores.required_target(call, datastore), work)
+                made[number] = image.oid
+        template_id = -1
+        if only < 0:
+            template_id = templates.insert(draft, name, _template(call, saved, made, options)).oid
+    return " ".join(map(str, (template_id, *made.values())))
+
+
+def _check(backup: Image, datastore: Datastore, only: int) -> None:
+    if datastore.type != datastores.Type.IMAGE_DS:
+        raise action_error("Destination can be only an image datastore")
+    if backups.is_dummy(backup) and not datastore.is_dummy:
+        raise action_error(f"Backup {backup.oid} is from a dummy host, and has no data")
+    if only < 0 and checks.is_yes(backup.template, "BACKUP_SELECTED_DISKS"):
+        raise action_error("Cannot restore a VM from a selected disk backup. Give a DISK_ID")
+
+
+def _describe(call: Call, backup: Image, source: str) -> tuple[Saved, set[int]]:
+    """Return the saved VM, and the disks that the backup has."""
+    if backups.is_dummy(backup):
+        vm = call.load(Vm, backups.saved_vm(backup))
+        return Saved(vm.uid, vm.spec, vm.template), backup.backup_disk_ids
+    repository = repositories.with_password(call, backups.repository(call, backup))
+    query = Describe(query="backup", repository=repository, source=source)
+    result = call.reader.ask(backups.worker(call, backup), query)
+    if "details" not in result:
+        raise action_error(f"Cannot read backup {backup.oid}: {result.get('message', '')}")
+    try:
+        text = b64decode(result["details"]["description"]).decode()
+    except (binascii.Error, UnicodeDecodeError):
+        text = ""
+    return Saved.parse(text), {int(it.partition(".")[2]) for it in result["details"]["disks"]}
+
+
+def _new_image(name: str, disk: Vector, backup: Image, datastore: Datastore) -> Image:
+    is_raw = datastore.backend.has_pool or disk.get("FORMAT", disk.get("DRIVER")) == "raw"
+    image = Image(
+        name=name,
+        type=ImageType.OS if disk["DISK_ID"] == "0" else ImageType.DATABLOCK,
+        format="raw" if is_raw else "qcow2",
+        size=int(disk["SIZE"]),
+    )
+    image.template.set("FROM_BACKUP_DS", str(backup.datastore_id))
+    if prefix := disk.get("DEV_PREFIX"):
+        image.template.set("DEV_PREFIX", prefix)
+    return image
+
+
+def _template(call: Call, saved: Saved, images: dict[int, int], options: Template) -> Template:
+    """Leave out what the caller could not write, and the secrets of another user's VM."""
+    has_nics, has_ips = (not checks.is_yes(options, name) for name in ("NO_NIC", "NO_IP"))
+    built = blueprint.build(saved, images, has_nics=has_nics, has_ips=has_ips)
+    if not call.caller.is_admin and call.caller.uid != saved.uid:
+        built = sealing.redacted(call, Vm.KIND, built)
+    paths, kept, dropped = set(verbs.restricted(call, Vm.KIND)), Template(), set()
+    for name, value, _ in built:
+        if not paths.isdisjoint((name, f"{name}/*")):
+            dropped.add(name)
+        elif isinstance(value, Vector):
+            keys = [key for key in value if f"{name}/{key}" in paths]
+            dropped.update(f"{name}/{key}" for key in keys)
+            kept.add(name, Vector(checks.given(value, without=keys)))
+        else:
+            kept.add(name, value)
+    if dropped:
+        checks.warn(kept, f"Only oneadmin's group can restore {', '.join(sorted(dropped))}.")
+    return kept

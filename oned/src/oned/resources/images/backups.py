@@ -1,0 +1,96 @@
+"""Where the files of a backup image are, and who reads them."""
+
+from __future__ import annotations
+
+from oned.agent.backups.protocol import DUMMY_SOURCE, Delete, Link
+from oned.agent.backups.repository import Repository
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.failures import action_error
+from oned.model.tables import orders, rows
+from oned.model.tables.orders import Target
+from oned.resources import datastores
+from oned.resources.datastores import Datastore, repositories, space
+from oned.resources.images.model import Image, State
+from oned.template import types
+
+STORE, DISCARD, MERGE, PRUNE = PURPOSES = ("store", "discard", "merge", "prune")
+"""Of the orders that a running backup writes for its image."""
+
+_RESTORING = rows.search(
+    "operations",
+    "SELECT vm FROM operations WHERE kind = 'backup-restore' AND arguments LIKE ? LIMIT 1",
+)
+_BACKING_UP = rows.search("vm_backups", "SELECT vm FROM vm_backups WHERE image = ? LIMIT 1")
+
+
+def saved_vm(image: Image) -> int:
+    return min(image.vms, default=-1)
+
+
+def is_dummy(image: Image) -> bool:
+    """Whether a dummy host made it, so that it has no files."""
+    return image.source == DUMMY_SOURCE
+
+
+def repository(call: Call, image: Image) -> Repository:
+    """Each VM has its own. In OpenNebula, the VMs of a backup job share a restic repository."""
+    datastore = call.view(Datastore, image.datastore_id)
+    job = types.Integer().read(image.template.get("BACKUP_JOB_ID"), None)
+    is_shared = datastore.ds_mad == "restic" and job is not None
+    return repositories.repository(datastore, f"job_{job}" if is_shared else str(saved_vm(image)))
+
+
+def worker(call: Call, image: Image) -> Target:
+    """Return the host that merges, deletes and describes a backup."""
+    if is_dummy(image):
+        return space.DUMMY_STORAGE
+    return datastores.required_target(call, call.view(Datastore, image.datastore_id))
+
+
+def chain(image: Image, last: int = -1) -> list[Link]:
+    """List the complete backups of an image, up to the increment ``last`` unless that is -1."""
+    links = [Link(id=each.id, source=each.source) for each in image.increments]
+    if not links and image.source:
+        links = [Link(id=0, source=image.source)]
+    return [each for each in links if last < 0 or each["id"] <= last]
+
+
+def load_readable(call: Call, oid: int, increment: int) -> Image:
+    """Load a backup that the caller may restore now, or raise ``Failure``."""
+    image = call.load_authorized(Image, oid, Right.USE)
+    if not image.is_backup:
+        raise action_error("Image has to be of type BACKUP")
+    if not image.source or image.state not in (State.READY, State.LOCKED):
+        raise action_error(f"Cannot restore a backup in state {image.state_name}")
+    if (order := orders.load(call.reader, Image.KIND.root, oid)) and order.purpose == MERGE:
+        raise action_error(f"The increments of backup {oid} are being merged. Try again later")
+    if image.format == "rbd":
+        raise action_error("Restoring a backup in the format rbd is not supported yet")
+    if increment not in (-1, *(ids := [each["id"] for each in chain(image)])):
+        raise action_error(f"Wrong increment. Backup {oid} has {ids[0]} to {ids[-1]}")
+    return image
+
+
+def reader(call: Call, image: Image) -> str:
+    """Name what is being restored from a backup; empty if nothing is."""
+    if image.clones:
+        return f"image {min(image.clones)}"
+    found = call.reader.rows(*_RESTORING(f'%"image_id":{image.oid},%'))
+    return f"VM {found[0][0]}" if found else ""
+
+
+def check_unused(call: Call, image: Image) -> None:
+    """Refuse to delete a backup that is being written or read."""
+    for (vm,) in call.reader.rows(*_BACKING_UP(image.oid)):
+        raise action_error(
+            "Cannot delete image. Active backup on the associated VM. Wait for it, or run:"
+            f" onevm backup-cancel {vm}"
+        )
+    if restored := reader(call, image):
+        raise action_error(f"Cannot delete image. It is being restored to {restored}.")
+
+
+def deletion(call: Call, image: Image, links: list[Link]) -> Delete:
+    sources = [each["source"] for each in links]
+    return Delete(action="delete-backups", repository=repository(call, image), sources=sources)

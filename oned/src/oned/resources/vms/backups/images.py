@@ -1,0 +1,151 @@
+"""Reserves the image of a backup, or room for an increment, and gives it back."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import UTC, datetime
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import DELETED, Draft
+from oned.model.calls.failures import action_error
+from oned.model.common import usage
+from oned.model.pools import objects
+from oned.model.pools.reference_sets import REFERENCES
+from oned.model.tables.orders import DUMMY
+from oned.resources import datastores
+from oned.resources.backup_settings import INCREMENTS_MAX
+from oned.resources.datastores import Datastore
+from oned.resources.images import Image, State, Type, backups, files
+from oned.resources.vms.backups import settings
+from oned.resources.vms.backups.rows import BACKUPS, Backup
+from oned.resources.vms.model import Vm
+
+BACKUPS_MAX = 4096
+"""Of one VM. Their ids are part of its row."""
+
+_MONTHS = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split()  # noqa: SIM905
+
+
+def datastore_of(call: Call, vm: Vm, oid: int) -> Datastore:
+    """Load the datastore for a backup. For increments, -1 is that of the last one."""
+    if oid == -1 and vm.backups.is_incremental:
+        chain = Image.load(call.reader, vm.backups.chain)
+        oid = chain.datastore_id if chain else int(vm.backups.config.get("LAST_DATASTORE_ID", -1))
+    datastore = call.load(Datastore, oid)
+    if not datastore.is_backup:
+        raise action_error("Datastore needs to be of type BACKUP")
+    return datastore
+
+
+def reserve(draft: Draft, vm: Vm, backup: Backup) -> Backup:
+    """Lock the image, and charge its owner for the disks' full size.
+
+    Raises:
+        Failure: the datastore or a quota has no room. The draft is unchanged then.
+    """
+    call, disks = draft.call, settings.selected(vm)
+    datastore = draft.edit(Datastore, backup.datastore)
+    ids, size_mb = {int(it["DISK_ID"]) for it in disks}, sum(int(it["SIZE"]) for it in disks)
+    _check(call, vm, datastore, size_mb)
+    tracks = vm.backups.is_incremental and not settings.obstacle(vm, call)
+    if tracks and not backup.reset and (image := _chain(draft, vm, datastore, ids)):
+        resize(draft, image, size_mb, check=True)
+    else:
+        image = _create(draft, vm, datastore, size_mb)
+        image.backup_disk_ids = ids
+        if any("IMAGE_ID" in it and it not in disks for it in settings.eligible(vm)):
+            image.template.set("BACKUP_SELECTED_DISKS", "YES")
+        vm.backups = vm.backups.without_chain()
+        if tracks:
+            vm.backups = vm.backups.configured(INCREMENTAL_BACKUP_ID=image.oid)
+    image.state = State.LOCKED
+    if tracks:
+        vm.backups = vm.backups.configured(LAST_DATASTORE_ID=datastore.oid)
+    label = f"{call.fresh[:10]}{draft.new_id(BACKUPS.name):06x}"
+    host = vm.current_history.hid
+    return backup._replace(image=image.oid, host=host, label=label, reserved_mb=size_mb)
+
+
+def release(draft: Draft, backup: Backup) -> None:
+    """Give back what ``reserve`` has taken, for a backup of which nothing is stored."""
+    image = draft.edit(Image, backup.image)
+    resize(draft, image, -backup.reserved_mb)
+    unlock(draft, image)
+
+
+def unlock(draft: Draft, image: Image) -> None:
+    """Make an image ready, or delete it if it has no backup."""
+    if image.source:
+        image.state = State.READY
+    else:
+        files.drop(draft, image)
+
+
+def resize(draft: Draft, image: Image, growth_mb: int, *, check: bool = False) -> None:
+    growth = {("DATASTORE", str(image.datastore_id), "SIZE"): growth_mb}
+    usage.charge(draft, image.uid, image.gid, growth, check=check)
+    image.size += growth_mb
+
+
+def _check(call: Call, vm: Vm, datastore: Datastore, size_mb: int) -> None:
+    is_dummy = vm.current_history.vm_mad == DUMMY
+    if not size_mb and not is_dummy:
+        raise action_error(f"VM {vm.oid} has no disk to back up. See its {settings.NAME}")
+    if datastore.is_dummy and not is_dummy:
+        raise action_error(f"Datastore {datastore.oid} is a dummy, and would store nothing")
+    is_known = datastore.total_mb and datastores.space.is_checked(call, datastore)
+    if is_known and size_mb > datastore.available_mb:
+        raise action_error("Not enough free space on target datastore")
+    if len(vm.backups.images) >= BACKUPS_MAX:
+        raise action_error(f"A VM has {BACKUPS_MAX} backups at most. Delete some first")
+
+
+def _chain(draft: Draft, vm: Vm, datastore: Datastore, disk_ids: set[int]) -> Image | None:
+    """Return the image that can take the VM's next increment, if there is one."""
+    if not vm.backups.checkpoint or vm.backups.chain not in vm.backups.images:
+        return None
+    image = draft.edit(Image, vm.backups.chain)
+    fits = (
+        (image.state, image.datastore_id, image.uid) == (State.READY, datastore.oid, vm.uid)
+        and image.backup_disk_ids == disk_ids
+        and 0 < len(image.increments) < INCREMENTS_MAX
+        and backups.is_dummy(image) == (vm.current_history.vm_mad == DUMMY)
+    )
+    return image if fits else None
+
+
+def _create(draft: Draft, vm: Vm, datastore: Datastore, size_mb: int) -> Image:
+    call, now = draft.call, datetime.fromtimestamp(draft.call.now, UTC)
+    image = Image(
+        name=f"{vm.oid} {now:%d}-{_MONTHS[now.month - 1]} {now:%H.%M.%S}",
+        uid=vm.uid,
+        gid=vm.gid,
+        uname=vm.uname,
+        gname=vm.gname,
+        type=Type.BACKUP,
+        persistent=True,
+        regtime=call.now,
+        modtime=call.now,
+        format="raw",  # as in OpenNebula, although the files are qcow2
+        size=size_mb,
+        datastore_id=datastore.oid,
+        datastore=datastore.name,
+    )
+    usage.charge(draft, vm.uid, vm.gid, image.usage())
+    draft.insert(image)
+    if objects.named(call.reader, Image.KIND, image.name, vm.uid) is not None:
+        image.name += f" {image.oid}-{call.fresh[:6]}"
+    image.vms.add(vm.oid)
+    datastore.images.add(image.oid)
+    return image
+
+
+@DELETED.of(Image)
+def _forget(draft: Draft, image: Image) -> None:
+    for oid in image.vms if image.is_backup else ():
+        draft.delete(REFERENCES, "IMAGE/VMS", image.oid, oid)
+        if objects.exists(draft.call.reader, Vm.KIND, oid):
+            vm = draft.edit(Vm, oid)
+            vm.backups = replace(vm.backups, images=vm.backups.images - {image.oid})
+            if vm.backups.chain == image.oid:
+                vm.backups = vm.backups.without_chain()

@@ -1,0 +1,130 @@
+"""A VM's BACKUP_CONFIG, and the disks that its backups have."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from oned.model.calls.call import Call
+from oned.model.calls.failures import Failure, action_error, internal_error
+from oned.model.common import checks
+from oned.model.tables.levels import Level
+from oned.model.tables.orders import DUMMY
+from oned.resources.backup_settings import FIELDS
+from oned.resources.vms import attributes, disks, volumes
+from oned.resources.vms.model import Vm
+from oned.resources.vms.origin import Origin
+from oned.template import Template, Vector
+
+NAME = "BACKUP_CONFIG"
+_DEFAULTS = {
+    "MODE": "FULL",
+    "INCREMENT_MODE": "CBT",
+    "FS_FREEZE": "NONE",
+    "BACKUP_VOLATILE": "NO",
+    "INTERACTIVE": "NO",
+    "KEEP_LAST": "",
+    "DISK_IDS": "",
+}
+
+
+def take(call: Call, vm: Vm, origin: Origin) -> None:
+    """Move a new VM's BACKUP_CONFIG out of its user template."""
+    given = vm.template.vector(NAME)
+    if given is None or not call.has(Level.OPERATIONS):
+        return
+    try:
+        checks.validate(attributes.VM, Template.stored(vm.template.attributes(NAME)))
+    except Failure:
+        return  # It is from a template of release 0.2: ``leniency`` has warned of it.
+    vm.template.remove(NAME)
+    try:
+        apply(vm, given, appends=False)
+    except Failure as failure:
+        if given != origin.template.vector(NAME):
+            raise
+        origin.warnings.append(f"{NAME}/DISK_IDS of the template is ignored: {failure.text}")
+        apply(vm, checks.given(given, without=["DISK_IDS"]), appends=False)
+    origin.warnings.extend(fall_back(vm))
+
+
+def update(call: Call, vm: Vm, given: Mapping[str, str], *, appends: bool) -> None:
+    """Change it for ``updateconf``."""
+    apply(vm, given, appends=appends)
+    if vm.backups.is_incremental and (reason := obstacle(vm, call)):
+        raise internal_error(f"VM cannot use backup increment mode, {reason}")
+
+
+def check_update(vm: Vm, old: Template) -> None:
+    """Refuse new settings in USER_TEMPLATE, where they would have no effect."""
+    current = _DEFAULTS | vm.backups.config
+    for vector in vm.template.vectors(NAME):
+        items = {key: FIELDS[key].canonical(it) for key, it in vector.items() if key in FIELDS}
+        differs = any(it not in ("", current[key]) for key, it in items.items())
+        if differs and vector not in old.vectors(NAME):
+            raise action_error(f"An update cannot change {NAME}: use onevm updateconf --append")
+
+
+def apply(vm: Vm, given: Mapping[str, str], *, appends: bool) -> None:
+    """Set validated items. The server's own stay as they are: clients send them back."""
+    old = vm.backups
+    items = {name: FIELDS[name].canonical(given[name]) for name in FIELDS if name in given}
+    if appends:
+        items = {name: value for name, value in items.items() if value or name == "DISK_IDS"}
+    else:
+        items = _DEFAULTS | {name: value for name, value in items.items() if value}
+    unset = {"INCREMENTAL_BACKUP_ID": -1, "LAST_INCREMENT_ID": -1}
+    vm.backups = new = old.configured(**(unset | old.config | items))
+    if new.disk_ids != old.disk_ids:
+        for missing in set(new.disk_ids) - {int(it["DISK_ID"]) for it in selected(vm)}:
+            raise internal_error(f"Invalid DISK_IDS, disk {missing} cannot be backed up")
+    if not new.is_incremental or (new.disk_ids, new.has_volatile) != (
+        old.disk_ids,
+        old.has_volatile,
+    ):
+        vm.backups = new.without_chain()
+
+
+def fall_back(vm: Vm) -> list[str]:
+    """Change to full backups if increments are impossible, as OpenNebula does, and say so."""
+    if vm.backups.is_incremental and (reason := obstacle(vm)):
+        vm.backups = vm.backups.without_chain().configured(MODE="FULL")
+        return [f"The backup mode is FULL: {reason}"]
+    return []
+
+
+def eligible(vm: Vm) -> list[Vector]:
+    """List the disks whose content is the guest's own."""
+    return [
+        disk
+        for disk in vm.spec.vectors("DISK")
+        if not disks.is_read_only(disk) and disk["TYPE"].lower() != "swap"
+    ]
+
+
+def selected(vm: Vm) -> list[Vector]:
+    config = vm.backups
+    return [
+        disk
+        for disk in eligible(vm)
+        if ("IMAGE_ID" in disk or config.has_volatile)
+        and (not config.disk_ids or int(disk["DISK_ID"]) in config.disk_ids)
+    ]
+
+
+def obstacle(vm: Vm, call: Call | None = None) -> str:
+    """Say why the changes of a VM's disks cannot be tracked; empty if they can.
+
+    Without a ``call``, an image that was still being imported for the VM counts as qcow2.
+    """
+    for disk in selected(vm):
+        image = volumes.image_of(call, disk) if call else None
+        is_raw = (image.format if image else disk.get("FORMAT")) == "raw"
+        if is_raw and not volumes.is_pooled(disk) and disk.get("TM_MAD") != DUMMY:
+            return f"disk {disk['DISK_ID']} is a raw file, and only qcow2 and Ceph track changes"
+    return ""
+
+
+def rewrite_disk(vm: Vm, disk_id: int) -> None:
+    """Make the next backup a full one, because a disk changes in a way that is not tracked."""
+    if vm.backups.chain >= 0 and any(int(it["DISK_ID"]) == disk_id for it in selected(vm)):
+        vm.backups = vm.backups.without_chain()

@@ -1,0 +1,213 @@
+"""The first part of a backup, which copies a VM's disks on their host."""
+
+from __future__ import annotations
+
+from base64 import b64encode
+from posixpath import dirname
+from typing import Literal
+
+from oned.agent.backups.protocol import Await, Capture, SourceDisk
+from oned.agent.protocol import Result, Work
+from oned.model.calls.failures import Failure
+from oned.model.vm_states import State
+from oned.resources.images import Image
+from oned.resources.vms import volumes, work
+from oned.resources.vms.backups import images, rows, settings, storing
+from oned.resources.vms.backups.rows import BACKUPS, Backup
+from oned.resources.vms.lifecycle import (
+    ABORT,
+    COMMIT,
+    Kind,
+    Next,
+    Operation,
+    Role,
+    Run,
+    create,
+    step,
+)
+from oned.resources.vms.lifecycle.declaration import Outcome
+
+COPY_SECONDS = 48 * 3600
+SHOWN_SECONDS = 300
+"""How long a VM stays in BACKUP while its copy is stored. Clients wait for that state to end."""
+INTERRUPTIONS_MAX = 3
+
+_STATE = {State.RUNNING: State.BACKUP, State.POWEROFF: State.BACKUP_POWEROFF}
+_HISTORY_ACTION = 50
+_DESTRUCTIVE = (
+    *("terminate", "disk-detach"),
+    *("disk-snapshot-revert", "snapshot-revert", "backup-restore"),
+)
+"""These would destroy what the backup is about to save, so they do not interrupt its copy."""
+
+
+class _Copy(Operation):
+    """The fields of ``Capture`` that are fixed when a backup begins."""
+
+    label: str = ""
+    parent: str = ""
+    increment: int = 0
+    tracks: bool = False
+    freeze: str = ""
+
+    def order(self, run: Run, action: Literal["capture", "discard-capture"]) -> Capture:
+        call, vm = run.call, run.vm
+        return Capture(
+            action=action,
+            machine=work.machine(call, vm),
+            disks=[
+                SourceDisk(disk=volumes.reference(call, disk), device=disk["TARGET"])
+                for disk in settings.selected(vm)
+            ],
+            staging=self.staging(run),
+            vm=vm.oid,
+            label=self.label,
+            parent=self.parent,
+            increment=self.increment,
+            tracks=self.tracks,
+            is_live=run.began_in is State.RUNNING,
+            freeze=self.freeze,
+            description=b64encode(vm.body().encode()).decode() if action == "capture" else "",
+        )
+
+    def staging(self, run: Run) -> str:
+        """It is beside the VM's directory, which may move or go before the copy is stored."""
+        directory = work.machine(run.call, run.vm)["directory"]
+        return f"{dirname(directory)}/.backup-{run.vm.oid}-{self.label}"
+
+
+class BackUp(_Copy):
+    """Copy the disks or their changes. Most other operations interrupt it, and it starts again."""
+
+    KIND = Kind("backup", begins_in=tuple(_STATE), ends_in=(State.POWEROFF,))
+
+    is_lost: bool = False
+    """The guest has stopped."""
+
+    def begin(self, run: Run) -> Next:
+        self._reserve(run, self._backup(run))
+        run.split_record(_HISTORY_ACTION)
+        return self.capture
+
+    @step(_STATE, seconds=COPY_SECONDS)
+    def capture(self, run: Run) -> Work:
+        """Copy the disks to a staging directory on the host. A running guest keeps running."""
+        return self.order(run, "capture")
+
+    @capture.result
+    def captured(self, run: Run, result: Result) -> Next:
+        backup = self._backup(run)
+        if result["outcome"] != "done":
+            self.is_lost = run.began_in is State.RUNNING and result.get("running") is False
+            if self.is_lost:
+                return self._postpone(run, "the guest has stopped")
+            return self.cancel(run, run.problem)
+        if "size_mb" in result:
+            host = run.placement(Role.HOME).target
+            storing.begin(run.draft, backup, host, self.staging(run), result["size_mb"])
+            return self.linger
+        run.log("W", "The changes since the last backup are not known, so this is a full one")
+        images.release(run.draft, backup)
+        try:
+            self._reserve(run, backup._replace(reset=1))
+        except Failure as failure:
+            run.problem = f"BACKUP: {failure.text}"
+            rows.end(run.draft, backup, failure.text)
+            return ABORT
+        return self.capture
+
+    @step(_STATE, seconds=SHOWN_SECONDS)
+    def linger(self, run: Run) -> Work:
+        """Wait up to five minutes for the copy to reach its datastore. It continues after that."""
+        machine, is_live = work.machine(run.call, run.vm), run.began_in is State.RUNNING
+        return Await(action="await-backup", machine=machine, is_live=is_live)
+
+    @linger.result
+    def lingered(self, run: Run, _result: Result) -> Next:
+        run.problem = ""
+        return COMMIT
+
+    def cancel(self, run: Run, error: str | None) -> Next:
+        """Give up the copy. ``error`` is as for ``rows.end``."""
+        images.release(run.draft, backup := self._backup(run))
+        rows.end(run.draft, backup, error)
+        return ABORT
+
+    def yields_to(self, run: Run, other: Operation) -> bool:
+        # The zone's own work, such as rescheduling, can wait.
+        return run.call.method.startswith("one.") and (
+            run.step != self.capture.name or other.KIND.name not in _DESTRUCTIVE
+        )
+
+    def give_way(self, run: Run, other: Operation) -> Next:
+        if run.step != self.capture.name:
+            return COMMIT
+        return self._postpone(run, f"{other.KIND.name} comes first")
+
+    def abort(self, run: Run) -> State:
+        if self.is_lost:
+            run.stamp("retime")
+        return State.POWEROFF if self.is_lost else run.began_in
+
+    def afterwards(self, outcome: Outcome) -> Operation:
+        if outcome is COMMIT:  # This ends the host's wait, and the guest was not watched meanwhile.
+            return create("inspect")
+        return DiscardCopy(self.label, self.parent, freeze=self.freeze)
+
+    def recover(self, run: Run, *, success: bool) -> Next:
+        """A verdict cannot replace the copy: `--success` repeats it."""
+        if run.step != self.capture.name:
+            return COMMIT
+        return self.capture if success else self.cancel(run, "An administrator has aborted it")
+
+    def abandon(self, run: Run) -> None:
+        if run.step == self.capture.name:
+            self.cancel(run, "The VM has left its host")
+
+    def _reserve(self, run: Run, backup: Backup) -> None:
+        backup = images.reserve(run.draft, run.vm, backup)
+        rows.put(run.draft, backup)
+        config, chain = run.vm.backups, run.draft.edit(Image, backup.image).increments
+        self.label, self.tracks = backup.label, config.chain == backup.image
+        self.parent, self.increment = (config.checkpoint, chain[-1].id + 1) if chain else ("", 0)
+        self.freeze = config.config.get("FS_FREEZE", "NONE")
+
+    def _postpone(self, run: Run, reason: str) -> Next:
+        backup = self._backup(run)
+        if backup.interruptions >= INTERRUPTIONS_MAX:
+            run.error(error := f"BACKUP: Interrupted {INTERRUPTIONS_MAX + 1} times; now {reason}")
+            return self.cancel(run, error)
+        run.problem = ""
+        run.log("W", f"The backup will start again: {reason}")
+        images.release(run.draft, backup)
+        rows.put(run.draft, backup.waiting()._replace(interruptions=backup.interruptions + 1))
+        return ABORT
+
+    def _backup(self, run: Run) -> Backup:
+        found = run.draft.get(BACKUPS, run.vm.oid)
+        assert found is not None
+        return found
+
+
+class DiscardCopy(_Copy):
+    """Clean up after a backup whose copy has failed, or was cancelled or interrupted."""
+
+    KIND = Kind("backup-discard", begins_in=tuple(_STATE), is_hidden=True, checks_quota=False)
+
+    def begin(self, _run: Run) -> Next:
+        return self.discard
+
+    @step(None)
+    def discard(self, run: Run) -> Work:
+        """End the copy and the freeze, and delete the staging directory."""
+        return self.order(run, "discard-capture")
+
+    @discard.result
+    def discarded(self, run: Run, _result: Result) -> Next:
+        if run.problem:  # The next backup cleans up too.
+            run.log("W", run.problem)
+            run.problem = ""
+        return COMMIT
+
+    def commit(self, run: Run) -> State:
+        return run.state

@@ -1,0 +1,110 @@
+"""``one.vm.restore``."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from oned.agent.backups.protocol import RestoreDisks
+from oned.agent.protocol import Result, Work
+from oned.model.calls.call import Call
+from oned.model.calls.failures import action_error
+from oned.model.calls.registry import Registry, integer
+from oned.model.tables.levels import Level
+from oned.model.tables.orders import DUMMY
+from oned.model.vm_states import State
+from oned.resources.images import Image, backups
+from oned.resources.vms import volumes, work
+from oned.resources.vms.backups import settings
+from oned.resources.vms.hotplug import devices
+from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step
+from oned.resources.vms.operations.backup import COPY_SECONDS
+from oned.resources.vms.snapshots import checks, methods
+from oned.template import Vector
+
+_HISTORY_ACTION = 60
+
+
+class RestoreBackup(Operation):
+    """Give the disks the content of a backup. They keep their size and their snapshots."""
+
+    KIND = Kind("backup-restore", begins_in=(State.POWEROFF,))
+
+    image_id: int
+    increment_id: int
+    disk_ids: list[int]
+    """Empty for all that the backup has, until the operation begins."""
+
+    def begin(self, run: Run) -> Next:
+        vm, image = run.vm, backups.load_readable(run.call, self.image_id, self.increment_id)
+        if backups.is_dummy(image) and vm.current_history.vm_mad != DUMMY:
+            raise action_error(f"Backup {image.oid} is from a dummy host, and has no data")
+        self.increment_id = backups.chain(image, self.increment_id)[-1]["id"]
+        # Older releases of OpenNebula did not record the disks.
+        saved = image.backup_disk_ids or {int(it["DISK_ID"]) for it in settings.selected(vm)}
+        self.disk_ids = self.disk_ids or sorted(saved)
+        writable = {int(disk["DISK_ID"]) for disk in settings.eligible(vm)}
+        for number in self.disk_ids:
+            if devices.find(vm, "DISK", number) is None:
+                raise action_error(
+                    f"VM disk does not exist: {number}. Restore the others one by one"
+                )
+            if number not in saved & writable:
+                raise action_error(f"Cannot restore disk {number}, it is not part of the backup")
+        for disk in self._disks(run):
+            checks.image_rights(run, disk)
+        checks.no_system_snapshots(vm, "restore a backup")
+        run.split_record(_HISTORY_ACTION)
+        vm.backups = vm.backups.without_chain()
+        return self.restore
+
+    @step(State.RESTORE, seconds=COPY_SECONDS)
+    def restore(self, run: Run) -> Work:
+        """Fetch the backup, and replace the disks once all of them are complete."""
+        return self._order(run, "restore-disks")
+
+    @restore.result
+    def restored(self, _run: Run, result: Result) -> Next:
+        return COMMIT if result["outcome"] == "done" else self.settle
+
+    @step(None, seconds=COPY_SECONDS)
+    def settle(self, run: Run) -> Work:
+        """After an error or `recover --failure`: delete the copies, and roll RBD disks back."""
+        return self._order(run, "settle-restore")
+
+    @settle.result
+    def settled(self, _run: Run, result: Result) -> Next:
+        return ABORT if result["outcome"] in ("done", "failed") else self.settle
+
+    def recover(self, run: Run, *, success: bool) -> Next:
+        """A verdict cannot replace the work: `--success` repeats the step."""
+        return self.retry(run) if success else self.settle
+
+    def _disks(self, run: Run) -> list[Vector]:
+        return [it for it in run.vm.spec.vectors("DISK") if int(it["DISK_ID"]) in self.disk_ids]
+
+    def _order(self, run: Run, action: Literal["restore-disks", "settle-restore"]) -> Work:
+        call, image = run.call, run.call.view(Image, self.image_id)
+        return RestoreDisks(
+            action=action,
+            machine=work.machine(call, run.vm),
+            disks=[volumes.reference(call, disk) for disk in self._disks(run)],
+            repository=backups.repository(call, image),
+            chain=backups.chain(image, self.increment_id),
+        )
+
+
+def register(registry: Registry) -> None:
+    """Declare the method."""
+    with registry.since(Level.OPERATIONS):
+        registry.write(
+            "one.vm.restore",
+            _restore,
+            *map(integer, ("id", "image_id", "increment_id", "disk_id")),
+            rights=("ADMIN VM",),
+            summary="Restore a VM that is off; also needs USE IMAGE. -1 is the last, or all disks",
+        )
+
+
+def _restore(call: Call, oid: int, image_id: int, increment_id: int, disk_id: int) -> int:
+    operation = RestoreBackup(image_id, increment_id, [] if disk_id == -1 else [disk_id])
+    return methods.start(call, oid, "restore", operation, "It must be in poweroff to restore")

@@ -1,0 +1,206 @@
+"""Real guests are backed up with rsync and restic, and restored, while leaders die."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import time
+from base64 import b64encode
+from pathlib import Path
+
+import pytest
+
+from lab.cloudlab import gates
+from lab.cloudlab.cloud import DATASTORES, Cloud, settle, vm_template
+from lab.cloudlab.gates import Moment
+from lab.cloudlab.guest import Guest
+from lab.cloudlab.servers import Fault, Servers
+from lab.hostlab import guests
+from oned.model.vm_states import State
+from tests.cloud.backup_cloud import INCREMENTAL, Vault, qemu
+
+pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(550)]
+
+START_SCRIPT = rb"""#!/bin/sh
+printf '#!/bin/sh\necho "$1" >>/run/freezes' >/www/hook
+cat >/www/cgi-bin/note <<'END'
+#!/bin/sh
+if [ -n "$QUERY_STRING" ]; then
+    echo "$QUERY_STRING" >/data/note
+    head -c 2000000 /dev/urandom >/data/noise
+    sync
+fi
+printf 'Content-Type: application/json\r\n\r\n'
+printf '{"note": "%s", "sum": "%s"}' "$(cat /data/note)" "$(md5sum </data/noise)"
+END
+chmod +x /www/hook /www/cgi-bin/note
+qemu-ga --path /dev/vport* --statedir /run &
+"""
+
+
+def note(guest: Guest, text: str = "") -> dict[str, str]:
+    """Read a file in the guest, after writing it if there is a text."""
+    found: dict[str, str] = {}
+    address = guest.cloud.address(guest.vm)
+    settle(lambda: found.update(guests.page(address, f"/cgi-bin/note?{text}") or {}) or not found)
+    return found
+
+
+def tiny_qcow2(tmp_path: Path) -> Path:
+    qemu("img", "convert", "-O", "qcow2", guests.tiny(), file := tmp_path / "tiny.qcow2")
+    qemu("img", "resize", file, "16M")
+    qemu("io", "-c", "write -P 7 4M 4M", file)
+    return file
+
+
+@pytest.mark.parametrize("driver", ["rsync", "restic"])
+def test_a_file_comes_back_from_an_increment_during_which_the_leader_died(
+    cloud: Cloud, zone: Servers, driver: str
+) -> None:
+    vault, image = Vault(cloud, driver), cloud.import_image("linux", guests.linux())
+    script = f'START_SCRIPT_BASE64 = "{b64encode(START_SCRIPT).decode()}"'
+    template = vm_template(image, guests.LINUX_MEMORY_MB)
+    template = template.replace("CONTEXT = [", f"CONTEXT = [{script}, ")
+    extra = "FEATURES = [GUEST_AGENT = YES] BACKUP_CONFIG = [MODE = INCREMENT, FS_FREEZE = AGENT]"
+    guest = Guest.boot(cloud, zone, template + extra)
+    note(guest, "first")
+    (backup,) = vault.back_up(guest)
+
+    second = note(guest, "second")
+    with guest.leader_killed("capture", Moment.AFTER):
+        guest.call("backup", -1, False)
+
+    third, since = note(guest, "third"), time.time()
+    vault.limit(200)
+    leader, _ = zone.leader()
+    cloud.client = zone.client(avoiding=leader)
+    guest.call("backup", -1, False)
+    settle(lambda: not gates.journal_entry(cloud.lab, f"image-{backup}", "store-backup", since))
+    assert vault.chains(guest) == {backup: [0, 1]}
+    zone.inject(Fault.KILL, leader)
+    guest.wait()
+    zone.heal()
+    vault.limit(1 << 20)
+    assert vault.chains(guest) == {backup: [0, 1, 2]}
+    full, *changes = vault.increments(backup, "SIZE")
+    assert max(changes) <= 5 < full
+    assert "crash-consistent" not in guest.call("log")
+
+    note(guest, "fourth")
+    guest.act("poweroff-hard", State.POWEROFF)
+    with guest.leader_killed("restore-disks", Moment.AFTER):
+        guest.call("restore", backup, -1, -1)
+    guest.act("resume", State.RUNNING)
+    assert note(guest) == third
+
+    guest.act("terminate-hard", State.DONE)
+    made, _ = vault.restore_as_new(backup, cloud.find("datastore", "lab"), "INCREMENT_ID=1")
+    copy = Guest(cloud, zone, cloud.call("template.instantiate", made, "", False, "", False))
+    copy.wait()
+    assert cloud.address(copy.vm) == cloud.address(guest.vm)
+    assert note(copy) == second
+    vault.clear()
+
+
+@pytest.mark.parametrize("driver", ["rsync", "restic"])
+def test_increments_of_a_thin_clone_are_merged_and_restored(
+    cloud: Cloud, zone: Servers, driver: str, tmp_path: Path
+) -> None:
+    vault, system = Vault(cloud, driver), cloud.system_datastore("vms", "shared")
+    if (store := cloud.find("datastore", "nas")) is None:
+        store = cloud.ensure("datastore", "nas", "DS_MAD=fs TM_MAD=shared SAFE_DIRS=/shared", -1)
+        cloud.lab.share_datastore(store)
+    settings = f"PATH={cloud.lab.share(tiny_qcow2(tmp_path))} DEV_PREFIX=vd"
+    image = cloud.ensure("image", "thin", settings, store)
+    settle(lambda: cloud.info("image", image).findtext("STATE") == "4")
+    config = "BACKUP_CONFIG = [MODE = INCREMENT, KEEP_LAST = 2, FS_FREEZE = SUSPEND]"
+    guest = Guest.boot(cloud, zone, vm_template(image) + config, system)
+    (backup,) = vault.back_up(guest)
+    guest.change("migrate", cloud.host_id(cloud.lab.hosts[0]), True, False, -1, 0)
+    assert vault.back_up(guest) == {backup: [0, 1]}, "the bitmap moves with the guest"
+    guest.act("poweroff-hard", State.POWEROFF)
+    host, disk = cloud.lab.hosts[0], f"{DATASTORES}/{system}/{guest.vm}/disk.0"
+
+    def flat(name: str) -> bytes:
+        host.run("qemu-img", "convert", "-O", "raw", disk, f"/shared/{driver}-{name}")
+        return (cloud.lab.shared / f"{driver}-{name}").read_bytes()
+
+    # Zeros must hide the data of earlier increments, and of the clone's base.
+    host.run("qemu-io", "-c", "write -z 5M 1M", "-c", "write -P 9 10M 70k", disk)
+    assert vault.back_up(guest) == {backup: [1, 2]}
+    wanted = flat("wanted")
+    host.run("qemu-io", "-c", "write -P 3 5M 2M", disk)
+    assert vault.back_up(guest) == {backup: [2, 3]}
+    assert vault.increments(backup, "SIZE")[1] <= 3
+    latest = flat("latest")
+    if driver == "rsync":
+        assert len(list(vault.directory(guest).iterdir())) == 2
+        # OpenNebula's increments name a backing file that is gone.
+        (file,) = vault.directory(guest).glob("*/disk.0.3")
+        qemu("img", "rebase", "-u", "-F", "raw", "-b", "nbd+unix:///vda?socket=/gone", file)
+    for increment, content in ((2, wanted), (-1, latest)):
+        guest.change("restore", backup, increment, -1)
+        assert flat("restored") == content
+    guest.act("terminate", State.DONE)
+    cloud.call("image.delete", image)
+    vault.clear()
+
+
+def test_a_broken_chain_leads_to_a_full_backup(cloud: Cloud, zone: Servers, tmp_path: Path) -> None:
+    vault, image = Vault(cloud, "rsync"), cloud.import_image("tiny", tiny_qcow2(tmp_path))
+    guest = Guest.boot(cloud, zone, vm_template(image) + INCREMENTAL)
+
+    def lengths() -> list[int]:
+        return list(map(len, vault.back_up(guest).values()))
+
+    assert (lengths(), lengths()) == ([1], [2])
+    guest.change("snapshotcreate", "")
+    guest.change("disksnapshotcreate", 0, "live")
+    assert lengths() == [3]
+    guest.change("snapshotrevert", 0)
+    guest.change("snapshotdelete", 0)
+    assert lengths() == [3, 1]
+    guest.change("migrate", cloud.host_id(cloud.lab.hosts[0]), True, False, -1, 0)
+    assert lengths() == [3, 1, 1], "the disk was copied without its bitmap"
+    guest.act("poweroff-hard", State.POWEROFF)
+    guest.act("resume", State.RUNNING)
+    assert lengths() == [3, 1, 2]
+    host = cloud.lab.hosts[0]
+    pid = host.path(f"/run/libvirt/qemu/one-{guest.vm}.pid").read_text()
+    host.run("kill", "-9", pid.strip())
+    guest.state = State.POWEROFF
+    guest.wait()
+    assert lengths() == [3, 1, 2, 1], "the crash has invalidated the bitmap"
+    shutil.rmtree(max(vault.directory(guest).iterdir(), key=os.path.getmtime))
+    guest.call("backup", vault.oid, False)
+    settle(lambda: len(vault.chains(guest)) < 5 and "the repository has lost the last chain")
+    guest.wait()
+    vault.clear()
+
+
+def test_other_operations_do_not_wait(cloud: Cloud, zone: Servers, tmp_path: Path) -> None:
+    vault, image = Vault(cloud, "rsync"), cloud.import_image("tiny", tiny_qcow2(tmp_path))
+    guest = Guest.boot(cloud, zone, vm_template(image) + "BACKUP_CONFIG = [FS_FREEZE = SUSPEND]")
+    _, term = zone.leader()
+    with gates.hold(cloud.lab, term, f"vm-{guest.vm}", "capture", Moment.AFTER) as gate:
+        guest.call("backup", vault.oid, False)
+        settle(lambda: not gate.is_reached())
+        guest.begin("poweroff", State.POWEROFF)
+    settle(lambda: not vault.chains(guest) and "the backup starts again")
+    guest.wait()
+
+    def upload_slowly() -> None:
+        since = time.time()
+        guest.call("backup", vault.oid, False)
+        settle(lambda: not gates.journal_entry(cloud.lab, "image", "store-backup", since))
+
+    vault.limit(10)
+    upload_slowly()
+    guest.change("backupcancel")
+    settle(lambda: len(list(vault.directory(guest).iterdir())) > 1 and "a part is left")
+    vault.limit(300)
+    upload_slowly()
+    guest.act("terminate", State.DONE)
+    assert len(vault.chains(guest)) == 1
+    settle(lambda: len(vault.chains(guest)) == 1 and "the upload continues")
+    vault.clear()
