@@ -75,7 +75,7 @@ def measure(directory: Path, name: str) -> tuple[float, float, float]:
     location = directory / f"zone-from-{name}"
     (location / "etc").mkdir(parents=True)
     (location / "etc" / "oned.conf").touch()
-    command = [Path(sys.executable).with_name("onedb"), "import", name, "--one-key", "one_key"]
+    command = [str(Path(sys.executable).with_name("onedb")), "import", name, "--one-key", "one_key"]
     environment = {**os.environ, "ONE_LOCATION": str(location), "HOME": str(location)}
     began, before, kilobytes = time.monotonic(), os.times(), 0
     with subprocess.Popen(command, cwd=directory, env=environment) as process:

@@ -48,8 +48,9 @@ class Objects:
         self.add("VDC", "default", GROUPS={1}, CLUSTERS=everything, TEMPLATE={})
         self.last_ids |= dict.fromkeys(_FIRST_100, 99)
 
-    def add(self, root: str, name: str, *, owner: int = 0, mode: int = 0o600, **items: Any) -> int:
-        """Add an object of any kind with these elements, and return its ID."""
+    def add(self, /, *named: str, **items: Any) -> int:
+        """Add an object by its root and name, with elements, ``owner`` and ``mode``; its ID."""
+        (root, name), owner, mode = named, items.pop("owner", 0), items.pop("mode", 0o600)
         oid = self.last_ids[root] = self.last_ids[root] + 1
         body: Items = {"ID": oid, "NAME": name} if name else {"ID": oid}
         if root not in _UNOWNED:

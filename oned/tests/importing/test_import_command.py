@@ -44,6 +44,11 @@ def test_an_import_makes_the_database_and_installs_the_key(run, cloud, tmp_path,
     assert not any((tmp_path / "scratch").iterdir())
 
 
+def test_without_the_old_key_the_zone_gets_a_new_one(run, tmp_path):
+    assert exit_code(onedb, "onedb", ["import", "old.db", "--scratch", "scratch"]) == 0
+    assert len((tmp_path / "new/var/.one/one_key").read_text().strip()) == 64
+
+
 def test_a_dry_run_changes_nothing_and_its_digest_approves_one_result(run, cloud, tmp_path, capsys):
     before = files(tmp_path)
     assert run("import old.db --dry-run --json") == 0

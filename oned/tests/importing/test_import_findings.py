@@ -163,13 +163,13 @@ def test_the_old_settings_are_compared_with_the_new(imported, cloud, tmp_path):
         'VM_ENCRYPTED_ATTR = "CONTEXT/TOKEN2"\nSCRIPTS_REMOTE_DIR = /var/tmp/one\n'
     )
     report = imported(cloud, old_config=old, config=parse_config("DEFAULT_UMASK = 113")).report
-    assert [(each.name, each.action) for each in report.findings] == [
-        ("MAC_PREFIX", 'To keep it, set: MAC_PREFIX="06:00"'),
-        ("VM_RESTRICTED_ATTR", 'To keep it, set: VM_RESTRICTED_ATTR="COST_CENTER"'),
-        ("VM_ENCRYPTED_ATTR", 'To keep it, set: VM_ENCRYPTED_ATTR="CONTEXT/TOKEN2"'),
-        ("", "Check those that you changed."),
+    assert [(each.name, each.problem) for each in report.findings] == [
+        ("MAC_PREFIX", "It differs in the new oned.conf."),
+        ("VM_RESTRICTED_ATTR", "Users could set: COST_CENTER."),
+        ("VM_ENCRYPTED_ATTR", "These would not be decrypted: CONTEXT/TOKEN2."),
+        ("", "These settings have no effect here: SCRIPTS_REMOTE_DIR."),
     ]
-    assert "SCRIPTS_REMOTE_DIR" in report.findings[-1].problem
+    assert report.findings[0].action == 'To keep it, set: MAC_PREFIX="06:00"'
     assert "hunter2" not in report.to_json()
 
 

@@ -38,7 +38,7 @@ def parse(text: str, root: str) -> Element:
         element = etree.fromstring(text.encode(), _PARSER)
     except etree.XMLSyntaxError as error:  # Its message may quote the text.
         raise ValueError(f"it is no well-formed XML at line {error.lineno}") from None
-    if element.tag != root or element.getroottree().docinfo.internalDTD is not None:  # type: ignore[union-attr]
+    if element.tag != root or element.getroottree().docinfo.internalDTD is not None:
         raise ValueError(f"it is no plain {root} element")
     return element
 
@@ -58,12 +58,12 @@ def template(element: Element | None, only: tuple[str, ...] = ()) -> Template:
 
 
 def children(element: Element) -> dict[str, Element]:
-    return {child.tag: child for child in element}  # type: ignore[misc]
+    return {child.tag: child for child in element}
 
 
 def fields(element: Element | None) -> dict[str, str]:
     """Return the texts of an element's children, by name."""
-    return {} if element is None else {it.tag: it.text or "" for it in element}  # type: ignore[misc]
+    return {} if element is None else {it.tag: it.text or "" for it in element}
 
 
 def set_text(element: Element, tag: str, text: str) -> None:

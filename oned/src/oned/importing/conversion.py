@@ -148,6 +148,10 @@ def _report(space: Workspace, request: Request, source: str, version: str) -> Re
     digest = hashlib.sha256(space.staging.digest())
     digest.update(json.dumps([findings, request.keeps_unsupported]).encode())
     return Report(
-        *(Status.READY if is_ready else Status.REFUSED, digest.hexdigest()[:_DIGEST_DIGITS]),
-        *(source, version, dict(sorted(space.counts.items())), findings),
+        status=Status.READY if is_ready else Status.REFUSED,
+        digest=digest.hexdigest()[:_DIGEST_DIGITS],
+        source=source,
+        version=version,
+        objects=dict(sorted(space.counts.items())),
+        findings=findings,
     )

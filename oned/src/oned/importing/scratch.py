@@ -62,5 +62,5 @@ class NoRows(Scratch):
     def __init__(self, of: Scratch) -> None:
         self.cipher, self.observed = of.cipher, of.observed
 
-    def rows(self, _sql: str, _parameters: tuple[Value, ...] = ()) -> list[Row]:  # type: ignore[override]
+    def rows(self, _sql: str, _parameters: tuple[Value, ...] = ()) -> list[Row]:
         return []

@@ -16,7 +16,7 @@ from oned.errors import ConfigError, TemplateError
 from oned.importing.findings import Finding, Severity
 from oned.importing.staging import SourceError
 from oned.model.common import checks
-from oned.template import Attribute, Template
+from oned.template import Template
 
 _KIND = "SETTING"
 _OF_THE_SERVER = frozenset(
@@ -56,15 +56,19 @@ def compare(attributes: Template, old: Config, new: Config) -> Iterator[Finding]
     pairs = {name: (before, after) for name, before, after in _pairs(old, new)}
     for name, (before, after) in pairs.items():
         if before != after and name in attributes and name not in _OF_THE_SERVER:
-            yield _copy(attributes.attributes(name)[:1], "It differs in the new oned.conf.")
+            text = " ".join(Template.stored(attributes.attributes(name)[:1]).to_text().split())
+            problem, action = "It differs in the new oned.conf.", f"To keep it, set: {text}"
+            yield Finding(Severity.NOTE, _KIND, None, name, problem, action)
     for suffix, lists, effect in (
-        (RESTRICTED_SUFFIX, new.restricted_attributes, "Users could set these attributes."),
-        (ENCRYPTED_SUFFIX, new.encrypted_attributes, "These attributes would not be decrypted."),
+        (RESTRICTED_SUFFIX, new.restricted_attributes, "Users could set"),
+        (ENCRYPTED_SUFFIX, new.encrypted_attributes, "These would not be decrypted"),
     ):
         for name in (it for it in attributes.names() if it.endswith(suffix)):
             known = lists.get(name.removesuffix(suffix), ())
-            if lost := [it for it in attributes.attributes(name) if not _covers(known, it)]:
-                yield _copy(lost, effect)
+            if lost := [it for it in map(str, attributes.values(name)) if not _covers(known, it)]:
+                action = f"Copy all its lines: a {name} in oned.conf replaces the default list."
+                problem = f"{effect}: {', '.join(lost)}."
+                yield Finding(Severity.NOTE, _KIND, None, name, problem, action)
     yield from _of_the_zone(attributes)
     before, after = old.database, new.database
     if before.backend == after.backend == "mysql" and (
@@ -82,14 +86,8 @@ def compare(attributes: Template, old: Config, new: Config) -> Iterator[Finding]
         yield Finding(Severity.NOTE, _KIND, None, "", problem, "Check those that you changed.")
 
 
-def _covers(known: tuple[str, ...], attribute: Attribute) -> bool:
-    path = str(attribute.value).upper()
-    return path in known or f"{path.partition('/')[0]}/*" in known
-
-
-def _copy(found: list[Attribute], problem: str) -> Finding:
-    text = " ".join(Template.stored(found).to_text().split())
-    return Finding(Severity.NOTE, _KIND, None, found[0].name, problem, f"To keep it, set: {text}")
+def _covers(known: tuple[str, ...], path: str) -> bool:
+    return path.upper() in known or f"{path.upper().partition('/')[0]}/*" in known
 
 
 def _pairs(old: Any, new: Any) -> Iterator[tuple[str, object, object]]:
@@ -107,7 +105,7 @@ def _pairs(old: Any, new: Any) -> Iterator[tuple[str, object, object]]:
 
 
 def _of_the_zone(attributes: Template) -> Iterator[Finding]:
-    mode = (attributes.vector("FEDERATION") or {}).get("MODE", "").upper()
+    mode = checks.given(attributes.vector("FEDERATION")).get("MODE", "").upper()
     if mode == "SLAVE":
         problem, action = "The zone is a slave of a federation.", "Federations are not supported."
         yield Finding(Severity.ERROR, _KIND, None, "FEDERATION", problem, action)

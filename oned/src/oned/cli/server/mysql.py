@@ -105,6 +105,7 @@ def refuse_dump(location: str, path: Path) -> None:
             raise StorageError(
                 f"{location} is {what}, and 'onedb restore' reads what 'onedb backup' wrote."
                 " Restore a dump of a schema that oned wrote with 'mysql', into the schema of a"
-                " server with no database yet. The content of an OpenNebula cannot be imported"
-                " yet. A server that joins a zone needs neither: its leader sends it the content"
+                " server with no database yet. For the content of an OpenNebula, use 'onedb"
+                " import'. A server that joins a zone needs neither: its leader sends it the"
+                " content"
             )

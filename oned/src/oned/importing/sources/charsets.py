@@ -31,7 +31,7 @@ def decode(data: bytes, *, table: str = "", connection: str = "") -> str:
             raise SourceError(
                 "a value is not UTF-8: dump with --default-character-set=utf8mb4"
             ) from None
-        return codecs.charmap_decode(data, "strict", _CHARACTERS)[0]  # type: ignore[arg-type]
+        return codecs.charmap_decode(data, "strict", _CHARACTERS)[0]
     if (
         table in (LATIN1, UNKNOWN)
         and connection.startswith(("utf8", UNKNOWN))

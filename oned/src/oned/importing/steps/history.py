@@ -37,7 +37,7 @@ class _Stay(NamedTuple):
 
 def detach_last(element: Element) -> HistoryRecord | None:
     """Remove the records from a VM's XML, and return the last one."""
-    records = []
+    records: list[HistoryRecord] = []
     for holder in list(element.iterchildren("HISTORY_RECORDS")):
         records += map(_record, holder)
         element.remove(holder)

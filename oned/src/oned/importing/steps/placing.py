@@ -12,7 +12,7 @@ from oned.resources.datastores import Datastore
 from oned.resources.datastores.backends import BY_TM_MAD
 from oned.resources.hosts.inventory import BOOKINGS, Booking, BookingRow, Cell
 from oned.resources.hosts.model import DRIVERS, Host
-from oned.resources.vms import storing, vnc_ports, volumes
+from oned.resources.vms import hardware, storing, vnc_ports, volumes
 from oned.resources.vms.attributes.dedicated import PCI_IDS
 from oned.resources.vms.dedicated import pci
 from oned.resources.vms.lifecycle import level3
@@ -102,6 +102,6 @@ def _booking(vm: Vm) -> str:
     }
     if not (cells or devices):
         return ""
-    topology = vm.spec.vector("TOPOLOGY") or {}
+    topology = hardware.section(vm, "TOPOLOGY")
     page_kb = int(topology.get("HUGEPAGE_SIZE") or 0) * 1024
     return Booking(topology.get("PIN_POLICY", "NONE"), page_kb, cells, devices).to_json()

@@ -62,7 +62,7 @@ class References:
 
     def _file_images(self, vm: Vm, files: Mapping[str, Image]) -> None:
         """OpenNebula has resolved these to paths, and does not keep the images from deletion."""
-        system, context = hardware.section(vm, "OS"), vm.spec.vector("CONTEXT") or {}
+        system, context = hardware.section(vm, "OS"), hardware.section(vm, "CONTEXT")
         named = [(use, system.get(f"{use}_DS_SOURCE")) for use in ("KERNEL", "INITRD")]
         named += [("CONTEXT", it[1]) for it in _CONTEXT_FILE.finditer(context.get("FILES_DS", ""))]
         vm.spec.remove(file_images.VECTOR)

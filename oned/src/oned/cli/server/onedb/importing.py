@@ -9,6 +9,7 @@ import tempfile
 import time
 from dataclasses import dataclass
 from pathlib import Path
+from secrets import token_hex
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -172,9 +173,12 @@ def _deliver(result: Result, options: _Options, key: str, path: Path) -> None:
         forced_bootstrap.rebuild(store, config, environment)
         if _has_other_key(environment.key_file, key):
             environment.key_file.rename(f"{environment.key_file}.replaced-{name}")
-        if key and not environment.key_file.exists():
-            backup.write_whole(environment.key_file, f"{key}\n".encode())
+        is_provided = (config.peer.directory / environment.key_file.name).exists()
+        if (key or not is_provided) and not environment.key_file.exists():
+            # Without the old key nothing is encrypted yet, so the zone gets a new one.
+            backup.write_whole(environment.key_file, f"{key or token_hex(32)}\n".encode())
             environment.key_file.chmod(0o600)
+            echo(f"Installed the key as {environment.key_file}", err=True)
 
     try:
         backup.restore(path, database, finish=finish, replace=options.force, name=name)
