@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import subprocess
 import sys
 from datetime import UTC, datetime
@@ -80,6 +81,7 @@ def test_a_restore_to_a_time_names_the_later_vms_and_harms_none(
     tiny = vm_template(cloud.import_image("tiny", guests.tiny()))
     linux = vm_template(cloud.import_image("linux", guests.linux()), guests.LINUX_MEMORY_MB)
     resumed = Guest.boot(cloud, zone, tiny)
+    cloud.wait_for_boot(resumed.vm)
     waiting = int(cloud.call("vm.allocate", f'{tiny} SCHED_REQUIREMENTS = "ID = -1"', False))
     with gates.hold(
         cloud.lab, zone.leader()[1], f"vm-{resumed.vm}", "destroy", Moment.AFTER
@@ -92,6 +94,7 @@ def test_a_restore_to_a_time_names_the_later_vms_and_harms_none(
     resumed.state = State.RUNNING
     resumed.change("deploy", cloud.host_id(cloud.lab.hosts[1]), False, 0)
     cloud.call("vm.deploy", waiting, cloud.host_id(cloud.lab.hosts[0]), False, 0)
+    cloud.wait_for_boot(resumed.vm, 2)
     cloud.wait_for_boot(waiting)
     later = Guest.boot(cloud, zone, f"{linux} {CONSOLE} NAME = later")
     before, address, port = later.page(), cloud.address(later.vm), console_port(cloud, later.vm)
@@ -99,7 +102,7 @@ def test_a_restore_to_a_time_names_the_later_vms_and_harms_none(
     settle(
         lambda: datetime.fromisoformat(zone.local.wait_for_leader()[1]["archive"]["until"]) < end
     )
-    runs = cloud.lab.runs()
+    running = {run.start for run in cloud.lab.runs() if run.stop == math.inf}
 
     said = restore(cloud, zone, tmp_path, "--time", point.isoformat())
     host = cloud.lab.hosts[1]
@@ -118,7 +121,7 @@ def test_a_restore_to_a_time_names_the_later_vms_and_harms_none(
 
     after = guests.wait_for_page(address)
     assert (after["boots"], after["counter"] > before["counter"]) == (1, True)
-    assert cloud.lab.runs()[: len(runs)] == runs  # none of them has ended
+    assert {run.start for run in cloud.lab.runs() if run.stop == math.inf} == running
     assert cloud.boots(resumed.vm) == [2]
     assert not list(host.path(f"{DATASTORES}/0").glob("*.aside-*"))
 

@@ -4,16 +4,23 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import signal
+import subprocess
+import sys
 import time
 import urllib.request
+import xmlrpc.client
+from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta, timezone
 
 import pytest
 from local_zone import LocalZone, Writer
 from test_zone_to_s3_and_back import allocate, documents, onedb, status_of, until
 
+from lab.processes import free_ports, stop
 from oned.cli.server import local_zone as shipped
+from oned.cli.server.local_server import read_status
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 
@@ -211,3 +218,54 @@ def test_followers_archive_what_a_zone_without_a_quorum_had_acknowledged(tmp_pat
             zone.kill(server)
         away.rename(mount)
         until(lambda: zone.copy("--latest") == ["last"], "the survivor has archived it")
+
+
+def test_a_solo_server_that_goes_back_to_a_backup_does_not_overwrite_its_archive(tmp_path):
+    archive, config = tmp_path / "archive", tmp_path / "oned.conf"
+    archive.mkdir()
+    api, admin = free_ports(2)
+    config.write_text(
+        f'PORT = {api}\nLISTEN_ADDRESS = "127.0.0.1"\nHM_MAD = [ ARGUMENTS = "-p 0" ]\n'
+        f'ADMIN = [ LISTEN_ADDRESS = "127.0.0.1", PORT = {admin} ]\n'
+        f'ARCHIVE = [ LOCATION = "{archive}", INTERVAL = 30 ]\n'
+    )
+    (tmp_path / "one_auth").write_text("oneadmin:secret\n")
+    own = {"ONED_VAR": str(tmp_path / "var"), "ONE_AUTH": str(tmp_path / "one_auth")}
+    own["ONED_SERVER_NAME"] = "solo"
+
+    def run(*arguments, **more):
+        return onedb(*arguments, "--config", config, environment=own | more)
+
+    @contextmanager
+    def serving():
+        """Only its stop uploads what is written meanwhile, since the interval is long."""
+        command = [sys.executable, "-m", "oned", "serve", "-c", config]
+        server = subprocess.Popen(command, env=os.environ | own)
+        try:
+            until(lambda: ((read_status(admin) or {}).get("archive") or {}).get("base"), "a base")
+            with xmlrpc.client.ServerProxy(f"http://127.0.0.1:{api}/RPC2") as proxy:
+                yield proxy.one
+        finally:
+            stop(server, 60)
+
+    def write(one, name):
+        assert one.document.allocate("oneadmin:secret", f"NAME={name}", 7)[0]
+        return datetime.now(UTC).isoformat()
+
+    with serving() as one:
+        run("backup", tmp_path / "empty.bck")
+        between = write(one, "first")
+        write(one, "second")
+    run("restore", tmp_path / "empty.bck", "--force")
+    with serving() as one:
+        write(one, "other")
+    old, new = json.loads(run("archive-list", "--json"))
+    assert new["history"] == f"{old['history']}.1"
+    assert re.search(r"applied, \d{4}-.*Z\nINSERT INTO document_pool", run("log"))
+
+    asked = json.dumps({"id": "back", "server": "solo", "source": str(archive)})
+    run("prepare", "--time", between, ONED_REBUILD=asked)
+    assert old["history"] in (tmp_path / "var" / "restore-report.txt").read_text()
+    with serving() as one:
+        pool = one.documentpool.info("oneadmin:secret", -2, -1, -1, 7)[1]
+    assert [name for name in ("first", "second", "other") if f">{name}<" in pool] == ["first"]
