@@ -165,12 +165,10 @@ def test_an_image_goes_to_s3_and_back_while_leaders_die(cloud, zone: Servers, s3
         created.append(cloud.call("marketapp.delete", app))
     settle(lambda: cloud.pool("marketapp"))
     assert not objects(s3)
-    places = [*zone.state_directories(), *(it.path(gates.JOURNAL) for it in cloud.lab.hosts)]
-    search = ["grep", "-rlF", "-e", s3.access_key, "-e", s3.secret_key]
-    zone_folder = zone.state_directories()[0].parent
-    assert not subprocess.run(
-        [*search, zone_folder, *places], capture_output=True, check=False
-    ).stdout
+    places = [it.parent for it in zone.state_directories()]  # databases and logs
+    places += [host.path(gates.JOURNAL) for host in cloud.lab.hosts]
+    search = ["grep", "-rlF", "-e", s3.access_key, "-e", s3.secret_key, *map(str, places)]
+    assert not subprocess.run(search, capture_output=True, check=False).stdout
 
 
 def test_wrong_places_are_explained(cloud: Cloud, web: str, s3: server.S3Server) -> None:

@@ -100,6 +100,12 @@ def share(used: str, total: str, show: Callable[[int], str] = str) -> Value:
     return value
 
 
+def free_share(element: _Element) -> str:
+    """FREE_MB in percent of TOTAL_MB; ``-`` when nothing is known."""
+    total = number(element, "TOTAL_MB")
+    return f"{number(element, 'FREE_MB') / total:.0%}" if total else "-"
+
+
 def number(element: _Element, path: str) -> int:
     """A whole number; 0 when there is none."""
     found = element.findtext(path) or "0"

@@ -21,7 +21,7 @@ from oned.cli.declare.program import (
     identity,
     name,
 )
-from oned.cli.declare.values import Value, count, joined, number, numbered, size, text
+from oned.cli.declare.values import Value, count, free_share, joined, numbered, size, text
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
@@ -43,11 +43,6 @@ def _capacity(kind: str) -> Value:
     return _if_shared(size(f"{kind}_MB", "M"))
 
 
-def _available(datastore: _Element) -> str:
-    total = number(datastore, "TOTAL_MB")
-    return f"{number(datastore, 'FREE_MB') / total:.0%}" if total else "-"
-
-
 def _limit(datastore: _Element) -> str:
     path = "TEMPLATE/LIMIT_MB"
     return size(path, "M")(datastore) if datastore.findtext(path) else "-"
@@ -62,7 +57,7 @@ PROGRAM = Program(
         ownership.GROUP._replace(extra=True),
         name(10),
         Column("SIZE", "Capacity", 6, _capacity("TOTAL"), unitless=_if_shared(text("TOTAL_MB"))),
-        Column("AVAIL", "Free space, in percent", 3, _if_shared(_available), left=True),
+        Column("AVAIL", "Free space, in percent", 3, _if_shared(free_share), left=True),
         Column("CLUSTERS", "Its clusters", 8, joined("CLUSTERS/ID", missing="-"), left=True),
         Column("IMAGES", "Number of images", 6, count("IMAGES/ID")),
         Column("TYPE", "What it holds", 4, numbered("TYPE", "img sys fil bck"), left=True),

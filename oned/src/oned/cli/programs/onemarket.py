@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from oned.cli.declare import ownership
 from oned.cli.declare.parameters import TemplateFile
 from oned.cli.declare.program import (
@@ -21,16 +19,7 @@ from oned.cli.declare.program import (
     identity,
     name,
 )
-from oned.cli.declare.values import count, number, numbered, size, text
-
-if TYPE_CHECKING:
-    from lxml.etree import _Element
-
-
-def _available(market: _Element) -> str:
-    total = number(market, "TOTAL_MB")
-    return f"{number(market, 'FREE_MB') / total:.0%}" if total else "-"
-
+from oned.cli.declare.values import count, free_share, numbered, size, text
 
 PROGRAM = Program(
     noun="market",
@@ -42,7 +31,7 @@ PROGRAM = Program(
         ownership.GROUP._replace(extra=True),
         name(),
         amount("SIZE", "Capacity", "TOTAL_MB", "M")._replace(size=10),
-        Column("AVAIL", "Free space, in percent", 10, _available, left=True),
+        Column("AVAIL", "Free space, in percent", 10, free_share, left=True),
         Column("APPS", "Number of apps", 6, count("MARKETPLACEAPPS/ID")),
         Column("MAD", "Driver", 7, text("MARKET_MAD"), left=True),
         Column("ZONE", "Its zone", 4, text("ZONE_ID")),

@@ -13,8 +13,8 @@ from oned.resources.markets.attributes import KEYS
 from oned.resources.markets.model import Marketplace
 from oned.template import Template
 
-_URL_SECONDS = 24 * 3600
-"""How long a signed URL works. An order that is sent again gets a new one."""
+_URL_SECONDS = 7 * 24 * 3600
+"""The longest that S3 allows: an order may wait for its host. Each leader signs it again."""
 
 
 def shown(call: Call, _oid: int, body: str) -> str:
