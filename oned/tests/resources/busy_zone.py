@@ -1,11 +1,13 @@
 """A zone with objects of every kind that fsck checks, and the means to check and repair it."""
 
+import functools
 import itertools
+from contextlib import closing
 
 import msgspec
 import scheduling_zone
 import storage_zone
-from decisions import ALICE, METHODS, ONEADMIN, new_call
+from decisions import ALICE, METHODS, ONEADMIN, Known, new_call
 from scheduling_zone import parse
 
 from oned import fsck
@@ -19,6 +21,22 @@ _FRESH = itertools.count()
 
 class Zone(scheduling_zone.Zone):
     """Alice has all VMs. ``WEB`` runs on host 0, with image 0 and the first lease of network 0."""
+
+    def __init__(self, known):
+        """Copy the tables, which are filled once for each class."""
+        self.known, self.seconds = known, 0
+        known.cipher, tables = self._filled()
+        known._connection.commit()
+        known._connection.deserialize(tables)
+
+    @classmethod
+    @functools.cache
+    def _filled(cls):
+        with closing(Known()) as known:
+            scheduling_zone.Zone.__init__(zone := cls.__new__(cls), known)
+            zone.fill()
+            known._connection.commit()
+            return known.cipher, known._connection.serialize()
 
     def fill(self):
         self.call("group.addadmin", 1, ALICE.uid)
@@ -45,7 +63,6 @@ class Zone(scheduling_zone.Zone):
         floating = "NAME=r NIC=[NETWORK_ID=0, FLOATING_IP=YES]"
         self.call("vrouter.allocate", parse(floating), caller=ALICE)
         self.call("vrouter.instantiate", 0, 1, 0, "", True, parse(""), caller=ALICE)
-        return self
 
     def act(self, action, vm):
         self.call("vm.action", action, vm)

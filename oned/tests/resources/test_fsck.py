@@ -144,22 +144,9 @@ UNREPAIRABLE = {
 }
 
 
-@pytest.fixture(scope="module")
-def stored():
-    known = Known()
-    Zone(known).fill()
-    known._connection.commit()
-    yield known
-    known.close()
-
-
 @pytest.fixture
-def zone(stored, known):
-    known._connection.commit()
-    stored._connection.backup(known._connection)
-    known.cipher, zone = stored.cipher, Zone.__new__(Zone)
-    zone.known = known
-    return zone
+def zone(known):
+    return Zone(known)
 
 
 def content(zone):

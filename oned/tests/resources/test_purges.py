@@ -18,7 +18,7 @@ DECEMBER = 1_701_388_800
 
 @pytest.fixture
 def zone(known):
-    return Zone(known).fill()
+    return Zone(known)
 
 
 def batches(zone, kind, start=0, end=2**40, vm=-1):

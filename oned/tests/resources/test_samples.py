@@ -87,6 +87,8 @@ def test_methods_show_saved_and_current_samples(cloud, file):
     paths = "MEMORY NETRX NETTX DISKRDBYTES DISK_SIZE/ID DISK_SIZE/SIZE"
     assert listed(cloud, paths, "vmpool.monitoring", -2, 0) == ["4096 30 1 512 3 2"]
     assert listed(cloud, "*/FREE_CPU */NETRX", "hostpool.monitoring", -1) == ["200 7"] * 3
+    host = cloud.vm().record.hid
+    assert listed(cloud, "ID */FREE_CPU", "host.monitoring", host) == [f"{host} 200"] * 3
     assert cloud.xml("vm.info", 0, False).findtext("MONITORING/CPU") == "150.0"
     cloud.admin("vm.chown", 0, 0, 0)
     assert listed(cloud, "ID", "vmpool.monitoring", -2, -1, caller=ALICE) == []

@@ -13,7 +13,7 @@ from oned.resources.database import bodies
 
 @pytest.fixture
 def zone(known):
-    return Zone(known).fill()
+    return Zone(known)
 
 
 def body(zone, kind, oid):
