@@ -96,7 +96,7 @@ CHANGES = [
     (f"{_TEAM}; user.chgrp 2 100", "user.info 2", "GNAME", "team"),
     ("user.chauth 2 public secret", "user.info 2", "AUTH_DRIVER", "public"),
     ("user.enable 2 no", "user.info 2", "ENABLED", "0"),
-    ("user.login alice '' 60", "user.info 2", "LOGIN_TOKEN/EXPIRATION_TIME", "1700000060"),
+    ("user.login alice '' 60 1", "user.info 2", "LOGIN_TOKEN/EXPIRATION_TIME", "1700000060"),
     ("user.passwd 2 abc", "user.info 2", "substring(PASSWORD, 1, 16)", "ba7816bf8f01cfea"),
     ("user.quota 2 VM=[VMS=7]", "user.info 2", "VM_QUOTA/VM/VMS", "7"),
     *(
@@ -181,13 +181,13 @@ ELSEWHERE = {
     "api/test_api_zones.py::resetserver_is_for_followers": "zone.resetserver",
     "api/test_api_zones.py::raftstatus_of_a_leader": "zone.raftstatus",
     "api/test_hooks.py::the_log_keeps_the_latest_results": "hook.retry hooklog.info",
-    "resources/test_cluster_plans.py::@1": "cluster.optimize cluster.planexecute",
+    "resources/test_cluster_plans.py::balancing_keeps_the_limit": "cluster.optimize cluster.planexecute",
     "resources/test_cluster_plans.py::a_deleted_plan_starts_nothing": "cluster.plandelete",
     "resources/test_network_links.py::a_failed_update_is_listed_and_recovered": "vn.recover",
     "resources/test_samples.py::methods_show_saved_and_current_samples": (
         "host.monitoring hostpool.monitoring vm.monitoring vmpool.monitoring"
     ),
-    "resources/test_security_groups.py::@2": "secgroup.commit",
-    "../../tests/cloud/test_snapshots.py::@3": "vm.snapshotrevert",
+    "resources/test_security_groups.py::rules_are_in_force_only_when": "secgroup.commit",
+    "../../tests/cloud/test_snapshots.py::a_running_guest_grows_and_goes_back": "vm.snapshotrevert",
 }
 """The methods whose effect needs servers, a guest or a leader's loop, by their test."""
