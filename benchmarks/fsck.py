@@ -20,7 +20,7 @@ from benchmarks.importing import MEGABYTES_MAX, SECONDS_MAX
 from lab.processes import BenchmarkError, Child, free_ports
 from oned.cli.client import Client
 
-_SESSION = "oneadmin:benchmark"
+_SESSION = "oneadmin:opennebula"
 _ONEDB = Path(sys.executable).with_name("onedb")
 
 

@@ -188,6 +188,8 @@ ELSEWHERE = {
         "host.monitoring hostpool.monitoring vm.monitoring vmpool.monitoring"
     ),
     "resources/test_security_groups.py::rules_are_in_force_only_when": "secgroup.commit",
-    "../../tests/cloud/test_snapshots.py::a_running_guest_grows_and_goes_back": "vm.snapshotrevert",
+    "../../tests/cloud/test_snapshots.py::a_running_guest_grows_and_goes_back": (
+        "vm.snapshotrevert"
+    ),
 }
 """The methods whose effect needs servers, a guest or a leader's loop, by their test."""

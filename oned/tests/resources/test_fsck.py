@@ -84,6 +84,7 @@ REVERSIBLE = {
     "host 1 lists VM 2": edit("host_pool", 1, "<VMS>", "<VMS><ID>2</ID>"),
     "host 2 has RUNNING_VMS 4": edit("host_pool", 2, "<RUNNING_VMS>0", "<RUNNING_VMS>4"),
     "host_bookings has the booking {} of VM 1": add("host_bookings", 0, HELD, "{}"),
+    "firewall_ports has a placement of VM 0 on host 1": add("firewall_ports", WEB, 1, "{}", 1),
     "host_addresses has a row of host 9": add("host_addresses", 9, "10.0.0.9"),
     "VM 0 has booked CPU 5": "UPDATE placements SET cpu = 5",
     "VM 2 is DONE, but has a placement": add(

@@ -10,6 +10,7 @@ from lxml import etree
 from oned.model.calls.failures import Failure
 from oned.resources.accounting.showback import IMPORTED, ImportedBill
 from oned.resources.database import purging
+from oned.resources.vms.model import Vm
 
 DAY = 86400
 DECEMBER = 1_701_388_800
@@ -141,6 +142,22 @@ def test_accounting_goes_by_whole_months_that_cannot_be_billed_again(zone):
     assert bills(zone, 11)
     assert purge(zone, "accounting") == 2
     assert bills(zone) == december
+    assert zone.findings() == []
+
+
+def test_purged_accounting_does_not_come_back_with_the_purge_of_its_vm(zone):
+    zone.known.now = DECEMBER
+    assert (purge(zone, "accounting"), purge(zone, "done")) == (1, 1)
+    assert f"<OID>{DONE}</OID>" not in report(zone, "accounting", -1, -1)
+
+
+def test_the_record_of_a_vm_that_was_edited_to_done_is_closed(zone):
+    with zone.known.draft() as draft:
+        vm = draft.edit(Vm, WEB)
+        vm.state, vm.lcm_state, vm.etime = 6, 0, zone.known.now + DAY
+    zone.repair_all()
+    assert purge(zone, "done") == 2
+    assert f"<ETIME>{vm.etime}</ETIME>" in report(zone, "accounting", -1, -1)
     assert zone.findings() == []
 
 

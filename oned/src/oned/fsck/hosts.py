@@ -27,6 +27,11 @@ _BOOKINGS = Derived(
     lambda host, vm, body: f"the booking {body} of VM {vm} on host {host}",
     lambda _host, vm, _body: placements.sources(vm),
 )
+_FILTERS = Derived(
+    "firewall_ports",
+    lambda vm, host: f"a placement of VM {vm} on host {host}",
+    lambda vm, _host: placements.sources(vm),
+)
 _PORTS = Derived(
     "system_attributes",
     lambda name, vm: _PORT.sub(r"VNC port \2 of host \1", name) + f" for VM {vm.split(' ')[0]}",
@@ -48,6 +53,10 @@ def check(content: Content) -> Iterator[Finding]:
         yield from _check_share(host, by_host[oid])
     booked = [(each.host_id, each.vm, each.booking) for each in placed if each.booking]
     yield from content.compare(_BOOKINGS, booked)
+    filtered = content.select(_FILTERS.table, "vm, host_id")
+    yield from content.compare(
+        _FILTERS, [it for it in filtered if it[0] in by_host[it[1]]], filtered
+    )
     yield from _check_ports(content, placed)
     for table in _OWNED_ROWS:
         yield from content.orphans(f"host_{table}", "host_id", HOST)

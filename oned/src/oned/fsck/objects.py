@@ -25,6 +25,7 @@ DISK, RECORD = "TEMPLATE/DISK", "HISTORY_RECORDS/HISTORY"
 BACKUP_CONFIG, BACKUP_IDS = "BACKUPS/BACKUP_CONFIG", "BACKUPS/BACKUP_IDS"
 
 _PARSER = etree.XMLParser(resolve_entities=False, huge_tree=True, collect_ids=False)
+_TEMPLATES = ("TEMPLATE", "USER_TEMPLATE")
 _WORDS = {
     VM: "VM",
     VDC: "VDC",
@@ -49,7 +50,7 @@ _WANTED = {
         "TEMPLATE/SNAPSHOT": "SYSTEM_DISK_SIZE",
         "TEMPLATE/VMGROUP": "VMGROUP_ID ROLE",
         BACKUP_CONFIG: "BACKUP_JOB_ID INCREMENTAL_BACKUP_ID",
-        RECORD: "SEQ HID CID DS_ID HOSTNAME VM_MAD TM_MAD",
+        RECORD: "SEQ ETIME HID CID DS_ID HOSTNAME VM_MAD TM_MAD",
     },
     HOST: {
         "HOST_SHARE": "CPU_USAGE MEM_USAGE RUNNING_VMS",
@@ -143,7 +144,7 @@ class Object(Items):
             if not len(child):
                 if child.text:
                     values[intern(str(child.tag))] = intern(child.text)
-            elif child[0].tag == "ID" and child.tag not in ("TEMPLATE", "USER_TEMPLATE"):
+            elif child.tag not in _TEMPLATES and all(each.tag == "ID" for each in child):
                 self._lists[str(child.tag)] = {self._id(each) for each in child}
         if key.table == VM and not self.state.exists:
             self.values = {name: values[name] for name in ("ID", "STATE", "LCM_STATE")}

@@ -14,7 +14,7 @@ from oned.model.tables.repairs import Delete, Rewrite
 from oned.model.vm_states import ACTIVE, State
 
 _OWNED_ROWS = (
-    *((table, "vm") for table in ("firewall_ports", "migration_routes", "operations")),
+    *((table, "vm") for table in ("migration_routes", "operations")),
     *((table, "oid") for table in ("vm_short_forms", "vm_spellings")),
     *((table, "oid >> 32") for table in ("vm_history", "vm_log")),
 )
@@ -107,6 +107,6 @@ def _check_records(content: Content) -> Iterator[Finding]:
         if last.get(oid, -2) >= number:
             text = f"{vm.key} has history record {last[oid]}, but its current one is {number}"
             yield Finding(text)
-        elif vm.state.is_on_host and oid << 32 | number not in accounted:
+        elif vm.first(RECORD).text("ETIME") == "0" and oid << 32 | number not in accounted:
             text = f"history record {number} of {vm.key} is missing from accounting"
             yield Finding(text, (Rewrite(*vm.key),), (vm.key.existing,))

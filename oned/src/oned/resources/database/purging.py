@@ -137,12 +137,17 @@ def done_vms(draft: Draft, period: Period, first: int, last: int) -> Batch:
         if vm.lifecycle_state is State.DONE and period.has(vm.etime):
             if not (deletions.delete(LOG, oid) and deletions.delete(HISTORY, oid)):
                 return Batch(oid, count)
-            if vm.record:  # An open record of accounting would read the VM.
-                vm.record.close(vm.etime or call.now)
-                ledger.close(draft, vm.record)
+            _close_account(draft, vm)
             verbs.remove(draft, RESOURCE, vm)
             count += 1
     return Batch(following, count)
+
+
+def _close_account(draft: Draft, vm: Vm) -> None:
+    """An edit of the VM's state may have left its last record open, which reads the VM."""
+    if vm.record and draft.get(LEDGER, series.key(vm.oid, vm.record.seq)):
+        vm.record.close(vm.etime or draft.call.now)
+        ledger.close(draft, vm.record)
 
 
 def _record_times(body: str) -> tuple[int, int]:

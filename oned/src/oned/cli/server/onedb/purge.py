@@ -8,6 +8,7 @@ from functools import partial
 
 import click
 
+from oned.cli.server.mysql import mysql_options
 from oned.cli.server.onedb import live
 from oned.cli.server.onedb.group import onedb
 from oned.cli.terminal import echo
@@ -55,6 +56,7 @@ def _purge(
 @_end_option
 @click.option("--pages", type=int, metavar="COUNT", help="Accepted; the leader sizes the batches")
 @live.endpoint_option
+@mysql_options
 def purge_done(
     start: datetime | None, end: datetime | None, pages: int | None, endpoint: str | None
 ) -> None:
@@ -72,6 +74,7 @@ def purge_done(
 @_start_option
 @_end_option
 @live.endpoint_option
+@mysql_options
 def purge_history(
     vm_id: int | None, start: datetime | None, end: datetime | None, endpoint: str | None
 ) -> None:
