@@ -9,6 +9,7 @@ MARKET = (
 APP = f"{MARKET.replace('new', 'shop')}; marketapp.allocate 'NAME=new ORIGIN_ID=1 TYPE=IMAGE' 100"
 
 CREATIONS = {
+    "backupjob": "backupjob.allocate NAME=new",
     "cluster": "cluster.allocate new",
     "datastore": "datastore.allocate 'NAME=new DS_MAD=dummy TM_MAD=dummy'",
     "document": "document.allocate NAME=new 0",
@@ -52,6 +53,8 @@ _QCOW2 = "vm.allocate 'CPU=1 MEMORY=1 DISK=[TYPE=fs, SIZE=1, FORMAT=qcow2]'; vm.
 _SNAPSHOTS = f"{_QCOW2}; vm.snapshotcreate 4 a; vm.snapshotcreate 4 b"
 _PCI = "vm.deploy 1 1 no 100; vm.action undeploy 1; vm.attachpci 1 PCI=[VENDOR=10de]"
 _EXEC, _STATUS = "vm.exec 0 true", "//QEMU_GA_EXEC/STATUS"
+_JOB = CREATIONS["backupjob"]
+_PLANNED = f"{_JOB}; backupjob.schedadd 0 SCHED_ACTION=[TIME=1800000000]"
 _ROLE = "vmgroup.roleadd 0 ROLE=[NAME=db]"
 _MEMBER = "vm.vmgroupadd 1 0 web"
 _HELD = "count(//LEASE[VM=-1])"
@@ -71,6 +74,13 @@ CHANGES = [
             (f"{added}; cluster.del{noun} 100 {oid}", "cluster.info 100", listed, ""),
         )
     ),
+    (f"{_JOB}; backupjob.priority 0 7", "backupjob.info 0", "PRIORITY", "7"),
+    (_PLANNED, "backupjob.info 0", "//SCHED_ACTION/TIME", "1800000000"),
+    (
+        f"{_PLANNED}; backupjob.schedupdate 0 1 SCHED_ACTION=[TIME=1900000000]",
+        *("backupjob.info 0", "//SCHED_ACTION/TIME", "1900000000"),
+    ),
+    (f"{_PLANNED}; backupjob.scheddelete 0 1", "backupjob.info 0", "count(//SCHED_ACTION)", "0"),
     ("datastore.enable 100 no", "datastore.info 100", "STATE", "1"),
     ("group.deladmin 1 2", "group.info 1", "ADMINS/ID", ""),
     ("group.deladmin 1 2; group.addadmin 1 2", "group.info 1", "ADMINS/ID", "2"),
@@ -188,8 +198,21 @@ ELSEWHERE = {
         "host.monitoring hostpool.monitoring vm.monitoring vmpool.monitoring"
     ),
     "resources/test_security_groups.py::rules_are_in_force_only_when": "secgroup.commit",
-    "../../tests/cloud/test_snapshots.py::a_running_guest_grows_and_goes_back": (
-        "vm.snapshotrevert"
-    ),
+    "../../tests/cloud/test_snapshots.py::a_running_guest_grows": "vm.snapshotrevert",
+    "resources/test_backups.py::a_full_backup_is_an_image": "vm.backup",
+    "resources/test_backups.py::a_vm_is_shown_as_running_while": "vm.backupcancel",
+    "resources/test_backup_jobs.py::a_job_backs_up_its_vms": "backupjob.backup",
+    "resources/test_backup_jobs.py::failures_are_listed_and_retried": "backupjob.retry",
+    "resources/test_backup_jobs.py::cancel_ends_the_backups": "backupjob.cancel",
 }
 """The methods whose effect needs servers, a guest or a leader's loop, by their test."""
+
+REFUSED = {
+    **dict.fromkeys(("system.sql", "system.sqlquery"), "raw SQL.* onedb change-body"),
+    **dict.fromkeys(("zone.replicate", "zone.voterequest"), "servers replicate over their own"),
+    **dict.fromkeys(("zone.fedreplicate", "zone.updatedb"), "federation"),
+    **dict.fromkeys(("market.allocatedb", "market.updatedb"), "federation"),
+    **dict.fromkeys(("marketapp.allocatedb", "marketapp.updatedb"), "federation"),
+    "marketapp.dropdb": "federation",
+}
+"""The methods without an effect, and the reason that they give."""

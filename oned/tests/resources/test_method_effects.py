@@ -9,9 +9,9 @@ import busy_zone
 import pytest
 from decisions import METHODS
 from lxml import etree
-from method_effects import CHANGES, COMMON, CREATIONS, ELSEWHERE, READS
+from method_effects import CHANGES, COMMON, CREATIONS, ELSEWHERE, READS, REFUSED
 from scheduling_zone import parse
-from test_method_coverage import OPENNEBULA, REFUSED
+from test_method_coverage import OPENNEBULA
 
 from oned.config import parse_config
 from oned.controller.drivers import dummy
@@ -140,4 +140,10 @@ def test_no_method_is_without_a_test_of_its_effect():
         file, name = test.split("::")
         assert f"def test_{name}" in (Path(__file__).parents[1] / file).read_text()
         tested.update(names.split())
-    assert OPENNEBULA - {f"one.{name}" for name in tested} == REFUSED
+    assert {name.removeprefix("one.") for name in OPENNEBULA} - tested == REFUSED.keys()
+
+
+@pytest.mark.parametrize("name", REFUSED)
+def test_a_refused_method_says_why(zone, name):
+    with pytest.raises(Failure, match=REFUSED[name]):
+        zone.call(name)

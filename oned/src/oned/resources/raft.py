@@ -29,6 +29,7 @@ _REPLICATION = {
     "fedreplicate": (long("index"), long("prev"), string("sql", secret=True)),
     "updatedb": (integer("id"), string("xml", secret=True)),
 }
+_BETWEEN_ZONES = ("fedreplicate", "updatedb")
 
 
 def register(registry: Registry) -> None:
@@ -51,10 +52,10 @@ def register(registry: Registry) -> None:
 
 
 def _refuse(call: Call, *_parameters: object) -> int:
-    raise action_error(
-        f"{call.method} is not taken on this port: servers replicate over their own, mutually"
-        " authenticated one"
-    )
+    reason = "servers replicate over their own, mutually authenticated one"
+    if call.method.rpartition(".")[2] in _BETWEEN_ZONES:
+        reason += ", and this zone is in no federation whose zones would call it"
+    raise action_error(f"{call.method} is not taken on this port: {reason}")
 
 
 def _status(call: Call) -> str:
