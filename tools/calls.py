@@ -12,8 +12,8 @@ from oned.resources.catalogue import all_methods
 _HEAD = """\
 # XML-RPC methods
 
-The {count} methods of OpenNebula's API that `oned` answers. The others get the error "This method
-is not supported yet": see [Compatibility](../reference/compatibility.md). The first parameter is
+The {count} methods of OpenNebula's API that `oned` answers. Those for raw SQL, and those between
+servers or zones, only say why they are refused: see [Compatibility](../reference/compatibility.md). The first parameter is
 always the session, `user:password`. Parameters in brackets are optional, with their default.
 
 - **right**: what a caller outside of group oneadmin needs, by permissions or

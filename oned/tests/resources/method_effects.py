@@ -204,6 +204,8 @@ ELSEWHERE = {
     "resources/test_backup_jobs.py::a_job_backs_up_its_vms": "backupjob.backup",
     "resources/test_backup_jobs.py::failures_are_listed_and_retried": "backupjob.retry",
     "resources/test_backup_jobs.py::cancel_ends_the_backups": "backupjob.cancel",
+    "resources/test_backup_restores.py::disks_are_restored_in_place": "vm.restore",
+    "resources/test_backup_restores.py::a_terminated_vm_comes_back": "image.restore",
 }
 """The methods whose effect needs servers, a guest or a leader's loop, by their test."""
 

@@ -99,4 +99,5 @@ def test_others_are_for_everybody():
         f"one.zone.{name}" for name in ("replicate", "voterequest", "fedreplicate", "updatedb")
     }
     refused |= {name for name in free if name.startswith("one.market") and name.endswith("db")}
+    refused |= {"one.system.sql", "one.system.sqlquery"}
     assert free - lists - refused == {"one.system.version", "one.system.config", "one.zone.level"}

@@ -1,11 +1,5 @@
-"""Every XML-RPC method of OpenNebula exists, but for backups and raw SQL."""
+"""Every XML-RPC method of OpenNebula exists. ``test_method_effects`` calls them."""
 
-import re
-
-import pytest
-
-from oned.model.calls.failures import Failure
-from oned.resources import unsupported
 from oned.resources.catalogue import all_methods
 
 # The names that src/rm/xml-rpc/RequestManagerXRPC.cc of OpenNebula registers.
@@ -82,21 +76,7 @@ VERBS = {
     "zonepool": "info",
 }
 OPENNEBULA = {f"one.{noun}.{verb}" for noun, verbs in VERBS.items() for verb in verbs.split()}
-LEFT_OUT = {name for name in OPENNEBULA if re.search(r"\.sql", name)}
 
 
-def test_all_other_methods_are_registered():
-    assert OPENNEBULA - set(all_methods().names()) == LEFT_OUT
-
-
-def test_methods_that_are_left_out_say_so():
-    registry = all_methods()
-    for name in LEFT_OUT:
-        with pytest.raises(Failure, match="not supported yet"):
-            registry.get(name).handler(None)
-
-
-def test_no_registered_method_is_listed_as_unsupported():
-    for name in OPENNEBULA - LEFT_OUT:
-        _, noun, verb = name.split(".")
-        assert verb not in unsupported.METHODS.get(noun, "").split()
+def test_all_methods_are_registered():
+    assert OPENNEBULA - set(all_methods().names()) == set()

@@ -1,14 +1,29 @@
-"""Methods of OpenNebula that answer "not supported yet": raw SQL."""
+"""OpenNebula's methods for raw SQL, which say why they are not offered."""
 
 from __future__ import annotations
 
-from oned.model.calls.registry import Registry
+from oned.model.calls.call import Call
+from oned.model.calls.failures import action_error
+from oned.model.calls.registry import Registry, boolean, string
 
-METHODS = {"system": "sql sqlquery"}
+_SQL = string("sql", secret=True)
 
 
 def register(registry: Registry) -> None:
-    """Declare the fallbacks."""
-    for noun, verbs in METHODS.items():
-        for verb in verbs.split():
-            registry.unsupported(f"one.{noun}.{verb}")
+    """Declare the methods."""
+    for verb, parameters in (("sql", (_SQL, boolean("federate"))), ("sqlquery", (_SQL,))):
+        registry.read(
+            f"one.system.{verb}",
+            _refuse,
+            *parameters,
+            linearizable=False,
+            summary="Refused: raw SQL could make the servers of a zone differ",
+        )
+
+
+def _refuse(_call: Call, *_parameters: object) -> int:
+    raise action_error(
+        "This zone takes no raw SQL: its tables are not OpenNebula's, and a statement could have a"
+        " different effect on each server. Use its own onedb show-body, onedb change-body,"
+        " purge-done, purge-history and fsck"
+    )

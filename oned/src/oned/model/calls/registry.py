@@ -8,11 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from enum import Enum
 from typing import Any, Final, TypeAlias
 
-from oned.model.calls.failures import not_supported
 from oned.model.calls.values import Answer, Fault, FaultCode, Int64, Unsupported, Value
 
 Handler: TypeAlias = Callable[..., Any]
@@ -224,7 +223,6 @@ class Registry:
 
     def __init__(self) -> None:
         self._methods: dict[str, Method] = {}
-        self._unsupported: dict[str, Method] = {}
         self._level = 1
 
     @contextmanager
@@ -286,15 +284,6 @@ class Registry:
             )
         )
 
-    def unsupported(self, name: str) -> None:
-        """Declare a method that only says that it is missing; its last part may be ``*``."""
-
-        def refuse(_call: object) -> None:
-            raise not_supported("This method")
-
-        method = Method.internal(name, refuse)
-        self._unsupported[name] = replace(method, where=Where.ANYWHERE, writes=False)
-
     def _add(self, method: Method) -> None:
         assert method.name not in self._methods, method.name
         optional = [not parameter.is_required for parameter in method.parameters]
@@ -307,11 +296,7 @@ class Registry:
         Raises:
             Fault: NO_SUCH_METHOD.
         """
-        method = (
-            self._methods.get(name)
-            or self._unsupported.get(name)
-            or self._unsupported.get(f"{name.rpartition('.')[0]}.*")
-        )
+        method = self._methods.get(name)
         if method is None:
             raise Fault(FaultCode.NO_SUCH_METHOD, f"Method '{name}' not defined")
         return method
