@@ -56,6 +56,8 @@ class Administrator:
         machines["old"] = self.old.front_end.address
         script = re.sub(r"(?<![\w-])(old|node\d)(?![\w-])", lambda it: machines[it[1]], script)
         script = re.sub(r"(.*) # until: (.*)", r"repeat '\2' \1", script)
+        script = script.replace("-o oneadmin -g oneadmin ", "")
+        script = script.replace(" /var/lib/one/.one/", f" {self.folder}/zone/")
         prelude = PRELUDE.format(options=shlex.join(self.old.front_end.ssh()[1:-1]))
         done = subprocess.run(
             ["bash", "-euo", "pipefail", "-c", prelude + script],

@@ -15,6 +15,7 @@ from lab.hostlab import guests
 from lab.hostlab.lab import VIRSH, Host, Lab
 from lab.hostlab.processes import run
 from lab.opennebula import Database
+from lab.opennebula.objects import ONEADMIN_PASSWORD
 
 SYSTEMCTL = """#!/bin/bash
 # Stands in for systemd, and sleep for the daemon.
@@ -156,6 +157,7 @@ class OldCloud:
         self.db.write_sqlite(front_end.path("/var/lib/one/one.db"))
         for path, text in (
             ("/var/lib/one/.one/one_key", self.db.one_key),
+            ("/var/lib/one/.one/one_auth", f"oneadmin:{ONEADMIN_PASSWORD}"),
             ("/etc/one/oned.conf", 'DB = [ BACKEND = "sqlite" ]'),
         ):
             front_end.path(path).parent.mkdir(exist_ok=True)

@@ -258,3 +258,7 @@ def test_a_guest_that_did_not_run_continues_and_goes_back(moved, name):
 
 def test_a_pending_vm_has_waited_for_its_image(moved):
     Guest(moved.cloud, moved.zone, moved.pending).wait()
+
+
+def test_the_database_is_consistent(moved):
+    assert "Total errors found: 0" in moved.administrator.type("onedb fsck")

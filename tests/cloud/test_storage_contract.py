@@ -300,19 +300,13 @@ async def test_a_system_snapshot_outlasts_its_domain(pair: Pair, backend: Backen
 
 @shared
 @pytest.mark.parametrize("pair", ["real"], indirect=True)
-async def test_the_layers_of_opennebula_stay_intact(pair: Pair, backend: Backend, lab: Lab) -> None:
+async def test_the_former_name_of_a_disk_is_no_snapshot(
+    pair: Pair, backend: Backend, lab: Lab
+) -> None:
     host, vm = pair.hosts[0], Guest(backend, pair.new_image())
     await do(host, vm.create())
-    layers = """
-        cd "$0" && mkdir disk.0.snap && mv disk.0 disk.0.snap/0 && ln -s disk.0.snap/1 disk.0 &&
-        qemu-img create -f qcow2 -F qcow2 -b 0 disk.0.snap/1 &&
-        qemu-io -c 'write -P 7 512 1' disk.0.snap/1 && chown -R oneadmin disk.0.snap
-    """
-    lab.hosts[0].run("sh", "-c", layers, vm.directory)
-    await refused(host, vm.change("create-disk-snapshot", snapshot=1), "top layer")
-    for verb, number, data in (
-        *(("delete", 1, 7), ("create", 2, 7), ("revert", 0, 0)),
-        *(("delete", 0, 0), ("revert", 2, 7)),
-    ):
-        await do(host, vm.change(f"{verb}-disk-snapshot", snapshot=number))
-        assert pair.writes(f"{vm.disk}.snap/1") == data
+    link = 'cd "$0" && mkdir disk.0.snap && ln -s ../disk.0 disk.0.snap/1'
+    lab.hosts[0].run("sh", "-c", link, vm.directory)
+    await refused(host, vm.change("create-disk-snapshot", snapshot=1), "a link to the disk")
+    await do(host, vm.change("delete-disk-snapshot", snapshot=1))
+    assert lab.hosts[0].run("readlink", f"{vm.disk}.snap/1").strip() == "../disk.0"

@@ -3,8 +3,7 @@
 A snapshot is a copy of the file: of a thin clone, only of its changes. The guest keeps writing to
 the same path, so no failure can leave it unclear which file has the current data.
 
-OpenNebula stores qcow2 snapshots under the same names as a chain of layers, with the disk as a link
-to the top one. Copies keep their backing file, so they can stand beside such layers.
+After an adoption, one such name may be a link to the disk itself: see ``oned.agent.layer_names``.
 """
 
 from __future__ import annotations
@@ -49,7 +48,7 @@ class FileContent:
     async def create_snapshot(self, number: int) -> None:
         attempt, path = self._attempt, self._snapshot(number)
         if await self._is_current(path):
-            raise Failed(f"{path} is the disk's top layer. Create the snapshot again")
+            raise Failed(f"{path} is a link to the disk. Create the snapshot again")
         # A restored zone gives out IDs again.
         if not attempt.noted("vacated"):
             if await self._system.exists(path):
@@ -67,7 +66,7 @@ class FileContent:
 
     async def delete_snapshot(self, number: int) -> None:
         path = self._snapshot(number)
-        if await self._system.exists(self._directory) and not await self._is_layer(path):
+        if await self._system.exists(self._directory) and not await self._is_current(path):
             await disks.delete(self._attempt, path)
 
     async def export(self, image: Location, snapshot: int | None) -> None:
@@ -116,17 +115,6 @@ class FileContent:
             await self._qemu.convert(source, target, info.backing, lock)
         else:
             await self._system.copy(disks.local(source), disks.local(target), lock)
-
-    async def _is_layer(self, path: str) -> bool:
-        """Whether the disk or another snapshot needs this file, in a chain from OpenNebula."""
-        system = self._system
-        if dirname(await self._current()) != await system.real_path(self._directory):
-            return False
-        needed = {await self._current()}
-        for number in await snapshot_files.numbers(system, disks.local(self._path)):
-            if backing := (await self._qemu.describe(self._snapshot(number), self._format)).backing:
-                needed.add(await system.real_path(backing))
-        return await system.real_path(path) in needed
 
     async def _current(self) -> str:
         return await self._system.real_path(self._path)
