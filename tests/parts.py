@@ -171,7 +171,7 @@ SLOW = (
     Part(
         "moving-in",
         (
-            *_files("tests/cloud", "going_back moving_in moving_in_ceph"),
+            *_files("tests/cloud", "adopted_vms going_back moving_in moving_in_ceph"),
             "oned/tests/agent/test_adoption.py",
         ),
         needs=("host lab", "Ceph"),

@@ -17,9 +17,11 @@ from urllib.request import ProxyHandler, build_opener
 
 from lab.cloudlab import servers
 from lab.cloudlab.cloud import Cloud
+from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Servers
 from lab.results import ROOT
 from oned.cli.server.local_zone import LocalZone
+from oned.model.vm_states import State
 from tests.cloud.old_cloud import OldCloud
 
 PAGE = (ROOT / "docs/how-to/move-from-opennebula.md").read_text()
@@ -130,3 +132,18 @@ def watched(address: str) -> Iterator[None]:
     assert [(it["booted"], it["counter"]) for it in pages] == [
         (first["booted"], first["counter"] + number) for number in range(len(pages))
     ]
+
+
+def guest_of(moved, name: str) -> Guest:
+    vm = moved.vms[name]
+    return Guest(moved.cloud, moved.zone, vm.oid, State[vm.state])
+
+
+def host_of(guest: Guest):
+    name = guest.cloud.info("vm", guest.vm).findall(".//HOSTNAME")[-1].text
+    return guest.cloud.lab.host(name)
+
+
+def migrate(guest: Guest, *, live: bool, datastore: int = -1) -> None:
+    other = 1 - guest.cloud.host_id(host_of(guest))
+    guest.change("migrate", other, live, False, datastore, 0)

@@ -1,4 +1,4 @@
-"""Guests that OpenNebula started on local and shared datastores are adopted, and then used."""
+"""Linux guests that OpenNebula started on local and shared datastores serve while they move in."""
 
 from __future__ import annotations
 
@@ -6,52 +6,29 @@ import socket
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from types import SimpleNamespace
-from xml.etree import ElementTree as ET
 
 import pytest
 
 from lab.cloudlab import gates
-from lab.cloudlab.cloud import IMAGE_READY, settle
-from lab.cloudlab.guest import Guest
+from lab.cloudlab.cloud import settle
 from lab.cloudlab.servers import Fault
 from lab.hostlab import guests
 from oned.model.vm_states import State
-from tests.cloud.moving import STEPS, Administrator, watched
-from tests.cloud.old_cloud import OldCloud, sh, wait_for_write
+from tests.cloud.moving import STEPS, Administrator, guest_of, host_of, migrate, watched
+from tests.cloud.old_cloud import OldCloud, sh
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(1500)]
 
 
 def populate(old: OldCloud, echo_port: int) -> dict:
-    """Each snapshot of a tiny guest has one boot more than its number."""
     nas, shared = old.shared_datastores()
-    linux, tiny = old.image("linux", guests.linux()), old.image("tiny", guests.tiny())
-    thin = old.image("thin", guests.tiny(), nas)
     echo = f"#!/bin/sh\nnc {old.lab.address(1)} {echo_port} -e cat &"
     data = old.image("data", guests.tiny(), nas, type="DATABLOCK", persistent=True)
     db = [old.image("db", guests.linux(), nas), data]
     vms = {
-        "web": old.boot("web", 0, [linux], script=echo),
+        "web": old.boot("web", 0, [old.image("linux", guests.linux())], script=echo),
         "db": old.boot("db", 1, db, datastore=shared, machine="pc"),
-        "saved": old.boot("saved", 0, [tiny]),
-        "plain": old.boot("plain", 1, [tiny, old.image("raw", guests.tiny(), format="raw")]),
-        "own": old.boot("own", 1, [old.image("own", guests.tiny(), persistent=True)]),
     }
-    vms["saved"].system_snapshot()
-    vms["saved"].reset()
-    vms["own"].disk_snapshot()
-    for name, state, options in (
-        ("off", "POWEROFF", {"images": [tiny]}),
-        ("off-pc", "POWEROFF", {"images": [thin], "datastore": shared, "machine": "pc"}),
-        ("suspended", "SUSPENDED", {"images": [thin], "datastore": shared}),
-        ("stopped", "STOPPED", {"images": [tiny]}),
-        ("undeployed", "UNDEPLOYED", {"images": [tiny]}),
-    ):
-        vm = vms[name] = old.boot(name, 1, state=state, **options)
-        for _ in range(2):
-            vm.disk_snapshot()
-            vm.reset()
-        vm.finish()
     for name, disks in (("web", (0, 0)), ("db", (0, 1))):
         for disk in disks:
             guests.wait_for_page(vms[name].ip, 300)
@@ -71,9 +48,7 @@ def moved(lab, tmp_path_factory):
         vms = populate(old, listener.getsockname()[1])
         outbound = stack.enter_context(listener.accept()[0])
         outbound.settimeout(30)
-        pending = old.db.vm("pending", images=[1], state="PENDING", spec={"MEMORY": 16, "CPU": 0.1})
         old.write_database()
-        starts = len(lab.runs())
         with watched(vms["web"].ip), watched(vms["db"].ip):
             zone, cloud = stack.enter_context(administrator.inactive_zone())
             administrator.step("5. Check")
@@ -92,38 +67,8 @@ def moved(lab, tmp_path_factory):
             assert "Zone 0 is active" in activation.result()
         zone.heal()
         assert "has not been adopted" in refusal
-        assert len([it for it in lab.runs() if it.domain != f"one-{pending}"]) == starts
+        assert len(lab.runs()) == len(vms)
         yield SimpleNamespace(**locals())
-
-
-def guest_of(moved, name: str) -> Guest:
-    vm = moved.vms[name]
-    return Guest(moved.cloud, moved.zone, vm.oid, State[vm.state])
-
-
-def host_of(guest: Guest):
-    name = guest.cloud.info("vm", guest.vm).findall(".//HOSTNAME")[-1].text
-    return guest.cloud.lab.host(name)
-
-
-def migrate(guest: Guest, *, live: bool, datastore: int = -1) -> None:
-    other = 1 - guest.cloud.host_id(host_of(guest))
-    guest.change("migrate", other, live, False, datastore, 0)
-
-
-def boots(moved, guest: Guest, snapshot: int = -1) -> int:
-    """What the tiny guest has counted, in a copy of its disk or of a snapshot."""
-    image = guest.change("disksaveas", 0, "copy", "", snapshot)
-    source = moved.cloud.info("image", image).findtext("SOURCE")
-    read = sh(moved.old.hosts[0], 'qemu-io -r -f qcow2 -c "read -v 512 1" "$0"', source)
-    moved.cloud.call("image.delete", image)
-    settle(lambda: moved.cloud.find("image", "copy") is not None)
-    return int(read.split()[1], 16)
-
-
-def addresses(xml: str) -> dict:
-    devices = ET.fromstring(xml).iterfind("devices/*/target[@dev]/..")
-    return {it.find("target").get("dev"): it.find("address").attrib for it in devices}
 
 
 def test_a_connection_that_the_guest_opened_survives(moved):
@@ -194,70 +139,6 @@ def test_a_guest_on_shared_storage_takes_every_change(moved):
     assert after["nics"] == hardware["nics"]
     assert after["disks"]["vda"]["path"] == hardware["disks"]["vda"]["path"]
     db.act("terminate-hard", State.DONE)
-
-
-def test_a_system_snapshot_of_opennebula_is_reverted(moved):
-    guest = guest_of(moved, "saved")
-    assert boots(moved, guest) == 2
-    guest.change("snapshotrevert", 0)
-    assert boots(moved, guest) == 1
-    guest.change("snapshotcreate", "new")
-    guest.act("poweroff-hard", State.POWEROFF)
-    guest.act("resume", State.RUNNING)
-    guest.change("snapshotrevert", 0)
-    for number in (0, 1):
-        guest.change("snapshotdelete", number)
-    migrate(guest, live=True)
-    assert boots(moved, guest) == 1
-
-
-def test_a_guest_is_suspended_and_stopped_under_its_former_path(moved):
-    guest = guest_of(moved, "plain")
-    guest.change("attach", "DISK = [TYPE = fs, SIZE = 1, DEV_PREFIX = vd]")
-    guest.act("stop", State.STOPPED)
-    guest.act("resume", State.RUNNING)
-    guest.act("suspend", State.SUSPENDED)
-    guest.act("resume", State.RUNNING)
-    assert boots(moved, guest) == 1
-    assert not list(host_of(guest).path(moved.vms["plain"].directory).glob("disk.0.snap/*"))
-
-
-def test_a_persistent_disk_returns_to_its_fetched_image(moved):
-    guest = guest_of(moved, "own")
-    guest.act("terminate-hard", State.DONE)
-    image = moved.cloud.info("image", moved.cloud.find("image", "own"))
-    file = moved.old.hosts[0].path(image.findtext("SOURCE"))
-    assert [it.name for it in file.with_suffix(".snap").iterdir()] == ["0"]
-    read = sh(moved.old.hosts[0], 'qemu-io -r -c "read -v 512 1" "$0"', image.findtext("SOURCE"))
-    assert (image.findtext("STATE"), read.split()[1]) == (IMAGE_READY, "01")
-    moved.cloud.call("image.delete", int(image.findtext("ID")))
-    settle(file.exists)
-    assert moved.old.front_end.path(image.findtext("SOURCE")).exists()
-
-
-@pytest.mark.parametrize("name", ["off", "off-pc", "suspended", "stopped", "undeployed"])
-def test_a_guest_that_did_not_run_continues_and_goes_back(moved, name):
-    guest, old = guest_of(moved, name), moved.vms[name]
-    has_memory = guest.state in (State.SUSPENDED, State.STOPPED)
-    guest.act("resume", State.RUNNING)
-    if not has_memory:
-        wait_for_write(host_of(guest), old.domain)
-    assert addresses(host_of(guest).virsh("dumpxml", old.domain)) == addresses(old.started_as)
-    assert [boots(moved, guest, it) for it in (1, -1)] == [2, 3 if has_memory else 4]
-    migrate(guest, live=has_memory)
-    guest.act("undeploy-hard", State.UNDEPLOYED)
-    guest.act("resume", State.RUNNING)
-    guest.act("poweroff-hard", State.POWEROFF)
-    guest.change("disksnapshotrevert", 0, 0)
-    guest.change("disksnapshotdelete", 0, 0)
-    guest.act("resume", State.RUNNING)
-    wait_for_write(host_of(guest), old.domain)
-    assert boots(moved, guest) == 2
-    guest.act("terminate-hard", State.DONE)
-
-
-def test_a_pending_vm_has_waited_for_its_image(moved):
-    Guest(moved.cloud, moved.zone, moved.pending).wait()
 
 
 def test_the_database_is_consistent(moved):
