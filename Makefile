@@ -135,11 +135,13 @@ tables: deps      ## write oned.storage.tables again from the schema
 
 docs: deps        ## write docs/reference again from the programs and the CRDs
 	$(BIN)/python tools/reference
+	$(BIN)/python tools/runbooks.py
 
 check-generated: deps  ## fail when CRDs or reference pages are not what their sources say
 	$(BIN)/python tools/tables --check
 	$(BIN)/python tools/crds --check
 	$(BIN)/python tools/reference --check
+	$(BIN)/python tools/runbooks.py --check
 
 package: deps     ## Debian packages of oned in dist/, for Debian 12 and 13 (PACKAGE_ARGS="--only 12")
 	$(BIN)/python tools/package $(PACKAGE_ARGS)

@@ -19,6 +19,7 @@ from lab.processes import BenchmarkError
 PACKAGE_OF = {
     "arping": "iputils-arping",
     "cc": "gcc",
+    "chromium": "chromium",
     "dockerd": "docker.io",
     "haproxy": "haproxy",
     "ip": "iproute2",
@@ -26,6 +27,7 @@ PACKAGE_OF = {
     "mariadb-dump": "mariadb-client",
     "mariadbd": "mariadb-server-core",
     "mmdebstrap": "mmdebstrap",
+    "/usr/share/novnc/core/rfb.js": "novnc",
     "ping": "iputils-ping",
     "promtool": "prometheus",
     "slapd": "slapd",
@@ -38,11 +40,17 @@ _POLICY = '#!/bin/sh\n[ -z "$ONEZONE_NO_SERVICES" ] || exit 101\n'
 
 def provide(programs: Iterable[str]) -> None:
     """Install the packages of missing programs, or print the command that does."""
-    missing = sorted({PACKAGE_OF[it] for it in programs if not shutil.which(it, path=_SEARCH_PATH)})
+    missing = sorted({PACKAGE_OF[it] for it in programs if not _is_installed(it)})
     if os.geteuid() == 0 and shutil.which("apt-get"):
         install(missing)
     elif missing:
         print(f"note: programs are missing. On Debian: sudo apt-get install {' '.join(missing)}")
+
+
+def _is_installed(name: str) -> bool:
+    """A package without a program is known by the absolute path of one of its files."""
+    is_file = name.startswith("/")
+    return Path(name).exists() if is_file else bool(shutil.which(name, path=_SEARCH_PATH))
 
 
 def install(packages: Sequence[str]) -> None:

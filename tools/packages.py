@@ -64,7 +64,7 @@ def build(
         for program, place in project["scripts"].items():
             _launcher(root / "usr/bin" / program, place)
         _install_units(root)
-        (root / "usr/share/one").mkdir(parents=True)
+        _install_novnc(root / "usr/share/one/novnc")
         (root / "usr/share/one/oned.conf").write_text(settings())
         size = sum(path.lstat().st_size for path in root.rglob("*")) // 1024
         for revision in revisions:
@@ -126,6 +126,20 @@ def _install_python(root: Path, python: str, folder: Path) -> None:
     (home / "pyvenv.cfg").write_text(
         f"home = /usr/bin\ninclude-system-site-packages = false\nversion = {python}\n"
     )
+
+
+def _install_novnc(target: Path) -> None:
+    """Copy the library out of Debian's package, which depends on Node and NumPy for its proxy."""
+    unpacked = DIST / "novnc"
+    if not unpacked.exists():
+        DIST.mkdir(exist_ok=True)
+        with tempfile.TemporaryDirectory(prefix="novnc-", dir=DIST) as made:
+            commands.run("env", "-C", made, "apt-get", "-qq", "download", "novnc", quiet=True)
+            commands.run("dpkg-deb", "-x", *Path(made).glob("*.deb"), f"{made}/root", quiet=True)
+            Path(made, "root").rename(unpacked)
+    for name in ("core", "vendor"):
+        shutil.copytree(unpacked / "usr/share/novnc" / name, target / name)
+    shutil.copy(unpacked / "usr/share/doc/novnc/copyright", target)
 
 
 def _launcher(path: Path, place: str) -> None:

@@ -6,7 +6,7 @@ A session is ``user:secret``. The driver of the *first* name decides what the se
 as much as any user that it acts for. Login tokens count for every driver, and
 ``public`` never logs in with a password. Secrets are compared in constant time and never kept:
 the cache knows sessions by a keyed hash. Passwords of ``ldap`` users are verified beforehand, by
-``oned.api.ldap.logins``.
+``oned.api.ldap.logins``. A session may also be a ticket of the console: see ``oned.api.tickets``.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ import structlog
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 
 from oned.api.guesses import FREE, Guesses
+from oned.api.tickets import PREFIX, Tickets
 from oned.api.verdicts import GRACE_SECONDS, Verdict, Verdicts, account_name
 from oned.errors import StorageError
 from oned.model.access.callers import ONEADMIN, Caller
@@ -96,6 +97,7 @@ class Authenticator:
         sources: the time of day, and the key of the session cache.
         refused: called with a reason when a login is rate-limited.
         creates_users: unknown names are looked up in the LDAP directory.
+        tickets: checks the console's sessions.
     """
 
     def __init__(
@@ -106,7 +108,9 @@ class Authenticator:
         sources: Sources,
         refused: Callable[[str], object] | None = None,
         creates_users: bool = False,
+        tickets: Tickets | None = None,
     ) -> None:
+        self._tickets = tickets
         self._creates_users = creates_users
         self._verdicts = Verdicts()
         self._default_umask = default_umask
@@ -135,6 +139,8 @@ class Authenticator:
         """
         if len(session) > _SESSION_LENGTH_MAX:
             return None
+        if ":" not in session and session.startswith(PREFIX):
+            return self._holder(session, reader)
         key, now = self._hash(session), self._clock()
         if self._guesses:
             # Before the cache lookup, since a hit would reveal that the guess is right.
@@ -198,6 +204,14 @@ class Authenticator:
         self._verdicts.pop(key, None)
         if user:
             self._verdicts.add(key, Verdict(user.name, user.oid, self._clock() + self._expiration))
+
+    def _holder(self, ticket: str, reader: Reader) -> Caller | None:
+        """Check a ticket. It cannot be guessed, so wrong passwords do not slow it down."""
+        if self._tickets is None or (holder := self._tickets.check(ticket, reader)) is None:
+            return None
+        user, token = holder
+        egid, secret = (token.egid, token.token) if token else (users.NO_EGID, "")
+        return self._caller_of(Accepted(user, egid, math.inf, secret), reader)
 
     def _hash(self, text: str) -> bytes:
         return hashlib.blake2b(text.encode(), digest_size=32, key=self._key).digest()

@@ -7,7 +7,7 @@ import resource
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import structlog
 from aiohttp import HttpVersion11, web
@@ -82,6 +82,16 @@ _CONTENT_TYPE = "text/xml"
 _log = structlog.get_logger()
 
 
+class Internals(NamedTuple):
+    """The parts of the API that the console builds on."""
+
+    services: Services
+    registry: Registry
+    dispatcher: Dispatcher
+    forwarder: Forwarder
+    tunnels: tunnels.Tunnels
+
+
 class ApiServer:
     """XML-RPC on ``LISTEN_ADDRESS:PORT``.
 
@@ -131,6 +141,9 @@ class ApiServer:
             directory = logins.DirectoryLogins(services, self.changes, self._dispatcher.leader)
             services.ask_directory = directory.prepare
             self._routes[logins.PATH] = directory.answer_follower
+        self.internals = Internals(
+            services, registry, self._dispatcher, self._forwarder, self._tunnels
+        )
         self._rejected = services.metrics.reject
         self._bodies = Bodies(
             min(config.xmlrpc.message_size, BODY_MAX),
@@ -143,6 +156,10 @@ class ApiServer:
         self._sharing = asyncio.Lock()
         self._runner: web.ServerRunner | None = None
         self._listener: Listener | None = None
+
+    def add_route(self, path: str, route: _Route) -> None:
+        """Serve the requests whose first path segment is ``path``."""
+        self._routes[path] = route
 
     async def start(self) -> None:
         """Listen.

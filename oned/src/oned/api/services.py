@@ -8,6 +8,7 @@ from pathlib import Path
 from oned.api.auth import Authenticator
 from oned.api.freshness import Freshness
 from oned.api.metrics import Metrics
+from oned.api.tickets import Tickets
 from oned.api.xmlrpc import write_success
 from oned.config import Config
 from oned.sources import SYSTEM, Sources
@@ -37,12 +38,14 @@ class Services(TransactionServices):
             encode=write_success,
         )
         self.freshness = Freshness(database, sources.now)
+        self.tickets = Tickets(self.vault, sources)
         self.authenticator = Authenticator(
             default_umask=config.default_umask,
             expiration=config.session_expiration_time_seconds,
             sources=sources,
             refused=self.metrics.reject,
             creates_users=config.creates_ldap_users,
+            tickets=self.tickets,
         )
         self.ask_directory: Callable[[str, str], Awaitable[None]] | None = None
         """With LDAP: await it with the session and address before you authenticate them."""

@@ -31,6 +31,7 @@ from oned.config.cloud import (
     VncPortSettings,
     VxlanSettings,
 )
+from oned.config.console import ConsoleSettings
 from oned.config.declarations import (
     METADATA,
     Group,
@@ -361,6 +362,7 @@ class Config:
     hook_log: HookLogSettings = section("HOOK_LOG_CONF", HookLogSettings)
     peer: PeerSettings = section("PEER", PeerSettings)
     admin: AdminSettings = section("ADMIN", AdminSettings)
+    console: ConsoleSettings = section("CONSOLE", ConsoleSettings)
     xmlrpc: XmlRpcSettings = group(XmlRpcSettings)
     restricted_attributes: dict[str, tuple[str, ...]] = field(
         default_factory=lambda: dict(DEFAULT_RESTRICTED)

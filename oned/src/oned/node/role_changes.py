@@ -7,6 +7,7 @@ import asyncio
 import structlog
 
 from oned.errors import OutcomeUnknown
+from oned.node.elections import Elections
 from oned.node.leaderless import Leaderless
 from oned.node.mailbox import Mailbox
 from oned.node.metrics import Metrics
@@ -29,6 +30,7 @@ class RoleChanges:
 
     Attributes:
         changed: set whenever this server has begun or ceased to lead.
+        elections: the leaders that it has seen.
     """
 
     def __init__(
@@ -55,6 +57,7 @@ class RoleChanges:
         self._metrics = metrics
         self._now = steps.now
         self.changed = asyncio.Event()
+        self.elections = Elections()
         self._led_term: Term | None = None
         self._leadership: Leadership | None = None
         self._announced: tuple[bool, Term] | None = None
@@ -75,7 +78,9 @@ class RoleChanges:
             )
             _log.info("role changed", role=core.role.name.lower(), term=core.term)
             self.changed.set()
-        self._leaderless.note(self._now())
+        now = self._now()
+        self._leaderless.note(now)
+        self.elections.note(core.term, core.leader_id, now, is_own=core.is_leading)
         leading = core.is_leading and core.serving
         standing = core.role is Role.CANDIDATE or (core.role is Role.LEADER and not leading)
         if standing != (self._standing_since is not None):

@@ -8,6 +8,7 @@ import sys
 import sysconfig
 import time
 from pathlib import Path
+from urllib.parse import urljoin
 
 from oned.cli.client import ClientError
 from oned.cli.server import local_commands
@@ -68,7 +69,10 @@ def _next_steps(zone: LocalZone) -> list[tuple[str, ...]]:
     list_vms = f"{_program('onevm')} list"
     has_make = _is_of_checkout(zone)
     where = "" if has_make else ", from a checkout of OneZone"
+    console = urljoin(zone.servers[leader].shared_endpoint, "/console/")
+    password = f"cut -d: -f2- {shlex.quote(str(zone.auth_file))}"
     return [
+        (f"Open {console} and log in as oneadmin, with this password", password),
         ("Connect this shell", local_commands.export_line(zone)),
         (
             "List the VMs, and start another",

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import base64
 import binascii
+import hmac
 from collections.abc import Callable, Iterable
 
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
@@ -32,6 +33,11 @@ class AttributeCipher:
         if len(key) < KEY_LENGTH:
             raise ValueError(f"a key has {KEY_LENGTH} characters at least")
         self._cipher = Cipher(algorithms.AES(key), modes.CBC(bytes(_BLOCK)))
+        self._signing_key = hmac.digest(key, b"signatures", "sha256")
+
+    def sign(self, text: str) -> str:
+        """The HMAC-SHA256 of ``text``, in hexadecimal, under a key derived from this one."""
+        return hmac.digest(self._signing_key, text.encode(), "sha256").hex()
 
     def seal(self, text: str) -> str:
         """The encrypted value of ``text``; one that is encrypted already, or empty, as it is."""

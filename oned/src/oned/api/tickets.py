@@ -1,0 +1,116 @@
+"""Tickets: the sessions of the web console, which every server can issue and check by itself.
+
+A ticket is signed with the zone's ``one_key``, so a login needs neither a leader nor a log entry.
+The signature covers the user's stored password and driver, and the login token if one was used:
+changing any of them ends the ticket. It has no colon, which sets it apart from ``user:secret``.
+"""
+
+from __future__ import annotations
+
+import hmac
+import json
+import re
+from collections import OrderedDict
+from typing import NamedTuple
+
+from oned.model.accounts import users
+from oned.model.accounts.users import LoginToken, User
+from oned.model.calls.failures import internal_error
+from oned.model.pools.encryption import AttributeCipher
+from oned.model.tables.entry import Reader
+from oned.resources import logouts
+from oned.sources import Sources
+from oned.transactions.vault import Vault
+
+PREFIX = "ticket."
+NO_KEY = (
+    "This server cannot sign or check logins, since it has no one_key. Copy that file from another"
+    " server of the zone, into the directory of one_auth"
+)
+ENDED_MAX = 4096
+"""Logouts that a server remembers by itself, for as long as the zone cannot record them."""
+
+_TICKET = re.compile(
+    rf"ticket\.([0-9]{{1,10}})\.({logouts.LOGIN_ID})\.([0-9]{{1,11}})\.([0-9a-f]+)"
+)
+
+
+class Ticket(NamedTuple):
+    """A parsed ticket, not yet checked. ``expires`` is in seconds since the epoch."""
+
+    uid: int
+    login_id: str
+    expires: int
+    signature: str = ""
+
+    @classmethod
+    def parse(cls, text: str) -> Ticket | None:
+        found = _TICKET.fullmatch(text)
+        return cls(int(found[1]), found[2], int(found[3]), found[4]) if found else None
+
+    def __str__(self) -> str:
+        return PREFIX + ".".join(map(str, self))
+
+
+class Holder(NamedTuple):
+    """The user of a valid ticket, and the login token that they logged in with."""
+
+    user: User
+    token: LoginToken | None
+
+
+class Tickets:
+    """Issues and checks tickets. One for each server."""
+
+    def __init__(self, vault: Vault, sources: Sources) -> None:
+        self._vault, self._sources = vault, sources
+        self._ended: OrderedDict[str, None] = OrderedDict()
+
+    def issue(self, holder: Holder, seconds: int) -> Ticket:
+        """Create a ticket for a user who has just been authenticated.
+
+        Raises:
+            Failure: this server has no key.
+        """
+        if (cipher := self._vault.cipher()) is None:
+            raise internal_error(NO_KEY)
+        now = int(self._sources.wall())
+        expires, token = now + seconds, holder.token
+        if token and token.expires != users.NEVER:
+            expires = min(expires, token.expires)
+        ticket = Ticket(holder.user.oid, f"{now:010}-{self._sources.token(8)}", expires)
+        return ticket._replace(signature=_sign(cipher, ticket, holder))
+
+    def check(self, text: str, reader: Reader) -> Holder | None:
+        """Return the holder of a ticket, or None if it is forged, expired or ended."""
+        ticket, cipher, now = Ticket.parse(text), self._vault.cipher(), self._sources.wall()
+        if ticket is None or cipher is None or not self.is_current(ticket):
+            return None
+        user = User.load(reader, ticket.uid)
+        if user is None or not user.enabled or logouts.has_ended(reader, user.oid, ticket.login_id):
+            return None
+        tokens = [
+            token
+            for token in user.tokens
+            if token.is_valid(now) and token.egid in {users.NO_EGID, *user.groups}
+        ]
+        for holder in (Holder(user, token) for token in (None, *tokens)):
+            if hmac.compare_digest(_sign(cipher, ticket, holder), ticket.signature):
+                return holder
+        return None
+
+    def is_current(self, ticket: Ticket) -> bool:
+        """Whether a ticket has neither expired nor been ended on this server."""
+        return self._sources.wall() < ticket.expires and ticket.login_id not in self._ended
+
+    def end(self, ticket: Ticket) -> None:
+        """Refuse a ticket on this server at once. ``one.user.logout`` tells the others."""
+        self._ended[ticket.login_id] = None
+        if len(self._ended) > ENDED_MAX:
+            self._ended.popitem(last=False)
+
+
+def _sign(cipher: AttributeCipher, ticket: Ticket, holder: Holder) -> str:
+    user, token = holder
+    facts = ("console ticket", *ticket[:3], user.name, user.driver, user.password)
+    return cipher.sign(json.dumps([*facts, token and token.token]))

@@ -1,0 +1,121 @@
+"""What the console's buttons do: one or more API calls, made as the user."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from lxml import etree
+from msgspec import Meta, Struct
+
+from oned.console.viewer import Viewer
+from oned.console.views.base import Id, Json
+from oned.console.views.vms import user_inputs
+from oned.errors import TemplateError
+from oned.model.access.callers import ONEADMIN
+from oned.model.calls.failures import Code, Failure, wrong_parameter
+from oned.resources.vms import actions as vm_actions
+from oned.template import Template
+
+ENABLE, DISABLE = 0, 1
+_RETRY = 2
+_REFUSALS_SHOWN = 5
+
+
+class Action(Struct, forbid_unknown_fields=True):
+    """A request to act on the object ``id``.
+
+    Attributes:
+        name: of a new VM or snapshot.
+        target: a host, or a snapshot.
+        inputs: the answers to a template's USER_INPUTS.
+        since: when the action was sent, by a server's clock; only to find its outcome.
+    """
+
+    action: str
+    id: Id
+    name: Annotated[str, Meta(max_length=1024)] = ""
+    target: Id = -1
+    hold: bool = False
+    inputs: dict[str, str] = {}
+    since: int = 0
+
+
+async def carry_out(viewer: Viewer, asked: Action) -> Json:
+    """Return the ID that the API answered, and notes on what was left undone.
+
+    Raises:
+        Failure: the API refused, or the outcome is unknown.
+    """
+    if asked.action == "flush":
+        return {"id": asked.id, "notes": await _flush(viewer, asked.id)}
+    return {"id": await viewer.write(*_call(viewer, asked)), "notes": []}
+
+
+def _call(viewer: Viewer, asked: Action) -> tuple[str, *tuple[str | int, ...]]:
+    oid, target = asked.id, asked.target
+    match asked.action:
+        case "create":
+            extra = _answers(viewer, viewer.document("one.template.info", oid), asked.inputs)
+            return "one.template.instantiate", oid, asked.name, asked.hold, extra
+        case "migrate" | "live-migrate":
+            return "one.vm.migrate", oid, target, asked.action == "live-migrate", True
+        case "snapshot-create":
+            return "one.vm.snapshotcreate", oid, asked.name
+        case "snapshot-revert":
+            return "one.vm.snapshotrevert", oid, target
+        case "snapshot-delete":
+            return "one.vm.snapshotdelete", oid, target
+        case "retry":
+            return "one.vm.recover", oid, _RETRY
+        case "enable" | "disable":
+            return "one.host.status", oid, ENABLE if asked.action == "enable" else DISABLE
+        case "fenced":
+            return "one.host.fenced", oid
+        case "transfer":
+            return "one.zone.transferleader", viewer.services.config.federation.zone_id, oid
+        case name if name in vm_actions.names():
+            return "one.vm.action", name, oid
+        case name:
+            raise wrong_parameter(f'The console has no action "{name[:40]}"')
+
+
+def _answers(viewer: Viewer, template: etree._Element, given: dict[str, str]) -> str:
+    """Check the answers to a template's user inputs, and render them as attributes."""
+    questions, extra = user_inputs(template), Template()
+    if unknown := given.keys() - questions.keys():
+        raise wrong_parameter(f"The template has no user input {min(unknown)[:40]}")
+    privileged = set[str]()
+    if str(ONEADMIN) not in {template.findtext("UID"), template.findtext("GID")}:
+        privileged = {"AS_UID", "AS_GID", *viewer.services.config.restricted_attributes["VM"]}
+    for name, question in questions.items():
+        is_fixed = question.kind == "fixed"
+        value = question.default if is_fixed else given.get(name, question.default)
+        if not is_fixed and not question.accepts(value):
+            raise wrong_parameter(f"{name} needs a value of this type: {question.expected}".strip())
+        if value and name in privileged:
+            raise wrong_parameter(
+                f"A user input of this template of {template.findtext('UNAME')} would set the"
+                f" restricted attribute {name} with your rights"
+            )
+        try:
+            if value:
+                extra.add(name, question.encode(value))
+        except TemplateError as error:
+            raise wrong_parameter(f"{name}: {error}") from None
+    return extra.to_text()
+
+
+async def _flush(viewer: Viewer, oid: int) -> list[str]:
+    """Disable a host, and mark its VMs for the scheduler. Repeating it does no harm."""
+    await viewer.write("one.host.status", oid, DISABLE)
+    refusals = []
+    for found in viewer.document("one.host.info", oid).findall("VMS/ID"):
+        try:
+            await viewer.write("one.vm.action", "resched", int(found.text or 0))
+        except Failure as failure:
+            if failure.code in {Code.INTERNAL, Code.AUTHENTICATION}:
+                raise
+            refusals.append(f"VM {found.text} stays: {failure.text}")
+    if more := refusals[_REFUSALS_SHOWN:]:
+        refusals[_REFUSALS_SHOWN:] = [f"{len(more)} more VMs stay."]
+    return refusals

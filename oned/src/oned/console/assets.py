@@ -1,0 +1,82 @@
+"""The console's files, and those of noVNC if it is installed."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterable
+from functools import cached_property
+from pathlib import Path
+from typing import NamedTuple
+
+from aiohttp import web
+
+from oned.api.http_access import Refusal
+from oned.console.guards import HEADERS
+
+NOVNC_DIRECTORIES = (Path("/usr/share/one/novnc"), Path("/usr/share/novnc"))
+"""Our Debian package has its own copy, since Debian's depends on Node and NumPy."""
+
+_STATIC = Path(__file__).with_name("static")
+_TYPES = {
+    ".html": "text/html",
+    ".css": "text/css",
+    ".js": "text/javascript",
+    ".json": "application/json",
+    ".svg": "image/svg+xml",
+}
+
+
+class _File(NamedTuple):
+    body: bytes
+    content_type: str
+    tag: str
+
+
+class Assets:
+    """Serves files from memory, by exact name: a request never names a path on the disk.
+
+    Args:
+        novnc: the directory of noVNC; None tries the usual ones.
+    """
+
+    def __init__(self, novnc: Path | None) -> None:
+        self._novnc_directories = (novnc,) if novnc else NOVNC_DIRECTORIES
+        self._novnc: dict[str, _File] = {}
+
+    @cached_property
+    def _own(self) -> dict[str, _File]:
+        files = _load(_STATIC, _STATIC.rglob("*"))
+        return files | {"": files["index.html"]}
+
+    def novnc_directory(self) -> Path | None:
+        """Look for noVNC. It may be installed while the server runs."""
+        return next((it for it in self._novnc_directories if (it / "core/rfb.js").is_file()), None)
+
+    def answer(self, request: web.BaseRequest, name: str) -> web.Response:
+        """Return a file, or raise ``Refusal``."""
+        folder, _, rest = name.partition("/")
+        found = self._of_novnc().get(rest) if folder == "novnc" else self._own.get(name)
+        if found is None:
+            raise Refusal(404, "The console has no such page")
+        headers = {**HEADERS, "ETag": found.tag, "Cache-Control": "no-cache"}
+        if request.headers.get("If-None-Match", "").removeprefix("W/") == found.tag:
+            return web.Response(status=304, headers=headers)
+        return web.Response(
+            body=found.body, content_type=found.content_type, charset="utf-8", headers=headers
+        )
+
+    def _of_novnc(self) -> dict[str, _File]:
+        if not self._novnc and (root := self.novnc_directory()):
+            scripts = [*(root / "core").rglob("*.js"), *(root / "vendor/pako").rglob("*.js")]
+            self._novnc = _load(root, scripts)
+        return self._novnc
+
+
+def _load(root: Path, paths: Iterable[Path]) -> dict[str, _File]:
+    files = {}
+    for path in paths:
+        if path.suffix in _TYPES and path.is_file():
+            body = path.read_bytes()
+            tag = f'"{hashlib.sha256(body).hexdigest()[:24]}"'
+            files[path.relative_to(root).as_posix()] = _File(body, _TYPES[path.suffix], tag)
+    return files

@@ -1,0 +1,70 @@
+"""Keeps other sites out: the checks of requests, and the headers of responses."""
+
+from __future__ import annotations
+
+from typing import TypeVar
+
+import msgspec
+from aiohttp import web
+
+from oned.api.bodies import read_short
+from oned.api.http_access import Refusal
+
+T = TypeVar("T")
+
+PATH = "/console"
+REQUEST_HEADER = "X-OneZone-Console"
+"""Another site can send it only after a preflight request, which is never granted."""
+
+BODY_MAX = 256 * 1024
+
+HEADERS = {
+    "Content-Security-Policy": (
+        "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self';"
+        " img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none';"
+        " require-trusted-types-for 'script'; trusted-types 'none'"
+    ),  # noVNC draws cursors and JPEG rectangles from data: URLs.
+    "X-Content-Type-Options": "nosniff",
+    "Referrer-Policy": "same-origin",
+    "Cross-Origin-Resource-Policy": "same-origin",
+}
+
+
+def check_origin(request: web.BaseRequest) -> None:
+    """Raise ``Refusal`` unless the request comes from a page of this very host and port."""
+    headers = request.headers
+    origin = headers.get("Origin", "").partition("://")[2].lower()
+    # Browsers do not let a page of another site set X-Forwarded-Host.
+    forwarded = headers.get("X-Forwarded-Host", "").partition(",")[0].strip()
+    if not origin or origin not in {headers.get("Host", "").lower(), forwarded.lower()}:
+        raise Refusal(
+            403,
+            "The request's Origin is not this console. A proxy must pass on the browser's Host"
+            " header, or set X-Forwarded-Host",
+        )
+
+
+def check_change(request: web.BaseRequest) -> None:
+    """Raise ``Refusal`` unless the console's own script sent a request that changes something."""
+    check_origin(request)
+    if REQUEST_HEADER not in request.headers:
+        raise Refusal(403, f"The request lacks the header {REQUEST_HEADER}")
+
+
+async def read_json(request: web.BaseRequest, shape: type[T]) -> T:
+    """Read a request's body, or raise ``Refusal``."""
+    try:
+        return msgspec.json.decode(await read_short(request, BODY_MAX), type=shape)
+    except msgspec.DecodeError as error:
+        raise Refusal(400, f"The request is malformed: {error}") from None
+    except web.HTTPException as error:
+        raise Refusal(error.status, error.text or error.reason) from None
+
+
+def json_response(content: object, status: int = 200) -> web.Response:
+    return web.Response(
+        body=msgspec.json.encode(content),
+        status=status,
+        content_type="application/json",
+        headers={**HEADERS, "Cache-Control": "no-store"},
+    )

@@ -1,0 +1,72 @@
+"""Records which objects have changed, so that open pages need not read the others again."""
+
+from __future__ import annotations
+
+from collections import OrderedDict, defaultdict
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from itertools import takewhile
+
+from oned.model.tables import series
+from oned.model.tables.row_changes import RowChange
+from oned.resources.vms.lifecycle.store import OPERATIONS
+from oned.resources.vms.model import Vm
+from oned.transactions.feed import Feed
+
+KEPT = 4096
+"""Changed objects of each table. A view that has missed more reads its whole list again."""
+
+_POOLS = ("vm_pool", "host_pool", "datastore_pool", "image_pool", "network_pool", "template_pool")
+_PARTS_OF_VMS = {OPERATIONS.name: 1, series.LOG.table: series.key(1, 0)}
+"""Tables whose rows count as a change of their VM, each with the divisor that gives its ID."""
+
+
+class Journal:
+    """Numbers the row changes of one server, while at least one page is open.
+
+    A snapshot reports no rows: views notice it by the versions of the tables.
+    """
+
+    def __init__(self, feed: Feed) -> None:
+        self._feed = feed
+        self._pages = 0
+        self._number = 0
+        self._changed: dict[str, OrderedDict[int, int]] = defaultdict(OrderedDict)
+        self._forgotten: dict[str, int] = {}
+
+    @contextmanager
+    def following(self) -> Iterator[None]:
+        self._pages += 1
+        self._feed.subscribe(self._applied, [*_POOLS, *_PARTS_OF_VMS])
+        try:
+            yield
+        finally:
+            self._pages -= 1
+            if not self._pages:
+                self._feed.subscribe(self._applied, [])
+
+    def latest(self, table: str) -> int:
+        """Return the number of a table's last change."""
+        return next(reversed(self._changed[table].values()), 0)
+
+    def of(self, table: str, oid: int) -> int:
+        """Return a number that grows when an object changes."""
+        return self._changed[table].get(oid) or self._forgotten.get(table, 0)
+
+    def since(self, table: str, number: int) -> frozenset[int] | None:
+        """Return the objects that changed after ``number``; None if there are too many."""
+        if number < self._forgotten.get(table, 0):
+            return None
+        newer = takewhile(lambda item: item[1] > number, reversed(self._changed[table].items()))
+        return frozenset(oid for oid, _ in newer)
+
+    def _applied(self, changes: Sequence[RowChange]) -> None:
+        for change in changes:
+            table, oid = change.table, int(change.key or 0)
+            if table in _PARTS_OF_VMS:
+                table, oid = Vm.KIND.table, oid // _PARTS_OF_VMS[table]
+            changed = self._changed[table]
+            changed[oid] = self._number = self._number + 1
+            changed.move_to_end(oid)
+            if len(changed) > KEPT:
+                self._forgotten[table] = changed.popitem(last=False)[1]

@@ -1,0 +1,211 @@
+"""``/console/live``: the WebSocket of an open page.
+
+The page sends the views that it wants, by keys of its choice. It gets each of them at once, and
+again when it has changed. A heartbeat lets it notice a dead server without waiting for TCP.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Coroutine, Hashable, Iterator
+from contextlib import contextmanager, suppress
+from typing import Annotated, Any
+
+import msgspec
+import structlog
+from aiohttp import WSCloseCode, WSMsgType, web
+
+from oned.api.http_access import Refusal
+from oned.api.services import Services
+from oned.console.viewer import LoggedOut, Viewer
+from oned.console.views import account, graphs, infrastructure, operations, pools, vms, zone
+from oned.console.views.base import Json, Query, Shared, View
+from oned.errors import StorageError
+from oned.model.calls.failures import NO_DATABASE, Failure
+from oned.raft.types import NO_SERVER, Role
+
+VIEWS: dict[str, type[View]] = {
+    **dict.fromkeys(pools.POOLS, pools.ListView),
+    **dict.fromkeys(graphs.NAMES, graphs.GraphsView),
+    "account": account.AccountView,
+    "quotas": account.QuotasView,
+    "zone": zone.ZoneView,
+    "host": infrastructure.HostView,
+    "network": infrastructure.NetworkView,
+    "operations": operations.OperationsView,
+    "vm": vms.VmView,
+    "placement": vms.PlacementView,
+    "screen": vms.ScreenView,
+    "template": vms.TemplateView,
+}
+
+PER_USER = 64
+CONNECTIONS_PER_PAGE = 4
+"""Pages get at most a quarter of MAX_CONN, so that calls always get through."""
+VIEWS_PER_PAGE = 8
+MESSAGE_BYTES = 16 * 1024
+
+TICK_SECONDS = 0.5
+"""The interval of heartbeats, and of looking for changes."""
+REREAD_SECONDS = 15.0
+"""A view is read again after this in any case, for what its stamp does not cover."""
+REST_FACTOR = 5
+"""After a read, a view rests this many times as long as it has computed, if that exceeds a tick."""
+STALL_SECONDS = 10.0
+SILENCE_SECONDS = 60.0
+
+LOGGED_OUT, TOO_MANY = 4401, 4429
+"""Close codes. A browser does not tell the page the HTTP status of a refused handshake."""
+
+_Wanted = Annotated[dict[str, Query], msgspec.Meta(max_length=VIEWS_PER_PAGE)]
+_log = structlog.get_logger()
+
+
+class Pages:
+    """The open pages of one server."""
+
+    def __init__(self, services: Services, shared: Shared) -> None:
+        self._services, self._shared = services, shared
+        self._most = max(services.config.xmlrpc.max_conn // CONNECTIONS_PER_PAGE, 1)
+        self._counts: Counter[int] = Counter()
+        self._open: set[_Page] = set()
+
+    def stop(self) -> None:
+        """Send all pages to another server."""
+        for page in self._open:
+            page.end(WSCloseCode.GOING_AWAY, "The server stops")
+
+    async def answer(self, request: web.BaseRequest, viewer: Viewer) -> web.StreamResponse:
+        socket = web.WebSocketResponse(
+            compress=False, max_msg_size=MESSAGE_BYTES, heartbeat=SILENCE_SECONDS, timeout=1.0
+        )
+        if not socket.can_prepare(request):
+            raise Refusal(400, "This path needs a WebSocket. A proxy must pass on its handshake")
+        page = _Page(socket, viewer, self._shared)
+        with suppress(ConnectionError), self._slot(page, viewer.uid):
+            await socket.prepare(request)
+            code, reason = await page.serve()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(STALL_SECONDS):
+                    await socket.close(code=code, message=reason.encode()[:120])
+        if request.transport is not None and request.transport.get_write_buffer_size():
+            request.transport.abort()  # It does not read.
+        return socket
+
+    @contextmanager
+    def _slot(self, page: _Page, uid: int) -> Iterator[None]:
+        if self._counts[uid] >= PER_USER or len(self._open) >= self._most:
+            self._services.metrics.reject("console_pages")
+            page.end(
+                TOO_MANY, f"This server allows {self._most} open pages, {PER_USER} for each user"
+            )
+        self._counts[uid] += 1
+        self._open.add(page)
+        try:
+            with self._shared.journal.following():
+                yield
+        finally:
+            self._counts -= Counter([uid])
+            self._open.remove(page)
+
+
+class _Page:
+    def __init__(self, socket: web.WebSocketResponse, viewer: Viewer, shared: Shared) -> None:
+        self._socket, self._viewer, self._shared = socket, viewer, shared
+        self._ended: asyncio.Future[tuple[int, str]] = asyncio.Future()
+        self._views: dict[tuple[str, Query], asyncio.Task[None]] = {}
+
+    def end(self, code: int, reason: str = "") -> None:
+        if not self._ended.done():
+            self._ended.set_result((code, reason))
+
+    async def serve(self) -> tuple[int, str]:
+        """Run until the page has ended; return the close code and its reason."""
+        if self._ended.done():
+            return self._ended.result()
+        tasks = [self._start(self._listen()), self._start(self._beat())]
+        try:
+            return await self._ended
+        finally:
+            tasks += self._views.values()
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+
+    def _start(self, part: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        task = asyncio.create_task(part)
+        task.add_done_callback(self._part_ended)
+        return task
+
+    def _part_ended(self, task: asyncio.Task[None]) -> None:
+        if task.cancelled():
+            return
+        match task.exception():
+            case None:
+                self.end(WSCloseCode.OK)
+            case LoggedOut():
+                self.end(LOGGED_OUT)
+            case msgspec.DecodeError():
+                self.end(WSCloseCode.UNSUPPORTED_DATA, "The message is malformed")
+            case Refusal() | StorageError() | ConnectionError() | TimeoutError():
+                self.end(WSCloseCode.GOING_AWAY)
+            case error:
+                _log.error("a console page failed unexpectedly", exc_info=error)
+                self.end(WSCloseCode.INTERNAL_ERROR)
+
+    async def _send(self, message: bytes) -> None:
+        async with asyncio.timeout(STALL_SECONDS):
+            await self._socket.send_frame(message, WSMsgType.TEXT)
+
+    async def _beat(self) -> None:
+        services = self._viewer.services
+        while True:
+            self._viewer.rights()  # raises once the login has ended
+            status = services.database.status()
+            is_led = status.role is Role.SOLO or status.leader_id != NO_SERVER
+            beat = {"now": services.now(), "is_current": is_led and status.serving}
+            await self._send(msgspec.json.encode(beat))
+            await asyncio.sleep(TICK_SECONDS)
+
+    async def _listen(self) -> None:
+        async for message in self._socket:
+            if message.type is not WSMsgType.TEXT:
+                return
+            await self._viewer.charged(self._change_views(message.data))
+
+    async def _change_views(self, message: str) -> None:
+        wanted = set(msgspec.json.decode(message, type=_Wanted).items())
+        for key in self._views.keys() - wanted:
+            self._views.pop(key).cancel()
+        for key in wanted - self._views.keys():
+            self._views[key] = self._start(self._follow(*key))
+
+    async def _follow(self, key: str, query: Query) -> None:
+        """Send a view, and again whenever it changes."""
+        viewer = self._viewer
+        if query.view not in VIEWS:
+            raise msgspec.DecodeError
+        view = VIEWS[query.view](viewer, self._shared, query)
+        seen: Hashable = None
+        sent = b""
+        while True:
+            rest = TICK_SECONDS
+            if (stamp := (viewer.rights(), viewer.every(REREAD_SECONDS), view.stamp())) != seen:
+                seen, work = stamp, viewer.work()
+                message = msgspec.json.encode(
+                    {"key": key} | await viewer.charged(_read(view), work)
+                )
+                if message != sent:
+                    await self._send(sent := message)
+                rest = max(rest, REST_FACTOR * work.seconds)
+            await asyncio.sleep(rest)
+
+
+async def _read(view: View) -> Json:
+    try:
+        return {"data": await view.read()}
+    except Failure as failure:
+        return {"error": failure.text}
+    except StorageError:
+        return {"error": NO_DATABASE}

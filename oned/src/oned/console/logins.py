@@ -1,0 +1,121 @@
+"""Logs users in and out. The ticket is kept in a cookie that scripts cannot read."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+
+import structlog
+from aiohttp import web
+from msgspec import Struct
+
+from oned.api.auth import SERVER_CIPHER
+from oned.api.http_access import Refusal, authenticate
+from oned.api.server import Internals
+from oned.api.tickets import NO_KEY, Holder, Ticket
+from oned.console import guards
+from oned.console.viewer import LoggedOut, Viewer, catch_up
+from oned.errors import StorageError
+from oned.model.access.callers import ONEADMIN
+from oned.model.accounts import users
+from oned.model.accounts.users import User
+from oned.model.calls.failures import Failure
+from oned.transactions.turns import Work
+
+COOKIE = "onezone_session"
+
+RETRY_SECONDS = 2.0
+UNRECORDED_MAX = 256
+"""Logouts that wait for a leader. Further ones hold on this server only."""
+
+_log = structlog.get_logger()
+
+
+class _Credentials(Struct, forbid_unknown_fields=True):
+    user: str
+    password: str
+
+
+class Logins:
+    """The logins of one server."""
+
+    def __init__(self, api: Internals) -> None:
+        self._api, self._services = api, api.services
+        self._unrecorded: set[asyncio.Task[None]] = set()
+
+    def stop(self) -> None:
+        for task in self._unrecorded:
+            task.cancel()
+
+    async def viewer(self, request: web.BaseRequest, session: str | None = None) -> Viewer:
+        """Identify the user of a request by its cookie, or by ``session``. Raises ``Refusal``."""
+        session = request.cookies.get(COOKIE, "") if session is None else session
+        with suppress(LoggedOut):
+            return Viewer(self._api, session, request.remote or "")
+        if Ticket.parse(session):
+            await catch_up(self._api)  # The user or the password may be new.
+            # A server that cannot check tickets must not tell a page that its login has ended.
+            if User.load(self._services.database.reader, ONEADMIN) is None:
+                raise Refusal(503, "This server has no copy of the zone's database yet")
+            if self._services.vault.cipher() is None:
+                raise Refusal(503, NO_KEY)
+        return Viewer(self._api, session, request.remote or "")
+
+    async def log_in(self, request: web.BaseRequest) -> web.Response:
+        """Check a password or login token as the API does, with its limit on guesses."""
+        given = await guards.read_json(request, _Credentials)
+        address, turns = request.remote or "", self._services.turns
+        holder = await turns.run(Work(turns.account(address)), self._check(given, address))
+        ticket = self._services.tickets.issue(holder, self._services.config.console.session_seconds)
+        _log.info("console login", uid=ticket.uid, address=address)
+        response = guards.json_response({"user": holder.user.name})
+        response.set_cookie(
+            COOKIE,
+            str(ticket),
+            max_age=ticket.expires - self._services.now(),
+            path=guards.PATH,
+            httponly=True,
+            samesite="Strict",
+            secure=request.secure or request.headers["Origin"].startswith("https:"),
+        )
+        return response
+
+    async def _check(self, given: _Credentials, address: str) -> Holder:
+        await catch_up(self._api)
+        services = self._services
+        named = users.by_name(services.database.reader, given.user.partition(":")[0])
+        # A service's short-lived token for another user must not turn into a login of hours.
+        if ":" in given.user or (named and named.driver == SERVER_CIPHER):
+            raise Refusal(401, "User or password is wrong")
+        caller = await authenticate(services, f"{given.user}:{given.password}", address)
+        user = User.load(services.database.reader, caller.uid)
+        assert user is not None
+        now = services.now()
+        tokens = (it for it in user.tokens if it.token == given.password and it.is_valid(now))
+        return Holder(user, next(tokens, None))
+
+    async def log_out(self, request: web.BaseRequest) -> web.Response:
+        """End the login on this server at once, and in the zone as soon as it has a leader."""
+        services, session = self._services, request.cookies.get(COOKIE, "")
+        ticket = Ticket.parse(session)
+        if ticket and (holder := services.tickets.check(session, services.database.reader)):
+            services.tickets.end(ticket)
+            if len(self._unrecorded) < UNRECORDED_MAX:
+                # The ended ticket can make no call. This one never leaves the servers.
+                own = services.tickets.issue(holder, ticket.expires - services.now())
+                task = asyncio.create_task(self._record(own, ticket.login_id))
+                self._unrecorded.add(task)
+                task.add_done_callback(self._unrecorded.discard)
+                await asyncio.wait([task], timeout=RETRY_SECONDS)
+        response = guards.json_response({})
+        response.del_cookie(COOKIE, path=guards.PATH)
+        return response
+
+    async def _record(self, ticket: Ticket, login_id: str) -> None:
+        """Try until it has worked, or the ticket has expired."""
+        with suppress(Refusal, StorageError):
+            while True:
+                with suppress(Failure):
+                    await Viewer(self._api, str(ticket), "").write("one.user.logout", login_id)
+                    return
+                await asyncio.sleep(RETRY_SECONDS)

@@ -1,0 +1,77 @@
+"""Finds out whether an action took effect after its answer was lost. Nothing is ever sent twice."""
+
+from __future__ import annotations
+
+from contextlib import closing
+
+from oned.console.actions import Action
+from oned.console.viewer import Viewer, parse
+from oned.console.views import summaries
+from oned.console.views.base import Json
+from oned.console.views.vms import log_entries
+from oned.model.common import lists
+from oned.model.common.lists import Listing
+
+NEWEST_VMS = 200
+"""Of the user's own, among which a new VM is looked for."""
+
+_ANY_STATE = -2
+
+
+async def find(viewer: Viewer, asked: Action) -> Json:
+    """Look for the action's traces. The caller has caught up with the leader.
+
+    Raises:
+        Failure: the object cannot be read.
+    """
+    match asked.action:
+        case "create":
+            return _of_creation(viewer, asked)
+        case "enable" | "disable" | "flush" | "fenced":
+            return _of_host(viewer, asked)
+        case "transfer":
+            leader = viewer.services.database.status().leader_id
+            viewer.read("one.zone.raftstatus")
+            return {"took_effect": leader == asked.id, "text": f"Server {leader} leads the zone."}
+        case _:
+            return _of_vm(viewer, asked)
+
+
+def _of_creation(viewer: Viewer, asked: Action) -> Json:
+    listing: Listing = viewer.read("one.vmpool.info", lists.MINE, 0, -NEWEST_VMS, _ANY_STATE)
+    newest = listing.chosen._replace(order="DESC").objects()
+    with closing(viewer.services.database.reader.scan(*newest)) as rows:
+        vms = [summaries.vm_row(parse(listing.show([row]))) for row in rows]
+    for vm in vms:
+        if vm["created"] >= asked.since and asked.name in {"", vm["name"]}:
+            source = viewer.document("one.vm.info", vm["id"]).findtext("TEMPLATE/TEMPLATE_ID")
+            if source == str(asked.id):
+                text = f"VM {vm['id']} ({vm['name']}) was created."
+                return {"took_effect": True, "text": text, "id": vm["id"]}
+    return {"took_effect": False, "text": "No such VM has been created."}
+
+
+def _of_host(viewer: Viewer, asked: Action) -> Json:
+    host = summaries.host_row(viewer.document("one.host.info", asked.id))
+    is_disabled = host["group"] in {"disabled", "offline"}
+    text = f"The host is {'disabled' if is_disabled else 'enabled'}."
+    if asked.action == "fenced":
+        is_fenced = host["fence"] == "FENCED"
+        return {
+            "took_effect": is_fenced,
+            "text": f"The host is {'' if is_fenced else 'not '}fenced.",
+        }
+    if asked.action == "flush" and host["vms"]:
+        text += f" VMs still on it: {host['vms']}. Flushing again is safe."
+    return {"took_effect": is_disabled != (asked.action == "enable"), "text": text}
+
+
+def _of_vm(viewer: Viewer, asked: Action) -> Json:
+    state = summaries.vm_state(viewer.document("one.vm.info", asked.id)).name
+    # A VM that is not running is migrated cold, whatever was asked for.
+    cause = f"{asked.action.removeprefix('live-')} by {viewer.caller.uname}"
+    took_effect = any(
+        entry["time"] >= asked.since and entry["message"].partition(";")[0].endswith(cause)
+        for entry in log_entries(viewer.document("one.vm.log", asked.id))
+    )
+    return {"took_effect": took_effect, "text": f"The VM is in state {state}."}

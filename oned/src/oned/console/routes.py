@@ -1,0 +1,135 @@
+"""The HTTP paths below ``/console``."""
+
+from __future__ import annotations
+
+from base64 import b64encode
+from collections.abc import Callable
+from contextlib import suppress
+
+from aiohttp import web
+
+from oned.api.http_access import Refusal
+from oned.api.server import ApiServer
+from oned.console import actions, guards, outcomes, peers
+from oned.console.assets import Assets
+from oned.console.guards import PATH, json_response
+from oned.console.journal import Journal
+from oned.console.live import Pages
+from oned.console.logins import Logins
+from oned.console.viewer import catch_up
+from oned.console.views.base import Json, Query, Shared, View
+from oned.console.views.operations import LocalOperationsView
+from oned.console.views.zone import ServerView
+from oned.errors import StorageError
+from oned.model.calls import failures
+from oned.model.calls.failures import Failure
+from oned.transactions.feed import Feed
+
+_FOR_PEERS: dict[str, type[View]] = {"server": ServerView, "operations": LocalOperationsView}
+_UNKNOWN = failures.UNKNOWN.partition("{")[0]
+
+
+class Console:
+    """Adds the console to an API server, unless oned.conf turns it off.
+
+    Args:
+        server: the API.
+        feed: the row changes that this server applies.
+        report: see ``Shared``.
+    """
+
+    def __init__(self, server: ApiServer, feed: Feed, report: Callable[[], Json]) -> None:
+        self._api = api = server.internals
+        settings = api.services.config.console
+        self._shared = Shared(Journal(feed), peers.Survey(), Assets(settings.novnc), report)
+        self._logins = Logins(api)
+        self._pages = Pages(api.services, self._shared)
+        self._is_stopping = False
+        if settings.enabled:
+            server.add_route("/", self._answer)
+            server.add_route(PATH, self._answer)
+
+    def stop(self) -> None:
+        """Close the open pages, which reconnect to another server."""
+        self._is_stopping = True
+        self._pages.stop()
+        self._logins.stop()
+        self._shared.survey.stop()
+
+    async def _answer(self, request: web.BaseRequest) -> web.StreamResponse:
+        try:
+            if self._is_stopping:
+                raise Refusal(503, "This server stops")  # noqa: TRY301
+            return await self._route(request)
+        except Failure as failure:
+            refusal = Refusal.of(failure)
+        except StorageError:
+            refusal = Refusal(503, failures.NO_DATABASE)
+        except Refusal as error:
+            refusal = error
+        content = {"error": str(refusal), "is_unknown": str(refusal).startswith(_UNKNOWN)}
+        response = json_response(content, refusal.status)
+        if refusal.status == web.HTTPServiceUnavailable.status_code:
+            response.force_close()  # The next connection may reach another server.
+        return response
+
+    async def _route(self, request: web.BaseRequest) -> web.StreamResponse:
+        name = request.path.removeprefix(f"{PATH}/")
+        if request.method not in {"GET", "HEAD"} and request.path != peers.PATH:
+            guards.check_change(request)
+        match request.method, name:
+            case "GET" | "HEAD", "/" | "/console":
+                return web.Response(status=302, headers={"Location": f"{PATH}/"})
+            case "GET", "session":
+                return json_response({"user": (await self._logins.viewer(request)).caller.uname})
+            case "POST", "session":
+                return await self._logins.log_in(request)
+            case "DELETE", "session":
+                return await self._logins.log_out(request)
+            case "POST", "action":
+                return await self._act(request)
+            case "POST", "outcome":
+                return await self._find_outcome(request)
+            case "POST", "peer":
+                return await self._answer_peer(request)
+            case "GET", "live":
+                guards.check_origin(request)
+                return await self._pages.answer(request, await self._logins.viewer(request))
+            case "GET", _ if name.startswith("tunnel/") and name.endswith("/vnc"):
+                return await self._open_screen(request, name)
+            case "GET" | "HEAD", _:
+                return self._shared.assets.answer(request, name)
+            case _:
+                raise Refusal(405, "This path does not take that method")
+
+    async def _act(self, request: web.BaseRequest) -> web.Response:
+        viewer = await self._logins.viewer(request)
+        result = await actions.carry_out(viewer, await guards.read_json(request, actions.Action))
+        with suppress(StorageError):
+            await catch_up(self._api)  # The page goes on to show what it has changed.
+        return json_response(result)
+
+    async def _find_outcome(self, request: web.BaseRequest) -> web.Response:
+        viewer = await self._logins.viewer(request)
+        asked = await guards.read_json(request, actions.Action)
+        if not await catch_up(self._api):
+            raise Refusal(503, failures.NO_LEADER)
+        return json_response(await viewer.charged(outcomes.find(viewer, asked)))
+
+    async def _answer_peer(self, request: web.BaseRequest) -> web.Response:
+        """The ticket is in the body, not in a cookie, so no other site can forge this request."""
+        asked = await guards.read_json(request, peers.Question)
+        viewer = await self._logins.viewer(request, asked.session)
+        if asked.view not in _FOR_PEERS:
+            raise Refusal(404, "There is no such view")
+        view = _FOR_PEERS[asked.view](viewer, self._shared, Query(asked.view, asked.id))
+        return json_response(await viewer.charged(view.read()))
+
+    async def _open_screen(self, request: web.BaseRequest, name: str) -> web.StreamResponse:
+        """Hand over to the API's tunnel, which checks the rights, also while it is open."""
+        guards.check_origin(request)
+        viewer = await self._logins.viewer(request)
+        headers = request.headers.copy()
+        headers["Authorization"] = f"Basic {b64encode(str(viewer.ticket).encode()).decode()}"
+        del headers["Origin"]
+        return await self._api.tunnels.answer(request.clone(rel_url=f"/{name}", headers=headers))

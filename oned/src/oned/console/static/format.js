@@ -1,0 +1,36 @@
+// Numbers, sizes and times as people read them.
+
+export const KB = 1024;
+export const MB = 1024 * KB;
+
+export const count = (number) =>
+  number >= 1e9 ? number.toExponential(1) : number.toLocaleString("en", { maximumFractionDigits: 2 });
+
+export const plural = (number, noun) => `${count(number)} ${noun}${number === 1 ? "" : "s"}`;
+
+export function bytes(number) {
+  const units = ["B", "KB", "MB", "GB", "TB", "PB"];
+  const power = Math.min(Math.max(Math.floor(Math.log2(number || 1) / 10), 0), units.length - 1);
+  const value = number / KB ** power;
+  return `${Number(value.toFixed(value < 100 ? 1 : 0))} ${units[power]}`;
+}
+
+export function duration(seconds) {
+  const units = [[86400, "d"], [3600, "h"], [60, "min"]];
+  const [length, unit] = units.find(([each]) => seconds >= each) ?? [1, "s"];
+  return `${Math.max(Math.floor(seconds / length), 0)} ${unit}`;
+}
+
+const format = (options) => {
+  const formatter = new Intl.DateTimeFormat(undefined, options);
+  return (seconds) => formatter.format(seconds * 1000);
+};
+export const date = format({ dateStyle: "medium" });
+export const clock = format({ timeStyle: "short" });
+export const moment = format({ dateStyle: "medium", timeStyle: "medium" });
+
+/** "BOOT_FAILURE" and "live-migrate" become "Boot failure" and "Live migrate". */
+export const words = (name) => name.charAt(0).toUpperCase() + name.slice(1).toLowerCase().replace(/[_-]/g, " ");
+
+export const capacity = ({ cpu, vcpu, memory_mb }) =>
+  [vcpu ? `${vcpu} vCPU` : cpu && `${cpu} CPU`, memory_mb && bytes(memory_mb * MB)].filter(Boolean).join(" · ");

@@ -1,0 +1,82 @@
+// The list of hosts, and one host with its problems and VMs.
+
+import { actionButton } from "../actions.js";
+import { h } from "../dom.js";
+import { KB, MB, bytes, count, words } from "../format.js";
+import { graphs, period } from "../graphs.js";
+import { badge, callout, card, command, empty, facts, heading, inline, link, list, listQuery, meter, named, pager, state, table } from "../widgets.js";
+import { vmColumns } from "./vms.js";
+
+const cpu = (it) => it.cpu > 0 && meter(it.cpu_booked, it.cpu, `${count(it.cpu_booked / 100)} of ${count(it.cpu / 100)} cores`);
+const memory = (it) => it.memory_kb > 0 && meter(it.memory_booked_kb, it.memory_kb, `${bytes(it.memory_booked_kb * KB)} of ${bytes(it.memory_kb * KB)}`);
+const states = (it) => [state(it), it.fence && [" ", badge("warn", words(it.fence))]];
+
+export const space = (freeMb, totalMb) => totalMb > 0 && meter(totalMb - freeMb, totalMb, `${bytes(freeMb * MB)} free of ${bytes(totalMb * MB)}`);
+
+export const hosts = {
+  views: (page) => ({ main: listQuery("hosts", page) }),
+  render: (page, { main }) => [
+    heading("Hosts"),
+    list(page, main, {
+      search: "Search name, ID or cluster",
+      columns: {
+        Name: (it) => named(link(`hosts/${it.id}`, it.name), `#${it.id} · cluster ${it.cluster}`),
+        State: (it) => [states(it), it.error && h("small.note", it.error)],
+        VMs: (it) => count(it.vms),
+        "CPU booked": cpu,
+        "Memory booked": memory,
+      },
+      nothing: empty("hosts", "No hosts yet", h("p", "Add a machine that has libvirt and accepts the zone's SSH key:"), command("onehost create HOSTNAME")),
+    }),
+  ],
+};
+
+export const host = {
+  views: (page) => ({
+    main: { view: "host", id: page.id },
+    load: { view: "host-graphs", id: page.id, seconds: period(page) },
+    vms: { view: "vms", host: page.id, offset: page.offset },
+  }),
+
+  render(page, { main, load, vms }) {
+    if (!main) return null;
+    const { Host, ...columns } = vmColumns(page);
+    return [
+      heading(main.name, { parent: ["hosts", "Hosts"], beside: states(main) }, main.may_manage && buttons(page, main)),
+      troubles(main),
+      h("div.card", { "data-key": "facts" }, facts({
+        ID: main.id, Cluster: main.cluster, Hypervisor: [main.hypervisor, main.arch].filter(Boolean).join(" · "), Processor: main.modelname,
+        "CPU booked": cpu(main), "Memory booked": memory(main), Disk: space(main.disk_free_mb, main.disk_mb),
+      })),
+      graphs(page, load),
+      vms && card("Virtual machines", vms.total ? table(columns, vms.rows) : h("p.muted", "No VMs are on this host."), pager(page, vms.total)),
+    ];
+  },
+};
+
+function buttons(page, it) {
+  const button = (label, action, options) => actionButton(page.live, label, it.name, { action, id: it.id }, options);
+  const isOff = ["disabled", "offline"].includes(it.group);
+  const flushing = "This disables the host, and lets the scheduler move its VMs to other hosts.";
+  const fencing = "Confirm only if you know that this host is powered off. Its VMs may restart elsewhere: if it still runs, both copies write to the same disks.";
+  return [
+    it.group === "error" && button("Check again", "enable"),
+    isOff ? button("Enable", "enable") : button("Disable", "disable"),
+    it.vms > 0 && it.group !== "offline" && button("Flush", "flush", { warning: flushing, isDangerous: false }),
+    (it.error || it.group === "offline") && it.fence !== "FENCED" && button("Confirm fencing", "fenced", { warning: fencing, style: "risky" }),
+  ];
+}
+
+/** Each line has the command that fixes it: in backticks, or after "Run on the host:". */
+const findings = (text) => text.split("\n").map((line) => {
+  const [, finding = line, fix] = line.match(/^(.*\bRun\b[^:`]*:) ([^`]+)$/) ?? [];
+  return [h("p.text", inline(finding)), fix && command(fix)];
+});
+
+const troubles = (it) => [
+  it.error && callout("bad", "This host cannot run VMs", findings(it.error), h("p", "After the fix, check it again: ", h("code", `onehost forceupdate ${it.id}`))),
+  it.fence_error && callout("bad", "Fencing has not succeeded", h("p.text", it.fence_error), h("p", link("runbook?name=OneZoneFencingFailing", "Runbook"))),
+  it.warning && callout("warn", "Warnings", findings(it.warning)),
+  it.zombies && callout("warn", "Domains of VMs that should not be on this host", h("p.text", it.zombies)),
+  it.orphans && callout("info", "Directories that belong to no VM", h("p.text", it.orphans)),
+];

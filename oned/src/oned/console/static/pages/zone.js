@@ -1,0 +1,94 @@
+// The servers of the zone, its problems, and its elections.
+
+import { actionButton } from "../actions.js";
+import { h } from "../dom.js";
+import { count, date, duration, moment, words } from "../format.js";
+import { badge, callout, card, command, facts, heading, icon, link, mono, muted, table, toneOf } from "../widgets.js";
+
+const ROLE_TONES = { leader: "accent", solo: "accent", follower: "good", candidate: "warn", down: "bad" };
+
+export const zone = {
+  views: () => ({ main: { view: "zone" }, vms: { view: "vms", limit: 0 } }),
+
+  render(page, { main, vms }) {
+    if (!main) return heading("Zone");
+    const { problems, level } = main;
+    const health = problems.some((it) => it.is_critical) ? ["bad", "Needs attention"] : problems.length ? ["warn", "Degraded"] : ["good", "Healthy"];
+    return [
+      heading("Zone", { beside: badge(...health) }),
+      activation(main.activation),
+      main.is_disabled && callout("warn", "This zone is disabled", h("p", "It refuses changes until you enable it:"), command("onezone enable 0")),
+      problems.length > 0 && h("ul.problems", problems.map(problem)),
+      h("div.tiles",
+        tile("Virtual machines", "vms", vms?.counts),
+        tile("Hosts", "hosts", main.hosts),
+        h("div.card.tile", muted("Raft term"), h("b", count(main.term)), h("small", `${count(main.commit)} entries committed`)),
+        h("div.card.tile", muted("Level"), h("b", level.zone ?? "–"),
+          h("small", level.held ? "held" : level.zone === level.known ? "the latest" : `this release supports ${level.known}`))),
+      card("Servers", picture(page, main.servers)),
+      h("div.columns", card("Elections", elections(page, main.elections)), card("Certificates", certificates(page, main.servers))),
+    ];
+  },
+};
+
+function activation(phase) {
+  if (phase === "activating") return callout("info", "This imported zone is being activated");
+  return phase === "inactive" &&
+    callout("warn", "This zone was imported, and is not activated yet",
+      h("p", "It contacts no host, and starts or changes no VM. Stop the old front-ends, check, and then activate it:"),
+      command("onezone activate 0 --check\nonezone activate 0"));
+}
+
+const problem = ({ is_critical, text, runbook }) =>
+  h(`li.callout.${is_critical ? "bad" : "warn"}`, h("span", text), link(`runbook?name=${runbook}`, "Runbook"));
+
+function tile(title, path, counts = {}) {
+  const present = Object.entries(counts).filter(([, number]) => number);
+  const total = present.reduce((sum, [, number]) => sum + number, 0);
+  return h("div.card.tile", muted(link(path, title)), h("b", count(total)),
+    h("small.dots", present.map(([group, number]) => h(`span.${toneOf(group)}`, `${count(number)} ${group}`)), !total && "none yet"));
+}
+
+/** The leader on top, with a line to each server that it replicates to. */
+function picture(page, servers) {
+  const leader = servers.find((it) => ROLE_TONES[it.role] === "accent");
+  const others = servers.filter((it) => it !== leader);
+  const lines = others.map((it, index) => {
+    const x = (100 * (index + 0.5)) / others.length;
+    return h(`path.${!leader || it.role === "down" || it.is_cut_off ? "broken" : "flowing"}`, { d: `M50 0C50 28 ${x} 12 ${x} 40` });
+  });
+  return h("div.picture",
+    leader ? server(page, leader, leader) : h("div.server.vacant", "No leader"),
+    others.length > 0 && [
+      h("svg", { viewBox: "0 0 100 40", preserveAspectRatio: "none", "aria-hidden": "true" }, lines),
+      h("div.followers", { "data-key": "followers" }, others.map((it) => h("div", { "data-key": it.id }, server(page, it, leader)))),
+    ]);
+}
+
+function server(page, it, leader) {
+  const role = it.role === "follower" && !it.voter ? "learner" : it.role;
+  const canLead = leader && role === "follower" && !it.is_cut_off;
+  const warning = "Changes pause for a moment while the leadership moves.";
+  return h(`div.server.${it.role}`, { "data-name": it.name },
+    h("header", icon("hosts"), h("h3", it.name), badge(ROLE_TONES[role] ?? "plain", words(role))),
+    it.role === "down" ? h("p.muted", "It does not answer.") : facts({ Term: it.term, Applied: it.applied && count(it.applied), Lag: it.lag === null ? "–" : count(it.lag) }),
+    Object.entries(it.floating_addresses ?? {}).map(([address, doubt]) => h("p", badge(doubt ? "bad" : "accent", ["Floating address ", mono(address)]))),
+    h("footer",
+      h("small", [it.version, it.is_self && "serves this page"].filter(Boolean).join(" · ")),
+      canLead && actionButton(page.live, "Make leader", it.name, { action: "transfer", id: it.id }, { warning, style: "small", isDangerous: false })));
+}
+
+function elections(page, seen) {
+  if (!seen.length) return h("p.muted", "These servers have seen no election since they started.");
+  return h("ol.timeline", seen.map(({ term, leader, time, is_exact }) =>
+    h("li", { "data-key": term },
+      h("span", h("strong", leader), ` ${is_exact ? "won" : "led"} term ${term}`),
+      h("small", { title: moment(time) }, `${is_exact ? "" : "at least "}${duration(page.live.now() - time)} ago`))));
+}
+
+function certificates(page, servers) {
+  const rows = servers.flatMap(({ name, certificates: own = [] }) => own.map((it) => ({ name, ...it })));
+  const left = (it) => (it.until > page.live.now() ? `${duration(it.until - page.live.now())} left` : "expired");
+  const columns = { Server: (it) => it.name, Port: (it) => it.use, "Valid until": (it) => [date(it.until), " ", muted(`· ${left(it)}`)] };
+  return rows.length ? table(columns, rows, (it) => it.name + it.use) : h("p.muted", "A single server without API_TLS needs none.");
+}

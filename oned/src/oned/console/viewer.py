@@ -1,0 +1,148 @@
+"""A logged-in user's access to the zone. Every read and change of the console passes here."""
+
+from __future__ import annotations
+
+import asyncio
+import xmlrpc.client
+from collections.abc import Coroutine, Hashable
+from contextlib import suppress
+from typing import Any, TypeVar, cast
+
+from lxml import etree
+
+from oned.api.dispatcher import Envelope
+from oned.api.freshness import REMOVED, Tables
+from oned.api.http_access import Refusal
+from oned.api.server import Internals
+from oned.api.tickets import Ticket
+from oned.model.access import rules
+from oned.model.access.callers import Caller
+from oned.model.accounts import users
+from oned.model.calls.call import Call
+from oned.model.calls.failures import Code, Failure, wrong_parameter
+from oned.model.common.lists import Stream
+from oned.resources.logouts import LOGOUTS
+from oned.transactions.facts import Current
+from oned.transactions.turns import Work, pause
+
+T = TypeVar("T")
+
+CATCH_UP_SECONDS = 1.0
+
+_PARSER = etree.XMLParser(huge_tree=True, resolve_entities=False)
+
+
+class LoggedOut(Refusal):
+    """The request has no valid ticket."""
+
+    def __init__(self) -> None:
+        super().__init__(401, "Your login has ended")
+
+
+def parse(text: str) -> etree._Element:
+    return etree.fromstring(text, _PARSER)
+
+
+async def catch_up(api: Internals) -> bool:
+    """Wait briefly until this server has every acknowledged write. Return whether it has."""
+    with suppress(TimeoutError):
+        async with asyncio.timeout(CATCH_UP_SECONDS):
+            return await api.services.freshness.confirm() is Tables.CURRENT
+    return False
+
+
+class Viewer:
+    """Calls API methods as the holder of a ticket.
+
+    Raises:
+        LoggedOut: the ticket is not valid. Every use checks it again.
+    """
+
+    def __init__(self, api: Internals, session: str, address: str) -> None:
+        if (ticket := Ticket.parse(session)) is None:
+            raise LoggedOut
+        self.api, self.services, self.ticket, self._address = api, api.services, ticket, address
+        self._checked: tuple[Hashable, Caller] | None = None
+        self.uid = self.caller.uid
+
+    @property
+    def caller(self) -> Caller:
+        services, database = self.services, self.services.database
+        if database.is_removed:
+            raise Refusal(503, REMOVED)
+        if not services.tickets.is_current(self.ticket):
+            raise LoggedOut
+        versions = self.versions(users.KIND.table, LOGOUTS.name)
+        if self._checked is None or self._checked[0] != versions:
+            session = str(self.ticket)
+            caller = services.authenticator.caller(session, reader=database.reader, version=0)
+            if caller is None:
+                raise LoggedOut
+            self._checked = versions, caller
+        return self._checked[1]
+
+    def versions(self, *tables: str) -> tuple[int, ...]:
+        """Return a value that changes whenever one of these tables does."""
+        return tuple(map(self.services.database.table_version, tables))
+
+    def rights(self) -> Hashable:
+        """Return a value that changes with the user's groups and ACL rules, and at a snapshot."""
+        return self.caller, self.versions(rules.TABLE)
+
+    def every(self, seconds: float) -> int:
+        """Return a value that changes at this interval."""
+        return int(self.services.sources.now() / seconds)
+
+    def work(self) -> Work:
+        account = self.services.turns.account(self.uid)
+        return Work(account, address=self._address, is_authenticated=True)
+
+    async def charged(self, coroutine: Coroutine[Any, Any, T], work: Work | None = None) -> T:
+        """Run a coroutine within the user's share of the CPU."""
+        return await self.services.turns.run(work or self.work(), coroutine)
+
+    def call(self, method: str = "console") -> Call:
+        """Create a call that can check the user's rights."""
+        return self.services.call(method, self.caller, Current(self.services))
+
+    def read(self, name: str, *parameters: Any) -> Any:
+        """Run a read method on this server's tables, with or without a leader.
+
+        Raises:
+            Failure: the method refuses.
+        """
+        method = self.api.registry.get(name)
+        assert not method.writes
+        self.services.check_level(method)
+        return method.handler(self.call(name), *method.bind(parameters))
+
+    def document(self, name: str, *parameters: Any) -> etree._Element:
+        """Like ``read``, and parse the XML."""
+        return parse(self.read(name, *parameters))
+
+    async def streamed(self, name: str, *parameters: Any) -> etree._Element:
+        """Like ``document``, for a method that computes its answer in parts."""
+        stream: Stream = self.read(name, *parameters)
+        parts = []
+        for part in stream.parts():
+            parts.append(part)
+            await pause()
+        return parse(f"<{stream.root}>{''.join(parts)}</{stream.root}>")
+
+    async def write(self, name: str, *parameters: str | int) -> int:
+        """Send a call through the API's dispatcher, which forwards it to the leader.
+
+        Raises:
+            Failure: as a client would see it, also if the outcome is unknown.
+        """
+        self.call(name).require(LOGOUTS.level, "Acting from the console")  # it needs tickets
+        body, work = xmlrpc.client.dumps((str(self.ticket), *parameters), name), self.work()
+        answer = await self.charged(self.api.dispatcher.answer(Envelope(body.encode(), work)), work)
+        assert isinstance(answer, bytes)
+        try:
+            is_done, result, code, *_ = cast("Any", xmlrpc.client.loads(answer)[0][0])
+        except xmlrpc.client.Fault as fault:
+            raise wrong_parameter(fault.faultString) from None
+        if not is_done:
+            raise Failure(Code(code), result.removeprefix(f"[{name}] "))
+        return int(result)

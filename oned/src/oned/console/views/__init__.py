@@ -1,0 +1,1 @@
+"""What pages show. Each view reads through a ``Viewer``, and returns plain data for JSON."""

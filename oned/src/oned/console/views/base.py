@@ -1,0 +1,83 @@
+"""The interface of a view, and the reading of XML that views share."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable
+from dataclasses import dataclass
+from typing import Annotated, Any, TypeAlias
+
+from lxml import etree
+from msgspec import Meta, Struct
+
+from oned.console.assets import Assets
+from oned.console.journal import Journal
+from oned.console.peers import Survey
+from oned.console.viewer import Viewer
+
+Json: TypeAlias = dict[str, Any]
+Id: TypeAlias = Annotated[int, Meta(ge=-1, lt=2**31)]
+_Count: TypeAlias = Annotated[int, Meta(ge=0, lt=2**31)]
+
+
+class Query(Struct, frozen=True, forbid_unknown_fields=True):
+    """A page's request for a view. Each view uses the fields that apply to it."""
+
+    view: str
+    id: Id = -1
+    search: Annotated[str, Meta(max_length=200)] = ""
+    group: str = ""
+    host: Id = -1
+    offset: _Count = 0
+    limit: Annotated[int, Meta(ge=0, le=100)] = 50
+    seconds: _Count = 3600
+
+
+@dataclass(frozen=True, slots=True)
+class Shared:
+    """What all views of a server share.
+
+    Attributes:
+        report: returns the content of ``/status``, and the elections that this server has seen.
+    """
+
+    journal: Journal
+    survey: Survey
+    assets: Assets
+    report: Callable[[], Json]
+
+
+class View:
+    """The data of one part of a page."""
+
+    def __init__(self, viewer: Viewer, shared: Shared, query: Query) -> None:
+        self.viewer, self.shared, self.query = viewer, shared, query
+
+    def stamp(self) -> Hashable:
+        """Return, cheaply, a value that differs whenever ``read`` may return something new."""
+        raise NotImplementedError
+
+    async def read(self) -> Json:
+        """Compute the data, or raise ``Failure``."""
+        raise NotImplementedError
+
+
+def texts(element: etree._Element, **paths: str) -> Json:
+    """Pick texts by their paths; a missing one is empty."""
+    return {name: element.findtext(path) or "" for name, path in paths.items()}
+
+
+def numbers(element: etree._Element, **paths: str) -> Json:
+    """Pick numbers by their paths; a missing or malformed one is None."""
+    return {name: number(element.findtext(path)) for name, path in paths.items()}
+
+
+def number(text: str | None) -> int | float | None:
+    try:
+        value = float(text or "")
+    except ValueError:
+        return None
+    return int(value) if value.is_integer() else value
+
+
+def identity(element: etree._Element) -> Json:
+    return numbers(element, id="ID") | texts(element, name="NAME", owner="UNAME")

@@ -1,0 +1,86 @@
+"""The monitoring samples of a VM or a host, as series for graphs."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Sequence
+from itertools import pairwise
+from statistics import fmean
+from typing import NamedTuple
+
+from oned.console.views.base import Json, View, number
+from oned.model import samples
+
+POINTS_MAX = 180
+
+Point = tuple[float, float]
+
+
+class _Series(NamedTuple):
+    """``is_counter``: the value only grows, and the graph shows its change in a second."""
+
+    path: str
+    is_counter: bool = False
+
+
+_GRAPHS = {
+    "vm-graphs": (
+        samples.VM,
+        "one.vm.monitoring",
+        {
+            "cpu": _Series("CPU"),
+            "memory_kb": _Series("MEMORY"),
+            "received": _Series("NETRX", is_counter=True),
+            "sent": _Series("NETTX", is_counter=True),
+            "read": _Series("DISKRDBYTES", is_counter=True),
+            "written": _Series("DISKWRBYTES", is_counter=True),
+        },
+    ),
+    "host-graphs": (
+        samples.HOST,
+        "one.host.monitoring",
+        {
+            "cpu": _Series("CAPACITY/USED_CPU"),
+            "memory_kb": _Series("CAPACITY/USED_MEMORY"),
+            "received": _Series("SYSTEM/NETRX", is_counter=True),
+            "sent": _Series("SYSTEM/NETTX", is_counter=True),
+        },
+    ),
+}
+NAMES = tuple(_GRAPHS)
+
+
+def rates(points: Sequence[Point]) -> list[Point]:
+    """Turn a counter into its change per second. A step back is a restart, and gives no point."""
+    return [
+        (time, (value - before) / (time - then))
+        for (then, before), (time, value) in pairwise(points)
+        if time > then and value >= before
+    ]
+
+
+def thinned(points: Sequence[Point]) -> list[Point]:
+    """Average neighbouring points, so that at most ``POINTS_MAX`` remain."""
+    width = max(-(-len(points) // POINTS_MAX), 1)
+    runs = [points[start : start + width] for start in range(0, len(points), width)]
+    return [(run[-1][0], round(fmean(value for _, value in run), 2)) for run in runs]
+
+
+class GraphsView(View):
+    def stamp(self) -> Hashable:
+        return self.viewer.services.observed.samples.current(
+            _GRAPHS[self.query.view][0], self.query.id
+        )
+
+    async def read(self) -> Json:
+        _, method, wanted = _GRAPHS[self.query.view]
+        start = self.viewer.services.now() - self.query.seconds
+        recent = [
+            (time, sample)
+            for sample in await self.viewer.streamed(method, self.query.id)
+            if (time := int(sample.findtext("TIMESTAMP", "0"))) >= start
+        ]
+        shown = {}
+        for name, series in wanted.items():
+            points = [(float(time), number(it.findtext(series.path)) or 0.0) for time, it in recent]
+            shown[name] = thinned(rates(points) if series.is_counter else points)
+        return shown

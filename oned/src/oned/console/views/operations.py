@@ -1,0 +1,109 @@
+"""What is in progress on the VMs and images that the user may see."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Hashable, Iterator
+from contextlib import suppress
+
+from lxml import etree
+
+from oned.console import peers
+from oned.console.views.base import Json, View, numbers, texts
+from oned.console.views.pools import POOLS
+from oned.model.calls.access import numbers as sql_list
+from oned.model.calls.failures import Failure
+from oned.model.common.lists import Chosen
+from oned.model.tables import orders
+from oned.resources.vms.lifecycle.store import OPERATIONS
+from oned.transactions.turns import pause
+
+SHOWN = 50
+"""Objects of each kind, the lowest IDs first."""
+
+PROGRESS_SECONDS = 0.9
+
+_SUBJECT = re.compile(r"(vm|image)-(\d+)")
+_PERCENT = re.compile(r"\b(\d{1,3})(?:\.\d+)? ?%")
+
+
+class LocalOperationsView(View):
+    """The operations by this server's tables. Only the leader knows their progress."""
+
+    _is_busy = False
+
+    def stamp(self) -> Hashable:
+        viewer, oid = self.viewer, self.query.id
+        progress = self._is_busy and viewer.every(PROGRESS_SECONDS)
+        if oid >= 0:
+            return self.shared.journal.of("vm_pool", oid), progress
+        return viewer.versions(orders.TABLE, OPERATIONS.name), progress
+
+    async def read(self) -> Json:
+        return await self._describe(self._subjects())
+
+    def _subjects(self) -> dict[str, list[int]]:
+        """Return the visible VMs and images that have an open operation or order."""
+        viewer = self.viewer
+        reader = viewer.services.database.reader
+        busy: dict[str, set[int]] = {"vm": set(), "image": set()}
+        for (name,) in reader.rows(f"SELECT name FROM {orders.TABLE}"):  # noqa: S608 (a constant)
+            if found := _SUBJECT.match(str(name)):
+                busy[found[1]].add(int(found[2]))
+        busy["vm"].update(int(oid or 0) for (oid,) in reader.rows("SELECT vm FROM operations"))
+        if self.query.id >= 0:
+            busy = {"vm": busy["vm"] & {self.query.id}}
+        visible = {}
+        for kind, ids in busy.items():
+            if ids:
+                # A VM that is DONE may still have a host to clean up.
+                method = ("one.vmpool.info", -2, -1, -1, -2) if kind == "vm" else None
+                chosen: Chosen = viewer.read(*(method or POOLS["images"].method)).chosen
+                only = f"{chosen.condition or ' WHERE 1'} AND oid IN ({sql_list(frozenset(ids))})"
+                rows = reader.rows(*chosen._replace(condition=only).ids())
+                visible[kind] = [int(oid or 0) for (oid,) in rows]
+        self._is_busy = any(visible.values())
+        return visible
+
+    async def _describe(self, subjects: dict[str, list[int]]) -> Json:
+        rows: list[Json] = []
+        for kind, ids in subjects.items():
+            for oid in ids[:SHOWN]:
+                with suppress(Failure):  # It was deleted or given away meanwhile.
+                    rows += self._of(kind, oid)
+                await pause()
+        more = sum(len(ids[SHOWN:]) for ids in subjects.values())
+        return {"rows": sorted(rows, key=lambda row: row["since"]), "more": more}
+
+    def _of(self, kind: str, oid: int) -> Iterator[Json]:
+        viewer = self.viewer
+        found = viewer.document("one.vm.operations" if kind == "vm" else "one.image.orders", oid)
+        sql = f"SELECT name FROM {kind}_pool WHERE oid = ?"  # noqa: S608 (a constant)
+        ((name,),) = viewer.services.database.reader.rows(sql, (oid,))
+        for each in found:
+            row = {"subject": kind, "id": oid, "name": name} | numbers(each, since="SINCE")
+            if kind == "vm":
+                row |= texts(each, kind="KIND", step="STEP", user="USER")
+                row |= {"has_failed": each.findtext("FAILED") == "1"} | _order(each.find("ORDER"))
+            else:
+                row |= texts(each, kind="ACTION", step="ACTION") | _order(each)
+            yield row
+
+
+def _order(order: etree._Element | None) -> Json:
+    if order is None:
+        return {}
+    found = texts(order, host="HOST", output="OUTPUT", advice="NEXT")
+    percent = _PERCENT.search(found["output"])
+    return found | numbers(order, attempts="ATTEMPTS") | {"percent": percent and int(percent[1])}
+
+
+class OperationsView(LocalOperationsView):
+    """The operations as the leader sees them, if it answers."""
+
+    async def read(self) -> Json:
+        subjects, viewer = self._subjects(), self.viewer
+        if self._is_busy and (leader := await viewer.api.dispatcher.leader.endpoint(0)):
+            if answer := await peers.ask(viewer, leader, "operations", self.query.id):
+                return dict(answer)
+        return await self._describe(subjects)

@@ -1,0 +1,130 @@
+"""Turns the XML of an object into its row in a list, and sorts states into a few groups."""
+
+from __future__ import annotations
+
+from enum import IntEnum
+
+from lxml import etree
+
+from oned.console.views.base import Json, identity, numbers, texts
+from oned.model.tables.entry import Row
+from oned.model.vm_states import State
+from oned.resources.datastores import model as datastores
+from oned.resources.hosts import model as hosts
+from oned.resources.images import model as images
+
+_VM_GROUPS = {
+    State.RUNNING: "running",
+    State.UNKNOWN: "failed",
+    **dict.fromkeys((State.INIT, State.PENDING, State.HOLD, State.CLONING), "waiting"),
+    **dict.fromkeys((State.POWEROFF, State.SUSPENDED, State.STOPPED, State.UNDEPLOYED), "stopped"),
+    State.DONE: "stopped",
+    **{state: "failed" for state in State if state.is_failure},
+}
+VM_GROUP_OF_CODES: dict[Row, str] = {it.value: _VM_GROUPS.get(it, "busy") for it in State}
+HOST_GROUPS = {
+    hosts.MONITORED: "on",
+    hosts.ERROR: "error",
+    hosts.DISABLED: "disabled",
+    hosts.OFFLINE: "offline",
+}
+DATASTORE_GROUPS = {it.value: it.name.removesuffix("_DS").lower() for it in datastores.Type}
+IMAGE_GROUPS: dict[int, str] = {
+    images.State.READY: "ready",
+    images.State.USED: "used",
+    images.State.USED_PERS: "used",
+    images.State.DISABLED: "disabled",
+    images.State.ERROR: "error",
+}
+
+
+def vm_state(vm: etree._Element) -> State:
+    return State((int(vm.findtext("STATE", "")), int(vm.findtext("LCM_STATE", ""))))
+
+
+def address(nic: etree._Element) -> str:
+    return next(filter(None, map(nic.findtext, ("IP", "IP6", "IP6_GLOBAL", "IP6_ULA"))), "")
+
+
+def vm_row(vm: etree._Element) -> Json:
+    state, record = vm_state(vm), "HISTORY_RECORDS/HISTORY[last()]"
+    row = identity(vm) | numbers(
+        vm, cpu="TEMPLATE/CPU", vcpu="TEMPLATE/VCPU", memory_mb="TEMPLATE/MEMORY", created="STIME"
+    )
+    if state.is_on_host:
+        row |= texts(vm, host=f"{record}/HOSTNAME") | numbers(vm, host_id=f"{record}/HID")
+    return row | {
+        "state": state.name,
+        "group": VM_GROUP_OF_CODES[state.value],
+        "addresses": list(filter(None, map(address, vm.iterfind("TEMPLATE/NIC")))),
+        "is_leaving": vm.findtext("RESCHED") == "1",
+        **texts(vm, error="USER_TEMPLATE/ERROR", reason="USER_TEMPLATE/SCHED_MESSAGE"),
+    }
+
+
+def host_row(host: etree._Element) -> Json:
+    share = {
+        "vms": "RUNNING_VMS",
+        "cpu_booked": "CPU_USAGE",
+        "cpu": "MAX_CPU",
+        "memory_booked_kb": "MEM_USAGE",
+        "memory_kb": "MAX_MEM",
+        "disk_free_mb": "DATASTORES/FREE_DISK",
+        "disk_mb": "DATASTORES/MAX_DISK",
+    }
+    return (
+        identity(host)
+        | texts(host, cluster="CLUSTER", error="TEMPLATE/ERROR", fence="TEMPLATE/FENCE_STATE")
+        | numbers(host, **{name: f"HOST_SHARE/{path}" for name, path in share.items()})
+        | {"group": HOST_GROUPS.get(int(host.findtext("STATE", "")), "checking")}
+    )
+
+
+def datastore_row(store: etree._Element) -> Json:
+    return (
+        identity(store)
+        | texts(store, driver="TM_MAD", error="TEMPLATE/ERROR", orphans="TEMPLATE/ORPHANS")
+        | numbers(store, total_mb="TOTAL_MB", free_mb="FREE_MB")
+        | {
+            "group": DATASTORE_GROUPS.get(int(store.findtext("TYPE", "")), "image"),
+            "images": len(store.findall("IMAGES/ID")),
+            "is_disabled": store.findtext("STATE") == str(datastores.DISABLED),
+        }
+    )
+
+
+def _name_of(kind: type[IntEnum], code: str | None) -> str:
+    return next((each.name for each in kind if str(each.value) == code), code or "")
+
+
+def image_row(image: etree._Element) -> Json:
+    return (
+        identity(image)
+        | texts(image, datastore="DATASTORE", error="TEMPLATE/ERROR")
+        | numbers(image, size_mb="SIZE", vms="RUNNING_VMS", persistent="PERSISTENT")
+        | {
+            "type": _name_of(images.Type, image.findtext("TYPE")),
+            "group": IMAGE_GROUPS.get(int(image.findtext("STATE", "")), "busy"),
+        }
+    )
+
+
+def network_row(network: etree._Element) -> Json:
+    ranges = network.findall("AR_POOL/AR")
+    return (
+        identity(network)
+        | texts(network, driver="VN_MAD", bridge="BRIDGE", vlan="VLAN_ID")
+        | numbers(network, used="USED_LEASES")
+        | {
+            "size": float(sum(int(each.findtext("SIZE") or 0) for each in ranges)),
+            "first": next(filter(None, map(address, ranges)), ""),
+        }
+    )
+
+
+def template_row(template: etree._Element) -> Json:
+    return (
+        identity(template)
+        | texts(template, description="TEMPLATE/DESCRIPTION")
+        | numbers(template, cpu="TEMPLATE/CPU", vcpu="TEMPLATE/VCPU", memory_mb="TEMPLATE/MEMORY")
+    )

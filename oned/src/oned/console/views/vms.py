@@ -1,0 +1,150 @@
+"""The views of one VM: its details, its placement, its screen, and the template of a new one."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Hashable, Iterator
+
+from lxml import etree
+
+from oned.console.views import summaries
+from oned.console.views.base import Json, View, numbers, texts
+from oned.model.calls import access
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Failure, action_error
+from oned.resources.templates import VmTemplate
+from oned.resources.vms import lifecycle, tunnels
+from oned.resources.vms.lifecycle import store
+from oned.resources.vms.model import Vm
+from oned.template.user_inputs import UserInput
+
+LOG_ENTRIES = 200
+NAMES_FOR_A_REASON = 10
+
+_RIGHTS_OF_KINDS = {
+    "live-migrate": "migrate",
+    "migrate": "migrate",
+    **dict.fromkeys(("snapshot-create", "snapshot-revert", "snapshot-delete"), "snapshot"),
+}
+"""The operations that have a method of their own, with their names in VM_*_OPERATIONS."""
+
+
+def log_entries(log: etree._Element) -> list[Json]:
+    """Return the newest entries of ``one.vm.log``, oldest first."""
+    return [
+        numbers(entry, time="TIME") | texts(entry, severity="SEVERITY", message="MESSAGE")
+        for entry in log.findall("ENTRY")[-LOG_ENTRIES:]
+    ]
+
+
+def _offered(call: Call, vm: Vm) -> Iterator[str]:
+    """Yield the actions that the VM's state and the user's rights allow, to show their buttons."""
+    run, possible = store.load(Draft(call), vm), {}
+    for operation in lifecycle.KINDS.values():
+        kind = operation.KIND
+        for name, arguments in kind.actions.items():
+            if operation(**arguments).may_begin(run):
+                possible[name] = name.removesuffix("-hard")
+        if kind.name in _RIGHTS_OF_KINDS and run.state in kind.begins_in:
+            possible[kind.name] = _RIGHTS_OF_KINDS[kind.name]
+    if run.state.is_failure:
+        possible["retry"] = "retry"
+    allowed = {
+        right
+        for right in set(possible.values())
+        if not access.refusal(
+            call.caller, access.needs(lifecycle.right(call, right), vm, Vm.KIND), call.rules
+        )
+    }
+    return (name for name, right in possible.items() if right in allowed)
+
+
+class _OfVm(View):
+    def stamp(self) -> Hashable:
+        return self.shared.journal.of(Vm.KIND.table, self.query.id)
+
+
+class VmView(_OfVm):
+    async def read(self) -> Json:
+        viewer, oid = self.viewer, self.query.id
+        vm, call = viewer.document("one.vm.info", oid), viewer.call()
+        return summaries.vm_row(vm) | {
+            **texts(vm, group_name="GNAME", lock="LOCK/LOCKED"),
+            "actions": sorted(_offered(call, call.load(Vm, oid))),
+            "disks": [
+                numbers(disk, id="DISK_ID", size_mb="SIZE")
+                | texts(disk, image="IMAGE", target="TARGET", datastore="DATASTORE")
+                for disk in vm.iterfind("TEMPLATE/DISK")
+            ],
+            "nics": [
+                numbers(nic, id="NIC_ID", network_id="NETWORK_ID")
+                | texts(nic, network="NETWORK", mac="MAC")
+                | {"address": summaries.address(nic)}
+                for nic in vm.iterfind("TEMPLATE/NIC")
+            ],
+            "snapshots": [
+                numbers(snapshot, id="SNAPSHOT_ID", time="TIME") | texts(snapshot, name="NAME")
+                for snapshot in vm.iterfind("TEMPLATE/SNAPSHOT")
+            ],
+            "log": log_entries(viewer.document("one.vm.log", oid)),
+        }
+
+
+class PlacementView(_OfVm):
+    """Where a VM could go, and the other hosts by the reason that excludes them."""
+
+    async def read(self) -> Json:
+        found = await self.viewer.streamed("one.vm.why", self.query.id)
+        by_reason: dict[str, list[Json]] = defaultdict(list)
+        for host in found.iterfind("HOST"):
+            by_reason[host.findtext("REASON") or ""].append(
+                numbers(host, id="ID") | texts(host, name="NAME")
+            )
+        return {
+            "notes": [note.text for note in found.iterfind("NOTE")],
+            **numbers(found, best="CHOICE/HOST_ID"),
+            "suitable": by_reason.pop("", []),
+            "excluded": [
+                {"reason": reason, "count": len(hosts), "hosts": hosts[:NAMES_FOR_A_REASON]}
+                for reason, hosts in by_reason.items()
+            ],
+        }
+
+
+class ScreenView(_OfVm):
+    """Whether the screen can be opened. A browser is not told why a WebSocket was refused."""
+
+    async def read(self) -> Json:
+        vm = self.viewer.document("one.vm.info", self.query.id)
+        try:
+            destination = tunnels.resolve(self.viewer.call(), tunnels.Wanted(self.query.id, "vnc"))
+            if vm.findtext("HISTORY_RECORDS/HISTORY[last()]/VM_MAD") == "dummy":
+                raise action_error("This VM is on a simulated host, and has no screen")
+        except Failure as failure:
+            return {"refusal": failure.text}
+        return {
+            "has_novnc": self.shared.assets.novnc_directory() is not None,
+            "host": destination.target.host,
+            **texts(vm, password="TEMPLATE/GRAPHICS/PASSWD"),  # noqa: S106 (a path)
+        }
+
+
+def user_inputs(template: etree._Element) -> dict[str, UserInput]:
+    """Return a template's questions: first those of INPUTS_ORDER, in that order."""
+    found = {
+        str(each.tag): UserInput.parse(each.text or "")
+        for each in template.iterfind("TEMPLATE/USER_INPUTS/*")
+    }
+    order = (template.findtext("TEMPLATE/INPUTS_ORDER") or "").upper().replace(",", " ").split()
+    return {name: found[name] for name in order if name in found} | found
+
+
+class TemplateView(View):
+    def stamp(self) -> Hashable:
+        return self.shared.journal.of(VmTemplate.KIND.table, self.query.id)
+
+    async def read(self) -> Json:
+        template = self.viewer.document("one.template.info", self.query.id)
+        inputs = [{"name": name, **it._asdict()} for name, it in user_inputs(template).items()]
+        return summaries.template_row(template) | {"inputs": inputs}

@@ -1,0 +1,121 @@
+"""The Zone page: all servers as they see themselves. It needs no leader."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from datetime import datetime
+from functools import cached_property
+
+from oned.console import problems
+from oned.console.selection import Selection
+from oned.console.views.base import Json, View
+from oned.console.views.pools import POOLS
+from oned.resources.maintenance import SILENCE_SECONDS_MAX
+
+ELECTIONS_SHOWN = 12
+_INTERVAL_SECONDS = 0.1
+
+
+class ServerView(View):
+    """This server's own report, for those who may call ``one.zone.raftstatus``."""
+
+    def stamp(self) -> Hashable:
+        return self.viewer.every(_INTERVAL_SECONDS)
+
+    async def read(self) -> Json:
+        self.viewer.read("one.zone.raftstatus")
+        return self.shared.report()
+
+
+class ZoneView(ServerView):
+    @cached_property
+    def _hosts(self) -> Selection:
+        return Selection(self.viewer, self.shared.journal, POOLS["hosts"])
+
+    async def read(self) -> Json:
+        own, services = await super().read(), self.viewer.services
+        others = {it["endpoint"]: it["id"] for it in own["members"] if it["id"] != own["server_id"]}
+        found = await self.shared.survey.reports(self.viewer, list(others))
+        reports = {oid: found[url] for url, oid in others.items() if url in found}
+        await self._hosts.refresh()
+        zone = assemble(own, reports, services.now()) | {
+            "hosts": self._hosts.counts(),
+            "activation": services.phase.value,
+            "is_disabled": services.zone_disabled,
+        }
+        return zone | {"problems": [it._asdict() for it in problems.find(zone, services.now())]}
+
+
+def assemble(own: Json, others: dict[int, Json | None], now: int) -> Json:
+    """Combine the servers' reports into one picture.
+
+    Args:
+        own: this server's report.
+        others: by server ID; None if a server does not answer, and missing while it is asked.
+        now: seconds since the epoch.
+    """
+    reports = others | {own["server_id"]: own}
+    answers = [report for report in reports.values() if report]
+    term = max(report["term"] for report in answers)
+    leader = next((it for it in answers if it["state"] == "leader" and it["term"] == term), None)
+    alone = {"id": own["server_id"], "name": own["name"], "voter": True}
+    members = (leader or own)["members"] or [alone]
+    servers = [_server(member, reports, own) for member in members]
+    return {
+        "term": term,
+        "commit": max(report["commit"] for report in answers),
+        "level": (leader or own)["level"],
+        "servers": servers,
+        "elections": _elections(answers, {it["id"]: it["name"] for it in servers}, now),
+    }
+
+
+def _server(member: Json, reports: dict[int, Json | None], own: Json) -> Json:
+    oid = member["id"]
+    shown = {name: member.get(name) for name in ("id", "name", "voter", "lag", "refused")}
+    shown["is_self"] = oid == own["server_id"]
+    silence = member.get("last_contact_seconds")
+    is_heard = silence is not None and silence < SILENCE_SECONDS_MAX
+    shown["is_cut_off"] = member.get("lag") is not None and not is_heard
+    if (report := reports.get(oid)) is None:
+        # It may be well, and merely run an earlier release or no console.
+        staleness = own["staleness_seconds"]
+        if (
+            oid == own["leader_id"]
+            and staleness is not None
+            and staleness < SILENCE_SECONDS_MAX / 2
+        ):
+            return shown | {"role": "leader"}
+        if is_heard:
+            return shown | {"role": "follower"}
+        return shown | {"role": "down" if oid in reports else "unknown"}
+    copied = ("term", "applied", "version", "database", "databases_differ", "floating_addresses")
+    return shown | {
+        "role": report["state"],
+        **{name: report.get(name) for name in copied},
+        "certificates": [
+            {"use": use, "from": _seconds(it["not_before"]), "until": _seconds(it["not_after"])}
+            for use, it in report["certificates"].items()
+        ],
+    }
+
+
+def _seconds(moment: str) -> int:
+    return int(datetime.fromisoformat(moment).timestamp())
+
+
+def _elections(reports: list[Json], names: dict[int, str], now: int) -> list[Json]:
+    """Merge what the servers remember; whoever saw an election first knows its time best."""
+    seen = sorted(
+        (it for report in reports for it in report["elections"]), key=lambda it: it["age_seconds"]
+    )
+    by_term = {each["term"]: each for each in seen}
+    return [
+        {
+            "term": term,
+            "leader": names.get(each["leader_id"], f"server {each['leader_id']}"),
+            "time": now - round(each["age_seconds"]),
+            "is_exact": each["is_exact"],
+        }
+        for term, each in sorted(by_term.items(), reverse=True)[:ELECTIONS_SHOWN]
+    ]

@@ -1,0 +1,30 @@
+"""The leaders that this server has seen since it started, for the console's timeline."""
+
+from __future__ import annotations
+
+from collections import deque
+
+from oned.raft.types import NO_SERVER, ServerId, Term
+
+KEPT = 20
+
+
+class Elections:
+    """Remembers the last few elections."""
+
+    def __init__(self) -> None:
+        self._seen: deque[tuple[Term, ServerId, float, bool]] = deque(maxlen=KEPT)
+
+    def note(self, term: Term, leader: ServerId, now: float, *, is_own: bool) -> None:
+        """Record the leader if it is new. Called in each step."""
+        if leader != NO_SERVER and (not self._seen or self._seen[-1][0] != term):
+            self._seen.append((term, leader, now, is_own or bool(self._seen)))
+
+    def report(self, now: float) -> dict[str, object]:
+        """The age is not exact for the first leader after a start, which may have led for long."""
+        return {
+            "elections": [
+                {"term": term, "leader_id": leader, "age_seconds": now - at, "is_exact": is_exact}
+                for term, leader, at, is_exact in self._seen
+            ]
+        }

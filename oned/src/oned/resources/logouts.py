@@ -1,0 +1,72 @@
+"""Logins of the web console that were ended before they expired.
+
+A login is a signed ticket (``oned.api.tickets``): only its end is stored.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import NamedTuple
+
+from oned.model.accounts.users import User
+from oned.model.calls.call import Call
+from oned.model.calls.draft import DELETED, Draft
+from oned.model.calls.failures import wrong_parameter
+from oned.model.calls.registry import Registry, string
+from oned.model.tables.entry import Reader
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+
+LOGIN_ID = r"[0-9]{10}-[0-9a-f]{16}"
+"""The time of the login and a random part, so that IDs sort by age."""
+
+KEPT = 64
+"""Logouts that are stored for a user. Dropping the oldest ends all logins that are older still."""
+
+
+class Logouts(NamedTuple):
+    """The ended logins of a user: all IDs up to ``horizon``, and those listed in ``body``."""
+
+    uid: int
+    horizon: str = ""
+    body: str = ""
+
+
+LOGOUTS = Table("user_logouts", Logouts, level=Level.OPERATIONS)
+
+
+def register(registry: Registry) -> None:
+    """Declare the method."""
+    with registry.since(LOGOUTS.level):
+        registry.write(
+            "one.user.logout",
+            _logout,
+            string("login_id"),
+            when_disabled=True,
+            summary="End one of the caller's logins to the web console (not in OpenNebula)",
+        )
+
+
+def has_ended(reader: Reader, uid: int, login_id: str) -> bool:
+    row = LOGOUTS.get(reader, uid)
+    return row is not None and (login_id <= row.horizon or login_id in row.body)
+
+
+def _logout(call: Call, login_id: str) -> int:
+    if not re.fullmatch(LOGIN_ID, login_id):
+        raise wrong_parameter("This is not the ID of a console login")
+    uid = call.load(User, call.caller.uid).oid
+    with Draft(call) as draft:
+        row = draft.get(LOGOUTS, uid) or Logouts(uid)
+        ended, horizon = sorted({*row.body.split(), login_id}), row.horizon
+        if len(ended) > KEPT:
+            # An ID from the future must not end logins that have yet to be made.
+            horizon = max(horizon, min(ended.pop(0), f"{call.now:010}"))
+        draft.put(LOGOUTS, Logouts(uid, horizon, " ".join(ended)))
+    return uid
+
+
+@DELETED.of(User)
+def _forget(draft: Draft, user: User) -> None:
+    if draft.get(LOGOUTS, user.oid):
+        draft.delete(LOGOUTS, user.oid)

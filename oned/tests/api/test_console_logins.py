@@ -1,0 +1,235 @@
+"""The console's logins and its guards against other sites, over HTTP."""
+
+from __future__ import annotations
+
+import asyncio
+from dataclasses import replace
+
+import aiohttp
+import pytest
+
+from oned.api.server import ApiServer
+from oned.config.console import ConsoleSettings
+from oned.console import live, logins
+from oned.console.routes import Console
+from oned.raft.types import NO_SERVER, Role
+from oned.resources import logouts
+from oned.sources import SYSTEM
+from oned.transactions.feed import Feed
+
+
+class Browser:
+    """Sends what the console's script sends, with a cookie of its own."""
+
+    def __init__(self, http, port):
+        self.http, self.origin, self.ticket = http, f"http://127.0.0.1:{port}", ""
+
+    def headers(self, **changed):
+        usual = {"Origin": self.origin, "X-OneZone-Console": "1"}
+        given = usual | {"Cookie": f"onezone_session={self.ticket}"} | changed
+        return {name: value for name, value in given.items() if value is not None}
+
+    async def send(self, method, path, body=None, **headers):
+        url, headers = f"{self.origin}/console/{path}", self.headers(**headers)
+        async with self.http.request(method, url, json=body, headers=headers) as response:
+            await response.read()
+            return response
+
+    async def log_in(self, user="oneadmin", password="opennebula", **headers):
+        body = {"user": user, "password": password}
+        response = await self.send("POST", "session", body, **headers)
+        self.ticket = response.cookies["onezone_session"].value if response.ok else ""
+        return response
+
+    async def is_in(self):
+        return (await self.send("GET", "session")).status == 200
+
+    def connect(self, **headers):
+        return self.http.ws_connect(f"{self.origin}/console/live", headers=self.headers(**headers))
+
+    async def view(self, **query):
+        async with self.connect() as socket:
+            await socket.send_json({"it": query})
+            while "key" not in (message := await socket.receive_json()):
+                pass
+            return message
+
+
+@pytest.fixture
+def clock():
+    return {"ahead": 0}
+
+
+@pytest.fixture
+async def serve(database, config, clock, tmp_path):
+    """Start another server of the same zone, and return a browser for it."""
+    started, http = [], aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar())
+    sources = replace(SYSTEM, wall=lambda: SYSTEM.wall() + clock["ahead"])
+
+    async def start(key="k" * 32, **settings):
+        file = tmp_path / f"key-{len(started)}"
+        if key:
+            file.write_text(key)
+        changed = replace(config, console=ConsoleSettings(**settings))
+        api = ApiServer(database, changed, sources=sources, keys=[file])
+        started.append((api, Console(api, Feed(lambda _tables: None), dict)))
+        await api.start()
+        return Browser(http, api.port)
+
+    yield start
+    await http.close()
+    for api, console in started:
+        console.stop()
+        await api.stop()
+
+
+@pytest.fixture
+async def alice(serve, one):
+    assert await one("user.allocate", "alice", "secret", "core", [1]) == 2
+    browser = await serve()
+    await browser.log_in("alice", "secret")
+    assert await browser.is_in()
+    return browser
+
+
+async def test_a_login_needs_no_leader_and_holds_on_every_server(serve, database):
+    database.state = database.state._replace(role=Role.FOLLOWER, leader_id=NO_SERVER)
+    first, second, foreign = await serve(), await serve(), await serve(key="x" * 32)
+    cookie = (await first.log_in()).cookies["onezone_session"]
+    assert (cookie["httponly"], cookie["samesite"], cookie["path"]) == (True, "Strict", "/console")
+    second.ticket = foreign.ticket = first.ticket
+    assert (await second.is_in(), await foreign.is_in(), database.applied) == (True, False, 0)
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        ("user.passwd", 2, "another"),
+        ("user.enable", 2, False),
+        ("user.chauth", 2, "public", ""),
+        ("user.delete", 2),
+    ],
+)
+async def test_a_change_of_the_account_ends_its_logins_and_open_pages(alice, one, change):
+    async with alice.connect() as socket:
+        await one(*change)
+        async for _heartbeat in socket:
+            pass
+    assert (socket.close_code, await alice.is_in()) == (live.LOGGED_OUT, False)
+
+
+async def test_a_ticket_expires_and_cannot_be_altered_or_renewed(alice, clock):
+    ticket = alice.ticket
+    _, uid, login_id, expires, signature = ticket.split(".")
+    for forged in (("0", login_id, expires), (uid, login_id, "9" * 10)):
+        alice.ticket = ".".join(("ticket", *forged, signature))
+        assert not await alice.is_in()
+    assert (await alice.log_in("alice", ticket)).status == 401
+    alice.ticket, clock["ahead"] = ticket, ConsoleSettings().session_seconds
+    assert not await alice.is_in()
+
+
+async def test_a_login_by_token_has_the_tokens_group_and_ends_with_it(alice, one):
+    group = await one("group.allocate", "other")
+    await one("user.addgroup", 2, group)
+    token = await one("user.login", "alice", "", 600, group)
+    cookie = (await alice.log_in("alice", token)).cookies["onezone_session"]
+    assert int(cookie["max-age"]) <= 600
+    assert (await alice.view(view="account"))["data"]["group"] == "other"
+    await one("user.login", "alice", token, 0, -1)
+    assert not await alice.is_in()
+
+
+async def test_a_logout_reaches_other_servers_once_there_is_a_leader(
+    alice, serve, database, monkeypatch
+):
+    monkeypatch.setattr(logins, "RETRY_SECONDS", 0.01)
+    copy, other_login, leading = await serve(), await serve(), database.state
+    copy.ticket = alice.ticket
+    await other_login.log_in("alice", "secret")
+    database.state = leading._replace(role=Role.FOLLOWER, leader_id=NO_SERVER)
+    await alice.send("DELETE", "session")
+    assert (await alice.is_in(), await copy.is_in()) == (False, True)
+    database.state = leading
+    while await copy.is_in():
+        await asyncio.sleep(0.01)
+    assert await other_login.is_in()
+
+
+async def test_the_record_of_logouts_is_bounded_and_forgets_none(server, one, database):
+    ids = [f"{1_700_000_000 + number}-{'a' * 16}" for number in range(logouts.KEPT + 3)]
+    for each in ids:
+        await one("user.logout", each)
+    assert all(logouts.has_ended(database, 0, each) for each in ids)
+    assert not logouts.has_ended(database, 0, f"1700000010-{'b' * 16}")
+    assert not logouts.has_ended(database, 1, ids[0])
+    assert len(logouts.LOGOUTS.get(database, 0).body.split()) == logouts.KEPT
+
+
+async def test_wrong_passwords_are_slowed_down_and_log_nobody_out(alice):
+    ticket = alice.ticket
+    statuses = [(await alice.log_in("alice", f"guess-{it}")).status for it in range(11)]
+    alice.ticket = ticket
+    assert (statuses, await alice.is_in()) == ([401] * 10 + [429], True)
+
+
+async def test_a_server_without_the_key_says_so(serve):
+    response = await (await serve(key="")).log_in()
+    assert (response.status, "one_key" in (await response.json())["error"]) == (503, True)
+
+
+@pytest.mark.parametrize("origin", ["http://127.0.0.1:1", "http://other.test", "null", None])
+async def test_other_origins_are_refused(alice, origin):
+    for method, path in [("POST", "action"), ("POST", "session"), ("DELETE", "session")]:
+        assert (await alice.send(method, path, {}, Origin=origin)).status == 403
+    assert (await alice.send("GET", "tunnel/vm/0/vnc", Origin=origin)).status == 403
+    with pytest.raises(aiohttp.WSServerHandshakeError, match="403"):
+        await alice.connect(Origin=origin)
+
+
+async def test_a_form_cannot_act_and_a_proxy_can(alice):
+    assert (await alice.send("POST", "action", {}, **{"X-OneZone-Console": None})).status == 403
+    proxied = {"Origin": "https://cloud.test", "X-Forwarded-Host": "cloud.test"}
+    assert (await alice.log_in("alice", "secret", **proxied)).cookies["onezone_session"]["secure"]
+
+
+async def test_a_tenant_gets_nothing_of_the_zone_and_no_other_methods(alice):
+    assert "Not authorized" in (await alice.view(view="zone"))["error"]
+    asked = {"session": alice.ticket, "view": "server"}
+    assert (await alice.send("POST", "peer", asked)).status == 403
+    assert (await alice.send("POST", "peer", asked | {"session": ""})).status == 401
+    for action, status in [("transfer", 403), ("one.user.passwd", 400)]:
+        assert (await alice.send("POST", "action", {"action": action, "id": 0})).status == status
+
+
+async def test_open_pages_are_limited(alice, monkeypatch):
+    monkeypatch.setattr(live, "PER_USER", 1)
+    async with alice.connect() as first, alice.connect() as second:
+        assert (await second.receive()).data == live.TOO_MANY
+        assert "now" in await first.receive_json()
+
+
+async def test_files_come_with_a_strict_policy_and_only_by_their_names(serve, tmp_path):
+    browser = await serve(novnc=tmp_path)
+    page = await browser.send("GET", "")
+    assert page.headers["Content-Security-Policy"].startswith("default-src 'none'; script-src 'self';")
+    assert (await browser.send("GET", "", **{"If-None-Match": page.headers["ETag"]})).status == 304
+    for name in ("novnc/core/rfb.js", "novnc/key-0", "%2e%2e%2froutes.py"):
+        assert (await browser.send("GET", name)).status == 404
+    assert (await (await serve(enabled=False)).send("GET", "")).status == 404
+
+
+async def test_user_inputs_are_checked_and_stay_values(alice, one):
+    inputs = 'SITE="M|text|Site", COUNT="O|range|How many|1..4|2", KIND="M|fixed|||web"'
+    oid = await one("template.allocate", f"NAME=t CPU=1 MEMORY=64 USER_INPUTS=[{inputs}]")
+    await alice.log_in()
+
+    def create(**given):
+        return alice.send("POST", "action", {"action": "create", "id": oid, "inputs": given})
+
+    for wrong in ({}, {"SITE": "a", "COUNT": "5"}, {"SITE": "a", "CPU": "9"}, {"SITE": "]]>"}):
+        assert (await create(**wrong)).status == 400
+    site = '"\nMEMORY="1\\'
+    vm = await one("vm.info", (await (await create(SITE=site, KIND="db")).json())["id"])
+    assert (vm.ID, vm.TEMPLATE["MEMORY"]) == (0, "64")
+    assert dict(vm.USER_TEMPLATE).items() >= {"SITE": site, "COUNT": "2", "KIND": "web"}.items()

@@ -1,0 +1,84 @@
+"""What the console concludes from reports, samples and row changes."""
+
+from __future__ import annotations
+
+import pytest
+
+from oned.console import journal, problems
+from oned.console.views import graphs, zone
+from oned.model.tables import series
+from oned.model.tables.row_changes import RowChange
+from oned.transactions.feed import Feed
+
+NOW = 1_800_000_000
+
+
+def report(oid, state="follower", *, silent=(), **changed):
+    def member(number):
+        progress = {"lag": 0, "last_contact_seconds": 9.0 if number in silent else 0.1}
+        return {"id": number, "name": f"s{number}", "voter": True, "refused": None} | (
+            progress if state == "leader" else {}
+        )
+
+    return {
+        **{"server_id": oid, "name": f"s{oid}", "state": state, "term": 2, "commit": 9},
+        **{"leader_id": 0, "staleness_seconds": None, "level": {}, "database": "ok"},
+        **{"certificates": {}, "elections": [], "members": [member(it) for it in range(3)]},
+        **changed,
+    }
+
+
+EXPIRING = {"peer": {"not_before": "2026-01-01T00:00:00Z", "not_after": "2027-01-17T00:00:00Z"}}
+
+
+@pytest.mark.parametrize(
+    ("own", "others", "expected"),
+    [
+        (report(0, "leader"), {1: report(1), 2: report(2)}, ""),
+        (report(1), {}, ""),
+        (report(0, "leader"), {1: None, 2: None}, ""),  # They have no console, but replicate.
+        (report(0, "leader", silent=[2]), {1: report(1), 2: None}, "QuorumAtRisk ServerDown"),
+        (
+            report(1),
+            {0: report(0, "leader", silent=[2]), 2: report(2)},
+            "QuorumAtRisk FollowerUnreachable",
+        ),
+        (report(1), {0: None, 2: report(2)}, "NoLeader ServerDown"),
+        (report(1), {0: None, 2: None}, "QuorumLost ServerDown ServerDown"),
+        (report(0, "leader"), {1: report(1, database="full")}, "DatabaseTrouble"),
+        (report(0, "leader", certificates=EXPIRING), {}, "CertificateExpiresSoon"),
+        (report(0, "leader", floating_addresses={"a": "elsewhere"}), {}, "FloatingIPInDoubt"),
+        (report(-1, "solo", members=[]), {}, ""),
+    ],
+)
+def test_problems_follow_from_the_servers_reports(own, others, expected):
+    found = problems.find(zone.assemble(own, others, NOW) | {"hosts": {"error": 0}}, NOW)
+    assert [it.runbook.removeprefix("OneZone") for it in found] == expected.split()
+
+
+def test_an_election_is_dated_by_the_server_that_saw_it_first():
+    def seen(age, *, is_exact):
+        return [{"term": 2, "leader_id": 0, "age_seconds": age, "is_exact": is_exact}]
+
+    restarted = report(1, elections=seen(5, is_exact=False))
+    found = zone.assemble(restarted, {2: report(2, elections=seen(60, is_exact=True))}, NOW)
+    assert found["elections"] == [{"term": 2, "leader": "s0", "time": NOW - 60, "is_exact": True}]
+
+
+def test_graphs_show_rates_without_the_drop_of_a_restart():
+    assert graphs.rates([(0, 0), (10, 50), (20, 5), (30, 25)]) == [(10, 5), (30, 2)]
+    thinned = graphs.thinned([(time, time % 2) for time in range(2 * graphs.POINTS_MAX)])
+    assert (len(thinned), {value for _, value in thinned}) == (graphs.POINTS_MAX, {0.5})
+
+
+def test_the_journal_tells_when_it_has_forgotten_changes():
+    followed = []
+    feed = Feed(followed.append)
+    changes = journal.Journal(feed)
+    with changes.following():
+        feed.applied([RowChange("vm_log", series.key(7, 3), None, {})])
+        assert changes.since("vm_pool", 0) == {7}
+        feed.applied([RowChange("vm_pool", 10 + it, None, {}) for it in range(journal.KEPT)])
+        assert changes.since("vm_pool", 0) is None
+        assert len(changes.since("vm_pool", 1)) == journal.KEPT
+    assert followed[-1] == frozenset()
