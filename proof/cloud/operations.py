@@ -190,6 +190,7 @@ OPERATIONS: tuple[Operation, ...] = (
 
 OWN_TESTS = {
     "adopt": "tests/cloud/test_moving_in.py",
+    **dict.fromkeys(("backup", "backup-discard", "backup-restore"), "tests/cloud/test_backups.py"),
     "network-update": "tests/cloud/test_tenant_networks.py",
     **dict.fromkeys(("restart", "relocate"), "tests/cloud/test_days_work.py"),
     **dict.fromkeys(("disk-resize", "disk-saveas"), "tests/cloud/test_snapshots.py"),

@@ -113,6 +113,8 @@ VALUES: dict[str, Sequence[object]] = {
     **dict.fromkeys(("zone.bodies object", "zone.setbody object"), ("vm",)),
     "zone.purge data": ("done",),
     "repairs": ("[]",),
+    "zone.activate options": ("",),
+    "login_id": ("170000000{n}-000000000000000{n}",),
     "action": _ACTIONS.split(),
     "increment_id": (-1, -1, 0),
     "priority": (10, 60),

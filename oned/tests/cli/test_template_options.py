@@ -77,7 +77,7 @@ def test_path_of_an_image_is_absolute_unless_it_is_a_url(typed, tmp_path):
         ("onevm chmod 0 680", 'Invalid octet "680"'),
         ("onevm recover 0", "Give one of --failure, --success"),
         ("onevm lock 0 --use --admin", "Give one of --use, --manage"),
-        ("onevm backup 0 --reset", "onevm backup is not supported yet."),
+        ("oneimage restore 0", "The option --datastore is required."),
         ("onevm recover 0 --interactive", "onevm recover --interactive is not supported yet."),
         ("oneimage create file", "The option --datastore is required."),
         ("onevnet addar 0 -i 10.0.0.1", "An address range needs a --size."),

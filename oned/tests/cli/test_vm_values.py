@@ -11,8 +11,8 @@ def test_every_state_has_a_short_name():
     body = "<VM><STATE>{}</STATE><LCM_STATE>{}</LCM_STATE></VM>"
     found = {vm_values.short_state(etree.XML(body.format(*state.value))) for state in State}
     assert " ".join(sorted(found)) == (
-        "boot clea clon done drsz epil fail hold hotp init migr pend poff prol runn save shut snap"
-        " stop susp unde unkn"
+        "back boot clea clon done drsz epil fail hold hotp init migr pend poff prol rest runn save"
+        " shut snap stop susp unde unkn"
     )
 
 

@@ -106,7 +106,8 @@ def test_cancel_ends_the_backups_that_wait_or_run(zone):
     zone.visit(), zone.answer()
     zone.do("cancel", 0)
     assert (zone.lists(), BACKUPS.find(zone)) == ({}, [])
-    assert sorted(zone.finish()) == ["discard-backup", "discard-capture"]
+    assert sorted(zone.finish()) == ["discard-backup", "discard-capture", "inspect"]
+    assert [zone.shown("LCM_STATE", "vm", it) for it in range(3)] == [["3"]] * 3
     assert (zone.backups(), zone.charged()) == ([], (0, 0))
 
 

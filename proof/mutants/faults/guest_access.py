@@ -35,7 +35,7 @@ MUTANTS = (
     Mutant(
         "scheduled-action-runs-as-oneadmin",
         "A scheduled action has only the rights of its user.",
-        (Edit(_RUNNING, "_caller(call, vm, action), call.ids", "call.caller, call.ids"),),
+        (Edit(_RUNNING, "callers.caller(call, uid, action.egid)", "call.caller"),),
         runs="oned/tests/resources/test_schedules.py::test_rights_are_checked_when_it_runs",
     ),
     Mutant(

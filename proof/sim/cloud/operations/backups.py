@@ -52,6 +52,7 @@ CASES = {
     "backup-fails": _local("create failing-copies", "backup @discard"),
     "backup-cancelled": _local("create backup", "backup @linger backup-cancel"),
     "backup-interrupted": _local("create backup", "backup @capture 0.3s poweroff-hard"),
+    "backup-reconfigured": _local("create backup", "backup @capture 0.3s backup-mode"),
     "backup-outlasts-vm": _local("create", "backup @linger terminate-hard"),
     "backup-restored-as-new": _local(_CHAIN, "image-restore"),
     "backup-deleted": _local(_CHAIN, "image-delete-newest"),
