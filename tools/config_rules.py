@@ -31,6 +31,9 @@ _FIXED: dict[kinds.Kind, Rule] = {
     ),
     kinds.Umask(): Rule(expected='three octal digits, such as "177"', pattern="[0-7]{1,3}"),
     kinds.Directory(): Rule(expected="an absolute path", pattern="/(.*[^ ])?", is_path=True),
+    kinds.OptionalPath(): Rule(
+        expected="an absolute path, or empty", pattern="|/(.*[^ ])?", is_path=True
+    ),
     kinds.PortRanges(): Rule(
         expected='ports and ranges, such as "6800, 6810:6820"',
         pattern=r"(\d{1,5}((:|, *)\d{1,5}){0,1023})?",
