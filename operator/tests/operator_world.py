@@ -106,8 +106,12 @@ class World(Backups):
         """Annotate the OneZone if its status asks for that."""
         live = self.objects[(naming.KIND, ZONE)]
         found = (live.get("status") or {}).get("import") or {}
-        if found.get("phase") == "AwaitingApproval":
-            live["metadata"]["annotations"] = {naming.APPROVE_IMPORT_ANNOTATION: found["digest"]}
+        approval = {naming.APPROVE_IMPORT_ANNOTATION: found.get("digest")}
+        # As in an API server, writing the same annotation again makes no new version.
+        if found.get("phase") == "AwaitingApproval" and (
+            live["metadata"].get("annotations") != approval
+        ):
+            live["metadata"]["annotations"] = approval
             self.touch(live, spec=False)
 
     def _check_import(self) -> None:

@@ -64,6 +64,12 @@ def is_refused(spec: dict, allowed: Allowed) -> bool:
     return isinstance(step, Wait) and step.reason == NOT_ALLOWED
 
 
+def test_the_storage_of_an_archive_must_be_listed():
+    for storage in ({"s3": S3}, {"volume": {"claimName": "payments"}}):
+        assert is_refused({"archive": {"storage": storage}}, Allowed())
+        assert not is_refused({"archive": {"storage": storage}}, Allowed.everything())
+
+
 def test_there_is_a_case_for_each_entry():
     assert NAMED.keys() == Allowed().model_dump(by_alias=True).keys()
 
@@ -156,6 +162,7 @@ def test_no_field_that_names_something_is_forgotten():
         *(
             f"{path}.{field}"
             for path in (
+                "spec.archive.storage",
                 "spec.backup.storage",
                 "spec.bootstrap.restore.storage",
                 "spec.bootstrap.import.storage",
