@@ -135,7 +135,7 @@ SLOW = (
         "guests",
         (
             *_files("tests/cloud", "debian_guest first_vm guest_access host_trouble hostlab"),
-            *_files("tests/cloud", "hotplug shared_storage snapshots"),
+            *_files("tests/cloud", "guest_hotplug shared_storage snapshots"),
             "tests/cloud/test_guest_samples.py",
             "tests/cloud/test_remote_hooks.py",
             "tests/cloud/test_report_ready.py",
@@ -210,7 +210,7 @@ SLOW = (
         "kind-data",
         _files(
             "tests/e2e",
-            """backup_and_restore backup_to_s3 former_release import operator_upgrade tasks
+            """backup_to_a_volume backup_to_s3 former_release import operator_upgrade tasks
             point_in_time volumes_grow""",
         ),
         "MariaDB",

@@ -9,7 +9,7 @@ from datetime import timedelta
 import pytest
 from operator_facts import NOW, build_observed, build_reports, build_zone
 from pydantic import ValidationError
-from test_backups import S3, VOLUME
+from test_backup_plan import S3, VOLUME
 from test_restore import build_begun, build_new, with_rebuild
 
 from oned.config import parse_config

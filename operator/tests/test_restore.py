@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 from operator_facts import NOW, UUID, build_observed, build_zone
-from test_backups import S3, VOLUME, build_backup, build_taken
+from test_backup_plan import S3, VOLUME, build_backup, build_taken
 
 from oned.server import forced_bootstrap
 from onezone_operator.models.observed import (

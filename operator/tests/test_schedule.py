@@ -7,7 +7,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from test_backups import build_taken
+from test_backup_plan import build_taken
 
 from onezone_operator.models.backups import BackupSchedule, Retention
 from onezone_operator.reconcile.schedule import FAILED_KEPT, find_expired, kept, read_calendar

@@ -206,7 +206,8 @@ OWN_TESTS = {
     **dict.fromkeys(("resize", "updateconf", "nic-update"), "tests/cloud/test_reconfiguration.py"),
     **dict.fromkeys(("live-migrate", "migrate"), "tests/cloud/test_migration.py"),
     **dict.fromkeys(
-        ("disk-attach", "disk-detach", "nic-attach", "nic-detach"), "tests/cloud/test_hotplug.py"
+        ("disk-attach", "disk-detach", "nic-attach", "nic-detach"),
+        "tests/cloud/test_guest_hotplug.py",
     ),
 }
 """The kinds whose faults on real hosts need another guest or other storage than a round has."""

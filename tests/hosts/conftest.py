@@ -16,10 +16,10 @@ from pathlib import Path
 import pytest
 
 from tests.hosts import debian
-from tests.hosts.clients import Writer
 from tests.hosts.front_end import SERVERS, FrontEnd
 from tests.hosts.installed import InstalledLab
 from tests.hosts.lab import Lab, unavailable, wait_until
+from tests.hosts.writers import Writer
 
 
 def _need_hosts() -> None:

@@ -12,9 +12,9 @@ import sys
 import time
 from typing import Any
 
-from tests.hosts.clients import FLOATING
 from tests.hosts.installed import InstalledLab, at_once
 from tests.hosts.lab import CARD, wait_until
+from tests.hosts.writers import FLOATING
 
 SERVERS = ("fe1", "fe2", "fe3")
 

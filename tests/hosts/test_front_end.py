@@ -11,10 +11,10 @@ from typing import NamedTuple
 
 import pytest
 
-from tests.hosts.clients import FLOATING, Writer, longest_shared
 from tests.hosts.front_end import PAUSE_SECONDS, FrontEnd
 from tests.hosts.installed import Computer
 from tests.hosts.lab import CARD, wait_until
+from tests.hosts.writers import FLOATING, Writer, longest_shared
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(600)]
 

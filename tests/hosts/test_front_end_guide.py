@@ -13,9 +13,9 @@ from typing import NamedTuple
 
 import pytest
 
-from tests.hosts.clients import FLOATING
 from tests.hosts.installed import Computer, InstalledLab, at_once
 from tests.hosts.lab import wait_until
+from tests.hosts.writers import FLOATING
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(600)]
 

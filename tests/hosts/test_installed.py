@@ -6,10 +6,10 @@ import time
 
 import pytest
 
-from tests.hosts.clients import Writer
 from tests.hosts.front_end import PAUSE_SECONDS, SERVERS, FrontEnd
 from tests.hosts.installed import at_once
 from tests.hosts.lab import wait_until
+from tests.hosts.writers import Writer
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(600)]
 
