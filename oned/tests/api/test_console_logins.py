@@ -212,7 +212,9 @@ async def test_open_pages_are_limited(alice, monkeypatch):
 async def test_files_come_with_a_strict_policy_and_only_by_their_names(serve, tmp_path):
     browser = await serve(novnc=tmp_path)
     page = await browser.send("GET", "")
-    assert page.headers["Content-Security-Policy"].startswith("default-src 'none'; script-src 'self';")
+    assert page.headers["Content-Security-Policy"].startswith(
+        "default-src 'none'; script-src 'self';"
+    )
     assert (await browser.send("GET", "", **{"If-None-Match": page.headers["ETag"]})).status == 304
     for name in ("novnc/core/rfb.js", "novnc/key-0", "%2e%2e%2froutes.py"):
         assert (await browser.send("GET", name)).status == 404

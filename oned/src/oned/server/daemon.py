@@ -18,6 +18,7 @@ from oned.api.metrics import Metrics as ApiMetrics
 from oned.api.publisher import Publisher
 from oned.api.server import ApiServer
 from oned.config import Config, Environment
+from oned.console.routes import Console
 from oned.controller import Controller
 from oned.controller.drivers.builtin import drivers
 from oned.controller.drivers.hook_executor import HookExecutor
@@ -130,6 +131,7 @@ class _Parts:
     samples: SampleRelay
     events: Publisher
     archiver: Archiver
+    console: Console
 
 
 def _settings(config: Config, environment: Environment) -> Settings:
@@ -214,15 +216,19 @@ def _build(config: Config, environment: Environment, store: Store) -> _Parts:
     api_certificates = _api_certificates(config)
     if api_certificates is not None:
         certificates.append(api_certificates)
-    admin = AdminServer(
-        config.admin.listen_address,
-        config.admin.port,
-        lambda: {
+
+    def report() -> dict[str, object]:
+        return {
             **node.report(),
             "certificates": {each.which: each.report() for each in certificates},
             "floating_addresses": floating.report(),
             "archive": archiver.report(),
-        },
+        }
+
+    admin = AdminServer(
+        config.admin.listen_address,
+        config.admin.port,
+        report,
         metrics,
         lambda: not node.failed.done() and node.database == "ok",
     )
@@ -266,6 +272,7 @@ def _build(config: Config, environment: Environment, store: Store) -> _Parts:
         samples,
         Publisher(api.changes, feed),
         archiver,
+        Console(api, feed, lambda: report() | node.roles.elections.report(time.monotonic())),
     )
 
 
@@ -390,6 +397,7 @@ async def _stop(parts: _Parts) -> None:
     """Leadership first, so that callers find the successor while this server still answers."""
     await parts.node.hand_over()
     await parts.hooks.close()
+    parts.console.stop()
     await parts.api.stop()
     await parts.events.stop()
     await parts.samples.close()

@@ -138,6 +138,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "shared_leases": ("network_id", "range_id", "address_index", "holder", "nics"),
     "showback_imported": ("month", "vm", "uid", "gid", "body"),
     "showback_months": ("oid", "cutoff", "cpu_cost", "memory_cost", "disk_cost", "only_running"),
+    "user_logouts": ("uid", "horizon", "body"),
     "vdc_grants": (
         "group_id",
         "vdc_id",
@@ -239,6 +240,7 @@ LEVELS: dict[str, int] = {
     "shared_leases": 4,
     "showback_imported": 4,
     "showback_months": 4,
+    "user_logouts": 4,
     "vdc_grants": 4,
     "vlan_claims": 4,
     "vm_accounting": 4,
@@ -816,6 +818,12 @@ CREATE: tuple[str, ...] = (
     ON template_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
     """CREATE INDEX IF NOT EXISTS template_pool_size
     ON template_pool (uid, length(CAST(body AS BLOB)))""",
+    """CREATE TABLE IF NOT EXISTS user_logouts (
+    uid INTEGER NOT NULL,
+    horizon TEXT NOT NULL,
+    body TEXT NOT NULL,
+    PRIMARY KEY (uid)
+)""",
     """CREATE TABLE IF NOT EXISTS user_pool (
     oid INTEGER NOT NULL,
     name VARCHAR(128) NOT NULL,
@@ -1556,6 +1564,12 @@ MYSQL: tuple[str, ...] = (
     disk_cost LONGTEXT NOT NULL,
     only_running BIGINT NOT NULL,
     PRIMARY KEY (oid)
+)""",
+    """CREATE TABLE IF NOT EXISTS user_logouts (
+    uid BIGINT NOT NULL,
+    horizon LONGTEXT NOT NULL,
+    body LONGTEXT NOT NULL,
+    PRIMARY KEY (uid)
 )""",
     """CREATE TABLE IF NOT EXISTS vdc_grants (
     group_id BIGINT NOT NULL,
