@@ -13,8 +13,9 @@ _HEAD = """\
 # XML-RPC methods
 
 The {count} methods of OpenNebula's API that `oned` answers. Those for raw SQL, and those between
-servers or zones, only say why they are refused: see [Compatibility](../reference/compatibility.md). The first parameter is
-always the session, `user:password`. Parameters in brackets are optional, with their default.
+servers or zones, only say why they are refused ([Compatibility](../reference/compatibility.md)).
+The first parameter is always the session, `user:password`. Parameters in brackets are optional,
+with their default.
 
 - **right**: what a caller outside of group oneadmin needs, by permissions or
   [access rules](../explanation/users-and-rights.md).

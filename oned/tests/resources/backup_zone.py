@@ -10,7 +10,7 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.orders import OpenOrder
 from oned.resources import results
 from oned.resources.images import Image
-from oned.resources.vms.backups import queue
+from oned.resources.vms import backup_queue
 from oned.resources.vms.model import Vm
 
 VAULT = 100
@@ -57,8 +57,8 @@ class Backups(Zone):
     def visit(self):
         """Start the queued backups that may start, and return their VMs."""
         started = []
-        while (oid := self.decide(queue.next_vm)) is not None:
-            self.decide(queue.visit, oid)
+        while (oid := self.decide(backup_queue.next_vm)) is not None:
+            self.decide(backup_queue.visit, oid)
             started.append(oid)
         return started
 

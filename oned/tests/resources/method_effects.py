@@ -191,7 +191,9 @@ ELSEWHERE = {
     "api/test_api_zones.py::resetserver_is_for_followers": "zone.resetserver",
     "api/test_api_zones.py::raftstatus_of_a_leader": "zone.raftstatus",
     "api/test_hooks.py::the_log_keeps_the_latest_results": "hook.retry hooklog.info",
-    "resources/test_cluster_plans.py::balancing_keeps_the_limit": "cluster.optimize cluster.planexecute",
+    "resources/test_cluster_plans.py::balancing_keeps_the_limit": (
+        "cluster.optimize cluster.planexecute"
+    ),
     "resources/test_cluster_plans.py::a_deleted_plan_starts_nothing": "cluster.plandelete",
     "resources/test_network_links.py::a_failed_update_is_listed_and_recovered": "vn.recover",
     "resources/test_samples.py::methods_show_saved_and_current_samples": (

@@ -9,7 +9,7 @@ from decisions import ALICE, ONEADMIN
 
 from oned.config.settings import BackupSettings
 from oned.model.calls.failures import Failure
-from oned.resources.backupjobs import schedules
+from oned.resources.backupjob_runs import schedules
 from oned.resources.vms.backups.rows import BACKUPS
 
 HOUR = 3600

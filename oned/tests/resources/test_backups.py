@@ -12,8 +12,8 @@ from oned.model.calls.failures import Failure
 from oned.model.vm_states import State
 from oned.resources import results
 from oned.resources.catalogue import all_methods
+from oned.resources.vms import due_actions
 from oned.resources.vms.backups.rows import BACKUPS
-from oned.resources.vms.schedules import running
 
 FIRST = 3
 """The id of the first backup's image."""
@@ -259,14 +259,14 @@ def test_an_owner_may_schedule_a_backup_but_not_start_one(zone):
     zone.back_up()
     action = f'SCHED_ACTION=[ACTION=backup, TIME=1, ARGS="{VAULT},1"]'
     zone(ALICE, "one.vm.schedadd", 0, text(action))
-    zone.decide(running.run_due, all_methods(), 0)
+    zone.decide(due_actions.run_due, all_methods(), 0)
     assert (zone.visit(), zone.finish(), zone.chains()) == ([0], BOTH, [[0], [0]])
     zone.admin("datastore.chmod", VAULT, 1, 1, 0, 0, 0, 0, 0, 0, 0)
     for rule in zone.rules.rules:
         if "DATASTORE" in str(rule):
             zone.admin("acl.delrule", rule.oid)
     zone(ALICE, "one.vm.schedadd", 0, text(action))
-    zone.decide(running.run_due, all_methods(), 0)
+    zone.decide(due_actions.run_due, all_methods(), 0)
     assert "USE DATASTORE" in zone.shown("TEMPLATE/SCHED_ACTION/MESSAGE")[1]
 
 

@@ -15,8 +15,8 @@ from oned.model.tables import attributes
 from oned.resources.hosts.fences import Phase
 from oned.resources.restores import guests, holds, precautions
 from oned.resources.restores.future import Future
+from oned.resources.vms import due_actions
 from oned.resources.vms.model import Vm
-from oned.resources.vms.schedules import running
 
 GUEST = "NIC=[NETWORK_ID=0, IP=10.0.0.{}] GRAPHICS=[TYPE=vnc, PORT={}]"
 DOMAIN = """<domain><devices><graphics type='vnc' port='6001'/><graphics port='-1'/>
@@ -176,7 +176,7 @@ def test_overdue_scheduled_actions_are_skipped_and_later_ones_stay(zone, mark):
         zone.call("vm.schedadd", vm, action)
     zone.known.now += 100
     assert mark()().skipped == [vm]
-    assert [each.time for each in zone.known.decide(running.pending, vm)] == [now + 1000]
+    assert [each.time for each in zone.known.decide(due_actions.pending, vm)] == [now + 1000]
 
 
 def test_an_import_and_a_zone_without_hosts_keep_their_counters(zone, mark):

@@ -12,9 +12,9 @@ from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
-from oned.resources.vms import actions
+from oned.resources.vms import actions, due_actions
 from oned.resources.vms.attributes.schedules import ACTIONS_MAX, SCHEMA, SNAPSHOT_ACTIONS
-from oned.resources.vms.schedules import reading, recurrence, running
+from oned.resources.vms.schedules import reading, recurrence
 from oned.resources.vms.schedules.model import SCHEDULES, Repeat, ScheduledAction
 
 NOW, HOUR = 1_700_000_000, 3600
@@ -33,7 +33,7 @@ class Zone(Cloud):
         """Run what is due so long after the VM's creation; return whether anything changed."""
         call = new_call(self.known, ONEADMIN)
         call.now += seconds
-        running.run_due(call, METHODS, oid)
+        due_actions.run_due(call, METHODS, oid)
         self.known.write(call.changes)
         return bool(call.changes)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from proof.mutants.mutant import Edit, Mutant
 
 _COMMANDS = "oned.agent.actions.guest_commands"
-_RUNNING = "oned.resources.vms.schedules.running"
+_RUNNING = "oned.resources.vms.due_actions"
 
 MUTANTS = (
     Mutant(

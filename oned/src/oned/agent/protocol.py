@@ -10,7 +10,7 @@ import re
 from collections.abc import Mapping
 from typing import Any, Literal, TypedDict, Union
 
-from oned.agent.backups.repository import Describe
+from oned.agent.backup_protocol import Describe
 from oned.agent.footprints import Footprints
 from oned.agent.inventory import Inventory
 from oned.agent.link_protocol import Link, Tags

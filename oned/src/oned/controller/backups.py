@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from oned.resources.vms.backups import queue
+from oned.resources.vms import backup_queue
 from oned.resources.vms.backups.rows import BACKUPS
 from oned.transactions.changes import Changes
 
@@ -32,8 +32,10 @@ class BackupQueue:
             self._is_empty = not BACKUPS.find(self._services.database.reader, limit=1)
             if self._services.zone_disabled:
                 self._has_changed.set()
-            elif not self._is_empty and (oid := self._changes.read(queue.next_vm)) is not None:
-                await self._changes.decide(queue.visit, oid)
+            elif (
+                not self._is_empty and (oid := self._changes.read(backup_queue.next_vm)) is not None
+            ):
+                await self._changes.decide(backup_queue.visit, oid)
                 await asyncio.sleep(0)
                 continue
             await asyncio.sleep(PAUSE_SECONDS)

@@ -30,7 +30,7 @@ from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder, Target
 from oned.model.tables.row_changes import RowChange
 from oned.raft.types import Term
-from oned.resources.backupjobs import schedules as job_schedules
+from oned.resources.backupjob_runs import schedules as job_schedules
 from oned.resources.backupjobs.model import BackupJob
 from oned.resources.datastores import Datastore
 from oned.resources.hooks.queue import QUEUE

@@ -13,7 +13,7 @@ from oned.errors import NotLeader
 from oned.model.calls.call import Call
 from oned.model.tables.table import Table
 from oned.resources.catalogue import all_methods
-from oned.resources.vms.schedules import running
+from oned.resources.vms import due_actions
 from oned.resources.vms.schedules.model import SCHEDULES, ScheduledAction
 from oned.transactions.changes import Changes
 
@@ -28,7 +28,7 @@ _log = structlog.get_logger()
 
 
 def run_due(call: Call, oid: int) -> None:
-    running.run_due(call, _methods(), oid)
+    due_actions.run_due(call, _methods(), oid)
 
 
 class Timetable:
@@ -84,7 +84,7 @@ class Timetable:
         except Exception as error:  # noqa: BLE001 (one VM must not stop the others)
             _log.warning("a scheduled action is retried", vm=oid, error=repr(error))
         pause = min(2 * self._pauses.pop(oid, 0) or first, longest)
-        for action in self._changes.read(running.pending, oid, self._table):
+        for action in self._changes.read(due_actions.pending, oid, self._table):
             if action.time <= now:
                 self._pauses[oid] = pause
             self._plan(oid, action.time if action.time > now else now + pause)

@@ -42,8 +42,8 @@ async def fetch(
     except aiohttp.ClientSSLError:
         raise FetchError("the site's TLS or certificate is not accepted") from None
     except aiohttp.ClientConnectorError as error:
-        cause = error.os_error
-        reason = os.strerror(cause.errno) if (cause.errno or 0) > 0 else cause.strerror
+        number = error.os_error.errno or 0
+        reason = os.strerror(number) if number > 0 else error.os_error.strerror
         raise FetchError(f"cannot connect to {error.host}:{error.port}: {reason}") from None
     except (aiohttp.ClientError, OSError, ValueError) as error:
         raise FetchError(f"the request failed with {type(error).__name__}") from None

@@ -5,8 +5,8 @@ from __future__ import annotations
 import binascii
 from base64 import b64decode
 
+from oned.agent.backup_protocol import Describe
 from oned.agent.backups.protocol import RestoreImage
-from oned.agent.backups.repository import Describe
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -19,8 +19,8 @@ from oned.resources import datastores, templates
 from oned.resources.datastores import Datastore, repositories
 from oned.resources.images import Image, backups, creation, files
 from oned.resources.images import Type as ImageType
-from oned.resources.vms import lifecycle
-from oned.resources.vms.backups import blueprint, queue
+from oned.resources.vms import backup_queue, lifecycle
+from oned.resources.vms.backups import blueprint
 from oned.resources.vms.backups.blueprint import Saved
 from oned.resources.vms.backups.rows import BACKUPS
 from oned.resources.vms.model import Vm
@@ -70,7 +70,7 @@ def register(registry: Registry) -> None:
 def _back_up(call: Call, oid: int, datastore_id: int, reset: bool) -> int:
     with Draft(call) as draft:
         vm = draft.update(call.load_authorized(Vm, oid, lifecycle.right(call, "backup")))
-        queue.request(draft, vm, datastore_id, reset=reset)
+        backup_queue.request(draft, vm, datastore_id, reset=reset)
         lifecycle.start(draft, vm, BackUp())
     return oid
 
@@ -80,7 +80,7 @@ def _cancel(call: Call, oid: int) -> int:
     if (backup := BACKUPS.get(call.reader, oid)) is None:
         raise internal_error(f"Could not cancel backup for VM {oid}, no backup in progress")
     with Draft(call) as draft:
-        queue.cancel(draft, backup, f"Cancelled by {call.caller.uname}")
+        backup_queue.cancel(draft, backup, f"Cancelled by {call.caller.uname}")
     return oid
 
 

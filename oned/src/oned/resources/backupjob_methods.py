@@ -14,7 +14,8 @@ from oned.model.calls.registry import Registry, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, footprint, ownership, verbs
 from oned.model.common.resource import Resource
-from oned.resources.backupjobs import attributes, members, schedules
+from oned.resources.backupjob_runs import members, schedules
+from oned.resources.backupjobs import attributes
 from oned.resources.backupjobs.attributes import PRIORITY
 from oned.resources.backupjobs.model import DEFAULT_PRIORITY, BackupJob
 from oned.resources.vms.attributes.schedules import NAME

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
-from oned.agent.backups.repository import Repository
+from oned.agent.backup_protocol import Repository
 from oned.agent.facets.repositories import Archives
 from oned.agent.protocol import Space
 from oned.agent.system import Lock

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
-from oned.agent.backups.repository import Repository
+from oned.agent.backup_protocol import Repository
 from oned.agent.protocol import Disk, Location, Machine
 
 DESCRIPTION = "vm.xml"

@@ -12,9 +12,9 @@ from contextlib import suppress
 
 from oned.agent import formats
 from oned.agent.attempt import Attempt
+from oned.agent.backup_protocol import Describe, Repository
 from oned.agent.backups import protocol
 from oned.agent.backups.protocol import DESCRIPTION, Delete, Link, Merge, Store
-from oned.agent.backups.repository import Describe, Repository
 from oned.agent.errors import Failed, Superseded, Unavailable
 from oned.agent.facets.backups import BACKUPS
 from oned.agent.facets.repositories import REPOSITORIES, Archive

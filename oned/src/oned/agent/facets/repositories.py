@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Optional, Protocol
 
-from oned.agent.backups.repository import Repository
+from oned.agent.backup_protocol import Repository
 from oned.agent.protocol import Space
 from oned.agent.system import Facet, Lock
 

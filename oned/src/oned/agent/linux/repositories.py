@@ -12,7 +12,7 @@ from contextlib import suppress
 from posixpath import basename
 from typing import Any
 
-from oned.agent.backups.repository import Repository
+from oned.agent.backup_protocol import Repository
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.repositories import Archive, Archives
 from oned.agent.linux import files, programs, remote

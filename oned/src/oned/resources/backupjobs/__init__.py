@@ -2,6 +2,4 @@
 
 model       what is stored
 attributes  its template
-members     its VMs, and their way through the queue of ``oned.resources.vms.backups``
-schedules   its scheduled actions
 """

@@ -38,7 +38,7 @@ def checked(subject: str) -> Iterator[None]:
 
 def parse(body: str) -> etree._Element:
     root = etree.fromstring(body.encode(), _PARSER)
-    if root.getroottree().docinfo.doctype:
+    if root.getroottree().docinfo.doctype:  # type: ignore[union-attr]  # The stubs lack it.
         raise ValueError("it has a DOCTYPE")
     return root
 

@@ -136,6 +136,8 @@ def _edit(root: etree._Element, fix: repairs.Rewrite) -> None:
             listed[:] = [each for each in listed if int(each.text or 0) != fix.member]
             if fix.is_listed:
                 etree.SubElement(listed, "ID").text = str(fix.member)
+        case _:
+            pass  # A plain Rewrite only stores the body again, with its columns.
 
 
 def _element(root: etree._Element, path: str) -> etree._Element:

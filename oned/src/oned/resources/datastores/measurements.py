@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from oned.agent.backups.repository import Describe
+from oned.agent.backup_protocol import Describe
 from oned.agent.protocol import Measure, Result, vm_of_volume
 from oned.model.calls.call import Call
 from oned.model.calls.draft import save

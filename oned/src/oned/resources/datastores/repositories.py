@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from oned.agent.backups.repository import Repository
+from typing import Any
+
+from oned.agent.backup_protocol import Repository
 from oned.config.kinds import is_host
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
@@ -35,7 +37,7 @@ _RSYNC_ARGS = types.ListOf(
     " ",
     most=16,
 )
-_RESTIC_OPTIONS: dict[str, tuple[types.Type[object], tuple[str, ...]]] = {
+_RESTIC_OPTIONS: dict[str, tuple[types.Type[Any], tuple[str, ...]]] = {
     "RESTIC_BWLIMIT": (types.Integer(-1), ("--limit-upload=", "--limit-download=")),
     "RESTIC_COMPRESSION": (types.Choice("auto", "off", "max"), ("--compression=",)),
     "RESTIC_CONNECTIONS": (types.Integer(1, 64), ("--option=sftp.connections=",)),

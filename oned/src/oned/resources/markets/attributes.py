@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import binascii
+from typing import Any
 from urllib.parse import urlsplit
 
 from oned.agent.market_protocol import Bucket
@@ -54,7 +55,7 @@ class _Base64(types.Type[str]):
         return text
 
 
-_PLACES = {
+_PLACES: dict[str, types.Type[Any]] = {
     "ENDPOINT": _Site(),
     "BASE_URL": _Site(),
     "PUBLIC_DIR": types.Pattern(r"/[^\0-\x1f]{0,1024}", "an absolute path"),

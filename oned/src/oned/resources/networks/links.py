@@ -101,8 +101,9 @@ def apply(draft: Draft, network: Network, preset: Template | None = None) -> Non
         check(link)
     before = by_range(former) if former else {}
     if call.has(Level.OPERATIONS) and not network.is_reservation:
-        offered = [preset, *preset.vectors("AR")] if preset else []
-        check_mtu(call, filter(_may_share_bridge, links.values()), [*before.values(), *offered])
+        offered: list[checks.Values] = [preset, *preset.vectors("AR")] if preset else []
+        shared = [link for link in links.values() if _may_share_bridge(link)]
+        check_mtu(call, shared, [*before.values(), *offered])
     _warn(network, links)
     if call.has(Level.OPERATIONS):
         if former:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import tempfile
 import time
 import urllib.request as urllib
@@ -54,7 +53,8 @@ def download(session: Session, oid: int, path: str) -> None:
 def _save(url: str, path: Path, checksums: dict[str, str]) -> None:
     with urllib.urlopen(url, timeout=_SILENCE_SECONDS) as response, path.open("wb") as file:  # noqa: S310
         size, meter = response.length, Meter(response, lambda _count: None, checksums)
-        shutil.copyfileobj(meter, file)
+        while chunk := meter.read(1 << 20):
+            file.write(chunk)
         meter.verify(size)
 
 

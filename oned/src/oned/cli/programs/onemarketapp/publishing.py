@@ -76,7 +76,7 @@ def _portable(tag: str, items: dict[str, str]) -> dict[str, str]:
     if tag == "NIC":
         kept = {key: value for key, value in items.items() if key not in _OF_THIS_ZONE}
         return kept | {"NETWORK_MODE": "auto"}
-    if tag == "CONTEXT" and items.pop("PASSWORD", None):
+    if tag == "CONTEXT" and items.pop("PASSWORD", ""):
         echo("Left out CONTEXT/PASSWORD: everybody can read an app.", err=True)
     return items
 

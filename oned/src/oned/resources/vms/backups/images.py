@@ -82,8 +82,8 @@ def unlock(draft: Draft, image: Image) -> None:
 
 
 def resize(draft: Draft, image: Image, growth_mb: int, *, check: bool = False) -> None:
-    growth = {("DATASTORE", str(image.datastore_id), "SIZE"): growth_mb}
-    usage.charge(draft, image.uid, image.gid, growth, check=check)
+    quota = ("DATASTORE", str(image.datastore_id), "SIZE")
+    usage.charge(draft, image.uid, image.gid, {quota: growth_mb}, check=check)
     image.size += growth_mb
 
 

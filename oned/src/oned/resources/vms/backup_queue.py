@@ -15,13 +15,12 @@ from oned.model.vm_states import ACTIVE, State
 from oned.resources.backupjobs.model import DEFAULT_PRIORITY, BackupJob
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import fences
-from oned.resources.vms import lifecycle, transitions
+from oned.resources.vms import callers, lifecycle, transitions
 from oned.resources.vms.backups import images, rows, settings, storing
 from oned.resources.vms.backups.rows import BACKUPS, Backup
 from oned.resources.vms.lifecycle import engine, store
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations.backup import BackUp
-from oned.resources.vms.schedules import callers
 
 
 def request(draft: Draft, vm: Vm, datastore_id: int, *, reset: bool) -> None:

@@ -8,7 +8,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, dated, internal_error
 from oned.model.common import checks
-from oned.resources.backupjobs import members
+from oned.resources.backupjob_runs import members
 from oned.resources.backupjobs.model import BackupJob
 from oned.resources.vms.attributes.schedules import ACTIONS_MAX, BACKUP, NAME
 from oned.resources.vms.schedules import reading, recurrence

@@ -13,7 +13,8 @@ from oned.model.pools import objects
 from oned.resources.backupjobs.attributes import DATASTORE_ID
 from oned.resources.backupjobs.model import VMS, BackupJob
 from oned.resources.datastores import Datastore
-from oned.resources.vms.backups import queue, rows
+from oned.resources.vms import backup_queue
+from oned.resources.vms.backups import rows
 from oned.resources.vms.backups.rows import BACKUPS, Backup
 from oned.resources.vms.model import Vm
 from oned.template import Template
@@ -67,7 +68,7 @@ def retry(draft: Draft, job: BackupJob) -> None:
 def cancel(draft: Draft, job: BackupJob) -> None:
     for oid in sorted(job.outdated_vms | job.backing_up_vms):
         if (backup := draft.get(BACKUPS, oid)) and backup.job == job.oid:
-            queue.cancel(draft, backup)
+            backup_queue.cancel(draft, backup)
     job.outdated_vms, job.backing_up_vms = set(), set()
 
 

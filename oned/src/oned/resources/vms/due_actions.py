@@ -14,11 +14,10 @@ from oned.model.calls.registry import Registry
 from oned.model.tables.entry import Statement
 from oned.model.tables.table import Table
 from oned.model.vm_states import State
-from oned.resources.vms import lifecycle, transitions
+from oned.resources.vms import backup_queue, callers, lifecycle, transitions
 from oned.resources.vms.attributes.schedules import BACKUP
-from oned.resources.vms.backups import queue
 from oned.resources.vms.model import Vm
-from oned.resources.vms.schedules import callers, reading, recurrence
+from oned.resources.vms.schedules import reading, recurrence
 from oned.resources.vms.schedules.model import OWNER, SCHEDULES, ScheduledAction
 
 _GOALS = {
@@ -85,4 +84,4 @@ def _queue_backup(call: Call, oid: int, datastore_id: int, reset: bool) -> None:
     """Unlike a user's call, it waits for its turn within MAX_BACKUPS."""
     with Draft(call) as draft:
         vm = call.load_authorized(Vm, oid, lifecycle.right(call, "sched-action"))
-        queue.request(draft, vm, datastore_id, reset=reset)
+        backup_queue.request(draft, vm, datastore_id, reset=reset)
