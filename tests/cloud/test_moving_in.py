@@ -63,7 +63,7 @@ def moved(lab, tmp_path_factory):
                 assert gate.is_reached(), activation.result()
                 refusal = administrator.type("onevm reboot web", fails=True)
                 zone.inject(Fault.KILL, leader)
-                settle(lambda: zone.leader()[1] == term)
+                settle(lambda: zone.local.leader() is None)
             assert "Zone 0 is active" in activation.result()
         zone.heal()
         assert "has not been adopted" in refusal
