@@ -57,10 +57,6 @@ def template(element: Element | None, only: tuple[str, ...] = ()) -> Template:
     )
 
 
-def children(element: Element) -> dict[str, Element]:
-    return {child.tag: child for child in element}
-
-
 def fields(element: Element | None) -> dict[str, str]:
     """Return the texts of an element's children, by name."""
     return {} if element is None else {it.tag: it.text or "" for it in element}

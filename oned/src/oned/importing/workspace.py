@@ -119,12 +119,11 @@ class Workspace:
                 element = bodies.parse(body, kind.root)
                 if prepare:
                     prepare(element)
-                convert(self.build(model, oid, element), element)
+                convert(self.checked(oid, bodies.build(model, element)), element)
             self.count(kind.root, total)
 
-    def build(self, model: type[T], oid: int, element: Element) -> T:
-        """Build the object in a row, and try the key on its encrypted values."""
-        found = bodies.build(model, element)
+    def checked(self, oid: int, found: T) -> T:
+        """Check the object of a row, and try the key on its encrypted values."""
         if found.oid != oid or not 0 <= oid <= OID_MAX:
             raise ValueError(f"its body has the ID {found.oid}")
         found.uname = self.names.get(("USER", found.uid), found.uname)

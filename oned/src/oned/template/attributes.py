@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import ItemsView, Iterable, Iterator, Mapping, ValuesView
+from collections.abc import ItemsView, Iterable, Iterator, KeysView, Mapping, ValuesView
 from functools import lru_cache
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
@@ -38,7 +38,7 @@ class Vector(Mapping[str, str]):
     first one counts, as in OpenNebula.
     """
 
-    __slots__ = ("_lines", "_values")
+    __slots__ = ("_lines", "_values", "_xml")
 
     def __init__(
         self,
@@ -52,12 +52,13 @@ class Vector(Mapping[str, str]):
             check_value(value)
             self._values.setdefault(normal_item_name(name), value)
         self._lines = dict(lines or {})
+        self._xml = ""
 
     @classmethod
     def stored(cls, values: dict[str, str]) -> Vector:
         """The vector with items that were checked when they were stored."""
         vector = cls.__new__(cls)
-        vector._values, vector._lines = values, {}  # noqa: SLF001 - its own class
+        vector._values, vector._lines, vector._xml = values, {}, ""  # noqa: SLF001 - its own class
         return vector
 
     def __getitem__(self, name: str) -> str:
@@ -67,6 +68,9 @@ class Vector(Mapping[str, str]):
 
         def get(self, name: str, default: object = None) -> object:
             return self._values.get(name.upper(), default)
+
+    def keys(self) -> KeysView[str]:
+        return self._values.keys()
 
     def items(self) -> ItemsView[str, str]:
         return self._values.items()
@@ -91,6 +95,13 @@ class Vector(Mapping[str, str]):
 
     def __repr__(self) -> str:
         return f"Vector({self._values!r})"
+
+    def to_xml(self) -> str:
+        """The items as elements with CDATA, in alphabetical order."""
+        if not self._xml:
+            items = sorted(self._values.items())
+            self._xml = "".join([f"<{key}><![CDATA[{it}]]></{key}>" for key, it in items])
+        return self._xml
 
     def line(self, name: str) -> int:
         """Line of the parsed text where ``name`` stands, 0 when it is not known."""

@@ -35,8 +35,7 @@ def element(name: str, value: Value) -> str:
     """One attribute as XML, values in CDATA, items of a vector in alphabetical order."""
     if isinstance(value, str):
         return f"<{name}><![CDATA[{value}]]></{name}>"
-    inner = "".join([f"<{key}><![CDATA[{it}]]></{key}>" for key, it in sorted(value.items())])
-    return f"<{name}>{inner}</{name}>"
+    return f"<{name}>{value.to_xml()}</{name}>"
 
 
 def parse_stored(content: str) -> tuple[Attribute, ...]:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Mapping
 from dataclasses import fields
 from itertools import pairwise
 from typing import Any, NamedTuple
 
-from oned.importing import bodies
+from oned.importing import bodies, plain
 from oned.importing.bodies import Element
 from oned.importing.workspace import Workspace
 from oned.model.calls.draft import Draft
@@ -17,6 +19,7 @@ from oned.resources.accounting.showback import IMPORTED, ImportedBill
 from oned.resources.vms import ledger
 from oned.resources.vms.ledger import LEDGER, Account
 from oned.resources.vms.model import HistoryRecord, Vm
+from oned.template import Template
 
 _SINCE_7 = {"PLAN_ID": "-2", "ACTION_ID": "-1"}
 _FIELDS = [
@@ -26,6 +29,21 @@ _OF_VM = {
     **dict.fromkeys(("UID", "GID", "STATE", "LCM_STATE", "STIME", "ETIME"), int),
     **dict.fromkeys(("NAME", "UNAME", "GNAME", "DEPLOY_ID"), str),
 }
+_COUNTERS = ("NETRX", "NETTX")
+_KEPT = frozenset({*ledger.KEPT, "LABELS"})
+
+# The forms that the daemon writes. Any other is left to the XML parser.
+_PLAIN_RECORD = re.compile(
+    "<HISTORY>"
+    + "".join(
+        rf"(?:<{tag}>(?P<cdata_{tag}><!\[CDATA\[)?(?P<{tag}>[\w.:-]*)(?(cdata_{tag})\]\]>)</{tag}>)"
+        + "?" * (tag in _SINCE_7)
+        for _, tag, _ in _FIELDS
+    )
+    + "(?:<VM>|</HISTORY>)"
+)
+_PLAIN_FIELD = re.compile(rf"<({'|'.join(_OF_VM)})>([^<]*)</")
+_PLAIN_COUNTER = re.compile(rf"<({'|'.join(_COUNTERS)})>(?:<!\[CDATA\[)?([^<\]]*)")
 
 
 class _Stay(NamedTuple):
@@ -35,17 +53,26 @@ class _Stay(NamedTuple):
     body: str
 
 
+class _Copy(NamedTuple):
+    """What accounting needs of the VM in a record."""
+
+    fields: dict[str, str]
+    sample: dict[str, str]
+    spec: Template
+    template: Template
+
+
 def detach_last(element: Element) -> HistoryRecord | None:
     """Remove the records from a VM's XML, and return the last one."""
     records: list[HistoryRecord] = []
     for holder in list(element.iterchildren("HISTORY_RECORDS")):
-        records += map(_record, holder)
+        records += [_built(bodies.fields(it)) for it in holder]
         element.remove(holder)
     return max(records, key=lambda it: it.seq, default=None)
 
 
-def _record(element: Element) -> HistoryRecord:
-    given = _SINCE_7 | bodies.fields(element)
+def _built(items: Mapping[str, str]) -> HistoryRecord:
+    given = {**items, **{tag: it for tag, it in _SINCE_7.items() if items.get(tag) is None}}
     values: dict[str, Any] = {name: read(given[tag]) for name, tag, read in _FIELDS}
     return HistoryRecord(**values)
 
@@ -72,9 +99,10 @@ def convert(space: Workspace, draft: Draft, vm: Vm, rows: list[tuple[int, str]])
 
 def _head(oid: int, seq: int, body: str) -> HistoryRecord:
     """Parse a record without its VM, which comes last and is far larger."""
-    head, has_vm, rest = body.partition("<VM>")
-    is_last = has_vm and rest.rstrip().removesuffix("</HISTORY>").rstrip().endswith("</VM>")
-    record = _record(bodies.parse(f"{head}</HISTORY>" if is_last else body, "HISTORY"))
+    if found := _PLAIN_RECORD.match(body):
+        record = _built(found.groupdict())
+    else:
+        record = _built(bodies.fields(bodies.parse(body, "HISTORY")))
     record.oid, record.seq = oid, seq
     return record
 
@@ -83,23 +111,44 @@ def _closed(vm: Vm, stay: _Stay, until: int) -> Account:
     record = stay.record
     if not record.etime:
         record.close(max(until, record.stime, 1))
-    copy = bodies.children(bodies.parse(stay.body, "HISTORY")).get("VM") if stay.body else None
+    copy = _plain_copy(stay.body) or _parsed_copy(stay.body)
     if copy is None:
         return ledger.closed(vm, record, "")
-    given = bodies.children(copy)
+    given = copy.fields
     values: dict[str, Any] = {
-        tag.lower(): read(given[tag].text or "") for tag, read in _OF_VM.items() if tag in given
+        tag.lower(): read(given[tag]) for tag, read in _OF_VM.items() if tag in given
     }
     then = Vm(
         **{"name": vm.name, "stime": vm.stime, **values},
         oid=vm.oid,
         permissions=vm.permissions,
-        spec=bodies.template(given.get("TEMPLATE"), ledger.KEPT),
-        template=bodies.template(given.get("USER_TEMPLATE"), ("LABELS",)),
+        spec=copy.spec,
+        template=copy.template,
     )
-    sample = bodies.fields(given.get("MONITORING"))
-    counters = [tag for tag in ("NETRX", "NETTX") if sample.get(tag, "").isdecimal()]
-    return ledger.closed(then, record, "".join(f"<{it}>{sample[it]}</{it}>" for it in counters))
+    counters = [tag for tag in _COUNTERS if copy.sample.get(tag, "").isdecimal()]
+    traffic = "".join(f"<{it}>{copy.sample[it]}</{it}>" for it in counters)
+    return ledger.closed(then, record, traffic)
+
+
+def _plain_copy(body: str) -> _Copy | None:
+    parts = plain.split(body, _KEPT)
+    own, has_sample, sample = parts.head.partition("<MONITORING") if parts else ("", "", "")
+    _, has_vm, own = own.partition("<VM>")
+    if not (parts and has_vm and has_sample) or "&" in own or "<!" in own:
+        return None
+    fields, counters = dict(_PLAIN_FIELD.findall(own)), dict(_PLAIN_COUNTER.findall(sample))
+    return _Copy(fields, counters, parts.spec, parts.template)
+
+
+def _parsed_copy(body: str) -> _Copy | None:
+    copy = bodies.parse(body, "HISTORY").find("VM") if body else None
+    if copy is None:
+        return None
+    return _Copy(
+        *(bodies.fields(copy), bodies.fields(copy.find("MONITORING"))),
+        bodies.template(copy.find("TEMPLATE"), ledger.KEPT),
+        bodies.template(copy.find("USER_TEMPLATE"), ("LABELS",)),
+    )
 
 
 def convert_bills(space: Workspace) -> None:

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
-from oned.importing import bodies
+from collections.abc import Iterator, Sequence
+from itertools import starmap, zip_longest
+from typing import NamedTuple
+
+from oned.importing import bodies, plain
 from oned.importing.steps import history, placing, schedules, vm_attributes
 from oned.importing.steps.backups import Backups
 from oned.importing.steps.leases import Leases
@@ -24,6 +28,12 @@ _CHANGE = "Change it in OpenNebula, for example with 'onevm updateconf'."
 _RECOVER = "Run 'onevm recover' in OpenNebula."
 
 
+class Converted(NamedTuple):
+    oid: int
+    part: Part
+    uses: Uses
+
+
 class VmConverter:
     """Has all that the conversion of a VM looks up."""
 
@@ -34,24 +44,35 @@ class VmConverter:
         self._wild = space.staging.keys("vm_import")
         self._files = {it.source: it for it in space.held(Image).values() if it.is_file}
 
-    def convert(self, rows: VmRows, *, sees_ports: bool = False) -> tuple[Part, Uses]:
-        """Return a VM's rows and findings. Without ``sees_ports``, no database is read."""
-        space, uses = self._space.branch(reads=sees_ports), Uses()
+    def convert(self, batch: Sequence[VmRows], *, sees_ports: bool = False) -> list[Converted]:
+        """Return the rows and findings of VMs. Without ``sees_ports``, no database is read.
+
+        All VMs take each stage together, which keeps its code in the processor's caches.
+        """
+        each = [(rows, self._space.branch(reads=sees_ports), Uses()) for rows in batch]
+        for _ in zip_longest(*starmap(self._stages, each)):
+            pass
+        return [Converted(rows.oid, space.part(), uses) for rows, space, uses in each]
+
+    def _stages(self, rows: VmRows, space: Workspace, uses: Uses) -> Iterator[None]:
         with space.reading(Vm.KIND.root, rows.oid):
-            element = bodies.parse(rows.body, Vm.KIND.root)
-            last = history.detach_last(element)
-            vm, draft = space.build(Vm, rows.oid, element), space.draft()
-            vm.record, vm.lcm_state = last, vm.lcm_state if vm.state == ACTIVE else 0
+            vm = _read(rows.body)
+            yield
+            space.checked(rows.oid, vm)
+            yield
+            vm.lcm_state, draft = vm.lcm_state if vm.state == ACTIVE else 0, space.draft()
             uses.saved_disks = self._backups.link(space, vm)
-            if vm.state == State.DONE.value[0]:
+            if is_done := vm.state == State.DONE.value[0]:
                 vm.sched_actions = set()
-                history.convert(space, draft, vm, rows.history)
             else:
                 self._check(space, vm)
-                history.convert(space, draft, vm, rows.history)
+            yield
+            history.convert(space, draft, vm, rows.history)
+            yield
+            if not is_done:
                 self._hold(space, draft, vm, uses)
+            yield
             space.store(vm, draft)
-        return space.part(), uses
 
     def _check(self, space: Workspace, vm: Vm) -> None:
         _check_state(space, vm)
@@ -77,6 +98,17 @@ class VmConverter:
             vm.resched = 0
             vm.state = State.HOLD.value[0] if state is State.PENDING else vm.state
         space.charge(vm, holdings.usage(vm))
+
+
+def _read(body: str) -> Vm:
+    parts = plain.split(body)
+    element = bodies.parse(parts.head + parts.tail if parts else body, Vm.KIND.root)
+    record = history.detach_last(element)
+    vm = bodies.build(Vm, element)
+    vm.record = record
+    if parts:
+        vm.spec, vm.template = parts.spec, parts.template
+    return vm
 
 
 def _check_state(space: Workspace, vm: Vm) -> None:

@@ -42,11 +42,8 @@ class Vms:
         actions = schedules.read(space)
         converter = VmConverter(space, self._leases, Backups(space, actions), actions)
         deferred = []
-        for batch in workers.mapped(
-            lambda batch: [(rows.oid, *converter.convert(rows)) for rows in batch],
-            self._batches(),
-            is_large=len(oids) >= PARALLEL_FROM,
-        ):
+        is_large = len(oids) >= PARALLEL_FROM
+        for batch in workers.mapped(converter.convert, self._batches(), is_large=is_large):
             for oid, part, uses in batch:
                 if uses.has_new_port or (uses.home and _port(uses) in self._ports):
                     deferred.append(oid)
@@ -56,7 +53,7 @@ class Vms:
         # These need a free port, which is known only when all others have theirs.
         for oid in deferred:
             ((_, body),) = space.staging.rows(Vm.KIND.table, oid)
-            self._book(oid, *converter.convert(self._rows(oid, body), sees_ports=True))
+            self._book(*converter.convert([self._rows(oid, body)], sees_ports=True)[0])
         history.convert_bills(space)
         for (kind, oid), own in actions.items():
             for each in own if kind != Vm.KIND.root or oid not in oids else ():

@@ -7,7 +7,6 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from contextlib import closing
-from dataclasses import replace
 from typing import Any
 
 from oned.model.calls import access
@@ -151,7 +150,7 @@ def _accounting(call: Call, flag: int, start: int, end: int) -> Stream:
 
 def _render(call: Call, row: Account, vm: Vm) -> str:
     record = vm.current_history
-    body = sealing.shown(call, Vm, replace(ledger.summarize(vm), record=None).body())
+    body = sealing.shown(call, Vm, ledger.summarize(vm, None).body())
     if traffic := row.traffic or ("" if row.etime else ledger.traffic(call, record)):
         body = body.replace("<MONITORING/>", f"<MONITORING>{traffic}</MONITORING>", 1)
     return f"{record.to_xml().removesuffix('</HISTORY>')}{body}</HISTORY>"

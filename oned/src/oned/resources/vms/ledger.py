@@ -93,13 +93,14 @@ def closed(vm: Vm, record: HistoryRecord, counters: str) -> Account:
         scale=max(record.etime - record.stime, 0).bit_length(),
         etime=record.etime,
         traffic=counters,
-        summary=summarize(replace(vm, record=record)).body(),
+        summary=summarize(vm, record).body(),
     )
 
 
-def summarize(vm: Vm) -> Vm:
+def summarize(vm: Vm, record: HistoryRecord | None) -> Vm:
     """Copy a VM without its context and custom attributes, which may be large or confidential."""
-    return replace(vm, spec=_only(vm.spec, KEPT), template=_only(vm.template, ("LABELS",)))
+    spec, template = _only(vm.spec, KEPT), _only(vm.template, ("LABELS",))
+    return replace(vm, spec=spec, template=template, record=record)
 
 
 def traffic(call: Call, record: HistoryRecord) -> str:
