@@ -10,7 +10,7 @@ from lab.hostlab import guests
 from lab.hostlab.ceph import POOL, USER, Ceph
 from oned.model.vm_states import State
 from tests.cloud.moving import Administrator, watched
-from tests.cloud.old_cloud import SECRET, OldCloud, OldVm, sh, wait_for_write
+from tests.cloud.old_cloud import SECRET, OldCloud, OldVm, wait_for_write
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(1500)]
 
@@ -22,8 +22,10 @@ def set_up(old: OldCloud, ceph: Ceph) -> tuple[int, list[int]]:
     """Return a system datastore, and the images of the Linux and the tiny guest."""
     key = ceph.run("ceph", "auth", "get-key", f"client.{USER}").strip()
     for host in old.hosts:
-        sh(host, "virsh -c qemu:///system secret-define /dev/stdin", stdin=SECRET_XML)
-        sh(host, f"virsh -c qemu:///system secret-set-value {SECRET} --file /dev/stdin", stdin=key)
+        host.path("/srv/secret.xml").write_text(SECRET_XML)
+        host.path("/srv/key").write_text(key)
+        host.virsh("secret-define", "/srv/secret.xml")
+        host.virsh("secret-set-value", SECRET, "--file=/srv/key")
     settings = {"POOL_NAME": POOL, "CEPH_HOST": ceph.address, "CEPH_USER": USER}
     store, system = (
         old.db.datastore(it, tm_mad="ceph", type=it, CEPH_SECRET=SECRET, **settings)

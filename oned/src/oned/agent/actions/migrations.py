@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from oned.agent import disks, halts, machines, storage
+from oned.agent import disks, halts, layer_names, machines, storage
 from oned.agent.action import Action
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed, Unavailable
@@ -51,7 +51,8 @@ async def _require_movable(attempt: Attempt, work: Send) -> None:
     drives = await attempt.system.facet(MIGRATIONS).drives(machine["uuid"])
     for device, disk in work["mirrors"].items():
         # A disk that the guest has ejected would arrive empty.
-        if device not in drives or drives[device].path != f"{machine['directory']}/{disk['name']}":
+        path = layer_names.disk_of(drives[device].path) if device in drives else ""
+        if path != f"{machine['directory']}/{disk['name']}":
             raise Failed(f"The domain does not use {disk['name']}. Migrate it without --live")
 
 

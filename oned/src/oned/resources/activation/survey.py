@@ -28,7 +28,7 @@ from oned.resources.secgroups import enforcement
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement
 
 _HOSTS = rows.loose("host_pool", "SELECT body FROM host_pool ORDER BY oid")
-_DATASTORES = rows.loose("datastore_pool", "SELECT body FROM datastore_pool ORDER BY oid")
+_DATASTORES = rows.loose("datastore_pool", "SELECT oid FROM datastore_pool")
 _LIVE_VMS = rows.loose(
     "vm_pool", "SELECT oid FROM vm_pool INDEXED BY vm_pool_access WHERE state != ?"
 )
@@ -48,10 +48,12 @@ domains=$(virsh -q -c qemu:///system list --name </dev/null) || echo 'missing li
 for name in $domains; do echo "domain $name"; done
 """
 _NFT = 'sudo -n -l "$(command -v nft)" -f - </dev/null >/dev/null || echo "missing nft"\n'
-_LOGIN = (
-    "ssh -n -oBatchMode=yes -oConnectTimeout=5 -oControlPath=none -oStrictHostKeyChecking=yes"
-    " -oUpdateHostKeys=no -- {host} true || echo refused {host}\n"
-)
+# The host's own policy for unknown keys applies, but ssh adds them only to the first file.
+_LOGIN = """\
+known=$(ssh -G -- {host} </dev/null | sed -n 's/^userknownhostsfile //p' | grep -vx none)
+ssh -n -oBatchMode=yes -oConnectTimeout=5 -oControlPath=none -oUpdateHostKeys=no \\
+    -oUserKnownHostsFile="/dev/null $known" -- {host} true || echo refused {host}
+"""
 _END = "echo end\n"
 
 _MISSING = {
@@ -105,7 +107,8 @@ class _Survey:
         self._front_ends = [it for it in front_ends if it not in skipped]
         hosts = (Host.parse(str(body)) for (body,) in call.reader.rows(*_HOSTS()))
         self._hosts = {it.oid: it.name for it in hosts if it.target and it.vm_mad != DUMMY}
-        found = (Datastore.parse(str(body)) for (body,) in call.reader.rows(*_DATASTORES()))
+        oids = [int(oid or 0) for (oid,) in call.reader.rows(*_DATASTORES())]
+        found = Datastore.load_all(call.reader, oids)
         self._datastores = {
             it.oid: it for it in found if not (it.read_only or it.is_dummy or it.is_backup)
         }
