@@ -21,7 +21,7 @@ from oned.resources.vms.model import Vm
 from oned.storage import tables
 
 OPTIONS = 'FRONT_ENDS = "old"'
-FINDINGS = {"definition": "", "thin": [], "reserved": {}}
+FINDINGS = {"definition": [], "thin": [], "reserved": {}}
 
 
 def convert(old, folder, use):
@@ -127,6 +127,14 @@ async def test_a_problem_prevents_the_activation(outputs, server, typed, *, host
     assert server.changes.services.phase is Phase.INACTIVE
 
 
+async def test_images_need_a_storage_host(outputs, typed, one):
+    outputs["old"] = f"1 {32 * 'a'}"
+    check = ("onezone", "activate", 0, "--front-end", "old", "--check")
+    assert "nas will fetch 1 of datastore 1's images" in (await typed(*check))[1]
+    await one("datastore.update", 1, 'BRIDGE_LIST=""', 1)
+    assert "Datastore 1 has no storage host" in (await typed(*check))[2]
+
+
 async def test_harmless_findings_do_not_prevent_it(outputs, server, typed):
     del outputs["old"]
     outputs["node1"] += "\ndomain one-2\nprocess 5 /usr/bin/python3 /usr/bin/oned serve"
@@ -202,7 +210,7 @@ async def test_the_next_boot_has_the_hardware_that_the_host_has_found(active, da
           <disk><target dev='vda' bus='virtio'/><address type='pci' bus='0x07' slot='0x00'/></disk>
           <memballoon><address type='pci' bus='0x11' slot='0x01'/></memballoon>
         </devices></domain>"""
-    details = FINDINGS | {"definition": definition, "reserved": {"vda": 0}}
+    details = FINDINGS | {"definition": [definition], "reserved": {"vda": 0}}
     await finish(server, database, "vm-0", outcome="done", details=details)
     vm = Vm.load(database, 0)
     domain = ET.fromstring(server.changes.read(work.boot, vm)["xml"])

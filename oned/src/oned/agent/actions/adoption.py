@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from contextlib import suppress
 from posixpath import dirname
 from typing import Literal, TypedDict
@@ -26,6 +27,7 @@ from oned.agent.storage.file_volume import data_path
 from oned.agent.storage.guest import Guest
 
 _DEPLOYMENT = "deployment."
+_FREE_TEXTS = ("title", "description", "metadata")
 
 
 class AdoptVm(TypedDict):
@@ -53,11 +55,12 @@ class Findings(TypedDict):
 
     Attributes:
         definition: the domain's XML as the guest last saw it, without passwords; may be empty.
+            Each tag is an item, because the leader shortens long texts.
         thin: the devices whose disk has its image as backing file.
         reserved: by device, the snapshot ID whose file name the running domain uses.
     """
 
-    definition: str
+    definition: list[str]
     thin: list[str]
     reserved: dict[str, int]
 
@@ -85,14 +88,15 @@ async def adopt_vm(attempt: Attempt, work: AdoptVm) -> Result:
     if not machine.get("is_stored"):
         # By name: old VMs have no UUID in their template.
         uuid = (await attempt.system.domains()).get(machine["domain"])
-    found = Findings(definition="", thin=[], reserved={})
+    found = Findings(definition=[], thin=[], reserved={})
     for disk in work["disks"].values():
         if "volume" in disk and disk.get("kind") != "link":
             await pooled.claim(attempt, disk["volume"])
     if work["has_directory"]:
         await _claim_directory(attempt, work)
-        found["definition"] = await _definition(attempt, machine, uuid)
-        await _adopt_tpm(attempt, machine, found["definition"], is_running=uuid is not None)
+        definition = await _definition(attempt, machine, uuid)
+        found["definition"] = re.findall("<[^<]*", definition)
+        await _adopt_tpm(attempt, machine, definition, is_running=uuid is not None)
         await _adopt_files(attempt, work, uuid, found)
         await _adopt_system_snapshots(attempt, work, uuid)
     if uuid:
@@ -180,6 +184,8 @@ async def _definition(attempt: Attempt, machine: Machine, uuid: str | None) -> s
         domain = ET.fromstring(xml)  # noqa: S314 (written by libvirt or OpenNebula)
         for graphics in domain.iter("graphics"):
             graphics.attrib.pop("passwd", None)
+        for text in [it for it in domain if it.tag in _FREE_TEXTS]:
+            domain.remove(text)
         return ET.tostring(domain, encoding="unicode")
     return ""
 

@@ -69,4 +69,4 @@ def apply(draft: Draft, vm: Vm, found: Findings) -> None:
         tree = records.tree(vm, disk_id)
         if (reserved := found["reserved"].get(device, -1)) >= tree.next_id:
             records.set_tree(draft, vm, disk_id, replace(tree, next_id=reserved + 1))
-    imported_hardware.keep(vm, found["definition"])
+    imported_hardware.keep(vm, "".join(found["definition"]))
