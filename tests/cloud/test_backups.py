@@ -149,6 +149,7 @@ def test_increments_of_a_thin_clone_are_merged_and_restored(
 def test_a_broken_chain_leads_to_a_full_backup(cloud: Cloud, zone: Servers, tmp_path: Path) -> None:
     vault, image = Vault(cloud, "rsync"), cloud.import_image("tiny", tiny_qcow2(tmp_path))
     guest = Guest.boot(cloud, zone, vm_template(image) + INCREMENTAL)
+    other = cloud.system_datastore("vms", "shared")
 
     def lengths() -> list[int]:
         return list(map(len, vault.back_up(guest).values()))
@@ -161,16 +162,18 @@ def test_a_broken_chain_leads_to_a_full_backup(cloud: Cloud, zone: Servers, tmp_
     guest.change("snapshotdelete", 0)
     assert lengths() == [3, 1]
     guest.change("migrate", cloud.host_id(cloud.lab.hosts[0]), True, False, -1, 0)
-    assert lengths() == [3, 1, 1], "the disk was copied without its bitmap"
+    assert lengths() == [3, 2], "libvirt copies the bitmap with the disk"
+    guest.change("migrate", cloud.host_id(cloud.lab.hosts[0]), True, False, other, 0)
+    assert lengths() == [3, 2, 1], "but not to another datastore"
     guest.act("poweroff-hard", State.POWEROFF)
     guest.act("resume", State.RUNNING)
-    assert lengths() == [3, 1, 2]
+    assert lengths() == [3, 2, 2]
     host = cloud.lab.hosts[0]
     pid = host.path(f"/run/libvirt/qemu/one-{guest.vm}.pid").read_text()
     host.run("kill", "-9", pid.strip())
     guest.state = State.POWEROFF
     guest.wait()
-    assert lengths() == [3, 1, 2, 1], "the crash has invalidated the bitmap"
+    assert lengths() == [3, 2, 2, 1], "the crash has invalidated the bitmap"
     shutil.rmtree(max(vault.directory(guest).iterdir(), key=os.path.getmtime))
     guest.call("backup", vault.oid, False)
     settle(lambda: len(vault.chains(guest)) < 5 and "the repository has lost the last chain")
@@ -203,4 +206,32 @@ def test_other_operations_do_not_wait(cloud: Cloud, zone: Servers, tmp_path: Pat
     guest.act("terminate", State.DONE)
     assert len(vault.chains(guest)) == 1
     settle(lambda: len(vault.chains(guest)) == 1 and "the upload continues")
+    vault.clear()
+
+
+def test_the_leader_dies_while_a_host_cleans_up(
+    cloud: Cloud, zone: Servers, tmp_path: Path
+) -> None:
+    vault, image = Vault(cloud, "rsync"), cloud.import_image("tiny", tiny_qcow2(tmp_path))
+    guest = Guest.boot(cloud, zone, vm_template(image) + INCREMENTAL)
+    (backup,), subject = vault.back_up(guest), f"vm-{guest.vm}"
+    system = cloud.lab.hosts[1].path(f"{DATASTORES}/0")
+    with guest.leader_killed("discard-capture", Moment.BEFORE):
+        with gates.hold(cloud.lab, zone.leader()[1], subject, "capture", Moment.AFTER) as gate:
+            guest.call("backup", vault.oid, False)
+            settle(lambda: not gate.is_reached())
+            assert list(system.glob(".backup-*"))
+            guest.call("backupcancel")
+    settle(lambda: list(system.glob(".backup-*")))
+    assert vault.back_up(guest) == {backup: [0, 1]}, "the cancelled backup has not ended the chain"
+
+    guest.act("poweroff-hard", State.POWEROFF)
+    disk = system / str(guest.vm) / "disk.0"
+    content, (lost,) = disk.read_bytes(), vault.directory(guest).glob("*/disk.0.1")
+    lost.unlink()
+    guest.error = "disk.0.1 is missing"
+    with guest.leader_killed("settle-restore", Moment.BEFORE):
+        guest.call("restore", backup, -1, -1)
+    assert disk.read_bytes() == content
+    assert not [*disk.parent.glob(".restore"), *disk.parent.glob("*.part-*")]
     vault.clear()

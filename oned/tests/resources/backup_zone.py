@@ -1,11 +1,14 @@
 """A zone with a backup datastore. The tests answer for its hosts, and do the leader's rounds."""
 
+import json
 from base64 import b64encode
 from itertools import count
 
 from decisions import ALICE
 from test_hotplug import Zone
 
+from oned.agent import wire
+from oned.controller.drivers.ssh import replies
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.orders import OpenOrder
 from oned.resources import results
@@ -88,5 +91,6 @@ class Backups(Zone):
         """Let the backup server answer with this VM, by default that of the last capture."""
         captures = [it["description"] for it in self.works if it["action"] == "capture"]
         description = b64encode(body.encode()).decode() if body else captures[-1]
-        details = {"description": description, "disks": list(disks)}
-        self.answers["backup"] = {"outcome": "done", "details": details}
+        details = {"description": wire.pieces(description), "disks": list(disks)}
+        line = json.dumps({"id": 1, "result": {"outcome": "done", "details": details}})
+        self.answers["backup"] = replies.parse(f"{line}\n".encode())["result"]

@@ -29,6 +29,11 @@ TEXT_MAX = 2048
 """Characters of a line of progress, or any other text in a reply, that a leader keeps."""
 
 
+def pieces(text: str) -> list[str]:
+    """Split base64 into texts that a leader keeps whole."""
+    return [text[at : at + TEXT_MAX] for at in range(0, len(text), TEXT_MAX)]
+
+
 class Reply(TypedDict, total=False):
     """``error`` ends a call without a result; ``fenced`` ends the connection."""
 

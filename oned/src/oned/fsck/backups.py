@@ -19,19 +19,20 @@ def check(content: Content) -> Iterator[Finding]:
     yield from content.orphans(_QUEUE, "vm", VM)
     yield from content.orphans(_QUEUE, "job", JOB, only="job >= 0")
     yield from _check_queue(content)
-    saved = defaultdict[int, set[int]](set)
+    begun = defaultdict[int, set[int]](set)
     images = {oid: it for oid, it in content.pools[IMAGE].items() if is_backup(it)}
     rows = content.select(REFERENCES, "owner_id, member_id", f"WHERE relation = '{IMAGE_VMS}'")
     for image, vm in (*rows, *((oid, vm) for oid, it in images.items() for vm in it.ids("VMS"))):
-        if image in images and "SOURCE" in images[image]:
-            saved[vm].add(image)
+        if image in images:
+            begun[vm].add(image)
     listed = {
         (oid, int(vm))
         for oid, job in content.pools[JOB].items()
         for vm in re.findall(r"[0-9]{1,10}", job.first("TEMPLATE").text("BACKUP_VMS"))
     }
     for oid, found in content.live_vms.items():
-        yield from _check_images(found, saved[oid])
+        saved = {image for image in begun[oid] if "SOURCE" in images[image]}
+        yield from _check_images(found, saved, begun[oid])
         job = Key(JOB, found.first(BACKUP_CONFIG).number("BACKUP_JOB_ID", -1))
         if job.oid >= 0 and (job.oid, oid) not in listed:
             fix = SetText(*found.key, f"{BACKUP_CONFIG}/BACKUP_JOB_ID", "-1")
@@ -39,14 +40,15 @@ def check(content: Content) -> Iterator[Finding]:
             yield Finding(text, (fix,), (found.key.unchanged, job.unchanged))
 
 
-def _check_images(vm: Object, saved: set[int]) -> Iterator[Finding]:
+def _check_images(vm: Object, saved: set[int], begun: set[int]) -> Iterator[Finding]:
+    """A VM lists a backup once it is stored, but a chain starts when its first backup begins."""
     for image in (Key(IMAGE, oid) for oid in sorted(saved ^ vm.ids(BACKUP_IDS))):
         is_own = image.oid in saved
         text = f"{vm.key} {'lacks its backup' if is_own else 'lists the missing backup'} {image}"
         fix = SetMember(*vm.key, BACKUP_IDS, image.oid, is_own)
         yield Finding(text, (fix,), (vm.key.unchanged, image.unchanged))
     chain = Key(IMAGE, vm.first(BACKUP_CONFIG).number("INCREMENTAL_BACKUP_ID", -1))
-    if chain.oid >= 0 and chain.oid not in saved:
+    if chain.oid >= 0 and chain.oid not in begun:
         names = ("INCREMENTAL_BACKUP_ID", "LAST_INCREMENT_ID")
         fixes = tuple(SetText(*vm.key, f"{BACKUP_CONFIG}/{name}", "-1") for name in names)
         text = f"the next increment of {vm.key} would go to {chain}, which is not its backup"

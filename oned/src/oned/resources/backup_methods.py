@@ -139,7 +139,7 @@ def _describe(call: Call, backup: Image, source: str) -> tuple[Saved, set[int]]:
     if "details" not in result:
         raise action_error(f"Cannot read backup {backup.oid}: {result.get('message', '')}")
     try:
-        text = b64decode(result["details"]["description"]).decode()
+        text = b64decode("".join(result["details"]["description"])).decode()
     except (binascii.Error, UnicodeDecodeError):
         text = ""
     return Saved.parse(text), {int(it.partition(".")[2]) for it in result["details"]["disks"]}

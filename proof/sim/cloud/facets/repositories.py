@@ -37,7 +37,6 @@ class _Archive:
             self._files.sync(f"{partial_path}/{name}")
         await self._system.sync(partial_path, self._host)
         await self._system.rename(partial_path, f"{self._path}/{label}", self._host)
-        await self._system.sync(self._path, self._host)
         return label
 
     async def sync(self) -> None:

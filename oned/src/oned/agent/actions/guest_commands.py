@@ -15,7 +15,7 @@ from oned.agent.errors import Failed, Unavailable, Uncertain
 from oned.agent.facets.guest_agent import GUEST_AGENT, REFUSED
 from oned.agent.mounts import Mounts
 from oned.agent.protocol import CommandStatus, Machine, Result
-from oned.agent.wire import TEXT_MAX
+from oned.agent.wire import TEXT_MAX, pieces
 
 OUTPUT_BYTES = 32 * 1024
 """Of standard output, and of standard error: both are stored in the VM."""
@@ -142,8 +142,7 @@ def _result(reply: bytes | None) -> Result:
 
 
 def _pieces(output: bytes) -> list[str]:
-    text = b64encode(output[:OUTPUT_BYTES]).decode()
-    return [text[at : at + TEXT_MAX] for at in range(0, len(text), TEXT_MAX)]
+    return pieces(b64encode(output[:OUTPUT_BYTES]).decode())
 
 
 def _number(value: object) -> int:

@@ -10,7 +10,7 @@ import re
 from collections.abc import Sequence
 from contextlib import suppress
 
-from oned.agent import formats
+from oned.agent import formats, wire
 from oned.agent.attempt import Attempt
 from oned.agent.backup_protocol import Describe, Repository
 from oned.agent.backups import protocol
@@ -23,6 +23,8 @@ from oned.agent.protocol import Result
 from oned.agent.system import System
 
 _DISK = re.compile(r"(disk\.[0-9]+)\.[0-9]+")
+_DESCRIPTION_MAX = 1_000_000
+"""It must fit into one reply."""
 
 
 def archive_of(attempt: Attempt, repository: Repository) -> Archive:
@@ -40,6 +42,7 @@ async def store(attempt: Attempt, work: Store) -> Result:
             raise Failed(f"{directory} is missing")
         await attempt.say(f"Sending the backup to {work['repository']['host']}")
         source = await _store(attempt, archive, directory, work)
+    await attempt.interruptible(archive.sync())
     await attempt.check()
     await system.remove(work["staging"])
     return {"outcome": "done", "details": {"source": source}}
@@ -90,6 +93,7 @@ async def merge(attempt: Attempt, work: Merge) -> Result:
             await attempt.check()
             await attempt.note("size", await attempt.interruptible(write()))
         source = source or await _store(attempt, archive, directory, work)
+        await attempt.interruptible(archive.sync())
     except (Failed, Superseded):
         with suppress(Failed, Unavailable):
             await system.remove(staging)
@@ -112,7 +116,10 @@ async def describe(system: System, query: Describe) -> Result:
     names = await archive.names(source)
     if DESCRIPTION not in names:
         raise Failed(f"The backup {source} is missing in {query['repository']['path']}")
-    details = {"description": await archive.read(source, DESCRIPTION), "disks": _disks(names)}
+    description = "".join((await archive.read(source, DESCRIPTION)).split())
+    if len(description) > _DESCRIPTION_MAX:
+        raise Failed(f"Its {DESCRIPTION} has over {_DESCRIPTION_MAX} bytes. Restore it in place")
+    details = {"description": wire.pieces(description), "disks": _disks(names)}
     return {"outcome": "done", "details": details}
 
 

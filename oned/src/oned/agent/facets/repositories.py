@@ -23,7 +23,10 @@ class Archive(Protocol):
         """Return the label of each complete backup, by source. OpenNebula's have none."""
 
     async def store(self, directory: str, label: str, vm: int) -> str:
-        """Add the files in a local directory durably, and return their source."""
+        """Add the files in a local directory, and return their source."""
+
+    async def sync(self) -> None:
+        """Make all listed backups durable, also one whose ``store`` was interrupted at its end."""
 
     async def names(self, source: str) -> list[str]:
         """List the files of a backup."""

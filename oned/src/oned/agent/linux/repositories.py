@@ -28,7 +28,7 @@ _NO_CONNECTION = re.compile(
     "|No route to host|Network is unreachable|not responding|ssh command exited|io timeout"
 )
 _LASTING = re.compile("No space left|quota exceeded|not found|Permission denied|Read-only")
-_PUBLISH = 'sync -- "$1"/* "$1" && mv -T -- "$1" "$2" && sync -- "$3" "$3/.."'
+_PUBLISH = 'sync -- "$1"/* "$1" && mv -T -- "$1" "$2"'
 
 
 class _Server:
@@ -81,8 +81,11 @@ class _Rsync(_Server):
         await self._shell('mkdir -p -- "$1"', partial)
         target = await self._address(f"{partial}/")
         await self._rsync("--recursive", "--partial", "--delete", "--", f"{directory}/", target)
-        await self._shell(_PUBLISH, partial, self._directory(label), self._path)
+        await self._shell(_PUBLISH, partial, self._directory(label))
         return label
+
+    async def sync(self) -> None:
+        await self._shell('sync -- "$1" "$1/.."', self._path)
 
     async def names(self, source: str) -> list[str]:
         return await self._list(self._directory(source))
@@ -143,6 +146,9 @@ class _Restic(_Server):
         if not (found := re.search(r'"snapshot_id": ?"([0-9a-f]{8})', output)):
             raise Failed("restic has not named the new snapshot")
         return found[1]
+
+    async def sync(self) -> None:
+        await self._shell('sync -f -- "$1"', self._path)  # Over SFTP, restic syncs nothing.
 
     async def names(self, source: str) -> list[str]:
         return sorted(await self._paths(source))
