@@ -129,7 +129,7 @@ def test_a_restore_to_a_time_names_the_later_vms_and_harms_none(
     cloud.wait_for_vm(resumed.vm, State.RUNNING)
     assert cloud.boots(resumed.vm) == [2]
     cloud.call("vm.unlock", waiting)
-    host.run("virsh", "destroy", f"one-{later.vm}")
+    host.virsh("destroy", f"one-{later.vm}")
 
 
 def test_a_guest_that_only_its_host_knows_keeps_its_address_and_port(
@@ -150,7 +150,7 @@ def test_a_guest_that_only_its_host_knows_keeps_its_address_and_port(
     assert cloud.boots(later.vm) == [1]
     assert "Total errors found: 0" in onedb(zone, "server-0", "fsck")
 
-    cloud.lab.hosts[1].run("virsh", "destroy", f"one-{later.vm}")
+    cloud.lab.hosts[1].virsh("destroy", f"one-{later.vm}")
     new = cloud.call("vm.allocate", f"{tiny} GRAPHICS = [TYPE = vnc, PORT = {port}]", True)
     settle(lambda: cloud.call("vm.deploy", new, cloud.host_id(cloud.lab.hosts[1]), False, 0) != new)
     cloud.wait_for_boot(new)
