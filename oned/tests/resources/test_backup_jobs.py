@@ -101,6 +101,13 @@ def test_failures_are_listed_and_retried(zone):
     assert zone.lists() == {"UPDATED": [0, 3], "ERROR": [1, 9]}
 
 
+def test_a_terminated_vm_leaves_its_job_at_once(zone):
+    zone.do("backup", zone.job("0,1,2"))
+    zone.admin("vm.action", "terminate", 1), zone.finish()
+    assert zone.shown("TEMPLATE/BACKUP_VMS", "backupjob") == ["0,2"]
+    assert (zone.rounds(), zone.lists()) == ([[0], [2]], {"UPDATED": [0, 2]})
+
+
 def test_cancel_ends_the_backups_that_wait_or_run(zone):
     zone.do("backup", zone.job("0,1,2", "EXECUTION=PARALLEL"))
     zone.visit(), zone.answer()

@@ -39,12 +39,7 @@ def follow(draft: Draft, job: BackupJob, former: Template) -> None:
 def leave(draft: Draft, job: BackupJob, vms: Iterable[int]) -> None:
     """Take VMs out of a job. Their backups that have begun continue."""
     for oid in sorted(vms):
-        job.forget(oid)
-        if (backup := draft.get(BACKUPS, oid)) and backup.job == job.oid:
-            if backup.is_waiting:
-                draft.delete(BACKUPS, oid)
-            else:
-                draft.put(BACKUPS, backup._replace(job=-1))
+        rows.leave(draft, job, oid)
         if (vm := Vm.load(draft.call.reader, oid)) and vm.backups.job == job.oid:
             draft.update(vm).backups = vm.backups.without_chain().configured(BACKUP_JOB_ID="")
 

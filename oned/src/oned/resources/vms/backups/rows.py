@@ -8,7 +8,8 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import dated
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
-from oned.resources.backupjobs.model import BackupJob
+from oned.resources.backupjobs.model import VMS, BackupJob
+from oned.resources.vms.model import Vm
 
 
 class Backup(NamedTuple):
@@ -68,6 +69,24 @@ def record(draft: Draft, job: BackupJob, vm: int, error: str) -> None:
     job.last_backup_duration = max(now - job.last_backup_time, 0)
     if error:
         job.template.set("ERROR", dated(f"VM {vm}: {error}", now))
+
+
+def leave(draft: Draft, job: BackupJob, vm: int) -> None:
+    """Take a VM out of a job's lists and queue. A backup that has begun continues."""
+    job.forget(vm)
+    if (backup := draft.get(BACKUPS, vm)) and backup.job == job.oid:
+        if backup.is_waiting:
+            draft.delete(BACKUPS, vm)
+        else:
+            draft.put(BACKUPS, backup._replace(job=-1))
+
+
+def release(draft: Draft, vm: Vm) -> None:
+    """Take a VM that ends out of its job."""
+    if vm.backups.job >= 0 and BackupJob.load(draft.call.reader, vm.backups.job):
+        leave(draft, job := draft.edit(BackupJob, vm.backups.job), vm.oid)
+        job.template.set("BACKUP_VMS", VMS.format(tuple(it for it in job.vms if it != vm.oid)))
+        vm.backups = vm.backups.configured(BACKUP_JOB_ID="")
 
 
 def _job(draft: Draft, backup: Backup) -> BackupJob | None:

@@ -7,6 +7,7 @@ from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.vms import spec
+from oned.resources.vms.backups import rows as backups
 from oned.resources.vms.lifecycle import (
     COMMIT,
     FAIL,
@@ -118,6 +119,7 @@ def end_vm(run: Run, *, damaged: bool = False) -> State:
     """Give back all that a VM holds. ``damaged`` marks its persistent images as failed."""
     leave_hosts(run)
     run.vm.etime = run.call.now
+    backups.release(run.draft, run.vm)
     spec.release(run.draft, run.vm, damaged=damaged)
     return State.DONE
 
