@@ -157,7 +157,7 @@ SLOW = (
     Part(
         "vm-backups",
         ("tests/cloud/test_backups.py", "oned/tests/processes/test_vm_backups.py"),
-        needs=("host lab",),
+        needs=("host lab", "S3 server"),
         workers_per_cpu=1,
     ),
     Part(

@@ -59,8 +59,11 @@ class Ceph:
         return {address: datetime.fromisoformat(until) for address, until in entries.items()}
 
     def read_byte(self, image: str, offset: int) -> int:
+        return int(self.qemu_io(image, f"read -v {offset} 1", "-r").split()[1], 16)
+
+    def qemu_io(self, image: str, command: str, *options: str) -> str:
         name = f"rbd:{image}:conf={self._disk}/ceph.conf"
-        return int(run("qemu-io", "-rf", "raw", "-c", f"read -v {offset} 1", name).split()[1], 16)
+        return run("qemu-io", *options, "-f", "raw", "-c", command, name)
 
     def _create(self) -> None:
         shutil.rmtree(self._disk, ignore_errors=True)

@@ -27,11 +27,13 @@ class Vault:
 
     cloud: Cloud
     driver: str
+    name: str = ""
+    settings: str = ""
 
     def __post_init__(self) -> None:
-        settings = _SETTINGS[self.driver].format(self.cloud.lab.hosts[0].address)
+        settings = self.settings or _SETTINGS[self.driver].format(self.cloud.lab.hosts[0].address)
         template = f"TYPE=BACKUP_DS DS_MAD={self.driver} TM_MAD=- {settings}"
-        self.oid = self.cloud.ensure("datastore", self.driver, template, -1)
+        self.oid = self.cloud.ensure("datastore", self.name or self.driver, template, -1)
         self.limit(1 << 20)
         settle(lambda: self.cloud.info("datastore", self.oid).findtext("TOTAL_MB") == "0")
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
+import subprocess
 import time
 from base64 import b64encode
 from pathlib import Path
@@ -18,6 +19,7 @@ from lab.cloudlab.servers import Fault, Servers
 from lab.hostlab import guests
 from oned.model.vm_states import State
 from tests.cloud.backup_cloud import INCREMENTAL, Vault, qemu
+from tests.s3 import server
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(550)]
 
@@ -216,12 +218,14 @@ def test_the_leader_dies_while_a_host_cleans_up(
     guest = Guest.boot(cloud, zone, vm_template(image) + INCREMENTAL)
     (backup,), subject = vault.back_up(guest), f"vm-{guest.vm}"
     system = cloud.lab.hosts[1].path(f"{DATASTORES}/0")
-    with guest.leader_killed("discard-capture", Moment.BEFORE):
-        with gates.hold(cloud.lab, zone.leader()[1], subject, "capture", Moment.AFTER) as gate:
-            guest.call("backup", vault.oid, False)
-            settle(lambda: not gate.is_reached())
-            assert list(system.glob(".backup-*"))
-            guest.call("backupcancel")
+    with (
+        guest.leader_killed("discard-capture", Moment.BEFORE),
+        gates.hold(cloud.lab, zone.leader()[1], subject, "capture", Moment.AFTER) as gate,
+    ):
+        guest.call("backup", vault.oid, False)
+        settle(lambda: not gate.is_reached())
+        assert list(system.glob(".backup-*"))
+        guest.call("backupcancel")
     settle(lambda: list(system.glob(".backup-*")))
     assert vault.back_up(guest) == {backup: [0, 1]}, "the cancelled backup has not ended the chain"
 
@@ -235,3 +239,48 @@ def test_the_leader_dies_while_a_host_cleans_up(
     assert disk.read_bytes() == content
     assert not [*disk.parent.glob(".restore"), *disk.parent.glob("*.part-*")]
     vault.clear()
+
+
+def test_restic_keeps_a_chain_in_s3(cloud: Cloud, zone: Servers, tmp_path: Path) -> None:
+    image = cloud.import_image("tiny", tiny_qcow2(tmp_path))
+    config = "BACKUP_CONFIG = [MODE = INCREMENT, KEEP_LAST = 2]"
+    guest = Guest.boot(cloud, zone, vm_template(image) + config)
+    with server.running(tmp_path / "store", address=cloud.lab.address(1)) as s3:
+        s3.bucket("vault")
+        settings = f"""
+            RESTIC_BACKEND=S3 RESTIC_PASSWORD=secret RESTIC_S3_ENDPOINT={s3.endpoint}
+            RESTIC_S3_BUCKET=vault RESTIC_S3_REGION={server.REGION} RESTIC_CONNECTIONS=2
+            RESTIC_S3_ACCESS_KEY_ID={s3.access_key} RESTIC_S3_SECRET_ACCESS_KEY={s3.secret_key}
+        """
+        vault, keys = (
+            Vault(cloud, "restic", "s3", settings),
+            s3.directory / f"vault/{guest.vm}/keys",
+        )
+        keys.mkdir(parents=True)
+        (keys / ("0" * 64)).write_text("what an interrupted restic init leaves")
+        with guest.leader_killed("capture", Moment.AFTER):
+            guest.call("backup", vault.oid, False)
+        (backup,) = vault.back_up(guest)
+        guest.act("poweroff-hard", State.POWEROFF)
+        host, disk = cloud.lab.hosts[1], f"{DATASTORES}/0/{guest.vm}/disk.0"
+        host.run("qemu-io", "-c", "write -P 9 10M 70k", disk)
+        assert vault.back_up(guest) == {backup: [1, 2]}
+        shutil.copy(host.path(disk), wanted := tmp_path / "wanted")
+        host.run("qemu-io", "-c", "write -P 3 5M 2M", disk)
+        guest.change("restore", backup, -1, -1)
+        qemu("img", "compare", wanted, host.path(disk))
+        _, copy = vault.restore_as_new(backup, cloud.find("datastore", "lab"), "")
+        qemu("img", "compare", wanted, cloud.image_file(copy))
+
+        cloud.call("datastore.update", vault.oid, "TOTAL_MB=500", 1)
+        free = str(500 - sum(vault.increments(backup, "SIZE")))
+        settle(lambda: cloud.info("datastore", vault.oid).findtext("FREE_MB") != free)
+        vault.clear()
+        assert sum(it.stat().st_size for it in keys.parent.rglob("*") if it.is_file()) < 100_000
+        cloud.call("datastore.update", vault.oid, "RESTIC_S3_SECRET_ACCESS_KEY=wrong", 1)
+        settle(lambda: "403 SignatureDoesNotMatch" not in cloud.call("datastore.info", vault.oid))
+        cloud.call("datastore.delete", vault.oid)
+    places = [it.parent for it in zone.state_directories()]
+    places += [host.path(gates.JOURNAL) for host in cloud.lab.hosts]
+    search = ["grep", "-rlF", "-e", s3.access_key, "-e", s3.secret_key, *map(str, places)]
+    assert not subprocess.run(search, capture_output=True, check=False).stdout

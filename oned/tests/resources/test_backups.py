@@ -15,6 +15,7 @@ from oned.resources.catalogue import all_methods
 from oned.resources.vms import due_actions
 from oned.resources.vms.backups.rows import BACKUPS
 
+S3 = "RESTIC_BACKEND=S3 RESTIC_S3_BUCKET=b RESTIC_S3_ACCESS_KEY_ID=k RESTIC_S3_SECRET_ACCESS_KEY=s"
 FIRST = 3
 """The id of the first backup's image."""
 BOTH = ["capture", "store-backup"]
@@ -301,7 +302,9 @@ def test_the_settings_are_shown_as_opennebula_does(empty):
         (("datastore.delete", VAULT), "not empty"),
         (("datastore.update", VAULT, text("RESTIC_SFTP_SERVER=new"), 1), "would stay behind"),
         (("datastore.update", VAULT, text("DS_MAD=dummy"), 1), "drivers must stay"),
-        (("datastore.update", VAULT, text("RESTIC_BACKEND=S3"), 1), "not supported yet"),
+        (("datastore.update", VAULT, text("RESTIC_BACKEND=S3"), 1), "RESTIC_S3_ACCESS_KEY_ID"),
+        (("datastore.update", VAULT, text(S3), 1), "would stay behind"),
+        (("datastore.update", VAULT, text("RESTIC_S3_ENDPOINT=http://a:b@c"), 1), "without user"),
         (("datastore.update", VAULT, text('RESTIC_SFTP_USER="-oProxy"'), 1), "name of a user"),
         (("datastore.update", VAULT, text('RSYNC_ARGS="-e sh"'), 1), "speed or compression"),
         (("datastore.allocate", text("NAME=a TYPE=BACKUP_DS DS_MAD=rsync"), -1), "RSYNC_USER"),

@@ -4,13 +4,30 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
+from oned.agent.bucket import Bucket
+
+
+class ObjectStore(TypedDict):
+    """The bucket of a restic datastore. The leader adds its keys when it sends an order.
+
+    Attributes:
+        location: the endpoint and the bucket, as restic takes them.
+        authority: a file on the host with the CAs to trust; empty for the system's.
+    """
+
+    bucket: Bucket
+    location: str
+    authority: str
+    verifies: bool
+
 
 class _RepositoryOptions(TypedDict, total=False):
     password: str
+    store: ObjectStore
 
 
 class Repository(_RepositoryOptions):
-    """The directory with a VM's backups, on a host that is reached by SSH.
+    """The directory with a VM's backups, on a host that is reached by SSH or in a ``store``.
 
     Attributes:
         datastore: its id. The leader adds its ``password`` when it sends an order.

@@ -4,25 +4,11 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
+from oned.agent.bucket import Bucket
 from oned.agent.protocol import Location
 
 PRETENDED_MD5 = "0" * 32
 """The checksum of an app that the dummy driver has published, and that has no file."""
-
-
-class Bucket(TypedDict):
-    """An S3 bucket. Its keys are encrypted in a stored order, and no host stores them.
-
-    Attributes:
-        url: an object's URL is this, a slash and its key.
-        part_mb: the size of an upload's parts, unless the file needs larger ones.
-    """
-
-    url: str
-    region: str
-    access_key: str
-    secret_key: str
-    part_mb: int
 
 
 class Place(TypedDict, total=False):

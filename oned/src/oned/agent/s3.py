@@ -10,7 +10,10 @@ from collections.abc import Mapping
 from datetime import datetime, timezone
 from urllib.parse import quote, urlsplit
 
-from oned.agent.market_protocol import Bucket
+from oned.agent.bucket import Bucket
+
+TRANSIENT = (408, 429, 500, 502, 503, 504)
+"""The statuses of requests that may succeed later."""
 
 _DEFAULT_PORTS = {"http": ":80", "https": ":443"}
 

@@ -21,15 +21,14 @@ from typing import Any
 from urllib.error import HTTPError
 
 from oned.agent import s3
+from oned.agent.bucket import Bucket
 from oned.agent.errors import Failed
-from oned.agent.market_protocol import Bucket
 from oned.agent.system import MB
 
 _PARTS_MAX = 10_000
 _PAUSES_SECONDS = (0.5, 1, 2, 4, 8)
 """Between the attempts of a request that may succeed later."""
 _SILENCE_SECONDS = 120
-_TRANSIENT = (408, 429, 500, 502, 503, 504)
 
 
 class _Refused(Failed):
@@ -136,7 +135,7 @@ class _Object:
             try:
                 return _send(urllib.Request(url, body, headers, method=method))  # noqa: S310
             except _Refused as error:
-                if error.status not in _TRANSIENT:
+                if error.status not in s3.TRANSIENT:
                     raise
                 problem = str(error)
             except OSError as error:

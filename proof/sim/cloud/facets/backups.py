@@ -126,6 +126,9 @@ class _Backups:
         whole = replace(joined(list(map(self.system.disk, chain))), format=disk_format)
         await self.system.fill({"host": "", "path": path}, whole, lock_path(lock))
 
+    async def convert_exports(self, exports: Sequence[str], path: str, lock: Lock) -> None:
+        await self.flatten(exports, path, "qcow2", lock)
+
     async def overwrite(
         self,
         chain: Sequence[str],

@@ -52,7 +52,7 @@ async def restore_image(attempt: Attempt, work: RestoreImage) -> Result:
     async def fetch() -> list[str]:
         await attempt.say(f"Fetching {work['disk']}")
         await system.remove(scratch := f"{path}.part-chain")
-        chain = await transfer.fetch(system, archive, work["chain"], work["disk"], scratch)
+        chain = await transfer.fetch(attempt, archive, work["chain"], work["disk"], scratch)
         await _check_size(attempt, chain, work["disk"], work["size_mb"])
         return chain
 
@@ -109,7 +109,7 @@ async def _write(attempt: Attempt, work: RestoreDisks, paths: dict[str, str]) ->
     for disk in work["disks"]:
         name = disk["name"]
         await attempt.say(f"Restoring {name}")
-        chain = await transfer.fetch(system, archive, work["chain"], name, _scratch(work))
+        chain = await transfer.fetch(attempt, archive, work["chain"], name, _scratch(work))
         await _check_size(attempt, chain, name, disk["size_mb"])
         if "volume" in disk:
             await system.facet(BACKUPS).overwrite(chain, disk["volume"], "raw", attempt.lock)

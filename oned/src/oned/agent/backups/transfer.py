@@ -22,7 +22,7 @@ from oned.agent.facets.transfers import TRANSFERS
 from oned.agent.protocol import Result
 from oned.agent.system import System
 
-_DISK = re.compile(r"(disk\.[0-9]+)\.[0-9]+")
+_DISK = re.compile(r"(disk\.[0-9]+)\.([0-9]+|rbd2|[0-9]+\.rbdiff)")
 _DESCRIPTION_MAX = 1_000_000
 """It must fit into one reply."""
 
@@ -73,7 +73,7 @@ async def merge(attempt: Attempt, work: Merge) -> Result:
         await system.make_directory(directory)
         for disk in _disks(await archive.names(last["source"])):
             await attempt.say(f"Merging the increments of {disk}")
-            chain = await fetch(system, archive, work["chain"], disk, f"{staging}/{disk}")
+            chain = await fetch(attempt, archive, work["chain"], disk, f"{staging}/{disk}")
             path = f"{directory}/{protocol.file_name(disk, last['id'])}"
             await system.facet(BACKUPS).flatten(chain, path, "qcow2", attempt.lock)
             await system.sync(path)
@@ -124,16 +124,24 @@ async def describe(system: System, query: Describe) -> Result:
 
 
 async def fetch(
-    system: System, archive: Archive, chain: Sequence[Link], disk: str, directory: str
+    attempt: Attempt, archive: Archive, chain: Sequence[Link], disk: str, directory: str
 ) -> list[str]:
-    """Return local files with the layers of one disk, the full copy first."""
-    await system.make_directory(directory)
-    paths = []
+    """Return local qcow2 files with the layers of one disk, the full copy first."""
+    await attempt.system.make_directory(directory)
+    # OpenNebula 7.0 stored Ceph's own exports.
+    export, paths = f"{disk}.rbd2", list[str]()
+    is_export = export in await archive.names(chain[0]["source"])
     for link in chain:
         name = protocol.file_name(disk, link["id"])
+        if is_export:
+            name = f"{name}.rbdiff" if paths else export
         if name not in await archive.names(link["source"]):
             raise Failed(f"{name} is missing in the backup {link['source']}")
         paths.append(await archive.fetch(link["source"], name, f"{directory}/{name}"))
+    if is_export:
+        whole = f"{directory}/{disk}.qcow2"
+        await attempt.system.facet(BACKUPS).convert_exports(paths, whole, attempt.lock)
+        return [whole]
     return paths
 
 

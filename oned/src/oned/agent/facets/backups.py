@@ -52,6 +52,9 @@ class DiskBackups(Protocol):
     async def flatten(self, chain: Sequence[str], path: str, disk_format: str, lock: Lock) -> None:
         """Create a standalone disk from a full copy and the changes that follow it."""
 
+    async def convert_exports(self, exports: Sequence[str], path: str, lock: Lock) -> None:
+        """Create a full copy from the export of an RBD image, and the diffs that follow it."""
+
     async def overwrite(
         self, chain: Sequence[str], disk: Location, disk_format: str, lock: Lock
     ) -> None:

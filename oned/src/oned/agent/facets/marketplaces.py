@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from oned.agent.market_protocol import Bucket
+from oned.agent.bucket import Bucket
 from oned.agent.protocol import Location
 from oned.agent.system import Facet, Lock
 

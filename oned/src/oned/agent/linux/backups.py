@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import re
 import tempfile
 import time
@@ -15,7 +16,7 @@ from xml.etree import ElementTree as ET
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.backups import DiskBackups, DiskFile
 from oned.agent.facets.migrations import Progress
-from oned.agent.linux import ceph, disk_files, extents, libvirt, programs
+from oned.agent.linux import ceph, disk_files, extents, files, libvirt, programs, rbd_exports
 from oned.agent.protocol import Location
 from oned.agent.system import Lock
 
@@ -113,6 +114,11 @@ class _Backups:
 
     async def flatten(self, chain: Sequence[str], path: str, disk_format: str, lock: Lock) -> None:
         await _convert(lock, "-O", disk_format, _layered(chain), path)
+
+    async def convert_exports(self, exports: Sequence[str], path: str, lock: Lock) -> None:
+        await rbd_exports.replay(exports, raw := f"{path}.raw")
+        await _convert(lock, "-f", "raw", "-O", "qcow2", raw, path)
+        await files.in_thread(os.unlink, raw)
 
     async def overwrite(
         self, chain: Sequence[str], disk: Location, disk_format: str, lock: Lock

@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 import sys
 
+from oned.agent.bucket import Bucket
 from oned.agent.facets.marketplaces import Marketplaces
 from oned.agent.linux import ceph, programs, remote
-from oned.agent.market_protocol import Bucket
 from oned.agent.protocol import Location
 from oned.agent.system import Lock
 

@@ -7,6 +7,7 @@ import os
 import shutil
 import signal
 import tempfile
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import IO, NamedTuple
 
@@ -71,6 +72,7 @@ async def run(
     program: str,
     *arguments: str,
     text: str = "",
+    variables: Mapping[str, str] | None = None,
     stdin: int | None = None,
     stdout: int = asyncio.subprocess.PIPE,
     lock: Lock | None = None,
@@ -83,6 +85,7 @@ async def run(
         program: its name.
         arguments: every user of the host can see these.
         text: its input, which may be secret.
+        variables: more for its environment, which may be secret too.
         stdin: a descriptor to read instead.
         stdout: a descriptor to write to.
         lock: one for it to inherit.
@@ -103,7 +106,7 @@ async def run(
                 stdout=stdout,
                 stderr=asyncio.subprocess.PIPE,
                 pass_fds=[lock.descriptor] if isinstance(lock, FileLock) else [],
-                env={**os.environ, "LC_ALL": "C.UTF-8", "LANGUAGE": ""},
+                env={**os.environ, "LC_ALL": "C.UTF-8", "LANGUAGE": "", **(variables or {})},
                 umask=0o077,
                 start_new_session=True,
             )

@@ -15,7 +15,7 @@ from typing import Any
 from oned.agent.backup_protocol import Repository
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.repositories import Archive, Archives
-from oned.agent.linux import files, programs, remote
+from oned.agent.linux import buckets, files, programs, remote
 from oned.agent.linux.programs import ProgramFailed
 from oned.agent.protocol import Space
 from oned.agent.system import Lock
@@ -26,6 +26,7 @@ _PRUNING = ("--max-unused=", "--max-repack-size=")
 _NO_CONNECTION = re.compile(
     "Connection (reset|refused|closed|timed out)|connection (lost|unexpectedly closed)|Broken pipe"
     "|No route to host|Network is unreachable|not responding|ssh command exited|io timeout"
+    "|connection (refused|reset)|i/o timeout|Service Unavailable"
 )
 _LASTING = re.compile("No space left|quota exceeded|not found|Permission denied|Read-only")
 _PUBLISH = 'sync -- "$1"/* "$1" && mv -T -- "$1" "$2"'
@@ -135,11 +136,7 @@ class _Restic(_Server):
 
     async def store(self, directory: str, label: str, vm: int) -> str:
         if not await self._exists():
-            # restic cannot repair a repository whose creation was interrupted.
-            new = f"{self._path}.new"
-            await self._shell('rm -rf -- "$1"; mkdir -p -- "$1"', new)
-            await self._restic("init", path=new)
-            await self._shell('mv -T -- "$1" "$2" && sync -f -- "$2"', new, self._path)
+            await self._create()
         paths = [f"{directory}/{name}" for name in await files.names(directory)]
         tags, self._snapshots = (f"--tag=one-{vm}", f"--tag={_TAG}{label}"), None
         output = await self._restic("backup", "--json", "--force", *tags, "--", *paths)
@@ -178,6 +175,13 @@ class _Restic(_Server):
         if await self._exists():
             await self._restic("unlock")
 
+    async def _create(self) -> None:
+        """Restic cannot repair a repository whose creation was interrupted."""
+        new = f"{self._path}.new"
+        await self._shell('rm -rf -- "$1"; mkdir -p -- "$1"', new)
+        await self._restic("init", path=new)
+        await self._shell('mv -T -- "$1" "$2" && sync -f -- "$2"', new, self._path)
+
     async def _exists(self) -> bool:
         return "config" in await self._list(self._path)
 
@@ -193,26 +197,69 @@ class _Restic(_Server):
     async def _restic(self, command: str, *arguments: str, path: str = "", **options: Any) -> str:
         settings = [it for it in self._repository["options"] if not it.startswith(_PRUNING)]
         settings += ["--no-cache", "--quiet", "--password-file=/proc/self/fd/0"]
-        if await self._is_local():
-            settings.append(f"--repo={path or self._path}")
-        else:
-            ssh = shlex.join((*self._ssh, "-s", "--", self._repository["host"], "sftp"))
-            settings += [f"--repo=sftp:server:{path or self._path}", f"--option=sftp.command={ssh}"]
-        password = self._repository.get("password", "")
+        settings += await self._location(path or self._path)
+        secrets = {"text": self._repository.get("password", ""), "variables": self._variables()}
         try:
-            return await self._run(
-                "restic", command, *settings, *arguments, text=password, **options
-            )
+            return await self._run("restic", command, *settings, *arguments, **secrets, **options)
         except Failed as error:
             if "already locked" not in str(error):
                 raise
             with suppress(Failed):  # This removes only the locks of dead processes.
-                await self._run("restic", "unlock", *settings, text=password)
+                await self._run("restic", "unlock", *settings, **secrets)
             raise Unavailable(f"Waiting for another restic to unlock {self._path}") from error
+
+    async def _location(self, path: str) -> list[str]:
+        if await self._is_local():
+            return [f"--repo={path}"]
+        ssh = shlex.join((*self._ssh, "-s", "--", self._repository["host"], "sftp"))
+        return [f"--repo=sftp:server:{path}", f"--option=sftp.command={ssh}"]
+
+    def _variables(self) -> dict[str, str]:
+        return {}
+
+
+class _ResticInS3(_Restic):
+    """The path is a prefix in the bucket."""
+
+    async def space(self) -> Space:
+        """A bucket has no size, so this only tests the access. The leader counts the backups."""
+        await buckets.names(self._repository["store"], "")
+        return Space(total_mb=0, used_mb=0, free_mb=0)
+
+    async def sync(self) -> None:
+        """An object is durable once it is listed."""
+
+    async def _create(self) -> None:
+        store = self._repository["store"]
+        left = await buckets.names(store, f"{self._path}/")
+        if not all(name.startswith("keys/") for name in left):
+            raise Failed(f"{store['location']}/{self._path} has data, but no restic config")
+        for name in left:  # With the key of an interrupted creation, restic could not open it.
+            await buckets.delete(store, f"{self._path}/{name}")
+        await self._restic("init")
+
+    async def _exists(self) -> bool:
+        return "" in await buckets.names(self._repository["store"], f"{self._path}/config")
+
+    async def _location(self, path: str) -> list[str]:
+        store = self._repository["store"]
+        trust = [f"--cacert={store['authority']}"] if store["authority"] else []
+        trust += [] if store["verifies"] else ["--insecure-tls"]
+        return [f"--repo=s3:{store['location']}/{path}", *trust]
+
+    def _variables(self) -> dict[str, str]:
+        bucket = self._repository["store"]["bucket"]
+        return {
+            "AWS_ACCESS_KEY_ID": bucket["access_key"],
+            "AWS_SECRET_ACCESS_KEY": bucket["secret_key"],
+            "AWS_DEFAULT_REGION": bucket["region"],
+        }
 
 
 def facet() -> Archives:
     def archive(repository: Repository, lock: Lock | None) -> Archive:
+        if "store" in repository:
+            return _ResticInS3(repository, lock)
         return (_Restic if repository["driver"] == "restic" else _Rsync)(repository, lock)
 
     return archive

@@ -11,7 +11,8 @@ from oned.importing.bodies import Element
 from oned.importing.steps import hosts
 from oned.importing.workspace import WAIT, Workspace
 from oned.model.common import checks
-from oned.resources.datastores import Datastore, attributes
+from oned.model.pools import encryption
+from oned.resources.datastores import Datastore, attributes, buckets
 from oned.resources.datastores.model import DISABLED, Type
 from oned.resources.images import attributes as image_attributes
 from oned.resources.images import model as images
@@ -41,6 +42,9 @@ def _datastore(space: Workspace, datastore: Datastore) -> None:
         checks.validate(attributes.SCHEMA, datastore.template)
         for problem in attributes.SCHEMA.warnings(datastore.template):
             space.note(datastore, problem)
+    if cipher := space.target.cipher:  # OpenNebula stores the keys of a bucket in clear text.
+        secrets = space.config.encrypted_attributes.get(Datastore.KIND.setting_prefix, ())
+        encryption.seal(datastore.template, [it for it in buckets.KEYS if it in secrets], cipher)
     if datastore.read_only:
         datastore.state = DISABLED if datastore.is_system else datastore.state
     elif datastore.is_backup and not datastore.is_dummy:

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from oned.agent.backup_protocol import Describe
 from oned.agent.protocol import Measure, Result, vm_of_volume
 from oned.model.calls.call import Call
 from oned.model.calls.draft import save
+from oned.model.calls.failures import Failure
 from oned.model.pools import xml
 from oned.model.tables import rows
 from oned.model.vm_states import State
-from oned.resources.datastores import ceph, repositories
+from oned.resources.datastores import buckets, ceph, repositories
 from oned.resources.datastores.model import Datastore
 from oned.template import Template
 
@@ -28,7 +31,11 @@ def settings(datastore: Datastore) -> Template:
 
 def query(call: Call, datastore: Datastore) -> Measure | Describe:
     if datastore.is_backup:
-        return Describe(query="backup", repository=repositories.repository(datastore), source="")
+        repository = repositories.repository(datastore)
+        if "store" in repository:
+            with suppress(Failure):  # This server lacks the zone's key: S3's refusal is recorded.
+                repository = repositories.with_password(call, repository)
+        return Describe(query="backup", repository=repository, source="")
     asked = Measure(query="measure", directory=datastore.base_path)
     if datastore.backend.has_pool:
         asked["directory"], asked["ceph"] = ceph.pool(datastore), ceph.connection(datastore)
@@ -44,7 +51,8 @@ def record(call: Call, oid: int, result: Result) -> None:
         return
     before = datastore.body()
     if "space" in result:
-        datastore.set_space(result["space"])
+        is_counted = buckets.is_s3(datastore)
+        datastore.set_space(buckets.space(call, datastore) if is_counted else result["space"])
     if datastore.is_system or datastore.is_backup or datastore.backend.has_pool:
         if orphans := set(result.get("orphans", ())):
             live = set(map(str, _live_vms(call)))  # They may be newer than the query.

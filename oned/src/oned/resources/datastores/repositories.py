@@ -10,6 +10,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks, sealing
 from oned.model.tables.orders import DUMMY
+from oned.resources.datastores import buckets
 from oned.resources.datastores.model import Datastore
 from oned.template import types
 from oned.template.schema import Schema
@@ -40,7 +41,7 @@ _RSYNC_ARGS = types.ListOf(
 _RESTIC_OPTIONS: dict[str, tuple[types.Type[Any], tuple[str, ...]]] = {
     "RESTIC_BWLIMIT": (types.Integer(-1), ("--limit-upload=", "--limit-download=")),
     "RESTIC_COMPRESSION": (types.Choice("auto", "off", "max"), ("--compression=",)),
-    "RESTIC_CONNECTIONS": (types.Integer(1, 64), ("--option=sftp.connections=",)),
+    "RESTIC_CONNECTIONS": (types.Integer(1, 64), ("--option={}.connections=",)),
     "RESTIC_PRUNE_MAX_UNUSED": (
         types.Pattern(r"\d{1,15}[kKmMgGtT%]?|unlimited", "a size, a percentage or unlimited"),
         ("--max-unused=",),
@@ -59,13 +60,14 @@ _PLACES = {
     **{user: _USER for user, _ in _ADDRESSES.values()},
     **{host: _Host() for _, host in _ADDRESSES.values()},
     **{f"{driver.upper()}_TMP_DIR": _DIRECTORY for driver in _ADDRESSES},
+    **buckets.PLACES,
 }
 _SCHEMA = Schema(
     {
         **_PLACES,
         **{name: kind for name, (kind, _) in _RESTIC_OPTIONS.items()},
-        "RESTIC_PASSWORD": types.Text(1024),
-        "RESTIC_BACKEND": types.Unsupported("SFTP"),
+        **dict.fromkeys(("RESTIC_PASSWORD", *buckets.KEYS), types.Text(1024)),
+        "TOTAL_MB": buckets.TOTAL_MB,
         "RSYNC_ARGS": _RSYNC_ARGS,
     },
     guarded=(*_PLACES, "RESTIC_BWLIMIT"),
@@ -81,7 +83,8 @@ def check(datastore: Datastore) -> None:
     """Validate the whole template of a backup datastore."""
     template = datastore.template
     checks.validate(_SCHEMA, template)
-    for name in _REQUIRED.get(datastore.ds_mad, ()):
+    required = buckets.REQUIRED if buckets.is_s3(datastore) else _REQUIRED.get(datastore.ds_mad, ())
+    for name in required:
         if not types.bare(template.get(name)):
             raise internal_error(f'Datastore template is missing the "{name}" attribute.')
     for warning in _SCHEMA.warnings(template):
@@ -94,7 +97,9 @@ def places(datastore: Datastore) -> dict[str, str]:
 
 
 def address(datastore: Datastore) -> tuple[str, str]:
-    """Return the user and the name of the backup server; no name for other datastores."""
+    """Return the user and the backup server; no user for a bucket, and no server for a dummy."""
+    if buckets.is_s3(datastore):
+        return "", buckets.store(datastore)["location"]
     if datastore.ds_mad not in _ADDRESSES:
         return LOGIN, ""
     user, host = (types.bare(datastore.template.get(it)) for it in _ADDRESSES[datastore.ds_mad])
@@ -104,7 +109,7 @@ def address(datastore: Datastore) -> tuple[str, str]:
 def repository(datastore: Datastore, name: str = "") -> Repository:
     """Describe a directory of the datastore, without the password."""
     user, host = address(datastore)
-    return Repository(
+    found = Repository(
         datastore=datastore.oid,
         driver=datastore.ds_mad,
         user=user,
@@ -112,6 +117,9 @@ def repository(datastore: Datastore, name: str = "") -> Repository:
         path=f"{datastore.base_path}/{name}".rstrip("/"),
         options=_options(datastore),
     )
+    if buckets.is_s3(datastore):
+        found["store"], found["path"] = buckets.store(datastore), name
+    return found
 
 
 def scratch(datastore: Datastore) -> str:
@@ -121,7 +129,7 @@ def scratch(datastore: Datastore) -> str:
 
 
 def with_password(call: Call, given: Repository) -> Repository:
-    """Add the password in clear text, which the log must not have."""
+    """Add the password and the keys of a bucket in clear text, which the log must not have."""
     datastore = Datastore.load(call.reader, given["datastore"])
     if datastore is None or given["driver"] != "restic":
         return given
@@ -130,14 +138,21 @@ def with_password(call: Call, given: Repository) -> Repository:
     # OpenNebula's driver drops quotes around it, so its repositories have the password without.
     if len(password) > 1 and {password[0], password[-1]} <= {"'", '"'}:
         password = password[1:-1]
-    return {**given, "password": password}
+    opened: Repository = {**given, "password": password}
+    if store := given.get("store"):
+        key, secret = (types.bare(datastore.template.get(name)) for name in buckets.KEYS)
+        opened["store"] = store = store.copy()
+        store["bucket"] = {**store["bucket"], "access_key": key, "secret_key": secret}
+    return opened
 
 
 def _options(datastore: Datastore) -> list[str]:
     if datastore.ds_mad == "rsync":
         return list(_RSYNC_ARGS.read(datastore.template.get("RSYNC_ARGS"), ()))
-    return [
-        f"{option}{value}"
+    backend = "s3" if buckets.is_s3(datastore) else "sftp"
+    is_path = backend == "s3" and checks.is_yes(datastore.template, "RESTIC_S3_FORCE_PATH_STYLE")
+    return ["--option=s3.bucket-lookup=path"] * is_path + [
+        f"{option.format(backend)}{value}"
         for name, (kind, options) in _RESTIC_OPTIONS.items()
         if (value := kind.read(datastore.template.get(name), -1)) != -1
         for option in options

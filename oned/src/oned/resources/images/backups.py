@@ -65,8 +65,6 @@ def load_readable(call: Call, oid: int, increment: int) -> Image:
         raise action_error(f"Cannot restore a backup in state {image.state_name}")
     if (order := orders.load(call.reader, Image.KIND.root, oid)) and order.purpose == MERGE:
         raise action_error(f"The increments of backup {oid} are being merged. Try again later")
-    if image.format == "rbd":
-        raise action_error("Restoring a backup in the format rbd is not supported yet")
     if increment not in (-1, *(ids := [each["id"] for each in chain(image)])):
         raise action_error(f"Wrong increment. Backup {oid} has {ids[0]} to {ids[-1]}")
     return image

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
-from oned.agent.market_protocol import Bucket
+from oned.agent.bucket import Bucket
 from oned.agent.protocol import Origin, Reading
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call

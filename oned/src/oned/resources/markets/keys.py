@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from oned.agent import s3
-from oned.agent.market_protocol import Bucket
+from oned.agent.bucket import Bucket
 from oned.agent.protocol import Work
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft

@@ -1,0 +1,66 @@
+"""Lists and deletes the objects of a restic repository in S3, where restic has no command."""
+
+from __future__ import annotations
+
+import asyncio
+import ssl
+import time
+from collections.abc import Mapping
+from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from urllib.parse import urlsplit
+
+from oned.agent import s3
+from oned.agent.backup_protocol import ObjectStore
+from oned.agent.errors import Failed, Unavailable
+from oned.agent.system import MB
+
+_SILENCE_SECONDS = 30
+_KEYS_MAX = 100
+
+
+async def names(store: ObjectStore, prefix: str) -> list[str]:
+    """List the first objects below a prefix, in alphabetical order and without the prefix."""
+    query = {"list-type": "2", "prefix": prefix, "max-keys": str(_KEYS_MAX)}
+    answer = await asyncio.to_thread(_request, store, "GET", "", query)
+    if b"<ListBucketResult" not in answer:
+        raise Failed("RESTIC_S3_ENDPOINT does not answer like S3")
+    return [key.removeprefix(prefix) for key in s3.values(answer, "Key")]
+
+
+async def delete(store: ObjectStore, key: str) -> None:
+    await asyncio.to_thread(_request, store, "DELETE", key, {})
+
+
+def _request(store: ObjectStore, method: str, key: str, query: Mapping[str, str]) -> bytes:
+    url = urlsplit(s3.signed_url(store["bucket"], method, key, query, now=time.time()))
+    connection = (
+        HTTPSConnection(url.netloc, timeout=_SILENCE_SECONDS, context=_trust(store))
+        if url.scheme == "https"
+        else HTTPConnection(url.netloc, timeout=_SILENCE_SECONDS)
+    )
+    try:
+        connection.request(method, f"{url.path}?{url.query}")
+        response = connection.getresponse()
+        answer = response.read(MB)
+    except ssl.SSLCertVerificationError as error:
+        raise Failed(f"{url.netloc}: {error.verify_message}. See RESTIC_S3_CACERT") from None
+    except OSError as error:
+        raise Unavailable(f"Cannot reach {url.netloc}: {error}") from None
+    except HTTPException as error:  # These quote the URL, or whatever has answered.
+        raise Unavailable(f"Cannot reach {url.netloc}: {type(error).__name__}") from None
+    finally:
+        connection.close()
+    if response.status >= 300:  # noqa: PLR2004
+        kind = Unavailable if response.status in s3.TRANSIENT else Failed
+        raise kind(f"S3 answered {response.status} {s3.error_code(answer)}".rstrip())
+    return answer
+
+
+def _trust(store: ObjectStore) -> ssl.SSLContext:
+    try:
+        context = ssl.create_default_context(cafile=store["authority"] or None)
+    except OSError as error:
+        raise Failed(f"Cannot read RESTIC_S3_CACERT {store['authority']}: {error}") from None
+    if not store["verifies"]:
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    return context
