@@ -7,6 +7,7 @@ import pytest
 
 from lab.opennebula import Database
 from oned.config import parse_config
+from oned.importing.staging import SourceError
 from oned.model.calls.failures import Failure
 from oned.resources.hooks.model import Hook
 from oned.resources.vms import monitoring
@@ -171,6 +172,28 @@ def test_the_old_settings_are_compared_with_the_new(imported, cloud, tmp_path):
     ]
     assert report.findings[0].action == 'To keep it, set: MAC_PREFIX="06:00"'
     assert "hunter2" not in report.to_json()
+
+
+def test_an_empty_old_config_is_refused(imported, cloud, tmp_path):
+    (old := tmp_path / "oned.conf").touch()
+    with pytest.raises(SourceError, match="has no settings"):
+        imported(cloud, old_config=old)
+
+
+def test_backup_settings_that_cannot_be_followed_are_named(imported, cloud):
+    usual = {"BACKUP_VMS": "0", "BACKUP_VOLATILE": "NO", "EXECUTION": "SEQUENTIAL", "DISK_IDS": ""}
+    usual |= {"FS_FREEZE": "NONE", "KEEP_LAST": 0, "MODE": "FULL", "INTERACTIVE": "NO"}
+    tape = cloud.datastore("tape", tm_mad="-", type="BACKUP_DS", ds_mad="veeam")
+    for name, own in (
+        ("usual", {}),
+        ("huge", {"BACKUP_VMS": ",".join(map(str, range(2000)))}),
+        ("to tape", {"DATASTORE_ID": tape}),
+    ):
+        cloud.add("BACKUPJOB", name, SCHED_ACTIONS=set(), TEMPLATE=usual | own)
+    vm = cloud.vm("exported", host=0)
+    cloud.objects["VM"][vm]["BACKUPS"]["BACKUP_CONFIG"] = {"INTERACTIVE": "YES"}
+    found = {it.name for it in imported(cloud).report.findings if it.severity == "unsupported"}
+    assert found == {"tape", "huge", "to tape", "exported"}
 
 
 def test_the_new_server_may_not_use_the_old_schema(imported, cloud, tmp_path):

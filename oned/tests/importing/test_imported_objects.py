@@ -167,6 +167,17 @@ def test_bodies_that_an_upgrade_has_indented_read_the_same(imported, cloud, tmp_
     plain, upgraded = imported(cloud), imported(path)
     for noun, oid in (("vm", 1), ("image", 0), ("vn", 0), ("host", 0), ("user", cloud.ana)):
         assert upgraded.call(f"{noun}.info", oid, False) == plain.call(f"{noun}.info", oid, False)
+    accounts = "SELECT * FROM vm_accounting"
+    assert upgraded.database.rows(accounts) == plain.database.rows(accounts)
+
+
+@pytest.mark.parametrize(
+    "text", ["a]", "]]", "x\ny\t&amp;", "ü☕", "<TEMPLATE>", "</TEMPLATE><USER_TEMPLATE>", "<VM>"]
+)
+def test_text_that_looks_like_markup_stays_text(imported, cloud, text):
+    spec = {"CONTEXT": {"NOTE": text, "DISK_ID": 1, "TARGET": "hda"}}
+    vm = cloud.vm("odd", host=0, images=[0], records=2, spec=spec)
+    assert imported(cloud).texts("vm", vm, "TEMPLATE/CONTEXT/NOTE") == [text]
 
 
 def test_holds_and_reservations_keep_their_addresses(imported, cloud):

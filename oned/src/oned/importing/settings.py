@@ -35,6 +35,8 @@ def load(path: Path) -> tuple[Template, Config]:
     """Read the old file, and return its attributes and the settings that this server has too."""
     try:
         attributes = Template.parse(textfiles.read_text(path, MAXIMUM_SIZE), literal=True)
+        if not attributes:
+            raise SourceError(f"{path} has no settings")
         left_out = (_OF_THE_SERVER - {"DB"}).union(_LEADER_HOOKS)
         policy = Template.stored(it for it in attributes if it.name not in left_out)
         return attributes, parse_config(policy.to_text(), path=path)

@@ -10,10 +10,16 @@ from oned.importing.steps.schedules import Actions
 from oned.importing.workspace import WAIT, Workspace
 from oned.model.common import checks
 from oned.model.vm_states import State
+from oned.resources import backup_settings
+from oned.resources.backupjobs import attributes
 from oned.resources.backupjobs.model import BackupJob
+from oned.resources.datastores import Datastore
 from oned.resources.images import Image
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules.model import JOB_SCHEDULES
+from oned.template.schema import Schema
+
+_CONFIG = Schema(backup_settings.FIELDS)
 
 
 class Backups:
@@ -29,6 +35,10 @@ class Backups:
         space.each(BackupJob, self._job)
 
     def _job(self, job: BackupJob, _element: Element) -> None:
+        with self._space.checking(job, "Change it with 'onebackupjob update'."):
+            checks.validate(attributes.SCHEMA, job.template)
+        datastore_id = attributes.DATASTORE_ID.read(job.template.get("DATASTORE_ID"), -1)
+        self._space.depends(job, self._space.held(Datastore).get(datastore_id))
         if job.is_running:
             action = f"After activation, run 'onebackupjob retry {job.oid}'."
             self._space.note(job, "Its unfinished backups count as failed", action)
@@ -48,11 +58,17 @@ class Backups:
             backups = replace(backups, images=ids)
         if backups.chain not in ids:
             backups = backups.without_chain()
+        if backups.checkpoint:  # No disk here tracks its changes since OpenNebula's last backup.
+            backups = backups.configured(LAST_BACKUP_ID="")
         is_done = vm.state == State.DONE.value[0]
         if (job := -1 if is_done else self._jobs.get(vm.oid, -1)) != backups.job:
             backups = backups.configured(BACKUP_JOB_ID=job if job >= 0 else "")
         if not is_done and checks.is_yes(backups.config, "ACTIVE_FLATTEN"):
             space.unsupported(vm, "The increments of its backup are being merged", WAIT)
+        own = {key: it for key, it in backups.config.items() if key in backup_settings.FIELDS}
+        if own and not is_done:
+            with space.checking(vm, "Change BACKUP_CONFIG with 'onevm updateconf'."):
+                checks.validate(_CONFIG, own)
         vm.backups = backups
         if space.version >= (6, 10) or not images:
             return {}
