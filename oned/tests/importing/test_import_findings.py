@@ -192,8 +192,9 @@ def test_backup_settings_that_cannot_be_followed_are_named(imported, cloud):
         cloud.add("BACKUPJOB", name, SCHED_ACTIONS=set(), TEMPLATE=usual | own)
     vm = cloud.vm("exported", host=0)
     cloud.objects["VM"][vm]["BACKUPS"]["BACKUP_CONFIG"] = {"INTERACTIVE": "YES"}
-    found = {it.name for it in imported(cloud).report.findings if it.severity == "unsupported"}
-    assert found == {"tape", "huge", "to tape", "exported"}
+    found = {it.name: it.severity for it in imported(cloud).report.findings}
+    assert "usual" not in found
+    assert [found[it] for it in ("huge", "to tape", "exported")] == [*2 * ["unsupported"], "note"]
 
 
 def test_the_new_server_may_not_use_the_old_schema(imported, cloud, tmp_path):

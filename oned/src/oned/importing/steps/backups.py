@@ -8,6 +8,7 @@ from dataclasses import replace
 from oned.importing.bodies import Element
 from oned.importing.steps.schedules import Actions
 from oned.importing.workspace import WAIT, Workspace
+from oned.model.calls.failures import Failure
 from oned.model.common import checks
 from oned.model.vm_states import State
 from oned.resources import backup_settings
@@ -67,8 +68,10 @@ class Backups:
             space.unsupported(vm, "The increments of its backup are being merged", WAIT)
         own = {key: it for key, it in backups.config.items() if key in backup_settings.FIELDS}
         if own and not is_done:
-            with space.checking(vm, "Change BACKUP_CONFIG with 'onevm updateconf'."):
+            try:
                 checks.validate(_CONFIG, own)
+            except Failure as failure:
+                space.note(vm, f"In its BACKUP_CONFIG, {failure.text}", "It has no effect here.")
         vm.backups = backups
         if space.version >= (6, 10) or not images:
             return {}

@@ -62,7 +62,7 @@ def run_due(call: Call, oid: int) -> None:
         return
     with Draft(call) as draft:
         message = dated("The last run has not ended yet", call.now) if job.is_running else ""
-        if not message:
+        if not (message or job.read_only):
             members.run(draft, draft.update(job))
         for each in due:
             new = (
