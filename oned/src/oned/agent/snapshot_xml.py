@@ -59,6 +59,10 @@ def for_revert(snapshot_xml: str, domain_xml: str, memory: str) -> str:
     for path, tags in _OF_THE_HOST.items():
         for old, new in zip(saved.iterfind(path), present.iterfind(path)):
             old[:] = [it for it in old if it.tag not in tags] + [it for it in new if it.tag in tags]
+    # OpenNebula's domains name a kind of boot device, which libvirt refuses beside a boot order.
+    if saved.find("devices/*/boot") is not None:
+        for system in saved.iterfind("os"):
+            system[:] = [it for it in system if it.tag != "boot"]
     return ET.tostring(snapshot, encoding="unicode")
 
 
