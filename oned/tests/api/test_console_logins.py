@@ -140,6 +140,21 @@ async def test_a_login_by_token_has_the_tokens_group_and_ends_with_it(alice, one
     assert not await alice.is_in()
 
 
+async def test_a_token_that_expires_during_the_login_gives_no_longer_one(
+    alice, one, clock, monkeypatch
+):
+    authenticate = logins.authenticate
+
+    async def slowly(*arguments):
+        caller = await authenticate(*arguments)
+        clock["ahead"] = 601
+        return caller
+
+    monkeypatch.setattr(logins, "authenticate", slowly)
+    await alice.log_in("alice", await one("user.login", "alice", "", 600, 1))
+    assert not await alice.is_in()
+
+
 async def test_a_logout_reaches_other_servers_once_there_is_a_leader(
     alice, serve, database, monkeypatch
 ):
@@ -191,6 +206,19 @@ async def test_a_form_cannot_act_and_a_proxy_can(alice):
     assert (await alice.send("POST", "action", {}, **{"X-OneZone-Console": None})).status == 403
     proxied = {"Origin": "https://cloud.test", "X-Forwarded-Host": "cloud.test"}
     assert (await alice.log_in("alice", "secret", **proxied)).cookies["onezone_session"]["secure"]
+
+
+async def test_a_page_without_tls_cannot_use_a_console_with_it(alice):
+    for scheme, status in [("http", 403), ("https", 200)]:
+        proxied = {"X-Forwarded-Proto": "https", "Origin": alice.origin.replace("http", scheme)}
+        assert (await alice.log_in("alice", "secret", **proxied)).status == status
+
+
+@pytest.mark.parametrize("body", [b"", b"[]", b'{"user": "\xff", "password": ""}', b"[" * 99])
+async def test_a_malformed_request_is_refused(alice, body):
+    url = f"{alice.origin}/console/session"
+    async with alice.http.post(url, data=body, headers=alice.headers()) as response:
+        assert (response.status, [*await response.json()]) == (400, ["error", "is_unknown"])
 
 
 async def test_a_tenant_gets_nothing_of_the_zone_and_no_other_methods(alice):

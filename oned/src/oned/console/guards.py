@@ -33,7 +33,7 @@ HEADERS = {
 def check_origin(request: web.BaseRequest) -> None:
     """Raise ``Refusal`` unless the request comes from a page of this very host and port."""
     headers = request.headers
-    origin = headers.get("Origin", "").partition("://")[2].lower()
+    scheme, _, origin = headers.get("Origin", "").lower().partition("://")
     # Browsers do not let a page of another site set X-Forwarded-Host.
     forwarded = headers.get("X-Forwarded-Host", "").partition(",")[0].strip()
     if not origin or origin not in {headers.get("Host", "").lower(), forwarded.lower()}:
@@ -41,6 +41,14 @@ def check_origin(request: web.BaseRequest) -> None:
             403,
             "The request's Origin is not this console. A proxy must pass on the browser's Host"
             " header, or set X-Forwarded-Host",
+        )
+    # Anybody on the network can forge a page at http:// of the same host.
+    used = headers.get("X-Forwarded-Proto", request.scheme).partition(",")[0].strip().lower()
+    if used in {"https", "wss"} and scheme != "https":
+        raise Refusal(
+            403,
+            "A page without TLS may not use this console. A proxy that serves it by HTTP must set"
+            " X-Forwarded-Proto",
         )
 
 

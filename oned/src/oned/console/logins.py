@@ -90,8 +90,8 @@ class Logins:
         caller = await authenticate(services, f"{given.user}:{given.password}", address)
         user = User.load(services.database.reader, caller.uid)
         assert user is not None
-        now = services.now()
-        tokens = (it for it in user.tokens if it.token == given.password and it.is_valid(now))
+        # A token that has expired this instant must still limit the ticket.
+        tokens = (it for it in user.tokens if it.token == given.password)
         return Holder(user, next(tokens, None))
 
     async def log_out(self, request: web.BaseRequest) -> web.Response:
