@@ -1,5 +1,7 @@
 """A revert keeps the domain's present paths and passwords, and never changes its resources."""
 
+from xml.etree import ElementTree as ET
+
 import pytest
 
 from oned.agent import snapshot_xml
@@ -39,3 +41,17 @@ def test_other_resources_are_refused(old, new, name):
 def test_another_balloon_size_is_refused():
     with pytest.raises(Failed, match="MEMORY 1, but the VM has 2"):
         snapshot_xml.for_revert(SAVED, DOMAIN, "2")
+
+
+def test_a_snapshot_of_opennebula_keeps_the_devices_that_its_memory_needs():
+    nic = "<interface><mac address='m'/>{}</interface>"
+    domain = f"<domain><os>{{}}</os><devices>{nic}</devices></domain>"
+    saved = domain.format("<boot dev='hd'/>", "<driver queues='2'/>")
+    present = domain.format("", "<rom enabled='no'/><boot order='1'/>")
+    described = snapshot_xml.describe("snap-0", 1, saved, "16")
+    found = ET.fromstring(snapshot_xml.for_revert(described, present, "16"))
+    assert [(it.tag, it.attrib) for it in found.iterfind("domain/*/interface/*")][1:] == [
+        ("boot", {"order": "1"}),
+        ("driver", {"queues": "2"}),
+    ]
+    assert found.find("domain/os/boot") is None

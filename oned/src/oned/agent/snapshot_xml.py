@@ -56,14 +56,36 @@ def for_revert(snapshot_xml: str, domain_xml: str, memory: str) -> str:
                 f"The snapshot has {name} {former or 'none'}, but the VM has"
                 f" {now[name] or 'none'}. Undo that change first"
             )
+    _keep_hardware(saved, present)
     for path, tags in _OF_THE_HOST.items():
         for old, new in zip(saved.iterfind(path), present.iterfind(path)):
             old[:] = [it for it in old if it.tag not in tags] + [it for it in new if it.tag in tags]
-    # OpenNebula's domains name a kind of boot device, which libvirt refuses beside a boot order.
-    if saved.find("devices/*/boot") is not None:
+    return ET.tostring(snapshot, encoding="unicode")
+
+
+def _keep_hardware(saved: ET.Element, present: ET.Element) -> None:
+    """Make the present devices fit a snapshot of a domain that OpenNebula started.
+
+    QEMU cannot load a guest's memory into devices with another boot ROM or number of queues.
+    """
+    for kind, tag, key in (("interface", "mac", "address"), ("disk", "target", "dev")):
+        former = {_value(it, tag, key): it for it in saved.iterfind(f"devices/{kind}")}
+        for new in present.iterfind(f"devices/{kind}"):
+            if (old := former.get(_value(new, tag, key))) is None:
+                continue
+            new[:] = [it for it in new if it.tag != "rom"] + old.findall("rom")
+            if (queues := _value(old, "driver", "queues")) != _value(new, "driver", "queues"):
+                (driver,) = new.findall("driver") or [ET.SubElement(new, "driver")]
+                driver.set("queues", queues)
+                if not queues:
+                    del driver.attrib["queues"]
+    if present.find("devices/*/boot") is not None:  # libvirt refuses both ways to order them.
         for system in saved.iterfind("os"):
             system[:] = [it for it in system if it.tag != "boot"]
-    return ET.tostring(snapshot, encoding="unicode")
+
+
+def _value(device: ET.Element, tag: str, key: str) -> str:
+    return "".join(it.get(key, "") for it in device.iterfind(tag))
 
 
 def _resources(domain: ET.Element) -> dict[str, str]:
