@@ -172,7 +172,7 @@ SLOW = (
     Part(
         "moving-in",
         (
-            *_files("tests/cloud", "adopted_vms going_back moving_in moving_in_ceph"),
+            *_files("tests/cloud", "adopted_vms going_back inactive_zone moving_in moving_in_ceph"),
             "oned/tests/agent/test_adoption.py",
         ),
         needs=("host lab", "Ceph"),
