@@ -12,7 +12,7 @@ CPUS := $(shell nproc)
 # Servers and tests start hundreds of times, each time faster when Python keeps what it compiled.
 unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
-.PHONY: help run stop test-all deps prepare up cloud hosts cloud-down down test test-databases lint unit integration e2e sim mutants exhaust chaos chaos-cloud bench bench-compare bench-cloud bench-migration bench-import bench-firewall bench-scale bench-operator image package sbom lock crds tables docs check-generated failover soak
+.PHONY: help run stop test-all deps prepare up cloud hosts cloud-down down test test-databases lint unit integration e2e sim mutants exhaust chaos chaos-cloud bench bench-compare bench-cloud bench-migration bench-import bench-console bench-firewall bench-scale bench-operator image package sbom lock crds tables docs check-generated failover soak
 
 help:             ## list the verbs
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -112,6 +112,10 @@ bench-migration: deps ## how long a guest is silent in a live migration, beside 
 bench-import: deps ## the time and memory of onedb import for 20,000 VMs
 	$(BIN)/python -m lab.apt mariadbd mariadb-dump
 	$(BIN)/python -m benchmarks.importing
+
+bench-console: deps ## how soon the console's pages appear with 20,000 VMs, and what 50 open ones cost
+	$(BIN)/python -m lab.apt chromium
+	$(BIN)/python -m benchmarks.console $(BENCH_ARGS)
 
 bench-firewall: deps ## how soon a rule change is in force on 1,000 taps
 	$(BIN)/python -m lab.hostlab prepare

@@ -28,6 +28,14 @@ def test_package_and_one_command_a_machine_make_a_zone(front_end: FrontEnd) -> N
     wait_until(lambda: states() == [1, 2, 0], "onezone shows a leader and two followers", 15)
 
 
+def test_the_package_serves_the_console_with_novnc(front_end: FrontEnd) -> None:
+    shell = front_end.lab.computers[SERVERS[0]].shell
+    for name, text in [("", "OneZone"), ("novnc/core/rfb.js", "class RFB")]:
+        url = f"http://127.0.0.1:2633/console/{name}"
+        script = f"from urllib.request import urlopen; print(urlopen('{url}').read())"
+        assert text in shell(f'python3 -c "{script}"')
+
+
 def test_timers_of_the_package_do_their_work(front_end: FrontEnd) -> None:
     servers = list(front_end.lab.computers.values())
     at_once(servers, "systemctl start opennebula-renew opennebula-backup")

@@ -24,7 +24,8 @@ const PAGES = {
   zone, vms, hosts, datastores, images, networks, operations, quotas, runbook,
   "vms/new": create, "vms/:": vm, "vms/:/screen": screen, "hosts/:": host, "networks/:": network,
 };
-const MISSING = { views: () => ({}), render: () => [heading("No such page"), h("p", link("vms", "Go to the virtual machines"))] };
+const wayOut = () => h("p", link("vms", "Go to the virtual machines"));
+const MISSING = { views: () => ({}), render: () => [heading("No such page"), wayOut()] };
 const SECTIONS = {
   zone: "Zone", vms: "VMs", operations: "Operations", hosts: "Hosts", datastores: "Datastores",
   images: "Images", networks: "Networks", quotas: "Quotas",
@@ -88,7 +89,7 @@ function draw() {
   live.want({ account: { view: "account" }, ...page.kind.views(page) });
   const data = Object.fromEntries(Object.entries(live.answers).map(([name, answer]) => [name, answer?.data]));
   const error = live.answers.main?.error;
-  const content = error ? [heading("Not available"), callout("bad", error)] : page.kind.render(page, data);
+  const content = error ? [heading("Not available"), callout("bad", error), wayOut()] : page.kind.render(page, data);
   patch(root, sidebar(account), h("main", { "data-key": page.path }, banner(), content));
   page.kind.drawn?.(page, data);
   const title = root.querySelector("h1");
@@ -112,7 +113,7 @@ function sidebar(account) {
   const entries = Object.entries(SECTIONS).filter(([name]) => !isHidden[name]);
   const tool = (symbol, label, onclick) => h("button.quiet", { "aria-label": label, title: label, onclick }, icon(symbol));
   return h("aside",
-    brand(account.zone),
+    brand(account.zone && `Zone ${account.zone}`),
     h("nav", { "aria-label": "Pages" },
       entries.map(([name, label]) => h("a", { href: `#/${name}`, "aria-current": name === section && "page" }, icon(name), label))),
     h("div.account",

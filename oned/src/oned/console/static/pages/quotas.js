@@ -25,7 +25,7 @@ export const quotas = {
     const order = Object.keys(METRICS);
     const rank = (it) => order.indexOf(it.metric) + (it.key || !order.includes(it.metric) ? 100 : 0);
     return [
-      heading("Quotas", { detail: "Both your own limits and those of the group apply to what you create. The user and the group oneadmin have none." }),
+      heading("Quotas", { detail: "Both your own limits and those of the group apply to what you create. Nothing is limited or counted for the user and the group oneadmin." }),
       main?.holders.map(({ kind, name, rows }) =>
         card(`${kind === "user" ? "User" : "Group"} ${name}`, h("div.tiles", rows.toSorted((a, b) => rank(a) - rank(b)).map(quota)))),
     ];

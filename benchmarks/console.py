@@ -1,0 +1,164 @@
+"""How soon the console's pages appear in a zone of 20,000 VMs, and what 50 open pages cost.
+
+Chromium loads each page, with an empty cache. Plain WebSockets then ask for the same views as these
+pages did, all from one server, while a client changes a VM twice a second.
+"""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import sys
+import tempfile
+import time
+from itertools import count, cycle, islice
+from pathlib import Path
+from statistics import median
+from typing import NamedTuple
+
+import aiohttp
+from playwright.sync_api import Browser, StorageState
+
+from benchmarks import machine
+from benchmarks.large_zone import workload
+from benchmarks.large_zone.workload import Leader
+from benchmarks.run import say
+from benchmarks.systems.oned import Oned
+from benchmarks.systems.system import SERVERS
+from lab import browser
+from lab.processes import BenchmarkError, cpu_seconds
+from oned.cli.server import local_commands
+
+MILLISECONDS_MAX, PERCENT_MAX = 500, 10
+OPEN_PAGES = 50
+LOADS = 5
+ELECTION_TIMEOUT_MS = 5000
+"""The leader must stay, also while the browser and the servers compete for two cores."""
+SECONDS = 30
+"""Of each measurement of CPU time."""
+
+PAGES = {
+    "zone": ".server.leader",
+    "vms": "tbody tr",
+    "vms?search=one-19": "tbody tr",
+    "vms/0": ".log li",
+    "hosts": "tbody tr",
+    "hosts/0": "tbody tr",
+    "networks/0": "[data-key=Leases] tbody tr",
+    "operations": ".empty",
+}
+"""Each page, with an element that it has once its data has arrived."""
+
+_STOPWATCH = """window.appeared = new Promise((resolve) => new MutationObserver(() =>
+  document.querySelector("%s") && resolve(performance.now())
+).observe(document, { childList: true, subtree: true }))"""
+
+
+class Load(NamedTuple):
+    """The time until a page had appeared, and its request for views."""
+
+    milliseconds: float
+    request: str
+
+
+def _load(chromium: Browser, login: StorageState, url: str, element: str) -> Load:
+    sent: list[str] = []
+    with chromium.new_context(storage_state=login) as context:
+        page = context.new_page()
+        page.add_init_script(_STOPWATCH % element)
+        page.on("websocket", lambda it: it.on("framesent", lambda text: sent.append(str(text))))
+        page.goto(url)
+        page.wait_for_selector(element)
+        return Load(page.evaluate("appeared"), sent[-1])
+
+
+async def _percent(zone: Oned, url: str, cookie: str, requests: list[str]) -> float:
+    """Return the CPU time of all servers in percent of a core, while these pages are open."""
+    leader, pids = Leader(zone), zone.pids().values()
+    headers = {"Origin": url.removesuffix("/console/"), "Cookie": cookie}
+    newest = leader.select("max(oid) FROM vm_pool")
+
+    async def follow(request: str) -> None:
+        async with http.ws_connect(f"{url}live") as socket:
+            await socket.send_str(request)
+            async for _message in socket:
+                pass
+
+    async def change() -> None:
+        for number in count():
+            renaming = (newest * (number % 2), f"renamed-{number}")
+            await asyncio.to_thread(leader.calls, "vm.rename", [renaming])
+            await asyncio.sleep(0.5)
+
+    async with aiohttp.ClientSession(headers=headers) as http:
+        tasks = [asyncio.create_task(it) for it in (change(), *map(follow, requests))]
+        await asyncio.sleep(SECONDS / 2)  # for the first reads
+        began, used = time.monotonic(), cpu_seconds(pids)
+        await asyncio.sleep(SECONDS)
+        percent = 100 * (cpu_seconds(pids) - used) / (time.monotonic() - began)
+        for task in tasks:
+            if not task.cancel():
+                raise BenchmarkError(f"a client has ended: {task.exception()}")
+        await asyncio.wait(tasks)
+    return percent
+
+
+def _fill(zone: Oned, vms: int) -> None:
+    """A tenth of the VMs runs, 16 on a host. The others are on hold."""
+    leader = Leader(zone)
+    workload.add_infrastructure(leader, max(vms // 160, 1))
+    say(f"creating {vms} VMs")
+    workload.allocate(leader, vms)
+    workload.release(leader, range(vms // 10))
+
+
+def run(zone: Oned) -> bool:
+    """Print the figures; return whether they are within the targets."""
+    url = zone.endpoint(zone.leader()).replace("/RPC2", "/console/")
+    times, requests = [], []
+    with browser.chromium() as chromium:
+        page = chromium.new_page()
+        browser.log_in(page, url, zone.session)
+        login = page.context.storage_state()
+        page.close()
+        for path, element in PAGES.items():
+            used = cpu_seconds(zone.pids().values())
+            loads = [_load(chromium, login, f"{url}#/{path}", element) for _ in range(LOADS)]
+            cost = 1000 * (cpu_seconds(zone.pids().values()) - used) / LOADS
+            times.append(median(it.milliseconds for it in loads))
+            requests.append(loads[-1].request)
+            print(f"{path}: {times[-1]:.0f} ms; {cost:.0f} ms of the servers' CPU", flush=True)
+    cookie = "; ".join(f"{it['name']}={it['value']}" for it in login["cookies"])
+    without = asyncio.run(_percent(zone, url, cookie, []))
+    busy = asyncio.run(_percent(zone, url, cookie, list(islice(cycle(requests), OPEN_PAGES))))
+    print(f"{OPEN_PAGES} open pages: {busy - without:.1f} % of a core, beside {without:.1f} %")
+    return max(times) <= MILLISECONDS_MAX and busy - without <= PERCENT_MAX
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.console", description=__doc__)
+    parser.add_argument("--vms", type=int, default=20_000, help="default: %(default)s")
+    parser.add_argument("--keep", type=Path, help="a directory that keeps the zone for later runs")
+    asked = parser.parse_args()
+    with tempfile.TemporaryDirectory(prefix="bench-console-") as made:
+        zone = Oned()
+        zone.directory = (asked.keep or Path(made)).absolute()
+        zone.directory.mkdir(exist_ok=True)
+        print("\n".join(machine.describe(zone.directory, machine.pin(2)).lines()))
+        try:
+            with local_commands.opened(zone.directory) as local:
+                local.prepare(SERVERS, base_port=None, election_timeout_ms=ELECTION_TIMEOUT_MS)
+                local_commands.start_all(local)
+            if not Leader(zone).select("count(*) FROM vm_pool"):
+                _fill(zone, asked.vms)
+            if not run(zone):
+                raise BenchmarkError(f"the targets are {MILLISECONDS_MAX} ms and {PERCENT_MAX} %")
+        finally:
+            zone.stop()
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except BenchmarkError as error:
+        sys.exit(f"benchmarks: {error}")

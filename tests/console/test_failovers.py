@@ -1,0 +1,105 @@
+"""An open page while leaders die, the quorum is lost, and answers go missing."""
+
+from __future__ import annotations
+
+import time
+from signal import SIGCONT, SIGKILL, SIGSTOP
+
+import pytest
+from playwright.sync_api import expect
+
+pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(400)]
+
+CARRY_ON_SECONDS = 2
+
+_HAS_NEW_LEADER = """(old) => !document.querySelector(".banner").textContent
+  && ![undefined, old].includes(document.querySelector(".server.leader")?.dataset.name)"""
+
+
+@pytest.fixture(autouse=True)
+def healed(demo):
+    yield
+    demo.send(SIGCONT, *demo.zone.servers)
+    demo.start()
+
+
+def test_a_page_outlives_the_leader_that_serves_it(demo, visit):
+    admin = visit(demo.url, demo.session)
+    page = admin.page
+    own = page.locator(".server", has_text="serves this page")
+    if (name := own.get_attribute("data-name")) != demo.leader():
+        own.get_by_role("button").click()
+        page.get_by_role("dialog").get_by_role("button", name="Make leader").click()
+    expect(page.locator(".server.leader")).to_have_attribute("data-name", name)
+    admin.has_state("Healthy")
+    page.evaluate("window.isSamePage = true")
+
+    killed = time.monotonic()
+    demo.send(SIGKILL, name)
+    page.wait_for_function(_HAS_NEW_LEADER, arg=name, polling=20)
+    seconds = time.monotonic() - killed
+    print(f"the page shows the new leader after {seconds:.2f} s")
+    assert seconds < CARRY_ON_SECONDS
+
+    admin.sees(f"{demo.leader()} won term")
+    admin.sees(f"{name} does not answer")
+    admin.inspect("zone-degraded")
+    admin.go("vms/0", "demo-vm-0")
+    admin.button("Power off").click()
+    admin.has_state("Poweroff")
+    assert page.evaluate("window.isSamePage")
+
+
+def test_without_a_quorum_one_can_log_in_and_read_the_runbook(demo, visit):
+    survivor, other = demo.followers()
+    demo.send(SIGKILL, demo.leader(), other)
+    admin = visit(demo.url, demo.session)
+    admin.sees("The zone has no quorum")
+    admin.sees("This server has no leader")
+    admin.inspect("zone-no-quorum")
+    admin.page.get_by_role("link", name="Runbook").first.click()
+    admin.sees("OneZoneQuorumLost")
+    admin.go("vms/1", "demo-vm-1")
+    admin.button("Power off").click()
+    admin.sees("leader", ".notice.bad")
+    demo.start()
+    expect(admin.page.locator(".banner")).to_be_empty()
+    admin.has_state("Running")
+    admin.go("zone", survivor)
+    admin.has_state("Healthy")
+
+
+def test_an_action_of_a_leader_that_loses_its_quorum_is_unknown_at_first(demo, visit):
+    vm, followers = demo.run_vm("doubtful"), demo.followers()
+    admin = visit(demo.url_of(demo.leader()), demo.session)
+    admin.go(f"vms/{vm}", "doubtful")
+
+    def stop_followers(route):
+        demo.send(SIGSTOP, *followers)
+        route.continue_()
+
+    admin.page.route("**/action", stop_followers)
+    admin.button("Power off").click()
+    admin.sees("Outcome unknown", "#notices")
+    admin.inspect("unknown-outcome")
+    demo.send(SIGCONT, *followers)
+    admin.sees("The answer was lost, and", "#notices")
+    is_done = "it was carried out" in admin.page.locator("#notices").inner_text()
+    assert is_done == ("poweroff by" in demo.call("vm.log", vm))
+    admin.has_state("Poweroff" if is_done else "Running")
+
+
+@pytest.mark.parametrize(("arrives", "verdict"), [(True, "was"), (False, "has not been")])
+def test_a_lost_creation_is_looked_up_and_not_repeated(demo, visit, arrives, verdict):
+    admin, name, sent = visit(demo.url, demo.session), f"lost-{arrives}", []
+
+    def lose(route):
+        sent.append(route.fetch() if arrives else None)
+        route.abort()
+
+    admin.page.route("**/action", lose)
+    admin.go("vms/new?template=0", "Hold it")
+    admin.page.get_by_label("Name", exact=True).fill(name)
+    admin.button("Create VM").click()
+    admin.sees(f"it {verdict} carried out", "#notices")
+    assert (len(sent), demo.call("vmpool.info", -2, -1, -1, -1).count(name)) == (1, arrives)
