@@ -61,7 +61,7 @@ def test_without_a_quorum_one_can_log_in_and_read_the_runbook(demo, visit):
     admin.sees("OneZoneQuorumLost")
     admin.go("vms/1", "demo-vm-1")
     admin.button("Power off").click()
-    admin.sees("leader", ".notice.bad")
+    admin.sees("Cannot process request", ".notice.bad")
     demo.start()
     expect(admin.page.locator(".banner")).to_be_empty()
     admin.has_state("Running")

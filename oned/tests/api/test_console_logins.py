@@ -230,6 +230,20 @@ async def test_a_tenant_gets_nothing_of_the_zone_and_no_other_methods(alice):
         assert (await alice.send("POST", "action", {"action": action, "id": 0})).status == status
 
 
+async def test_leases_come_in_pages_and_only_those_that_the_api_shows(alice, one):
+    ranges = "AR=[TYPE=IP4, IP=10.0.0.1, SIZE=2] AR=[TYPE=IP4, IP=10.0.1.1, SIZE=9]"
+    oid = await one("vn.allocate", f"NAME=net VN_MAD=dummy BRIDGE=br0 {ranges}", -1)
+    for owner in (2, 0, 2, 2, 2):
+        vm = await one("vm.allocate", f"CPU=1 MEMORY=1 NIC=[NETWORK_ID={oid}]", True)
+        await one("vm.chown", vm, owner, -1)
+    await one("vdc.delgroup", 0, 1)  # which may use all networks
+    assert "Not authorized" in (await alice.view(view="network", id=oid))["error"]
+    await one("vn.chown", oid, 2, -1)
+    for offset, vms in [(0, [0, 2]), (2, [3, 4]), (4, [])]:
+        page = (await alice.view(view="network", id=oid, offset=offset, limit=2))["data"]
+        assert ([it["vm"] for it in page["rows"]], page["total"], page["used"]) == (vms, 4, 5)
+
+
 async def test_open_pages_are_limited(alice, monkeypatch):
     monkeypatch.setattr(live, "PER_USER", 1)
     async with alice.connect() as first, alice.connect() as second:

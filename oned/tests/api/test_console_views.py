@@ -21,9 +21,18 @@ def report(oid, state="follower", *, silent=(), **changed):
         )
 
     return {
-        **{"server_id": oid, "name": f"s{oid}", "state": state, "term": 2, "commit": 9},
-        **{"leader_id": 0, "staleness_seconds": None, "level": {}, "database": "ok"},
-        **{"certificates": {}, "elections": [], "members": [member(it) for it in range(3)]},
+        "server_id": oid,
+        "name": f"s{oid}",
+        "state": state,
+        "term": 2,
+        "commit": 9,
+        "leader_id": 0,
+        "staleness_seconds": None,
+        "level": {},
+        "database": "ok",
+        "certificates": {},
+        "elections": [],
+        "members": [member(it) for it in range(3)],
         **changed,
     }
 

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Hashable
 
+from oned.console.viewer import parse
 from oned.console.views import summaries
 from oned.console.views.base import Json, View, numbers, texts
 from oned.model.access.permissions import Right
 from oned.model.calls import access
 from oned.resources.hosts.model import Host
 from oned.resources.networks.model import Network
+from oned.resources.networks.views import with_page_of_leases
 
 _REPORTED = ("WARNING", "FENCE_ERROR", "ZOMBIES", "ORPHANS", "HYPERVISOR", "ARCH", "MODELNAME")
 
@@ -29,16 +31,17 @@ class HostView(View):
 
 
 class NetworkView(View):
-    """The API leaves out the leases of VMs that the user may not see."""
+    """What ``one.vn.info`` shows to the user, without rendering the leases of other pages."""
 
     def stamp(self) -> Hashable:
         changed = self.shared.journal.of(Network.KIND.table, self.query.id)
         return changed, self.viewer.versions("leases", "shared_leases")
 
     async def read(self) -> Json:
-        query = self.query
-        network = self.viewer.document("one.vn.info", query.id)
-        leases = network.findall("AR_POOL/AR/LEASES/LEASE")
+        query, call = self.query, self.viewer.call()
+        found = call.load_authorized(Network, query.id, Right.USE, lock=False)
+        text, total = with_page_of_leases(call, found, query.offset, query.limit)
+        network = parse(text)
         return summaries.network_row(network) | {
             **texts(network, gateway="TEMPLATE/GATEWAY", dns="TEMPLATE/DNS"),
             "ranges": [
@@ -50,11 +53,11 @@ class NetworkView(View):
                 }
                 for each in network.iterfind("AR_POOL/AR")
             ],
-            "total": len(leases),
+            "total": total,
             "rows": [
                 texts(lease, mac="MAC")
                 | numbers(lease, vm="VM", network="VNET", router="VROUTER")
                 | {"address": summaries.address(lease)}
-                for lease in leases[query.offset : query.offset + query.limit]
+                for lease in network.iterfind("AR_POOL/AR/LEASES/LEASE")
             ],
         }
