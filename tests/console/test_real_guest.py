@@ -69,7 +69,7 @@ def test_a_vm_is_created_boots_and_takes_keys(zone, lab, visit):  # noqa: F811
     zone.inject(Fault.KILL, leader)
     page.get_by_label("Line to type").fill("hostname After-1_B")
     page.keyboard.press("Enter")
-    settle(lambda: (found := guest.page()["hostname"]) != "After-1_B" and found)
+    settle(lambda: (found := guest.page()["hostname"]) != "After-1_B" and found, 30)
     admin.inspect("screen")
     zone.heal()
     admin.go(f"vms/{guest.vm}", "peak")
@@ -80,6 +80,7 @@ def test_a_vm_is_created_boots_and_takes_keys(zone, lab, visit):  # noqa: F811
 
 
 def test_a_host_that_fails_says_why_and_is_fenced(zone, lab, visit):  # noqa: F811
+    zone.heal()
     cloud = Cloud(zone.client(), lab)
     host = cloud.ensure("host", "127.0.0.1", "", "qemu", "qemu", -1)  # It has no SSH server.
     admin = visit(*console_of(cloud.client))

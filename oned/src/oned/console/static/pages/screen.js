@@ -6,6 +6,8 @@ import { badge, command, empty } from "../widgets.js";
 import { vmHeading } from "./vm.js";
 
 const RECONNECT_MS = 1000;
+const SHIFT = [0xffe1, "ShiftLeft"];
+const SHIFTED = /[A-Z~!@#$%^&*()_+{}|:"<>?]/; // QEMU finds the key on a US keyboard, but does not press Shift.
 
 function disconnect({ has }) {
   const { viewer } = has;
@@ -45,7 +47,9 @@ function display({ has }) {
     event.preventDefault();
     for (const character of event.target.elements.text.value) {
       const code = character.codePointAt(0);
+      if (SHIFTED.test(character)) has.viewer?.sendKey(...SHIFT, true);
       has.viewer?.sendKey(code < 0x100 ? code : 0x1000000 + code);
+      if (SHIFTED.test(character)) has.viewer?.sendKey(...SHIFT, false);
     }
     has.viewer?.sendKey(0xff0d, "Enter");
     event.target.reset();
@@ -86,5 +90,8 @@ export const screen = {
 };
 
 addEventListener("keydown", (event) => {
-  if (event.ctrlKey && event.altKey && event.shiftKey && event.target.closest("#screen")) document.querySelector("h1").focus();
+  if (!(event.ctrlKey && event.altKey && event.shiftKey && event.target.closest("#screen"))) return;
+  event.stopPropagation();
+  dispatchEvent(new Event("blur")); // noVNC then releases the keys, which would stay pressed in the guest.
+  document.querySelector("h1").focus();
 }, { capture: true });
