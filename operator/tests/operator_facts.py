@@ -17,6 +17,7 @@ from onezone_operator.models.observed import (
     ServerReport,
 )
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.console import wants_ready_only
 from onezone_operator.resources.children import Shape, build_children
 from onezone_operator.resources.console import build_console
 
@@ -106,7 +107,8 @@ def build_observed(zone: OneZone, servers: int = 3, **changes: Any) -> ObservedZ
         voters=len({each.name for each in voters}) or servers,
         bootstrap="",
     )
-    children = (*build_children(zone, shape), *build_console(zone))
+    ready_only = wants_ready_only(ObservedZone(pods=changes.get("pods", ())))
+    children = (*build_children(zone, shape), *build_console(zone, ready_only=ready_only))
     objects = {(each["kind"], each["metadata"]["name"]): each for each in children}
     owners = objects[("Service", "zone")]["metadata"]["ownerReferences"]
     labels = objects[("Service", "zone")]["metadata"]["labels"]

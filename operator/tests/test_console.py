@@ -66,6 +66,21 @@ async def test_objects_and_status_follow_the_spec():
     assert world.zone().status.console is None
 
 
+async def test_the_service_leaves_out_a_fenced_server_while_another_is_ready():
+    world = await grown(3)
+    for fenced, down, is_published in (
+        (["zone-2"], set(), False),
+        (["zone-2"], {"zone-0", "zone-1"}, True),
+        ([], set(), True),
+    ):
+        world.declare(fencedServers=fenced)
+        world.down = down
+        for _ in range(15):
+            await world.run_pass()
+            world.step()
+        assert world.objects[SERVICE]["spec"]["publishNotReadyAddresses"] is is_published
+
+
 async def test_a_zone_without_an_ingress_needs_no_access_to_them():
     world = await grown(1)
     assert not [request for request in world.requests if "Ingress" in request]

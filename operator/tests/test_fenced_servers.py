@@ -100,9 +100,10 @@ def test_nobody_is_fenced_of_servers_that_are_none():
 
 def test_forecast_ends_with_a_fenced_leader():
     zone = build_zone(fencedServers=["zone-0"])
-    first, second, *_ = forecast(zone, build_observed(zone), NOW)
+    first, second, third, *_ = forecast(zone, build_observed(zone), NOW)
     assert first == FenceServer("zone-0", "uid-0", is_fenced=True)
-    assert isinstance(second, Wait)
+    assert second.sentence == "Writing Service/zone-console"
+    assert isinstance(third, Wait)
 
 
 @settings(deadline=None)

@@ -64,21 +64,33 @@ def test_a_login_outlives_its_server(zone: onezones.Zone) -> None:
     zone.wait_until_ready(3, timeouts.SERVER_BACK)
 
 
-def test_the_service_includes_a_server_that_is_not_ready(zone: onezones.Zone) -> None:
+def test_the_service_avoids_a_fenced_server_and_needs_no_quorum(zone: onezones.Zone) -> None:
     def served_by(service: str) -> set[str]:
         selector = f"kubernetes.io/service-name={zone.name}-{service}"
         slices = kube.kubectl_json("-n", zone.namespace, "get", "endpointslices", "-l", selector)
         endpoints = (each for item in slices["items"] for each in item["endpoints"])
         return {each["targetRef"]["name"] for each in endpoints if each["conditions"]["ready"]}
 
-    zone.patch(fencedServers=[fenced := zone.follower()])
-    kube.wait_until("it is not ready", lambda: fenced not in served_by("any"), timeouts.STEP)
-    assert served_by("console") == set(zone.pods())
-    url = zone.get()["status"]["console"]["url"]
-    script = f"import urllib.request; print(urllib.request.urlopen({url!r}, timeout=9).status)"
-    assert zone.python(fenced, script).strip() == "200"
+    def answers(times: int) -> bool:
+        url = zone.get()["status"]["console"]["url"]
+        ask = f"urllib.request.urlopen({url!r}, timeout=9).status"
+        script = f"import urllib.request; print({{{ask} for _ in range({times})}})"
+        return zone.python(last, script).strip() == "{200}"
+
+    last, second, third = zone.pods()
+    zone.patch(fencedServers=[third])
+    kube.wait_until("it is left out", lambda: served_by("console") == {last, second}, timeouts.STEP)
+    kube.wait_until("no request fails", lambda: answers(30), timeouts.ROUTE)
+
+    annotate = ("-n", zone.namespace, "annotate", "onezone", zone.name)
+    kube.kubectl(*annotate, "onezone.dev/fence-beyond-quorum=true")
+    zone.patch(fencedServers=[second, third])
+    kube.wait_until("no server is ready", lambda: not served_by("any"), timeouts.STEP)
+    kube.wait_until("the last server answers", lambda: answers(1), timeouts.STEP)
     zone.patch(fencedServers=[])
+    kube.kubectl(*annotate, "onezone.dev/fence-beyond-quorum-")
     zone.wait_until_ready(3)
+    assert served_by("console") == set(zone.pods())
 
 
 def test_it_can_be_exposed_and_switched_off(namespace: str) -> None:

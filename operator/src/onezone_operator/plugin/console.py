@@ -116,6 +116,7 @@ def _choose_server(zone: OneZone, pods: list[Manifest], *, after: str) -> str:
         pod["metadata"]["name"]
         for pod in pods
         if not pod["metadata"].get("deletionTimestamp")
+        and naming.FENCED_ANNOTATION not in pod["metadata"].get("annotations", {})
         and any("running" in each["state"] for each in pod["status"].get("containerStatuses", ()))
     )
     if not names:

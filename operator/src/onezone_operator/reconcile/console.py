@@ -14,7 +14,7 @@ from onezone_operator.reconcile.steps import DeleteObject, Step
 from onezone_operator.resources.console import INGRESS, console_url
 from onezone_operator.resources.metadata import is_foreign
 
-__all__ = ["build_console_status", "is_dispensable", "plan_spare_console"]
+__all__ = ["build_console_status", "is_dispensable", "plan_spare_console", "wants_ready_only"]
 
 
 def is_dispensable(zone: OneZone, key: ObjectKey) -> bool:
@@ -25,6 +25,17 @@ def is_dispensable(zone: OneZone, key: ObjectKey) -> bool:
     kind, name = key
     is_console = kind in {"Service", INGRESS} and name == naming.console_name(zone.name)
     return is_console and zone.spec.console.ingress is None
+
+
+def wants_ready_only(observed: ObservedZone) -> bool:
+    """Whether the Service should leave out pods that are not ready.
+
+    A fenced server refuses connections, and no selector can tell its pod from the others. If no
+    server is ready, some refused connections are better than no console.
+    """
+    pods = observed.pods
+    has_ready = any(pod.ready and not pod.is_fenced for pod in pods)
+    return has_ready and any(pod.is_fenced for pod in pods)
 
 
 def plan_spare_console(zone: OneZone, observed: ObservedZone) -> Step | None:

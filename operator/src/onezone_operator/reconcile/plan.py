@@ -26,7 +26,7 @@ from onezone_operator.reconcile.configuration import (
     plan_config_secret,
     plan_spare_config_secret,
 )
-from onezone_operator.reconcile.console import is_dispensable, plan_spare_console
+from onezone_operator.reconcile.console import is_dispensable, plan_spare_console, wants_ready_only
 from onezone_operator.reconcile.diagnosis import explain
 from onezone_operator.reconcile.fencing import explain_fences, fenced_servers, plan_fence
 from onezone_operator.reconcile.forced_bootstrap import (
@@ -209,7 +209,8 @@ def _plan_console(zone: OneZone, observed: ObservedZone) -> Step | None:
     """Last of all: a quota or a webhook that refuses these objects must hold up no repair."""
     if not is_bootstrapped(zone, observed):
         return None
-    return _plan_drift(zone, observed, build_console(zone)) or plan_spare_console(zone, observed)
+    wanted = build_console(zone, ready_only=wants_ready_only(observed))
+    return _plan_drift(zone, observed, wanted) or plan_spare_console(zone, observed)
 
 
 def _plan_drift(zone: OneZone, observed: ObservedZone, wanted: Iterable[Manifest]) -> Step | None:

@@ -19,13 +19,14 @@ _HTTPS_BACKEND = {"nginx.ingress.kubernetes.io/backend-protocol": "HTTPS"}
 """ingress-nginx reads neither the name of a Service's port nor its appProtocol."""
 
 
-def build_console(zone: OneZone) -> tuple[Manifest, ...]:
-    """The objects that spec.console asks for."""
+def build_console(zone: OneZone, *, ready_only: bool = False) -> tuple[Manifest, ...]:
+    """The objects that spec.console asks for. ``ready_only`` leaves out pods that are not ready."""
     console = zone.spec.console
     if not console.enabled:
         return ()
     ingress = () if console.ingress is None else (_ingress(zone, console.ingress),)
-    return tuple(map(with_digest, (build_console_service(zone), *ingress)))
+    service = build_console_service(zone, ready_only=ready_only)
+    return tuple(map(with_digest, (service, *ingress)))
 
 
 def console_url(zone: OneZone) -> str:

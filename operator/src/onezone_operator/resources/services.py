@@ -100,7 +100,7 @@ def build_servers_service(zone: OneZone) -> Manifest:
     }
 
 
-def build_console_service(zone: OneZone) -> Manifest:
+def build_console_service(zone: OneZone, *, ready_only: bool) -> Manifest:
     """The Service of the web console, which is needed most when no server is ready."""
     scheme = zone.spec.tls.scheme
     return {
@@ -110,7 +110,7 @@ def build_console_service(zone: OneZone) -> Manifest:
         "spec": {
             "type": "ClusterIP",
             **_family(zone),
-            "publishNotReadyAddresses": True,
+            "publishNotReadyAddresses": not ready_only,
             "selector": naming.selector_labels(zone.name),
             # Ingress controllers take the protocol from the port's name or its appProtocol.
             "ports": [{**_port(scheme, naming.API_PORT, target="api"), "appProtocol": scheme}],
