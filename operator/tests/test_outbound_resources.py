@@ -1,4 +1,4 @@
-"""spec.outbound: the servers' way to marketplaces."""
+"""spec.outbound: the way of servers and Jobs to marketplaces and S3."""
 
 from __future__ import annotations
 
@@ -7,8 +7,11 @@ from urllib.request import proxy_bypass_environment
 import pytest
 from operator_facts import build_zone
 from pydantic import ValidationError
+from test_backup_plan import S3, build_backup
 
 from onezone_operator import naming
+from onezone_operator.resources.backup_job import build_delete_job
+from onezone_operator.resources.importing import build_dry_run_job
 from onezone_operator.resources.pod import build_pod_template
 from onezone_operator.resources.policies import build_policies
 
@@ -48,3 +51,27 @@ def test_policies_open_its_ports(outbound, ports):
     servers, _ = build_policies(build_zone(outbound=outbound, networkPolicy={"enabled": True}))
     opened = {each["port"] for rule in servers["spec"]["egress"] for each in rule["ports"]}
     assert opened & {80, 3128, 8080} == ports
+
+
+def test_whatever_reads_s3_takes_the_way_that_the_archive_was_written():
+    outbound = {"proxy": "http://proxy:3128", "caSecretRef": {"name": "onezone-ca"}}
+    source = {"storage": S3, "file": "one.db", "oneKeySecretRef": {"name": "onezone-old"}}
+    zone = build_zone(
+        status={"bootstrapped": False},
+        outbound=outbound,
+        bootstrap={"import": source},
+        networkPolicy={"enabled": True},
+    )
+    backup = build_backup(status={"storage": S3, "location": "s3://front-end/one.bck"})
+    for template in (
+        build_pod_template(zone, import_digest="approved"),
+        build_dry_run_job(zone, zone.pending_import)["spec"]["template"],
+        build_delete_job(zone, backup)["spec"]["template"],
+    ):
+        pod = template["spec"]
+        assert [each["name"] for each in pod["volumes"]].count("outbound") == 1
+        for container in (*pod.get("initContainers", ()), *pod["containers"]):
+            assert {"name": "HTTPS_PROXY", "value": outbound["proxy"]} in container["env"]
+            assert "outbound" in [each["name"] for each in container["volumeMounts"]]
+    _, jobs = build_policies(zone)
+    assert 3128 in {each["port"] for rule in jobs["spec"]["egress"] for each in rule["ports"]}

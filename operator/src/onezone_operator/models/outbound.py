@@ -16,8 +16,8 @@ _PROXY = r"^https?://([A-Za-z0-9.-]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?/?$"
 
 
 class Outbound(Model):
-    """The servers' HTTP and HTTPS requests, to marketplaces and S3. Hosts download images
-    themselves.
+    """The HTTP and HTTPS requests of servers and Jobs, to marketplaces and S3. Hosts download
+    images themselves.
     """
 
     ports: Annotated[list[_Port], Field(max_length=32, json_schema_extra=ATOMIC)] = Field(

@@ -14,6 +14,7 @@ from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.resources.containers import build_confinement, build_job_pod
+from onezone_operator.resources.outbound import build_outbound_access
 from onezone_operator.resources.storages import build_access_to
 from onezone_operator.resources.tls import api_secret_name
 
@@ -149,7 +150,7 @@ def _template(
     zone: OneZone, backup: OneZoneBackup, command: list[str], storage: BackupStorage
 ) -> dict[str, Any]:
     assert zone.spec.image is not None, "the default image is filled in before planning"
-    access = build_access_to(storage)
+    access = build_access_to(storage) + build_outbound_access(zone.spec.outbound)
     has_tls = zone.spec.tls.scheme == "https"
     reference = zone.spec.credentials_secret_ref
     auth = reference.name if reference else naming.auth_secret_name(zone.name)

@@ -23,6 +23,7 @@ from onezone_operator.resources.containers import (
     build_resources,
 )
 from onezone_operator.resources.metadata import build_metadata, digest
+from onezone_operator.resources.outbound import build_outbound_access
 from onezone_operator.resources.storages import build_access_to, file_location
 
 __all__ = [
@@ -60,12 +61,14 @@ def secret_keys(source: ImportSource) -> Iterator[tuple[str, str, str]]:
 def dry_run_name(zone: OneZone, source: ImportSource) -> str:
     """The Job's name, which changes with everything in the spec that can change its result."""
     inputs = [zone.metadata.uid, source.model_dump(), zone.spec.image, config_digest(zone)]
-    return naming.import_job_name(zone.name, digest([*inputs, build_resources(zone)])[:8])
+    inputs += [build_resources(zone), zone.spec.outbound.model_dump()]
+    return naming.import_job_name(zone.name, digest(inputs)[:8])
 
 
 def build_dry_run_job(zone: OneZone, source: ImportSource) -> Manifest:
     """The Job whose termination message is the dry run's result."""
     volumes = [build_config_volume(zone), *build_import_volumes(source)]
+    volumes += build_outbound_access(zone.spec.outbound).volumes
     pod = build_job_pod(zone, _container(zone, source, "--dry-run"), volumes)
     # With the label of backups, their NetworkPolicy applies, and no Service selects the pod.
     labels = {"app.kubernetes.io/name": "onezone-import", naming.BACKUP_ZONE_LABEL: zone.name}
@@ -90,7 +93,7 @@ def build_import_container(zone: OneZone, source: ImportSource, approved: str) -
 
 
 def build_import_volumes(source: ImportSource) -> list[dict[str, Any]]:
-    """The volumes that the container mounts, apart from oned.conf."""
+    """The volumes that the container mounts, apart from oned.conf and spec.outbound's."""
     files = [
         {"secret": {"name": name, "items": [{"key": key, "path": key}]}}
         for _, name, key in secret_keys(source)
@@ -105,6 +108,7 @@ def build_import_volumes(source: ImportSource) -> list[dict[str, Any]]:
 
 def _container(zone: OneZone, source: ImportSource, *options: str) -> dict[str, Any]:
     access = build_access_to(source.storage, read_only=True)
+    access += build_outbound_access(zone.spec.outbound)
     command = ["onedb", "import", _location(source), *options]
     command += [f"--config={CONFIG_MOUNT['mountPath']}", f"--one-key={_FILES}/{naming.ONE_KEY}"]
     if source.oned_conf_secret_ref is not None:

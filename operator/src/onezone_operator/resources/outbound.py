@@ -1,4 +1,4 @@
-"""What a server's container needs for spec.outbound: a proxy, and further CAs."""
+"""What a container needs for spec.outbound: a proxy, and further CAs."""
 
 from __future__ import annotations
 

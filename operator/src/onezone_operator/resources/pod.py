@@ -50,6 +50,7 @@ def build_pod_template(
     """
     archive = build_archive_access(zone)
     access = share_claim(build_access_to(restore_storage, read_only=True), archive)
+    access += build_outbound_access(zone.spec.outbound)
     assert zone.spec.image is not None, "the default image is filled in before planning"
     scheduling = zone.spec.scheduling
     spec: dict[str, Any] = {
@@ -58,12 +59,7 @@ def build_pod_template(
         "terminationGracePeriodSeconds": GRACE_SECONDS,
         "initContainers": [_preparation(zone, access)],
         "containers": [_container(zone)],
-        "volumes": [
-            *_volumes(zone),
-            *build_outbound_access(zone.spec.outbound).volumes,
-            *archive.volumes,
-            *access.volumes,
-        ],
+        "volumes": [*_volumes(zone), *archive.volumes, *access.volumes],
     }
     if import_digest and (source := zone.pending_import) is not None:
         spec["initContainers"][0]["volumeMounts"].append(SCRATCH_MOUNT)

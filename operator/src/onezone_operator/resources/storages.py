@@ -24,6 +24,13 @@ class Access:
     mounts: tuple[dict[str, Any], ...] = ()
     volumes: tuple[dict[str, Any], ...] = ()
 
+    def __add__(self, other: Access) -> Access:
+        return Access(
+            self.environment + other.environment,
+            self.mounts + other.mounts,
+            self.volumes + other.volumes,
+        )
+
 
 def file_location(storage: BackupStorage, zone: str, file: str) -> str:
     """The URL of a zone's file."""
