@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import ssl
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -81,7 +82,7 @@ class Site:
 
 
 @contextmanager
-def running(address: str = "127.0.0.1") -> Iterator[Site]:
+def running(address: str = "127.0.0.1", tls: ssl.SSLContext | None = None) -> Iterator[Site]:
     """Serve on a free port, in threads of this process."""
     site = Site()
 
@@ -94,7 +95,9 @@ def running(address: str = "127.0.0.1") -> Iterator[Site]:
             """Tests read ``requests``."""
 
     with ThreadingHTTPServer((address, 0), Handler) as server:
-        site.url = f"http://{address}:{server.server_port}"
+        if tls is not None:
+            server.socket = tls.wrap_socket(server.socket, server_side=True)
+        site.url = f"{'https' if tls else 'http'}://{address}:{server.server_port}"
         thread = threading.Thread(target=server.serve_forever, args=(0.01,))
         thread.start()
         try:

@@ -121,17 +121,14 @@ def test_from_a_dump_in_s3(nodes: None, namespace: str, old: Database, tmp_path:
         check_imported(zone, 1)
 
 
-def test_from_a_server_that_changes(
-    nodes: None, namespace: str, old: Database, tmp_path: Path
-) -> None:
+def test_from_a_server_that_changes(nodes: None, namespace: str, old: Database) -> None:
     """What changed after the dry run is not imported before another one is approved."""
     address, (port,) = buckets.gateway(), free_ports(1)
-    old.write_dump(tmp_path / "one.sql")
     listening = ("--skip-networking=0", f"--bind-address={address}", f"--port={port}")
     with mariadb.in_memory(*listening) as server:
-        server.run("CREATE DATABASE opennebula; CREATE USER reader IDENTIFIED BY 'reader''s'")
+        old.write_mysql(server, "opennebula")
+        server.run("CREATE USER reader IDENTIFIED BY 'reader''s'")
         server.run("GRANT SELECT ON opennebula.* TO reader")
-        server.load("opennebula", (tmp_path / "one.sql").read_text())
         mysql = {
             "host": address,
             "port": port,
