@@ -156,7 +156,11 @@ SLOW = (
     ),
     Part(
         "vm-backups",
-        ("tests/cloud/test_backups.py", "oned/tests/processes/test_vm_backups.py"),
+        (
+            "tests/cloud/test_backups.py",
+            "oned/tests/processes/test_vm_backups.py",
+            "tests/s3/test_restic_bucket.py",
+        ),
         needs=("host lab", "S3 server"),
         workers_per_cpu=1,
     ),

@@ -151,7 +151,7 @@ def test_increments_of_a_thin_clone_are_merged_and_restored(
 def test_a_broken_chain_leads_to_a_full_backup(cloud: Cloud, zone: Servers, tmp_path: Path) -> None:
     vault, image = Vault(cloud, "rsync"), cloud.import_image("tiny", tiny_qcow2(tmp_path))
     guest = Guest.boot(cloud, zone, vm_template(image) + INCREMENTAL)
-    other = cloud.system_datastore("vms", "shared")
+    other = cloud.system_datastore("second", "local")
 
     def lengths() -> list[int]:
         return list(map(len, vault.back_up(guest).values()))

@@ -186,3 +186,19 @@ def test_a_wrong_call_is_refused(zone, call, reason):
     zone.job("0")
     with pytest.raises(Failure, match=reason):
         zone.do(*call)
+
+
+def test_a_job_without_datastore_or_vms_takes_the_calls_of_the_go_client(zone):
+    job = zone.admin("backupjob.allocate", text('NAME=go BACKUP_VMS="7,8,9"'))
+    zone.admin("backupjob.update", job, text('BACKUP_VMS="7,8,9,10"'), 1)
+    assert zone.shown("TEMPLATE/BACKUP_VMS", "backupjob") == ["7,8,9,10"]
+    for verb in ("backup", "cancel", "retry"):
+        assert zone.admin(f"backupjob.{verb}", job) == job
+    zone.admin("backupjob.chown", job, 1, 1)
+    action = zone.admin(
+        "backupjob.schedadd", job, text("SCHED_ACTION=[REPEAT=3,DAYS=1,TIME=1695478500]")
+    )
+    zone.admin("backupjob.schedupdate", job, action, text("SCHED_ACTION=[DAYS=5]"))
+    assert zone.shown("TEMPLATE/SCHED_ACTION/DAYS", "backupjob") == ["5"]
+    zone.admin("backupjob.scheddelete", job, action)
+    assert zone.shown("TEMPLATE/SCHED_ACTION", "backupjob") == []

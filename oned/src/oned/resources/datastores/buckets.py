@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from typing import Any
 from urllib.parse import urlsplit
 
 from oned.agent.backup_protocol import ObjectStore
@@ -23,7 +24,7 @@ _AMAZON = "s3.amazonaws.com"
 _DEFAULT_TOTAL_MB = 1 << 20
 _IMAGE = rows.loose("image_pool", "SELECT body FROM image_pool WHERE oid = ?")
 
-PLACES: dict[str, types.Type[object]] = {
+PLACES: dict[str, types.Type[Any]] = {
     "RESTIC_BACKEND": BACKEND,
     "RESTIC_S3_ENDPOINT": types.Pattern(
         r"(s3:)?(https?://)?([a-zA-Z0-9-]{1,63}(\.[a-zA-Z0-9-]{1,63}){0,8}|\[[0-9a-fA-F:]{2,39}\])"

@@ -56,7 +56,7 @@ _ADDRESSES = {
     "rsync": ("RSYNC_USER", "RSYNC_HOST"),
 }
 _REQUIRED = {"restic": ("RESTIC_PASSWORD", "RESTIC_SFTP_SERVER"), "rsync": _ADDRESSES["rsync"]}
-_PLACES = {
+_PLACES: dict[str, types.Type[Any]] = {
     **{user: _USER for user, _ in _ADDRESSES.values()},
     **{host: _Host() for _, host in _ADDRESSES.values()},
     **{f"{driver.upper()}_TMP_DIR": _DIRECTORY for driver in _ADDRESSES},
