@@ -51,6 +51,7 @@ DOMAIN = {
     "password": (KEY, ""),
     "driver": ("", "core", "server_cipher", "public"),
     "auth_driver": ("", "server_cipher"),
+    "login_id": ("9999999999-0123456789abcdef",),
     "group_ids": ((), (0,), (100,), (1, 0), (101, 100)),
     "token": ("", KEY),
     "valid_period": (-1, 0, 60),

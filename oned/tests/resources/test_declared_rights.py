@@ -100,4 +100,5 @@ def test_others_are_for_everybody():
     }
     refused |= {name for name in free if name.startswith("one.market") and name.endswith("db")}
     refused |= {"one.system.sql", "one.system.sqlquery"}
-    assert free - lists - refused == {"one.system.version", "one.system.config", "one.zone.level"}
+    others = {"one.system.version", "one.system.config", "one.zone.level", "one.user.logout"}
+    assert free - lists - refused == others

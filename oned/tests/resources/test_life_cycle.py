@@ -381,8 +381,7 @@ def test_in_every_state_an_order_is_open_where_one_is_awaited_and_the_books_are_
     )
 
 
-@pytest.mark.parametrize("call", [("system.sql",)])
-def test_what_is_missing_says_so(cloud, call):
+def test_raw_sql_is_refused_with_the_reason(cloud):
     cloud.create()
-    with pytest.raises(Failure, match="is not supported yet"):
-        cloud.admin(*call)
+    with pytest.raises(Failure, match="takes no raw SQL"):
+        cloud.admin("system.sql")
