@@ -11,12 +11,11 @@ class ObjectStore(TypedDict):
     """The bucket of a restic datastore. The leader adds its keys when it sends an order.
 
     Attributes:
-        location: the endpoint and the bucket, as restic takes them.
+        bucket: its URL is the endpoint and the name, as restic takes them.
         authority: a file on the host with the CAs to trust; empty for the system's.
     """
 
     bucket: Bucket
-    location: str
     authority: str
     verifies: bool
 

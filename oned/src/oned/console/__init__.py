@@ -1,6 +1,6 @@
 """The web console, which every server serves below ``/console/`` on the API's port.
 
-It has no rights of its own: each read and action is an API method, called as the logged-in user.
+It has no rights of its own: each read and action passes the API's checks as the logged-in user.
 
 routes     the HTTP paths; ``guards`` has the checks and headers, and ``assets`` the files
 logins     logging in and out, with the tickets of ``oned.api.tickets``

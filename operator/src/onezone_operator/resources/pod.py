@@ -97,7 +97,7 @@ def _spread(zone: OneZone) -> dict[str, Any]:
 
 
 def _container(zone: OneZone) -> dict[str, Any]:
-    outbound, archive = build_outbound_access(zone.spec.outbound), build_archive_access(zone)
+    access = build_outbound_access(zone.spec.outbound) + build_archive_access(zone)
     onegate = {"name": "onegate", "containerPort": naming.ONEGATE_PORT, "protocol": "TCP"}
     events = {"name": "events", "containerPort": naming.EVENTS_PORT, "protocol": "TCP"}
     return {
@@ -108,8 +108,7 @@ def _container(zone: OneZone) -> dict[str, Any]:
         "env": [
             *_environment(zone),
             {"name": "ONED_SSH_DIR", "value": naming.SSH_DIRECTORY},
-            *outbound.environment,
-            *archive.environment,
+            *access.environment,
         ],
         "ports": [
             {"name": "api", "containerPort": naming.API_PORT, "protocol": "TCP"},
@@ -129,8 +128,7 @@ def _container(zone: OneZone) -> dict[str, Any]:
             *_tls_mounts(zone),
             *_hook_mounts(zone),
             *_ldap_mounts(zone),
-            *outbound.mounts,
-            *archive.mounts,
+            *access.mounts,
             {"name": "ssh", "mountPath": naming.SSH_DIRECTORY, "readOnly": True},
             {
                 "name": "token",

@@ -233,7 +233,7 @@ class _ResticInS3(_Restic):
         store = self._repository["store"]
         left = await buckets.names(store, f"{self._path}/")
         if not all(name.startswith("keys/") for name in left):
-            raise Failed(f"{store['location']}/{self._path} has data, but no restic config")
+            raise Failed(f"{store['bucket']['url']}/{self._path} has data, but no restic config")
         for name in left:  # With the key of an interrupted creation, restic could not open it.
             await buckets.delete(store, f"{self._path}/{name}")
         await self._restic("init")
@@ -245,7 +245,7 @@ class _ResticInS3(_Restic):
         store = self._repository["store"]
         trust = [f"--cacert={store['authority']}"] if store["authority"] else []
         trust += [] if store["verifies"] else ["--insecure-tls"]
-        return [f"--repo=s3:{store['location']}/{path}", *trust]
+        return [f"--repo=s3:{store['bucket']['url']}/{path}", *trust]
 
     def _variables(self) -> dict[str, str]:
         bucket = self._repository["store"]["bucket"]

@@ -54,10 +54,9 @@ def store(datastore: Datastore) -> ObjectStore:
     endpoint = given if "://" in given else f"https://{given}"
     if urlsplit(endpoint).netloc == _AMAZON:  # It redirects to other regions.
         endpoint = f"https://s3.{region}.amazonaws.com"
-    location = f"{endpoint}/{name}"
+    url = f"{endpoint}/{name}"
     return ObjectStore(
-        bucket=Bucket(url=location, region=region, access_key="", secret_key="", part_mb=0),
-        location=location,
+        bucket=Bucket(url=url, region=region, access_key="", secret_key="", part_mb=0),
         authority=authority,
         verifies=not checks.is_yes(datastore.template, "RESTIC_S3_INSECURE_TLS"),
     )

@@ -99,7 +99,7 @@ def places(datastore: Datastore) -> dict[str, str]:
 def address(datastore: Datastore) -> tuple[str, str]:
     """Return the user and the backup server; no user for a bucket, and no server for a dummy."""
     if buckets.is_s3(datastore):
-        return "", buckets.store(datastore)["location"]
+        return "", buckets.store(datastore)["bucket"]["url"]
     if datastore.ds_mad not in _ADDRESSES:
         return LOGIN, ""
     user, host = (types.bare(datastore.template.get(it)) for it in _ADDRESSES[datastore.ds_mad])
