@@ -80,7 +80,7 @@ QUICK = (
         "samples",
         (
             *_files("proof/tests", "sim sim_cloud mutants exhaust linearizability"),
-            *_files("operator/tests", "interruption cache_interruption"),
+            "operator/tests/test_interruption.py",
         ),
         workers_per_cpu=1,
         background=True,
@@ -97,6 +97,15 @@ QUICK = (
 )
 
 SLOW = (
+    Part(
+        "seeds",
+        (
+            "proof/tests/test_sim.py::test_no_rule_is_broken_in_a_sample_of_seeds[many]",
+            "proof/tests/test_sim_cloud.py::test_a_guest_restarts_if_its_host_reboots",
+            "operator/tests/test_cache_interruption.py",
+        ),
+        workers_per_cpu=1,
+    ),
     Part("sweep", command="-m proof.sim.cloud.sweep --every 4"),
     Part("mutants", command="-m proof.mutants"),
     Part(

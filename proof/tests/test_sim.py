@@ -20,10 +20,10 @@ from proof.sim.loop import Agenda, Loop
 from proof.sim.network import Network, Socket
 
 ROOT = Path(__file__).parents[2]
-SEEDS = os.environ.get("SIM_SEEDS", "5000:5080")
-"""Others than those of ``make sim``, so that both together see more."""
+SAMPLES = {"few": os.environ.get("SIM_SEEDS", "5000:5024"), "many": "5024:5120"}
+"""Other seeds than those of ``make sim``, so that both together see more."""
 
-REPEATED = "0:8"
+REPEATED = "0:4"
 
 
 def run(*arguments: str, hash_seed: str = "0", code: str = "") -> subprocess.CompletedProcess[str]:
@@ -39,8 +39,9 @@ def run(*arguments: str, hash_seed: str = "0", code: str = "") -> subprocess.Com
 
 
 @pytest.mark.timeout(900)
-def test_no_rule_is_broken_in_a_sample_of_seeds(capsys: pytest.CaptureFixture[str]) -> None:
-    done = run("--seeds", SEEDS)
+@pytest.mark.parametrize("sample", SAMPLES)
+def test_no_rule_is_broken_in_a_sample_of_seeds(sample, capsys) -> None:
+    done = run("--seeds", SAMPLES[sample])
     with capsys.disabled():
         print(f"\n{done.stdout.strip().splitlines()[-1]}")
     assert done.returncode == 0, done.stdout + done.stderr
