@@ -10,6 +10,7 @@ from decisions import ALICE, ONEADMIN
 from oned.config.settings import BackupSettings
 from oned.model.calls.failures import Failure
 from oned.resources.backupjob_runs import schedules
+from oned.resources.backupjobs.model import BackupJob
 from oned.resources.vms.backups.rows import BACKUPS
 
 HOUR = 3600
@@ -165,6 +166,17 @@ def test_a_schedule_runs_once_for_each_time(zone):
     assert zone.shown(path, "backupjob") == ["0", "BACKUPJOB", "backup", "5"]
     zone.do("delete", 0)
     assert not zone.rows("SELECT * FROM backupjob_schedules")
+
+
+def test_a_job_that_an_import_kept_read_only_does_not_run(zone):
+    zone.job("0", f"SCHED_ACTION=[TIME={zone.now + 5}]")
+    with zone.draft() as draft:
+        draft.update(draft.call.load(BackupJob, 0)).make_read_only("Its datastore is unknown.")
+    zone.now += 5
+    zone.decide(schedules.run_due, 0)
+    assert zone.rounds() == []
+    with pytest.raises(Failure, match="Its datastore is unknown"):
+        zone.do("backup", 0)
 
 
 @pytest.mark.parametrize(
