@@ -35,7 +35,7 @@ UPLOAD = "/var/tmp/linux.qcow2"
 
 
 class FrontEnd(Machine):
-    """A server whose controller is wired as in ``oned.server.daemon``."""
+    """A server whose controller is wired as in ``oned.server.assembly``."""
 
     world: CloudWorld
     config = replace(CONFIG, shutdown_timeout_seconds=5)

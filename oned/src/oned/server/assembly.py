@@ -1,0 +1,241 @@
+"""Composition root: wires the parts of one server, and starts and stops them in order."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from dataclasses import dataclass
+
+from oned import controller
+from oned.api.metrics import Metrics as ApiMetrics
+from oned.api.publisher import Publisher
+from oned.api.server import ApiServer
+from oned.config import Config, Environment
+from oned.console.routes import Console
+from oned.controller import Controller
+from oned.controller.drivers.builtin import drivers
+from oned.controller.drivers.hook_executor import HookExecutor
+from oned.controller.drivers.ssh.driver import SshDriver
+from oned.controller.sample_relay import SampleRelay
+from oned.failover.floating import FloatingAddresses
+from oned.failover.kubernetes import KubernetesHook
+from oned.failover.metrics import Metrics as HookMetrics
+from oned.failover.runner import HookRunner
+from oned.failover.vip import Vip
+from oned.net import tls
+from oned.node import Metrics, Node, Observers, Settings
+from oned.node.transport.peers import Peers
+from oned.raft.timing import Options
+from oned.raft.types import ServerId, Term
+from oned.server import database, service_files
+from oned.server.archiver import Archiver
+from oned.server.archiver import Metrics as ArchiveMetrics
+from oned.storage.sample_file import SampleFile
+from oned.storage.store import Store
+from oned.telemetry import logs
+from oned.telemetry import metrics as telemetry
+from oned.telemetry.admin import AdminServer
+from oned.transactions.feed import Feed
+
+
+@dataclass(slots=True)
+class Parts:
+    """What a running server consists of."""
+
+    store: Store
+    node: Node
+    peers: Peers | None
+    api: ApiServer
+    admin: AdminServer
+    hooks: HookRunner
+    cloud: Controller
+    samples: SampleRelay
+    events: Publisher
+    archiver: Archiver
+    console: Console
+
+    async def start(self) -> None:
+        await self.admin.start()
+        await self.api.start()
+        await self.node.start(self.peers)
+        self.node.observers.installed()
+        self.samples.start()
+        self.events.start()
+        self.archiver.start()
+
+    async def stop(self) -> None:
+        """Leadership first, so that callers find the successor while this server still answers."""
+        await self.node.hand_over()
+        await self.hooks.close()
+        self.console.stop()
+        await self.api.stop()
+        await self.events.stop()
+        await self.samples.close()
+        await self.archiver.close()
+        await self.node.stop()
+        await self.cloud.close()
+        await self.admin.stop()
+        self.store.close()
+
+
+def node_settings(config: Config, environment: Environment) -> Settings:
+    raft = config.raft
+    wanted = config.federation.server_id
+    return Settings(
+        options=Options(
+            election_timeout=raft.election_timeout_ms / 1000,
+            heartbeat=raft.broadcast_timeout_ms / 1000,
+        ),
+        log_retention=raft.log_retention,
+        limit_purge=raft.limit_purge,
+        purge_interval=raft.log_purge_timeout_seconds,
+        digest_pass_seconds=raft.corruption_check_seconds,
+        solo=config.federation.solo,
+        fixed_id=None if wanted == "AUTO" else ServerId(wanted),
+        name=environment.server_name,
+        config=config,
+    )
+
+
+def build(config: Config, environment: Environment, store: Store) -> Parts:
+    """Wire the parts together. None of them is started."""
+    metrics = telemetry.Metrics(environment.server_name)
+    kubernetes = KubernetesHook(environment)
+    metrics.route_seconds = kubernetes.unconfirmed_seconds
+    floating = FloatingAddresses(lambda: _is_confirmed(node), solo=config.federation.solo)
+    hooks = HookRunner(
+        residents={"vip": Vip(floating), "kubernetes": kubernetes},
+        floating=floating,
+        leader=config.leader_hook,
+        follower=config.follower_hook,
+        environment=environment,
+        server_id=lambda: int(node.core.server_id),
+        report=HookMetrics(metrics.registry).run,
+    )
+
+    def leading(term: Term) -> None:
+        hooks.became_leader(term)
+        cloud.leading(term)
+
+    def following(term: Term) -> None:
+        hooks.became_follower(term)
+        cloud.following(term)
+
+    observers = Observers(
+        leading=leading,
+        following=following,
+        troubles=floating.troubles,
+        membership=lambda: node.spawn(api.follow_membership()),
+        installed=lambda: node.spawn(
+            asyncio.to_thread(service_files.provide, environment.var, node.store)
+        ),
+    )
+    node = Node(
+        store,
+        node_settings(config, environment),
+        environment.var / "snapshots",
+        observers=observers,
+        metrics=Metrics(metrics.registry),
+    )
+    peers = None
+    if not config.federation.solo:
+        peers = Peers(
+            directory=config.peer.directory,
+            name=environment.server_name,
+            host=config.peer.listen_address,
+            port=config.peer.port,
+            events=node.peer_events,
+        )
+    database.settle_identity(store, config, environment, peers.zone_uuid if peers else None)
+    node.restart()
+    logs.identify(
+        lambda: {
+            "zone": node.store.state.zone_uuid,
+            "server": environment.server_name,
+            "term": node.core.term,
+        }
+    )
+    archiver = Archiver(node, config.archive)
+    ArchiveMetrics(metrics.registry, archiver.report)
+    certificates = [peers.certificates] if peers else []
+    api_certificates = _api_certificates(config)
+    if api_certificates is not None:
+        certificates.append(api_certificates)
+
+    def report() -> dict[str, object]:
+        return {
+            **node.report(),
+            "certificates": {each.which: each.report() for each in certificates},
+            "floating_addresses": floating.report(),
+            "archive": archiver.report(),
+        }
+
+    admin = AdminServer(
+        config.admin.listen_address,
+        config.admin.port,
+        report,
+        metrics,
+        lambda: not node.failed.done() and node.database == "ok",
+    )
+    api = ApiServer(
+        node,
+        config,
+        metrics=ApiMetrics(metrics.registry),
+        certificates=api_certificates,
+        keys=(environment.key_file, config.peer.directory / environment.key_file.name),
+    )
+    own_files = (
+        environment.var,
+        environment.auth_file,
+        environment.key_file,
+        environment.log_file,
+        config.path,
+        config.peer.directory,
+    )
+    api.changes.services.streams = ssh = SshDriver(environment.ssh_directory)
+    commands = HookExecutor(environment.var / "remotes" / "hooks", api.changes.services.streams)
+    cloud = Controller(
+        api.changes, drivers(environment.ssh_directory, own_files), commands.execute, ssh.run_script
+    )
+    controller.Metrics(
+        metrics.registry, cloud.ages, cloud.fencing, api.changes.outbox.backlog.values
+    )
+    feed = Feed(lambda tables: setattr(store, "followed", tables))
+    feed.subscribe(cloud.changed, controller.FOLLOWED)
+    observers.changed = feed.applied
+    sample_file = SampleFile(environment.var / "monitoring.db")
+    samples = SampleRelay(api.changes.services, node.samples, sample_file)
+    node.samples.deliver = samples.received
+    return Parts(
+        store,
+        node,
+        peers,
+        api,
+        admin,
+        hooks,
+        cloud,
+        samples,
+        Publisher(api.changes, feed),
+        archiver,
+        Console(api, feed, lambda: report() | node.roles.elections.report(time.monotonic())),
+    )
+
+
+def _is_confirmed(node: Node) -> bool:
+    """Whether a majority has confirmed within an election timeout that this server leads.
+
+    Less than a lease: that is lost for good when a transfer was abandoned, though the server leads.
+    """
+    core = node.core
+    staleness = core.staleness(time.monotonic()) if core.is_leading and core.serving else None
+    return staleness is not None and staleness < core.options.election_timeout
+
+
+def _api_certificates(config: Config) -> tls.Certificates | None:
+    files = config.api_tls
+    if files is None:
+        return None
+    watched = (files.certificate, files.key, *((files.authority,) if files.authority else ()))
+    return tls.Certificates(
+        "api", watched, lambda: tls.load_api(files.certificate, files.key, files.authority)
+    )
