@@ -316,8 +316,9 @@ def test_tables_that_somebody_wrote_are_copied_again(schema):
 
 
 def write_until_full(store: Store) -> None:
+    """The rows are small: MariaDB 10.11 has crashed when it ran out of space in a large one."""
     for number in range(20):
-        write(store, (INSERT, f"name-{number}", "x" * 2**20))
+        write(store, *((INSERT, f"name-{number}-{row}", "x" * 2**12) for row in range(256)))
 
 
 def test_database_without_space_is_full_until_there_is_some():
