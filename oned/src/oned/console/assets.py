@@ -45,8 +45,11 @@ class Assets:
 
     @cached_property
     def _own(self) -> dict[str, _File]:
-        files = _load(_STATIC, _STATIC.rglob("*"))
-        return files | {"": files["index.html"]}
+        files = _load(_STATIC, sorted(_STATIC.rglob("*")))
+        # Otherwise a browser finds each module only after it has loaded the one that imports it.
+        links = [f'<link rel="modulepreload" href="{it}">' for it in files if it.endswith(".js")]
+        page = files["index.html"].body.replace(b"<!-- modules -->", "".join(links).encode())
+        return files | dict.fromkeys(("", "index.html"), _file(page, ".html"))
 
     def novnc_directory(self) -> Path | None:
         """Look for noVNC. It may be installed while the server runs."""
@@ -76,7 +79,9 @@ def _load(root: Path, paths: Iterable[Path]) -> dict[str, _File]:
     files = {}
     for path in paths:
         if path.suffix in _TYPES and path.is_file():
-            body = path.read_bytes()
-            tag = f'"{hashlib.sha256(body).hexdigest()[:24]}"'
-            files[path.relative_to(root).as_posix()] = _File(body, _TYPES[path.suffix], tag)
+            files[path.relative_to(root).as_posix()] = _file(path.read_bytes(), path.suffix)
     return files
+
+
+def _file(body: bytes, suffix: str) -> _File:
+    return _File(body, _TYPES[suffix], f'"{hashlib.sha256(body).hexdigest()[:24]}"')

@@ -18,6 +18,7 @@ from aiohttp import WSCloseCode, WSMsgType, web
 
 from oned.api.http_access import Refusal
 from oned.api.services import Services
+from oned.console.ticks import TICK_SECONDS
 from oned.console.viewer import LoggedOut, Viewer
 from oned.console.views import account, graphs, infrastructure, operations, pools, vms, zone
 from oned.console.views.base import Json, Query, Shared, View
@@ -46,8 +47,6 @@ CONNECTIONS_PER_PAGE = 4
 VIEWS_PER_PAGE = 8
 MESSAGE_BYTES = 16 * 1024
 
-TICK_SECONDS = 0.5
-"""The interval of heartbeats, and of looking for changes."""
 REREAD_SECONDS = 15.0
 """A view is read again after this in any case, for what its stamp does not cover."""
 REST_FACTOR = 5
@@ -166,7 +165,7 @@ class _Page:
             is_led = status.role is Role.SOLO or status.leader_id != NO_SERVER
             beat = {"now": services.now(), "is_current": is_led and status.serving}
             await self._send(msgspec.json.encode(beat))
-            await asyncio.sleep(TICK_SECONDS)
+            await self._shared.ticks.next()
 
     async def _listen(self) -> None:
         async for message in self._socket:
@@ -190,7 +189,6 @@ class _Page:
         seen: Hashable = None
         sent = b""
         while True:
-            rest = TICK_SECONDS
             if (stamp := (viewer.rights(), viewer.every(REREAD_SECONDS), view.stamp())) != seen:
                 seen, work = stamp, viewer.work()
                 message = msgspec.json.encode(
@@ -198,8 +196,9 @@ class _Page:
                 )
                 if message != sent:
                     await self._send(sent := message)
-                rest = max(rest, REST_FACTOR * work.seconds)
-            await asyncio.sleep(rest)
+                if (rest := REST_FACTOR * work.seconds) > TICK_SECONDS:
+                    await asyncio.sleep(rest - TICK_SECONDS)
+            await self._shared.ticks.next()
 
 
 async def _read(view: View) -> Json:

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from array import array
 from bisect import bisect_left
-from collections.abc import Callable, Hashable
+from collections import Counter
+from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass
 from itertools import compress, islice
 from typing import Any
@@ -60,6 +61,7 @@ class Selection:
         self._viewer, self._journal, self._pool = viewer, journal, pool
         self._classify = pool.classifier(search.lower().split(), host)
         self._ids, self._groups = array("i"), bytearray()
+        self._counts: Counter[int] = Counter()
         self._rows: dict[int, dict[str, Any]] = {}
         self._seen = 0
         self._basis: Hashable = None
@@ -85,15 +87,15 @@ class Selection:
             self._joined, self._rows = joined, {}
 
     def counts(self) -> dict[str, int]:
-        return {name: self._groups.count(code) for code, name in enumerate(self._pool.groups)}
+        return {name: self._counts[code] for code, name in enumerate(self._pool.groups)}
 
     def page(self, group: str, offset: int, limit: int) -> list[dict[str, Any]]:
         """Return the rows of a page; of one group, or with an empty name of all."""
-        step = -1 if self._pool.newest_first else 1
-        ids = iter(self._ids[::step])
+        in_order = reversed if self._pool.newest_first else iter
+        ids: Iterator[int] = in_order(self._ids)
         if group:
             is_wanted = bytes(name == group for name in self._pool.groups).ljust(256, b"\0")
-            ids = compress(ids, self._groups[::step].translate(is_wanted))
+            ids = compress(ids, in_order(self._groups.translate(is_wanted)))
         wanted = list(islice(ids, offset, offset + limit))
         rows = {oid: self._rows[oid] for oid in wanted if oid in self._rows}
         if missing := frozenset(wanted).difference(rows):
@@ -121,6 +123,7 @@ class Selection:
             self._ids.extend([oid for oid, group in found if group])
             self._groups.extend([codes[group] for _, group in found if group])
             if len(found) < BATCH:
+                self._counts = Counter({code: self._groups.count(code) for code in codes.values()})
                 return
             last = found[-1][0]
             await pause()
@@ -138,7 +141,9 @@ class Selection:
         self._rows.pop(oid, None)
         at = bisect_left(self._ids, oid)
         if at < len(self._ids) and self._ids[at] == oid:
+            self._counts[self._groups[at]] -= 1
             del self._ids[at], self._groups[at]
         if group:
             self._ids.insert(at, oid)
             self._groups.insert(at, self._pool.groups.index(group))
+            self._counts[self._groups[at]] += 1

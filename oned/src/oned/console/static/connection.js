@@ -24,7 +24,7 @@ export async function request(method, path, body, timeoutMs = 30000) {
 
 export const socketUrl = (path) => new URL(path, location.href).href.replace(/^http/, "ws");
 
-export class Live {
+class Live {
   /** One of starting, logged-out, open and lost. */
   state = "starting";
   /** Whether the server has a leader. */
@@ -33,6 +33,8 @@ export class Live {
   refusal = "";
   /** The latest { data } or { error } of each view, by name. */
   answers = {};
+  /** Called when any of these has changed. */
+  changed = () => {};
   #wanted = new Map();
   #serial = 0;
   #socket = null;
@@ -42,17 +44,20 @@ export class Live {
   #offset = 0;
   #logins = 0;
 
-  constructor(changed) {
-    this.changed = changed;
+  constructor() {
     setInterval(() => this.#watch(), 100);
-    this.#watch();
+    // Most pages are loaded with a valid login, so the first attempt does not ask by HTTP.
+    this.#open();
+    this.#socket.onclose = (event) => (this.state === "starting" ? this.reset("starting") : this.#closed(event));
+    this.want({});
   }
 
   /** Seconds since the epoch by the server's clock; up to a second early, and never late. */
   now = () => Math.floor((Date.now() + this.#offset) / 1000);
 
-  /** Follow these views, and no others. A changed query keeps its old answer until the new one. */
-  want(queries) {
+  /** Follow the account and these views, and no others. A changed query keeps its old answer until the new one. */
+  want(views) {
+    const queries = { account: { view: "account" }, ...views };
     const before = this.#wanted;
     const entry = (name, text) =>
       before.get(name)?.text === text ? before.get(name) : { text, key: `${name} ${++this.#serial}` };
@@ -68,6 +73,7 @@ export class Live {
     this.#logins++;
     this.#triedAt = 0;
     Object.assign(this, { state, answers: {}, refusal: "" });
+    this.#watch();
     this.changed();
   }
 
@@ -101,8 +107,12 @@ export class Live {
     const socket = (this.#socket = new WebSocket(socketUrl("live")));
     socket.onopen = () => this.#sendWanted();
     socket.onmessage = (event) => this.#receive(JSON.parse(event.data));
-    socket.onclose = ({ code, reason }) =>
-      code === LOGGED_OUT ? this.reset("logged-out") : this.#lose(code === TOO_MANY ? reason : "");
+    socket.onclose = (event) => this.#closed(event);
+  }
+
+  #closed({ code, reason }) {
+    if (code === LOGGED_OUT) this.reset("logged-out");
+    else this.#lose(code === TOO_MANY ? reason : "");
   }
 
   #receive(message) {
@@ -133,3 +143,6 @@ export class Live {
     this.#socket = null;
   }
 }
+
+/** It connects while the other modules are still being loaded. */
+export const live = new Live();

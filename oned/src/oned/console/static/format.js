@@ -3,8 +3,10 @@
 export const KB = 1024;
 export const MB = 1024 * KB;
 
+// A browser needs tens of milliseconds to create a formatter, so each is created at its first use.
+let decimal;
 export const count = (number) =>
-  number >= 1e9 ? number.toExponential(1) : number.toLocaleString("en", { maximumFractionDigits: 2 });
+  number >= 1e9 ? number.toExponential(1) : (decimal ??= new Intl.NumberFormat("en", { maximumFractionDigits: 2 })).format(number);
 
 export const plural = (number, noun) => `${count(number)} ${noun}${number === 1 ? "" : "s"}`;
 
@@ -22,8 +24,8 @@ export function duration(seconds) {
 }
 
 const format = (options) => {
-  const formatter = new Intl.DateTimeFormat(undefined, options);
-  return (seconds) => formatter.format(seconds * 1000);
+  let formatter;
+  return (seconds) => (formatter ??= new Intl.DateTimeFormat(undefined, options)).format(seconds * 1000);
 };
 export const date = format({ dateStyle: "medium" });
 export const clock = format({ timeStyle: "short" });

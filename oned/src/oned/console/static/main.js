@@ -1,7 +1,7 @@
 // The frame around the pages: routing, navigation, the login form, and the state of the connection.
 
 import { clearNotices } from "./actions.js";
-import { Live, request } from "./connection.js";
+import { live, request } from "./connection.js";
 import { h, patch } from "./dom.js";
 import { create } from "./pages/create.js";
 import { host, hosts } from "./pages/hosts.js";
@@ -32,7 +32,6 @@ const SECTIONS = {
 };
 
 const root = document.getElementById("app");
-const live = new Live(redraw);
 let page = null;
 let isScheduled = false;
 let loginError = "";
@@ -50,7 +49,7 @@ function leave() {
   page?.kind.leave?.(page);
   page = null;
   live.answers = { account: live.answers.account };
-  live.want({ account: { view: "account" } });
+  live.want({});
 }
 
 /** Bring `page` in line with the address. Its `has` keeps what the page remembers while it is open. */
@@ -86,7 +85,7 @@ function draw() {
     return patch(root, entrance());
   }
   route(account);
-  live.want({ account: { view: "account" }, ...page.kind.views(page) });
+  live.want(page.kind.views(page));
   const data = Object.fromEntries(Object.entries(live.answers).map(([name, answer]) => [name, answer?.data]));
   const error = live.answers.main?.error;
   const content = error ? [heading("Not available"), callout("bad", error), wayOut()] : page.kind.render(page, data);
@@ -179,5 +178,6 @@ addEventListener("keydown", (event) => {
     search.focus();
   }
 });
+live.changed = redraw;
 applyTheme();
 draw();

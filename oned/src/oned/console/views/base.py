@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Annotated, Any, TypeAlias
 
 from lxml import etree
@@ -12,6 +12,7 @@ from msgspec import Meta, Struct
 from oned.console.assets import Assets
 from oned.console.journal import Journal
 from oned.console.peers import Survey
+from oned.console.ticks import Ticks
 from oned.console.viewer import Viewer
 
 Json: TypeAlias = dict[str, Any]
@@ -44,6 +45,7 @@ class Shared:
     survey: Survey
     assets: Assets
     report: Callable[[], Json]
+    ticks: Ticks = field(default_factory=Ticks)
 
 
 class View:

@@ -16,6 +16,7 @@ from oned.model.calls.failures import Failure, action_error
 from oned.resources.templates import VmTemplate
 from oned.resources.vms import lifecycle, tunnels
 from oned.resources.vms.lifecycle import store
+from oned.resources.vms.lifecycle.rights import rights
 from oned.resources.vms.model import Vm
 from oned.template.user_inputs import UserInput
 
@@ -50,14 +51,13 @@ def _offered(call: Call, vm: Vm) -> Iterator[str]:
             possible[kind.name] = _RIGHTS_OF_KINDS[kind.name]
     if run.state.is_failure:
         possible["retry"] = "retry"
+    needed = rights(call, possible.values())
     allowed = {
         right
-        for right in set(possible.values())
-        if not access.refusal(
-            call.caller, access.needs(lifecycle.right(call, right), vm, Vm.KIND), call.rules
-        )
+        for right in set(needed.values())
+        if not access.refusal(call.caller, access.needs(right, vm, Vm.KIND), call.rules)
     }
-    return (name for name, right in possible.items() if right in allowed)
+    return (name for name, operation in possible.items() if needed[operation] in allowed)
 
 
 class _OfVm(View):

@@ -55,6 +55,10 @@ _NEXT_GAP = GAPS.query(
 _NEXT_USED = LEASES.query(
     f"SELECT min(address_index) FROM leases {_IN_RANGE} AND address_index >= ?", prefix=2
 )
+_PAGE = LEASES.query(
+    f"SELECT address_index, vm_id FROM leases {_IN_RANGE} ORDER BY address_index LIMIT ? OFFSET ?",
+    prefix=2,
+)
 _CURSOR = rows.loose(CURSORS.name, f"SELECT next_index FROM lease_cursors {_IN_RANGE}")
 
 
@@ -72,6 +76,13 @@ class StoredLeases:
         found = table.find(self._call.reader, network_id=self._key[0], range_id=self._key[1])
         leases = [(each[2], each[3]) for each in found]
         return sorted((self.range.inline | dict(leases)).items() if self.range.inline else leases)
+
+    def part(self, start: int, end: int) -> list[tuple[int, int]]:
+        """Return ``all()[start:end]``, without reading the others where that is possible."""
+        if self.range.is_shared or self.range.inline:
+            return self.all()[start:end]
+        found = self._call.reader.rows(*_PAGE(*self._key, end - start, start))
+        return [(int(index or 0), int(holder or 0)) for index, holder in found]
 
     def count(self) -> int:
         if self.range.is_shared:

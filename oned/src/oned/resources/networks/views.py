@@ -43,15 +43,21 @@ def with_leases(call: Call, oid: int, body: str) -> str:
 def with_page_of_leases(call: Call, network: Network, offset: int, limit: int) -> tuple[str, int]:
     """Render a page of the leases that ``with_leases`` shows, and no VMs; also count them all."""
     stored = [StoredLeases(call, network.oid, each) for each in network.ranges]
-    leases = [each.all() for each in stored]
-    shown = _visible_holders(call, {holder for each in leases for _, holder in each})
+    counts = [each.count() for each in stored]
     ranges, total = [], 0
-    for each, used in zip(stored, leases, strict=True):
-        visible = [lease for lease in used if lease[1] in shown]
-        page = visible[max(offset - total, 0) : max(offset + limit - total, 0)]
-        ranges.append(_range(each, len(used), _leases(each.range, page, shown)))
-        total += len(visible)
-    return _network(call, network, "".join(ranges), sum(map(len, leases)), set()), total
+    for each, count in zip(stored, counts, strict=True):
+        start, end = max(offset - total, 0), max(offset + limit - total, 0)
+        if call.caller.is_admin:
+            page = each.part(start, end)
+            total += count
+        else:
+            used = each.all()
+            shown = _visible_holders(call, {holder for _, holder in used})
+            visible = [lease for lease in used if lease[1] in shown]
+            page = visible[start:end]
+            total += len(visible)
+        ranges.append(_range(each, count, _leases(each.range, page, {it for _, it in page})))
+    return _network(call, network, "".join(ranges), sum(counts), set()), total
 
 
 def _visible_holders(call: Call, among: set[int]) -> set[int]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from oned.model.access.permissions import Right
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
@@ -13,15 +15,21 @@ _ADMIN_UNLESS_NAMED = ("migrate", "resched", "backup", "restore")
 
 def right(call: Call, operation: str) -> Right:
     """Look it up in VM_*_OPERATIONS of the user, of its group, or of oned.conf."""
-    operation = "resched" if operation == "unresched" else operation
-    rights = (Right.ADMIN, Right.MANAGE, Right.USE)
+    return rights(call, [operation])[operation]
+
+
+def rights(call: Call, operations: Iterable[str]) -> dict[str, Right]:
+    """Like ``right``, for several operations."""
+    order = (Right.ADMIN, Right.MANAGE, Right.USE)
     holders = User.load(call.reader, call.caller.uid), Group.load(call.reader, call.caller.gid)
     configured = call.config.vm_operations
-    for lists in (
-        *([it.template.get(f"VM_{r.name}_OPERATIONS") for r in rights] for it in holders if it),
+    named = dict.fromkeys(_ADMIN_UNLESS_NAMED, Right.ADMIN)
+    sources = [
+        *([it.template.get(f"VM_{r.name}_OPERATIONS") for r in order] for it in holders if it),
         [configured.admin, configured.manage, configured.use],
-    ):
-        for right, names in zip(rights, lists, strict=True):
-            if operation in names.lower().replace(",", " ").split():
-                return right
-    return Right.ADMIN if operation in _ADMIN_UNLESS_NAMED else Right.MANAGE
+    ]
+    for lists in reversed(sources):  # The first that names an operation decides.
+        for needed, names in reversed([*zip(order, lists, strict=True)]):
+            named |= dict.fromkeys(names.lower().replace(",", " ").split(), needed)
+    named["unresched"] = named["resched"]
+    return {it: named.get(it, Right.MANAGE) for it in operations}
