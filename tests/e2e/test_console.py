@@ -18,14 +18,19 @@ pytestmark = timeouts.limit(600)
 
 @contextmanager
 def opened(zone: onezones.Zone) -> Iterator[str]:
-    """The address that the plugin prints."""
-    command = [plugin.PROGRAMS / "kubectl-onezone", "console", zone.name, "-n", zone.namespace]
+    """The address that the plugin prints. It ignores SIGINT, as in a script's background."""
+    command = ["env", "--ignore-signal=INT", plugin.PROGRAMS / "kubectl-onezone"]
+    command += ["console", zone.name, "-n", zone.namespace]
     with subprocess.Popen([*command, "--no-browser"], stdout=subprocess.PIPE, text=True) as process:
         assert process.stdout is not None
         try:
             yield process.stdout.readline().strip()
         finally:
             process.terminate()
+            try:
+                process.wait(timeouts.CALL)
+            finally:
+                process.kill()
 
 
 class Browser:

@@ -64,9 +64,9 @@ def console(zone: str, *, port: int | None, no_browser: bool, **options: Any) ->
                 await _forward(kube, login, found, port, show)
             return 0
 
-    # As for Ctrl-C: kubectl must not outlive this process.
+    # kubectl must not outlive this process, also in a script's background, where SIGINT is ignored.
     with contextlib.suppress(ValueError):  # not in the main thread
-        signal.signal(signal.SIGTERM, lambda *_: signal.raise_signal(signal.SIGINT))
+        signal.signal(signal.SIGTERM, signal.default_int_handler)
     run(call)
 
 
