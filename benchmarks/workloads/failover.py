@@ -41,7 +41,7 @@ class RetryingClient:
 
     def begin_at(self, number: int) -> None:
         """Ask this server first."""
-        self._leave()
+        self.close()
         self._turn = number
 
     def write(self) -> float:
@@ -55,7 +55,7 @@ class RetryingClient:
             if self._attempt():
                 return time.monotonic()
             self.refused += 1
-            self._leave()
+            self.close()
             self._turn += 1
             time.sleep(PAUSE_SECONDS)
         raise BenchmarkError(f"no write was acknowledged for {GIVE_UP_SECONDS:g} seconds")
@@ -75,7 +75,7 @@ class RetryingClient:
             pass
         return False
 
-    def _leave(self) -> None:
+    def close(self) -> None:
         if self._socket is not None:
             self._socket.close()
             self._socket = None
@@ -110,6 +110,7 @@ def kills(system: System, count: int) -> Gaps:
             # Without an end there is no gap to tell the length of.
             gaps.failed += 1
         system.restart()
+    client.close()
     gaps.refused = client.refused
     return gaps
 
@@ -136,6 +137,7 @@ def stops(system: System, count: int) -> Gaps:
                 ended, end = True, now + AFTER_SECONDS
         gaps.seconds.append(longest)
         system.restart()
+    client.close()
     gaps.refused = client.refused
     return gaps
 
