@@ -48,7 +48,7 @@ MUTANTS = (
         "verdict-moves-a-vm",
         "Only a guest that runs on the target lets recover skip the source.",
         (Edit(f"{OPERATIONS}.live_migrate", "if _has_moved(result) else", "if True else"),),
-        runs="live-migrate-probed",
+        runs="live-migrate-probed-early",
     ),
     Mutant(
         "failed-copy-moves-a-vm",

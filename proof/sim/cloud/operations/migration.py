@@ -54,6 +54,9 @@ CASES = {
         "create", "live-migrate @send 0.2s recover-failure @recall", _ENDS
     ),
     "live-migrate-probed": Case("create", "live-migrate @send 0.3s recover-success @probe", _ENDS),
+    "live-migrate-probed-early": Case(
+        "create busy-guests", "live-migrate @send 0.3s recover-success @probe"
+    ),
     "live-migrate-deleted": Case(
         "create", "live-migrate @send 0.3s recover-delete @release", _ENDS
     ),
