@@ -44,7 +44,7 @@ down: deps        ## take away what `make up` and `make cloud` made
 	-$(BIN)/python tools/cloud down
 	$(BIN)/python tools/cluster down
 
-test: deps        ## what CI runs, in under 22 minutes (PARTS="unit processes" for some of it)
+test: deps        ## what CI runs, in under 25 minutes (PARTS="unit processes" for some of it)
 	$(BIN)/python tools/test $(or $(PARTS),quick)
 
 test-all: deps    ## the other tests, the sweep and the mutants, in parts of under 30 minutes (PARTS="guests sweep")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from oned.console import journal, problems
+from oned.console import bundle, journal, problems
 from oned.console.views import graphs, zone
 from oned.model.tables import series
 from oned.model.tables.row_changes import RowChange
@@ -91,3 +91,24 @@ def test_the_journal_tells_when_it_has_forgotten_changes():
         assert changes.since("vm_pool", 0) is None
         assert len(changes.since("vm_pool", 1)) == journal.KEPT
     assert followed[-1] == frozenset()
+
+
+def test_modules_are_joined_after_those_that_they_import():
+    sources = {
+        "main.js": 'import { page } from "./pages/a.js";\npage();',
+        "pages/a.js": 'import { live } from "../early.js";\nexport function page() {}',
+        "early.js": "export const live = 1;",
+    }
+    assert bundle.join(sources, apart=["early.js"]).splitlines() == [
+        'import * as early_js from "./early.js";',
+        *("const pages_a_js = (() => {", "const { live } = early_js;", "function page() {}"),
+        *("return { page };", "})();"),
+        *("const main_js = (() => {", "const { page } = pages_a_js;", "page();"),
+        *("return {  };", "})();"),
+    ]
+
+
+@pytest.mark.parametrize("line", ["export let changing = 1;", 'import all from "./a.js";'])
+def test_a_module_that_would_change_its_meaning_is_not_joined(line):
+    with pytest.raises(ValueError, match=r"main\.js cannot be joined"):
+        bundle.join({"main.js": line}, apart=[])

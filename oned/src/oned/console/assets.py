@@ -11,6 +11,7 @@ from typing import NamedTuple
 from aiohttp import web
 
 from oned.api.http_access import Refusal
+from oned.console import bundle
 from oned.console.guards import HEADERS
 
 NOVNC_DIRECTORIES = (Path("/usr/share/one/novnc"), Path("/usr/share/novnc"))
@@ -46,10 +47,9 @@ class Assets:
     @cached_property
     def _own(self) -> dict[str, _File]:
         files = _load(_STATIC, sorted(_STATIC.rglob("*")))
-        # Otherwise a browser finds each module only after it has loaded the one that imports it.
-        links = [f'<link rel="modulepreload" href="{it}">' for it in files if it.endswith(".js")]
-        page = files["index.html"].body.replace(b"<!-- modules -->", "".join(links).encode())
-        return files | dict.fromkeys(("", "index.html"), _file(page, ".html"))
+        scripts = {name: it.body.decode() for name, it in files.items() if name.endswith(".js")}
+        joined = bundle.join(scripts, apart=["connection.js"])  # It starts first.
+        return files | {"": files["index.html"], "console.js": _file(joined.encode(), ".js")}
 
     def novnc_directory(self) -> Path | None:
         """Look for noVNC. It may be installed while the server runs."""

@@ -28,7 +28,7 @@ async function connect(page, target, password) {
       page.redraw();
     }, RECONNECT_MS);
   };
-  const RFB = await import("../novnc/core/rfb.js").then((module) => module.default, retry);
+  const RFB = await import(new URL("novnc/core/rfb.js", document.baseURI)).then((module) => module.default, retry);
   if (!RFB || has.attempt !== attempt) return;
   patch(target);
   const viewer = new RFB(target, socketUrl(`tunnel/vm/${page.id}/vnc`), { credentials: { password }, wsProtocols: ["binary"] });
