@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
-from typing import Annotated, Any, TypeAlias
+from functools import cache
+from typing import Annotated, Any, TypeAlias, cast
 
 from lxml import etree
 from msgspec import Meta, Struct
@@ -63,14 +64,20 @@ class View:
         raise NotImplementedError
 
 
+@cache
+def _text_at(path: str) -> Callable[[etree._Element], str]:
+    """Compile one of the views' constant paths. ``findtext`` would interpret it in Python."""
+    return cast("Any", etree.XPath(f"string(({path})[1]/text())", smart_strings=False))
+
+
 def texts(element: etree._Element, **paths: str) -> Json:
     """Pick texts by their paths; a missing one is empty."""
-    return {name: element.findtext(path) or "" for name, path in paths.items()}
+    return {name: _text_at(path)(element) for name, path in paths.items()}
 
 
 def numbers(element: etree._Element, **paths: str) -> Json:
     """Pick numbers by their paths; a missing or malformed one is None."""
-    return {name: number(element.findtext(path)) for name, path in paths.items()}
+    return {name: number(_text_at(path)(element)) for name, path in paths.items()}
 
 
 def number(text: str | None) -> int | float | None:
