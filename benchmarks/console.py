@@ -116,6 +116,7 @@ def run(zone: Oned) -> bool:
     """Print the figures; return whether they are within the targets."""
     url = zone.endpoint(zone.leader()).replace("/RPC2", "/console/")
     times, requests = [], []
+    without = asyncio.run(_percent(zone, url, "", []))  # First, so that the servers come to rest.
     with browser.chromium() as chromium:
         page = chromium.new_page()
         browser.log_in(page, url, zone.session)
@@ -129,7 +130,6 @@ def run(zone: Oned) -> bool:
             requests.append(loads[-1].request)
             print(f"{path}: {times[-1]:.0f} ms; {cost:.0f} ms of the servers' CPU", flush=True)
     cookie = "; ".join(f"{it['name']}={it['value']}" for it in login["cookies"])
-    without = asyncio.run(_percent(zone, url, cookie, []))
     busy = asyncio.run(_percent(zone, url, cookie, list(islice(cycle(requests), OPEN_PAGES))))
     print(f"{OPEN_PAGES} open pages: {busy - without:.1f} % of a core, beside {without:.1f} %")
     return max(times) <= MILLISECONDS_MAX and busy - without <= PERCENT_MAX
