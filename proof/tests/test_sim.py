@@ -40,7 +40,9 @@ def run(*arguments: str, hash_seed: str = "0", code: str = "") -> subprocess.Com
 
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("sample", SAMPLES)
-def test_no_rule_is_broken_in_a_sample_of_seeds(sample, capsys) -> None:
+def test_no_rule_is_broken_in_a_sample_of_seeds(
+    sample: str, capsys: pytest.CaptureFixture[str]
+) -> None:
     done = run("--seeds", SAMPLES[sample])
     with capsys.disabled():
         print(f"\n{done.stdout.strip().splitlines()[-1]}")

@@ -67,7 +67,8 @@ class View:
 @cache
 def _text_at(path: str) -> Callable[[etree._Element], str]:
     """Compile one of the views' constant paths. ``findtext`` would interpret it in Python."""
-    return cast("Any", etree.XPath(f"string(({path})[1]/text())", smart_strings=False))
+    compiled = etree.XPath(f"string(({path})[1]/text())", smart_strings=False)
+    return cast("Callable[[etree._Element], str]", compiled)
 
 
 def texts(element: etree._Element, **paths: str) -> Json:
