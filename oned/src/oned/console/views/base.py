@@ -68,7 +68,7 @@ class View:
 def _text_at(path: str) -> Callable[[etree._Element], str]:
     """Compile one of the views' constant paths. ``findtext`` would interpret it in Python."""
     compiled = etree.XPath(f"string(({path})[1]/text())", smart_strings=False)
-    return cast("Callable[[etree._Element], str]", compiled)
+    return cast("Callable[..., str]", compiled)
 
 
 def texts(element: etree._Element, **paths: str) -> Json:
