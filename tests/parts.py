@@ -100,8 +100,8 @@ SLOW = (
     Part(
         "seeds",
         (
-            "proof/tests/test_sim.py::test_no_rule_is_broken_in_a_sample_of_seeds[many]",
-            "proof/tests/test_sim_cloud.py::test_a_guest_restarts_if_its_host_reboots",
+            "proof/tests/test_sim.py::*[many]",
+            "proof/tests/test_sim_cloud.py::*if_its_host_reboots",
             "operator/tests/test_cache_interruption.py",
         ),
         workers_per_cpu=1,
