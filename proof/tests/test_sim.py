@@ -23,7 +23,7 @@ ROOT = Path(__file__).parents[2]
 SAMPLES = {"few": os.environ.get("SIM_SEEDS", "5000:5024"), "many": "5024:5120"}
 """Other seeds than those of ``make sim``, so that both together see more."""
 
-REPEATED = "0:4"
+REPEATED = {"few": "0:4", "many": "4:8"}
 
 
 def run(*arguments: str, hash_seed: str = "0", code: str = "") -> subprocess.CompletedProcess[str]:
@@ -50,9 +50,10 @@ def test_no_rule_is_broken_in_a_sample_of_seeds(
 
 
 @pytest.mark.timeout(300)
-def test_a_seed_does_the_same_whatever_the_order_of_hashes() -> None:
-    once = run("--seeds", REPEATED, "--hashes", "--jobs", "2")
-    again = run("--seeds", REPEATED, "--hashes", "--jobs", "1", hash_seed="1")
+@pytest.mark.parametrize("sample", REPEATED)
+def test_a_seed_does_the_same_whatever_the_order_of_hashes(sample: str) -> None:
+    once = run("--seeds", REPEATED[sample], "--hashes", "--jobs", "2")
+    again = run("--seeds", REPEATED[sample], "--hashes", "--jobs", "1", hash_seed="1")
     assert once.returncode == again.returncode == 0, once.stderr + again.stderr
     assert sorted(once.stdout.splitlines()) == sorted(again.stdout.splitlines())
     assert len(set(again.stdout.split())) == 2 * len(again.stdout.splitlines())

@@ -197,7 +197,8 @@ class _Page:
                 if message != sent:
                     await self._send(sent := message)
                 if (rest := REST_FACTOR * work.seconds) > TICK_SECONDS:
-                    await asyncio.sleep(rest - TICK_SECONDS)
+                    await asyncio.sleep(rest)
+                    continue
             await self._shared.ticks.next()
 
 

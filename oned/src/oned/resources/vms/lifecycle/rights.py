@@ -23,13 +23,14 @@ def rights(call: Call, operations: Iterable[str]) -> dict[str, Right]:
     order = (Right.ADMIN, Right.MANAGE, Right.USE)
     holders = User.load(call.reader, call.caller.uid), Group.load(call.reader, call.caller.gid)
     configured = call.config.vm_operations
-    named = dict.fromkeys(_ADMIN_UNLESS_NAMED, Right.ADMIN)
-    sources = [
+    named: dict[str, Right] = {}
+    for lists in (
         *([it.template.get(f"VM_{r.name}_OPERATIONS") for r in order] for it in holders if it),
         [configured.admin, configured.manage, configured.use],
-    ]
-    for lists in reversed(sources):  # The first that names an operation decides.
-        for needed, names in reversed([*zip(order, lists, strict=True)]):
-            named |= dict.fromkeys(names.lower().replace(",", " ").split(), needed)
+    ):
+        for needed, names in zip(order, lists, strict=True):
+            for name in names.lower().replace(",", " ").split():
+                named.setdefault(name, needed)
+    named = dict.fromkeys(_ADMIN_UNLESS_NAMED, Right.ADMIN) | named
     named["unresched"] = named["resched"]
     return {it: named.get(it, Right.MANAGE) for it in operations}
