@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from oned.node.corruption import ANSWER_SECONDS
 from oned.node.transport import codec
 from oned.raft.messages import AppendReply
+from oned.storage import tables
 from proof.sim.faults import DRIFT
 from proof.sim.machine import (
     DIGEST_PASS_SECONDS,
@@ -33,8 +34,11 @@ SUCCEEDED = 0.9
 
 STEPPED_DOWN = TIMEOUT + 2 * HEARTBEAT
 HANDED_OVER = 0.4
-ALTERED = 3 * DIGEST_PASS_SECONDS + 2 * TIMEOUT
-"""A look at all tables that has just gone by the row, the next one, and a new leader's."""
+DIGEST_PASS = max(DIGEST_PASS_SECONDS, len(tables.REPLICATED) * HEARTBEAT / (1 - DRIFT))
+"""The corruption check sets no timer of its own, so a quiet zone compares one table a heartbeat."""
+
+ALTERED = 2 * DIGEST_PASS + 2 * TIMEOUT
+"""A pass over all tables that is about to reach the row when the leader changes, and the next."""
 
 REFUSALS_MAX = 12
 """Refused appends while one leader repairs one log: one a term, not one an entry."""
