@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
 import subprocess
@@ -17,6 +18,7 @@ from lab.cloudlab.gates import Moment
 from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Fault, Servers
 from lab.hostlab import guests
+from lab.hostlab.lab import Host
 from oned.model.vm_states import State
 from tests.cloud.backup_cloud import INCREMENTAL, Vault, qemu
 from tests.s3 import server
@@ -53,6 +55,14 @@ def tiny_qcow2(tmp_path: Path) -> Path:
     qemu("img", "resize", file, "16M")
     qemu("io", "-c", "write -P 7 4M 4M", file)
     return file
+
+
+def write_as_guest(host: Host, guest: Guest, what: str) -> None:
+    """Write to the first disk through QEMU, with the arguments of qemu-io's ``write``."""
+    monitor = ("qemu-monitor-command", f"one-{guest.vm}")
+    devices = json.loads(host.virsh(*monitor, '{"execute": "query-block"}'))["return"]
+    device = next(it["qdev"] for it in devices if not it["inserted"]["ro"])
+    host.virsh(*monitor, "--hmp", f'qemu-io -d {device} "write {what}"')
 
 
 @pytest.mark.parametrize("driver", ["rsync", "restic"])
@@ -165,20 +175,24 @@ def test_a_broken_chain_leads_to_a_full_backup(cloud: Cloud, zone: Servers, tmp_
     assert lengths() == [3, 1]
     guest.change("migrate", cloud.host_id(cloud.lab.hosts[0]), True, False, -1, 0)
     assert lengths() == [3, 2], "libvirt copies the bitmap with the disk"
-    guest.change("migrate", cloud.host_id(cloud.lab.hosts[0]), True, False, other, 0)
-    assert lengths() == [3, 2, 1], "but not to another datastore"
+    host = cloud.lab.hosts[0]
+    write_as_guest(host, guest, "-P 5 9M 64k")
+    guest.change("migrate", cloud.host_id(host), True, False, other, 0)
+    write_as_guest(host, guest, "-P 6 11M 64k")
+    assert lengths() == [3, 3], "also to another datastore"
+    file = max(vault.directory(guest).glob("*/disk.0.2"), key=os.path.getmtime)
+    qemu("io", "-r", "-c", "read -P 5 9M 64k", "-c", "read -P 6 11M 64k", file)
     guest.act("poweroff-hard", State.POWEROFF)
     guest.act("resume", State.RUNNING)
-    assert lengths() == [3, 2, 2]
-    host = cloud.lab.hosts[0]
+    assert lengths() == [3, 4]
     pid = host.path(f"/run/libvirt/qemu/one-{guest.vm}.pid").read_text()
     host.run("kill", "-9", pid.strip())
     guest.state = State.POWEROFF
     guest.wait()
-    assert lengths() == [3, 2, 2, 1], "the crash has invalidated the bitmap"
+    assert lengths() == [3, 4, 1], "the crash has invalidated the bitmap"
     shutil.rmtree(max(vault.directory(guest).iterdir(), key=os.path.getmtime))
     guest.call("backup", vault.oid, False)
-    settle(lambda: len(vault.chains(guest)) < 5 and "the repository has lost the last chain")
+    settle(lambda: len(vault.chains(guest)) < 4 and "the repository has lost the last chain")
     guest.wait()
     vault.clear()
 
