@@ -185,8 +185,8 @@ def test_a_broken_chain_leads_to_a_full_backup(cloud: Cloud, zone: Servers, tmp_
     guest.act("poweroff-hard", State.POWEROFF)
     guest.act("resume", State.RUNNING)
     assert lengths() == [3, 4]
-    pid = host.path(f"/run/libvirt/qemu/one-{guest.vm}.pid").read_text()
-    host.run("kill", "-9", pid.strip())
+    pid = host.run("cat", f"/run/libvirt/qemu/one-{guest.vm}.pid", user="root")
+    host.run("kill", "-9", pid.strip(), user="root")
     guest.state = State.POWEROFF
     guest.wait()
     assert lengths() == [3, 4, 1], "the crash has invalidated the bitmap"
