@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from proof.mutants.faults import APPLYING, PURGING, RECORDS, STORE, WRITING
+from proof.mutants.faults import APPLYING, GROUP_COMMIT, PURGING, RECORDS, STORE, WRITING
 from proof.mutants.mutant import Edit, Mutant
 
 MUTANTS = (
@@ -105,6 +105,11 @@ MUTANTS = (
                 "min(self.state.applied - retention, self.state.base_index + limit)",
                 "min(self.last()[0], self.state.base_index + limit)",
             ),
+            Edit(
+                GROUP_COMMIT,
+                "min(store.state.applied - retention, store.state.base_index + limit)",
+                "min(store.last()[0], store.state.base_index + limit)",
+            ),
         ),
     ),
     Mutant(
@@ -117,7 +122,7 @@ MUTANTS = (
         "Raft never looks for a record that was purged.",
         (
             Edit(
-                "oned.node.group_commit",
+                GROUP_COMMIT,
                 "self._replica.core.log.compact(base, store.term_at(base))",
                 "pass",
             ),
