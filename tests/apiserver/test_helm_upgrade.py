@@ -46,6 +46,7 @@ SPECS: dict[str, dict[str, Any]] = {
             "annotations": {"example.org/name": "a: [b"},
         },
         "scheduling": {"priorityClassName": "high", "tolerations": [{"key": "dedicated"}]},
+        "hooks": {"configMapRef": {"name": "scripts"}},
         "backup": {"storage": {"volume": {"claimName": "backups"}}},
         "bootstrap": {"restore": {"location": "s3://other/a.bck", "storage": {"s3": STORE}}},
     },
