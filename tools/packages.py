@@ -20,6 +20,7 @@ PYTHONS = {"12": "3.11", "13": "3.13"}
 
 SOURCE = commands.ROOT / "packaging"
 DIST = commands.ROOT / "dist"
+NOVNC = DIST / "novnc"
 HOME = "usr/lib/one/python"
 """A virtual environment without pip: what is compiled and installed stays together."""
 
@@ -97,7 +98,16 @@ def fetch(debian: str) -> Path:
     python = PYTHONS[debian]
     folder = DIST / f"wheels-{python}"
     wheels.collect(python, [commands.ROOT / "requirements" / "oned.txt"], folder)
+    _fetch_novnc()
     return folder
+
+
+def _fetch_novnc() -> None:
+    if not NOVNC.exists():
+        with tempfile.TemporaryDirectory(prefix="novnc-", dir=DIST) as made:
+            commands.run("env", "-C", made, "apt-get", "-qq", "download", "novnc", quiet=True)
+            commands.run("dpkg-deb", "-x", *Path(made).glob("*.deb"), f"{made}/root", quiet=True)
+            Path(made, "root").rename(NOVNC)
 
 
 def _install_python(root: Path, python: str, folder: Path) -> None:
@@ -130,16 +140,9 @@ def _install_python(root: Path, python: str, folder: Path) -> None:
 
 def _install_novnc(target: Path) -> None:
     """Copy the library out of Debian's package, which depends on Node and NumPy for its proxy."""
-    unpacked = DIST / "novnc"
-    if not unpacked.exists():
-        DIST.mkdir(exist_ok=True)
-        with tempfile.TemporaryDirectory(prefix="novnc-", dir=DIST) as made:
-            commands.run("env", "-C", made, "apt-get", "-qq", "download", "novnc", quiet=True)
-            commands.run("dpkg-deb", "-x", *Path(made).glob("*.deb"), f"{made}/root", quiet=True)
-            Path(made, "root").rename(unpacked)
     for name in ("core", "vendor"):
-        shutil.copytree(unpacked / "usr/share/novnc" / name, target / name)
-    shutil.copy(unpacked / "usr/share/doc/novnc/copyright", target)
+        shutil.copytree(NOVNC / "usr/share/novnc" / name, target / name)
+    shutil.copy(NOVNC / "usr/share/doc/novnc/copyright", target)
 
 
 def _launcher(path: Path, place: str) -> None:
