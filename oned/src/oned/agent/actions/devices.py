@@ -51,13 +51,14 @@ class ChangeContext(TypedDict):
 
 async def plug(attempt: Attempt, work: Hotplug) -> Result:
     machine = work["machine"]
-    if (present := await _devices(attempt, machine)) is None:
+    if (domain := await _domain(attempt, machine)) is None:
         return {"outcome": "done", "running": False}
+    present = domain.findall("devices/*")
     await attempt.say(f"Adding {_target(work)} to {machine['domain']}")
     await network.before(attempt, work["nics"])
     for xml in (*work["controllers"], work["device"]):
         if _match(present, xml) is None:
-            await _attach(attempt, machine, _fitted(present, xml))
+            await _attach(attempt, machine, _fitted(domain, xml))
     await network.after(attempt, work["nics"])
     return {"outcome": "done"}
 
@@ -127,10 +128,14 @@ async def change_context(attempt: Attempt, work: ChangeContext) -> Result:
 
 async def _devices(attempt: Attempt, machine: Machine) -> list[ET.Element] | None:
     """The devices that the domain has now; None if it does not run."""
+    domain = await _domain(attempt, machine)
+    return None if domain is None else domain.findall("devices/*")
+
+
+async def _domain(attempt: Attempt, machine: Machine) -> ET.Element | None:
     if not await machines.is_running(attempt.system, machine):
         return None
-    xml = await attempt.system.facet(DEVICES).domain_xml(machine["uuid"])
-    return _parse(xml).findall("devices/*")
+    return _parse(await attempt.system.facet(DEVICES).domain_xml(machine["uuid"]))
 
 
 async def _find(
@@ -162,12 +167,15 @@ def _identity(device: ET.Element) -> tuple[str, ...]:
     return device.tag, _value(device, "target", "dev"), name, mac.lower()
 
 
-def _fitted(present: list[ET.Element], xml: str) -> str:
-    """Leave a PCI address to libvirt if the domain cannot provide it.
+def _fitted(domain: ET.Element, xml: str) -> str:
+    """Leave out a PCI address or an I/O thread that the domain cannot provide.
 
-    This happens in domains that were started without fixed addresses and spare ports.
+    It may have been started without fixed addresses and spare ports, or before an ``updateconf``.
     """
-    device = _parse(xml)
+    device, present = _parse(xml), domain.findall("devices/*")
+    for driver in device.iterfind("driver[@iothread]"):
+        if int(driver.attrib["iothread"]) > int(domain.findtext("iothreads", "0")):
+            del driver.attrib["iothread"]
     taken = {slot for each in present for slot in _pci_slots(each)}
     buses = {int(each.get("index", "0")) for each in present if each.get("type") == "pci"}
     if any((bus, slot) in taken or bus not in {0, *buses} for bus, slot in _pci_slots(device)):
