@@ -144,7 +144,7 @@ SLOW = (
         "guests",
         (
             *_files("tests/cloud", "debian_guest first_vm guest_access host_trouble hostlab"),
-            *_files("tests/cloud", "guest_hotplug shared_storage snapshots"),
+            *_files("tests/cloud", "changed_vms guest_hotplug shared_storage snapshots"),
             "tests/cloud/test_guest_samples.py",
             "tests/cloud/test_remote_hooks.py",
             "tests/cloud/test_report_ready.py",

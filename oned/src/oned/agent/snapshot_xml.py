@@ -13,6 +13,7 @@ _OF_THE_HOST = {
     "devices": ("emulator", "disk", "interface", "graphics", "tpm"),
 }
 """Elements with paths, ports, passwords or limits. A revert keeps them as they are now."""
+_SPICE = "devices/graphics[@type='spice']"
 
 
 def describe(name: str, time: int, domain_xml: str, memory: str) -> str:
@@ -40,7 +41,21 @@ def creation_time(snapshot_xml: str) -> int:
     return int(_parse(snapshot_xml).findtext("creationTime", "0"))
 
 
-def for_revert(snapshot_xml: str, domain_xml: str, memory: str) -> str:
+def qcow2_files(domain_xml: str) -> dict[str, str]:
+    """The paths of the disks that can have a snapshot, by target."""
+    return {
+        name: _value(disk, "source", "file")
+        for name, disk in _writable(_parse(domain_xml)).items()
+        if (disk.get("type"), _value(disk, "driver", "type")) == ("file", "qcow2")
+    }
+
+
+def check_loadable(domain_xml: str, memory_disk: str) -> None:
+    """Raise ``Failed`` if no revert could find a guest's memory in this disk, such as ``vda``."""
+    _put_first(_parse(domain_xml), memory_disk)
+
+
+def for_revert(snapshot_xml: str, domain_xml: str, memory: str, memory_disk: str = "") -> str:
     """Adapt a snapshot to the domain's present host.
 
     Raises:
@@ -56,11 +71,55 @@ def for_revert(snapshot_xml: str, domain_xml: str, memory: str) -> str:
                 f"The snapshot has {name} {former or 'none'}, but the VM has"
                 f" {now[name] or 'none'}. Undo that change first"
             )
+    if saved.find(_SPICE) is not None and present.find(_SPICE) is None:
+        raise Failed("The snapshot has SPICE graphics, but the VM has not. Undo that change first")
+    _start_with_all_vcpus(saved)
     _keep_hardware(saved, present)
+    _keep_io_threads(saved, present)
+    _put_first(present, memory_disk)
     for path, tags in _OF_THE_HOST.items():
         for old, new in zip(saved.iterfind(path), present.iterfind(path)):
             old[:] = [it for it in old if it.tag not in tags] + [it for it in new if it.tag in tags]
     return ET.tostring(snapshot, encoding="unicode")
+
+
+def _start_with_all_vcpus(saved: ET.Element) -> None:
+    """Libvirt would add removable vCPUs only after QEMU has loaded the snapshot, which needs them.
+
+    By default, storage gets one queue for each vCPU that QEMU starts with. That number must stay.
+    """
+    if saved.find("vcpus/vcpu[@enabled='yes'][@hotpluggable='yes']") is None:
+        return
+    queues = len(saved.findall("vcpus/vcpu[@hotpluggable='no']"))
+    for path in ("disk/target[@bus='virtio']/..", "controller[@model='virtio-scsi']"):
+        for device in saved.iterfind(f"devices/{path}"):
+            _driver(device).attrib.setdefault("queues", str(queues))
+    saved[:] = [it for it in saved if it.tag != "vcpus"]
+
+
+def _put_first(domain: ET.Element, memory_disk: str) -> None:
+    """QEMU saves memory to the writable disk that it opened first, and loads it from there too.
+
+    After a hotplug, a new QEMU may begin with another disk. libvirt keeps the order of buses, but
+    sorts the disks of each bus by name.
+    """
+    if not memory_disk:
+        return
+    buses = {name: _value(it, "target", "bus") for name, it in _writable(domain).items()}
+    first = next(name for name, bus in buses.items() if bus == buses[memory_disk])
+    if first != memory_disk:
+        raise Failed(
+            f"QEMU saved the memory in {memory_disk}, but would look for it in {first}, which was"
+            " attached later. Suspend and resume the VM, then take a new snapshot"
+        )
+    (devices,) = domain.iterfind("devices")
+    devices[:] = sorted(devices, key=lambda it: _value(it, "target", "bus") != buses[first])
+
+
+def _keep_io_threads(saved: ET.Element, present: ET.Element) -> None:
+    """Both the saved controllers and the present disks name threads."""
+    if int(present.findtext("iothreads", "0")) > int(saved.findtext("iothreads", "0")):
+        saved[:] = [it for it in saved if it.tag != "iothreads"] + present.findall("iothreads")
 
 
 def _keep_hardware(saved: ET.Element, present: ET.Element) -> None:
@@ -75,13 +134,23 @@ def _keep_hardware(saved: ET.Element, present: ET.Element) -> None:
                 continue
             new[:] = [it for it in new if it.tag != "rom"] + old.findall("rom")
             if (queues := _value(old, "driver", "queues")) != _value(new, "driver", "queues"):
-                (driver,) = new.findall("driver") or [ET.SubElement(new, "driver")]
+                driver = _driver(new)
                 driver.set("queues", queues)
                 if not queues:
                     del driver.attrib["queues"]
     if present.find("devices/*/boot") is not None:  # libvirt refuses both ways to order them.
         for system in saved.iterfind("os"):
             system[:] = [it for it in system if it.tag != "boot"]
+
+
+def _driver(device: ET.Element) -> ET.Element:
+    (driver,) = device.findall("driver") or [ET.SubElement(device, "driver")]
+    return driver
+
+
+def _writable(domain: ET.Element) -> dict[str, ET.Element]:
+    found = (it for it in domain.iterfind("devices/disk") if it.find("readonly") is None)
+    return {_value(it, "target", "dev"): it for it in found}
 
 
 def _value(device: ET.Element, tag: str, key: str) -> str:
@@ -102,7 +171,9 @@ def _resources(domain: ET.Element) -> dict[str, str]:
         "memory": f"{domain.findtext('memory')} KiB",
         "vCPUs": "".join(it.get("current", it.text or "") for it in domain.iterfind("vcpu")),
         "disks": devices("disk", "target", "dev"),
+        "disk buses": devices("disk", "target", "bus"),
         "NICs": devices("interface", "mac", "address"),
+        "NIC models": devices("interface", "model", "type"),
         "host devices": devices("hostdev", ".", "type"),
     }
 

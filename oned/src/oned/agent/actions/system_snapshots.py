@@ -40,6 +40,7 @@ async def create(attempt: Attempt, work: SystemSnapshot) -> Result:
         await attempt.say(f"Saving the memory and disks of {work['machine']['domain']}")
         await attempt.check()
         await libvirt.create(uuid, name, attempt.lock)
+        snapshot_xml.check_loadable(domain, await _memory_disk(attempt, domain, name))
         times = await _times(attempt, work)
         for path in times:
             await attempt.system.sync(path)
@@ -59,7 +60,9 @@ async def revert(attempt: Attempt, work: SystemSnapshot) -> Result:
         saved = (await system.read(_description(work)) or b"").decode(errors="replace")
         if not saved:
             raise Failed(f"{_description(work)} is missing")
-        xml = snapshot_xml.for_revert(saved, await _definition(attempt, work), work["memory"])
+        domain = await _definition(attempt, work)
+        memory_disk = await _memory_disk(attempt, domain, name)
+        xml = snapshot_xml.for_revert(saved, domain, work["memory"], memory_disk)
         times = await _times(attempt, work)
         for disk in work["disks"]:
             if times.get(data_path(machine, disk)) != snapshot_xml.creation_time(saved):
@@ -120,6 +123,14 @@ async def _times(attempt: Attempt, work: SystemSnapshot) -> dict[str, int]:
         if work["name"] in info.internal:
             times[path] = info.internal[work["name"]]
     return times
+
+
+async def _memory_disk(attempt: Attempt, domain_xml: str, name: str) -> str:
+    """Return the target of the disk that has a snapshot's memory; empty if none has."""
+    for target, path in snapshot_xml.qcow2_files(domain_xml).items():
+        if name in (await attempt.system.facet(DISK_FILES).describe(path, "qcow2")).with_memory:
+            return target
+    return ""
 
 
 def _description(work: SystemSnapshot) -> str:

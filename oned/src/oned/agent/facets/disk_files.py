@@ -14,11 +14,13 @@ class FileInfo(NamedTuple):
     Attributes:
         backing: the absolute path of its backing file; empty without one.
         internal: the Unix time of each internal snapshot, by name.
+        with_memory: those of them that hold a guest's memory.
     """
 
     size_mb: int
     backing: str
     internal: Mapping[str, int]
+    with_memory: tuple[str, ...] = ()
 
 
 class DiskFiles(Protocol):

@@ -14,9 +14,11 @@ from oned.agent.system import Lock
 class _DiskFiles:
     async def describe(self, path: str, disk_format: str) -> FileInfo:
         info = await image_info(path, disk_format)
-        internal = {it["name"]: it["date-sec"] for it in info.get("snapshots", ())}
+        snapshots = info.get("snapshots", ())
+        internal = {it["name"]: it["date-sec"] for it in snapshots}
+        with_memory = tuple(it["name"] for it in snapshots if it["vm-state-size"])
         backing = info.get("full-backing-filename", "")
-        return FileInfo(formats.megabytes(info["virtual-size"]), backing, internal)
+        return FileInfo(formats.megabytes(info["virtual-size"]), backing, internal, with_memory)
 
     async def create_like(self, source: str, path: str, disk_format: str, lock: Lock) -> None:
         info, options = await image_info(source, disk_format), ["-f", disk_format]
