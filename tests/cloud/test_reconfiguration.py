@@ -2,6 +2,11 @@
 
 from __future__ import annotations
 
+import re
+from base64 import b64encode
+from collections.abc import Iterator
+from pathlib import Path
+
 import pytest
 
 from lab.cloudlab.cloud import NAME, Cloud, vm_template
@@ -9,15 +14,27 @@ from lab.cloudlab.gates import Moment
 from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Servers
 from lab.hostlab import guests
+from lab.hostlab.lab import Host
+from oned.cli.client import ClientError
 from oned.model.vm_states import State
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(500)]
 
 MEMORY_MB = 192
+START_SCRIPT = b"""#!/bin/sh
+echo online_movable >/sys/devices/system/memory/auto_online_blocks
+"""
+REDUCED_TC = """#!/bin/sh
+case "$*" in *" sfq "* | *" fw "*) exit ;; esac
+exec /sbin/tc "$@"
+"""
+"""Skips what some kernels lack. HTB alone limits inbound traffic, through its default class."""
 
 
 def boot(cloud: Cloud, zone: Servers, extra: str) -> Guest:
     template = vm_template(cloud.import_image("linux", guests.linux()), MEMORY_MB)
+    script = f'START_SCRIPT_BASE64 = "{b64encode(START_SCRIPT).decode()}"'
+    template = template.replace("CONTEXT = [", f"CONTEXT = [{script}, ")
     return Guest.boot(cloud, zone, template + extra)
 
 
@@ -42,20 +59,27 @@ def test_size_and_context_change_without_a_reboot(cloud: Cloud, zone: Servers) -
     guest.change("detachnic", 1)
     guest.shows(lambda it: it["context"] and "ETH0_ALIAS0_IP" not in it["context"])
 
-    guest.change("resize", f"MEMORY = {MEMORY_MB}")  # the lab's guest cannot eject a vCPU
-    guest.shows(lambda it: memory_mb(it) < MEMORY_MB)
+    with pytest.raises(ClientError, match="qemu driver cannot remove vCPUs"):
+        guest.call("resize", "VCPU = 1")
+    guest.change("snapshotrevert", guest.change("snapshotcreate", ""))
+    guest.change("resize", f"MEMORY = {MEMORY_MB}")
+    guest.shows(lambda it: it["cpus"] == 2 and memory_mb(it) < MEMORY_MB)
     assert guest.page()["boots"] == 1
 
 
-def test_memory_modules_are_added_once(cloud: Cloud, zone: Servers) -> None:
+def test_memory_modules_are_added_and_removed_once(cloud: Cloud, zone: Servers) -> None:
     guest = boot(
         cloud, zone, "VCPU = 2 VCPU_MAX = 4 MEMORY_MAX = 1024 MEMORY_RESIZE_MODE = HOTPLUG"
     )
     before = memory_mb(guest.shows(lambda it: it["cpus"] == 2))
     with guest.leader_killed("resize", Moment.AFTER):
         guest.call("resize", f"MEMORY = {MEMORY_MB + 128}")
+    guest.change("resize", f"MEMORY = {MEMORY_MB + 256}")
     guest.act("suspend", State.SUSPENDED)
     guest.act("resume", State.RUNNING)
+    guest.shows(lambda it: memory_mb(it) == before + 256)
+    with guest.leader_killed("resize", Moment.AFTER):
+        guest.call("resize", f"MEMORY = {MEMORY_MB + 128}")
     guest.shows(lambda it: memory_mb(it) == before + 128)
 
     guest.call("resize", f"MEMORY = {MEMORY_MB - 128}")
@@ -65,16 +89,62 @@ def test_memory_modules_are_added_once(cloud: Cloud, zone: Servers) -> None:
     assert shown.findtext("TEMPLATE/MEMORY") == str(MEMORY_MB + 128)
 
 
-def test_a_nic_has_the_limits_that_its_host_could_set(cloud: Cloud, zone: Servers) -> None:
+def test_a_guest_without_modules_keeps_its_memory_booked(cloud: Cloud, zone: Servers) -> None:
+    template = vm_template(cloud.import_image("tiny", guests.tiny()), 256)
+    guest = Guest.boot(cloud, zone, f"{template} MEMORY_MAX = 256 MEMORY_RESIZE_MODE = HOTPLUG")
+    guest.error = "added since the boot"
+    guest.change("resize", "MEMORY = 128")
+    assert cloud.info("vm", guest.vm).findtext("TEMPLATE/MEMORY") == "256"
+
+
+@pytest.fixture
+def tc_scripts(cloud: Cloud) -> Iterator[list[Path]]:
+    """On each host, the script that libvirt finds as tc."""
+    scripts = [host.path("/usr/local/bin/tc") for host in cloud.lab.hosts]
+    for script in scripts:
+        script.write_text(REDUCED_TC)
+        script.chmod(0o755)
+    yield scripts
+    for script in scripts:
+        script.unlink()
+
+
+def rates(guest: Guest, host: Host) -> list[str]:
+    """The limits that the host's kernel has on traffic to the guest."""
+    classes = host.run("/sbin/tc", "class", "show", "dev", f"one-{guest.vm}-0")
+    return re.findall(r"rate (\S+)", classes)
+
+
+@pytest.mark.usefixtures("tc_scripts")
+def test_a_limit_follows_its_guest(cloud: Cloud, zone: Servers) -> None:
     guest = Guest.boot(cloud, zone, vm_template(cloud.import_image("tiny", guests.tiny())))
-    host = cloud.lab.hosts[1]
-    probe = "tc qdisc add dev lo root sfq && tc qdisc del dev lo root && echo yes; true"
-    can_shape = "yes" in host.run("sh", "-c", probe, user="root")
-    guest.error = "" if can_shape else "tc qdisc add"
+    first, second = cloud.lab.hosts
     with guest.leader_killed("limit-nic", Moment.AFTER):
         guest.call("updatenic", 0, "NIC = [INBOUND_AVG_BW = 1000]")
-    shown = cloud.info("vm", guest.vm).findtext("TEMPLATE/NIC/INBOUND_AVG_BW")
-    assert shown == ("1000" if can_shape else None)
-    assert (
-        "8Mbit" in host.run("/sbin/tc", "class", "show", "dev", f"one-{guest.vm}-0")
-    ) == can_shape
+    assert rates(guest, second) == ["8Mbit"]
+    guest.change("migrate", cloud.host_id(first), True)
+    assert rates(guest, first) == ["8Mbit"]
+
+    for action, state, limit, expected in (
+        ("suspend", State.SUSPENDED, 2000, ["16Mbit"]),
+        ("suspend", State.SUSPENDED, 0, []),
+        ("poweroff-hard", State.POWEROFF, 3000, ["24Mbit"]),
+    ):
+        guest.act(action, state)
+        guest.change("updatenic", 0, f"NIC = [INBOUND_AVG_BW = {limit}]")
+        guest.act("resume", State.RUNNING)
+        assert rates(guest, first) == expected
+    guest.change("updatenic", 0, "NIC = [INBOUND_AVG_BW = 0]")
+    assert rates(guest, first) == []
+
+
+def test_a_limit_that_the_host_cannot_set_is_undone(
+    cloud: Cloud, zone: Servers, tc_scripts: list[Path]
+) -> None:
+    tc_scripts[1].write_text(REDUCED_TC.replace("exit", "exit 2"))
+    guest = Guest.boot(cloud, zone, vm_template(cloud.import_image("tiny", guests.tiny())))
+    guest.error = "tc qdisc add"
+    with guest.leader_killed("limit-nic", Moment.AFTER):
+        guest.call("updatenic", 0, "NIC = [INBOUND_AVG_BW = 1000]")
+    assert cloud.info("vm", guest.vm).find("TEMPLATE/NIC/INBOUND_AVG_BW") is None
+    assert rates(guest, cloud.lab.hosts[1]) == []

@@ -101,6 +101,16 @@ def test_the_template_must_allow_a_live_resize(empty, text, message):
         call(empty, "resize", "MEMORY=200", True)
 
 
+def test_an_emulated_guest_can_only_gain_vcpus(empty):
+    with empty.draft() as draft:
+        draft.edit(Host, 0).vm_mad = "qemu"
+    empty.start("VCPU=2 VCPU_MAX=4")
+    with pytest.raises(Failure, match="qemu driver cannot remove vCPUs"):
+        call(empty, "resize", "VCPU=1", True)
+    call(empty, "resize", "VCPU=3", True)
+    assert empty.state() is State.HOTPLUG_RESIZE
+
+
 @pytest.mark.parametrize(
     ("arguments", "code", "message"),
     [

@@ -17,8 +17,15 @@ _POLL_SECONDS = 1
 _DIMM = "<memory model='dimm'><target><size unit='MiB'>{}</size><node>0</node></target></memory>"
 
 
-class Resize(TypedDict):
-    """Set the guest's capacity. A value of 0 stays as it is."""
+class _ResizeOptions(TypedDict, total=False):
+    plugs_memory: bool
+
+
+class Resize(_ResizeOptions):
+    """Set the guest's capacity. A value of 0 stays as it is.
+
+    With ``plugs_memory``, a domain without slots for modules does not fall back on its balloon.
+    """
 
     action: Literal["resize"]
     machine: Machine
@@ -42,7 +49,7 @@ async def resize(attempt: Attempt, work: Resize) -> Result:
         return {"outcome": "done", "running": False}
     await attempt.say(f"Resizing {work['machine']['domain']}")
     domain = await _describe(attempt, uuid)
-    if work["memory_mb"] and domain.find("maxMemory") is not None:
+    if work["memory_mb"] and (work.get("plugs_memory") or domain.find("maxMemory") is not None):
         await _set_dimms(attempt, uuid, work["memory_mb"])
     elif work["memory_mb"]:
         await attempt.check()

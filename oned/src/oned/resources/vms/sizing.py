@@ -66,6 +66,9 @@ def check_live(vm: Vm, new: Size) -> None:
             reason = f"it has no {name}_MAX" if name == "MEMORY" else "it needs VCPU_MAX and x86"
         elif after > most:
             reason = f"its {name}_MAX is {most}"
+        elif name == "VCPU" and after < before and vm.current_history.vm_mad == "qemu":
+            # The emulator ejects the vCPU without a DEVICE_DELETED event, so libvirt keeps it.
+            reason = "a host with the qemu driver cannot remove vCPUs"
         elif name == "MEMORY" and plugs_memory(vm) and (after - before) % BLOCK_MB:
             reason = f"MEMORY_RESIZE_MODE=HOTPLUG needs steps of {BLOCK_MB} MB"
         else:

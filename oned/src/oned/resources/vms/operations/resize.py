@@ -114,6 +114,7 @@ def _work(run: Run, old: Size, new: Size) -> tuning.Resize:
         vcpus=0 if new.vcpus == old.vcpus else new.vcpus,
         memory_mb=0 if new.memory_mb == old.memory_mb else new.memory_mb,
         shares=0 if new.cpu == old.cpu else capacity.shares(host, new.cpu),
+        plugs_memory=sizing.plugs_memory(run.vm),
     )
 
 
