@@ -99,10 +99,12 @@ def test_the_key_may_be_anywhere(cloud: Cloud, ceph: Ceph, tiny_image: str) -> N
     pool.images = cloud.ensure(
         "datastore", "other", f"DS_MAD=ceph TM_MAD=ceph SAFE_DIRS=/shared {settings}", -1
     )
-    template = vm_template(pool.image("other", f"PATH={tiny_image}"))
+    image = pool.image("other", f"PATH={tiny_image}")
     for each in cloud.lab.hosts:
-        pool.wait_for_boots(cloud.deploy(template, each), 1)
+        pool.wait_for_boots(cloud.deploy(vm_template(image), each), 1)
     assert "mine" in host.virsh("secret-list")
+    cloud.clear()
+    pool.delete(image)
 
 
 def test_an_rbd_image_is_published_and_exported(cloud: Cloud, zone: Servers, ceph: Ceph) -> None:
