@@ -168,6 +168,9 @@ def test_a_failover_neither_repeats_a_command_nor_ends_a_console(guest: Guest) -
         console.stdin.write(b"\x1d")
         assert console.wait(30) == 0
     settle(lambda: "agent.streams" in guest.cloud.lab.hosts[1].run("ps", "axww"), 30)
+    with guest.leader_killed("exec", Moment.BEFORE):
+        guest.call("retryexec")
+    assert result(guest) == ("DONE", b"3\n")
 
 
 def test_a_command_survives_a_migration_and_is_cancelled_with_its_children(guest: Guest) -> None:

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import subprocess
 from base64 import b64encode
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
-from lab.cloudlab.cloud import DATASTORES, IMAGE_READY, Cloud, settle, vm_template
+from lab.cloudlab.cloud import DATASTORES, Cloud, settle, vm_template
 from lab.cloudlab.gates import Moment
 from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Servers
 from lab.hostlab import guests
 from oned.model.vm_states import State
+from tests.cloud import markets
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(500)]
 
@@ -82,7 +84,7 @@ def test_disk_snapshots_follow_the_vm_and_its_image(cloud: Cloud, zone: Servers)
     guest.act("resume", State.RUNNING)
     cloud.wait_for_boot(guest.vm, 2)
     guest.act("poweroff-hard", State.POWEROFF)
-    for name in ("two boots", "spare"):
+    for name in ("two boots", "spare", "another"):
         guest.change("disksnapshotcreate", 0, name)
     guest.act("terminate", State.DONE)
 
@@ -98,10 +100,29 @@ def test_disk_snapshots_follow_the_vm_and_its_image(cloud: Cloud, zone: Servers)
     assert not list(cloud.lab.hosts[1].path(f"{DATASTORES}/0/{guest.vm}").glob("disk.0*"))
 
     file = cloud.image_file(image)
-    assert sorted(it.name for it in Path(f"{file}.snap").iterdir()) == ["0", "1"]
-    cloud.call("image.snapshotflatten", image, 1)
-    settle(lambda: cloud.info("image", image).findtext("STATE") != IMAGE_READY)
-    assert (guests.tiny_boots(file), file.stat().st_size) == (2, 3 << 20)
-    assert not list(Path(f"{file}.snap").iterdir())
+    for verb, number, action, boots, size_mb, left in (
+        ("delete", 3, "delete-image-snapshots", 1, 1, ["0", "1"]),
+        ("revert", 1, "revert-image", 2, 3, ["0", "1"]),
+        ("flatten", 0, "revert-image", 1, 1, []),
+    ):
+        with markets.leader_killed(cloud, zone, "image", action, Moment.AFTER) as subjects:
+            subjects.append(cloud.call(f"image.snapshot{verb}", image, number))
+        shown = markets.wait(cloud, "image", image)
+        assert (guests.tiny_boots(file), file.stat().st_size) == (boots, size_mb << 20)
+        assert sorted(it.name for it in Path(f"{file}.snap").iterdir()) == left
+        assert [it.text for it in shown.iterfind("SNAPSHOTS/SNAPSHOT/ID")] == left
     cloud.call("image.delete", image)
     settle(lambda: list(file.parent.glob(f"{file.name}*")))
+
+
+def test_a_saved_vm_is_a_template_with_its_data(cloud: Cloud, zone: Servers) -> None:
+    text = vm_template(cloud.import_image("tiny", guests.tiny())) + 'SCHED_DS_REQUIREMENTS = "ID=0"'
+    original = cloud.ensure("template", "original", text)
+    guest = Guest(cloud, zone, cloud.call("template.instantiate", original, ""))
+    cloud.wait_for_boot(guest.vm)
+    guest.act("poweroff-hard", State.POWEROFF)
+    with ThreadPoolExecutor(1) as pool, guest.leader_killed("export-disk", Moment.AFTER):
+        saving = pool.submit(markets.typed, cloud.client, f"onevm save {guest.vm} copy")
+    saved = int(saving.result().split()[-1])
+    assert sorted(it.findtext("NAME") for it in cloud.pool("image")) == ["copy-disk-0", "tiny"]
+    cloud.wait_for_boot(cloud.call("template.instantiate", saved, ""), 2)
