@@ -56,6 +56,10 @@ def test_a_guest_restarts_if_its_host_reboots_at_any_moment_of_its_deployment() 
     assert "0 violations" in python("-m", "proof.sim.cloud.sweep", "create/host-fenced")
 
 
+def test_a_resize_holds_if_the_guest_stops_at_any_moment() -> None:
+    assert "0 violations" in python("-m", "proof.sim.cloud.sweep", "resize-up/guest-crashes")
+
+
 def test_the_sweep_prints_a_command_that_repeats_its_violation() -> None:
     output = python("-c", MUTATED_SWEEP, "reboot/agent-killed", "--jobs", "1", code=1)
     found = re.search(r": (no VM reboots more often .*)\nagain: python -m \S+ (.*)", output)

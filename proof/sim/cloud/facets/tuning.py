@@ -61,8 +61,6 @@ class _Tuning:
         host = self.system.host
 
         def effect() -> None:
-            if uuid not in host.domains:
-                host.fail(f"failed to get domain '{uuid}'")
             change(host.domain(uuid))
 
         await self.system.virsh(verb, host.health.start_seconds, effect, lock)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Literal, TypedDict
 from xml.etree import ElementTree as ET
 
@@ -44,9 +46,30 @@ class LimitNic(TypedDict):
 
 
 async def resize(attempt: Attempt, work: Resize) -> Result:
-    tuning, uuid = attempt.system.facet(TUNING), work["machine"]["uuid"]
-    if not await machines.is_running(attempt.system, work["machine"]):
+    return await _unless_stopped(attempt, work["machine"], partial(_resize, attempt, work))
+
+
+async def limit_nic(attempt: Attempt, work: LimitNic) -> Result:
+    return await _unless_stopped(attempt, work["machine"], partial(_limit_nic, attempt, work))
+
+
+async def _unless_stopped(
+    attempt: Attempt, machine: Machine, change: Callable[[], Awaitable[None]]
+) -> Result:
+    """A guest that stops before or during the change gets it with its next boot."""
+    if not await machines.is_running(attempt.system, machine):
         return {"outcome": "done", "running": False}
+    try:
+        await change()
+    except Failed as error:
+        if await machines.is_running(attempt.system, machine):
+            raise
+        return {"outcome": "done", "running": False, "warning": f"The guest has stopped: {error}"}
+    return {"outcome": "done"}
+
+
+async def _resize(attempt: Attempt, work: Resize) -> None:
+    tuning, uuid = attempt.system.facet(TUNING), work["machine"]["uuid"]
     await attempt.say(f"Resizing {work['machine']['domain']}")
     domain = await _describe(attempt, uuid)
     if work["memory_mb"] and (work.get("plugs_memory") or domain.find("maxMemory") is not None):
@@ -59,7 +82,6 @@ async def resize(attempt: Attempt, work: Resize) -> Result:
     if work["shares"]:
         await attempt.check()
         await tuning.set_shares(uuid, work["shares"], attempt.lock)
-    return {"outcome": "done"}
 
 
 async def _set_vcpus(attempt: Attempt, uuid: str, count: int) -> None:
@@ -106,13 +128,10 @@ async def _set_dimms(attempt: Attempt, uuid: str, wanted_mb: int) -> None:
         await devices.attach(uuid, _DIMM.format(-excess_mb), attempt.lock)
 
 
-async def limit_nic(attempt: Attempt, work: LimitNic) -> Result:
-    if not await machines.is_running(attempt.system, work["machine"]):
-        return {"outcome": "done", "running": False}
+async def _limit_nic(attempt: Attempt, work: LimitNic) -> None:
     await attempt.check()
     tuning, uuid = attempt.system.facet(TUNING), work["machine"]["uuid"]
     await tuning.set_bandwidth(uuid, work["mac"], work["limits"], attempt.lock)
-    return {"outcome": "done"}
 
 
 async def _describe(attempt: Attempt, uuid: str) -> ET.Element:
