@@ -46,6 +46,7 @@ Content = bytes | DiskImage
 class File:
     content: Content = b""
     synced: Content = b""
+    is_mirror: bool = False
 
     def lose_power(self, chance: random.Random) -> None:
         if (new := self.content) != self.synced:

@@ -6,6 +6,7 @@ import re
 from collections import defaultdict
 from collections.abc import Mapping
 from itertools import count
+from posixpath import dirname
 
 from proof.sim.cloud import ceph
 from proof.sim.cloud.domain import Domain
@@ -37,6 +38,11 @@ _FOREIGN_DISK = DiskImage(writes=(-1,))
 def _has(content: Content | None, write: int | None = None) -> bool:
     """Whether it is a complete disk, with this write of a guest if one is given."""
     return isinstance(content, DiskImage) and content.complete and write in (None, *content.writes)
+
+
+def _is_incoming(host: Hypervisor, path: str) -> bool:
+    """QEMU writes a mirror under its final name. It must be complete once the VM is adopted."""
+    return any(name.startswith(".incoming-") for name in host.files.names(dirname(path)))
 
 
 class Storage:
@@ -78,7 +84,7 @@ class Storage:
             for datastore in SYSTEM_DATASTORES:
                 yield from self._directories(tables, host, datastore)
             for path, file in host.files.walk(DATASTORES):
-                if not FINAL_NAME.fullmatch(path):
+                if not FINAL_NAME.fullmatch(path) or (file.is_mirror and _is_incoming(host, path)):
                     continue
                 if not (_has(file.synced) or (isinstance(file.synced, bytes) and file.synced)):
                     yield "files are complete or absent", f"{host.name}:{path}"

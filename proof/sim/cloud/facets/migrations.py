@@ -122,7 +122,7 @@ class _Migrations:
             if device in domain.mirrors:
                 raise Failed(f"disk '{device}' already in active block job")
             mirror = domain.mirrors[device] = Mirror(path, host.files.open(path))
-            mirror.file.content = DiskImage(disk_format)
+            mirror.file.content, mirror.file.is_mirror = DiskImage(disk_format), True
             host.loop.call_later(host.health.copy_seconds, catch_up, domain, mirror)
 
         await self.system.virsh("blockcopy", COMMAND_SECONDS, start, lock)
