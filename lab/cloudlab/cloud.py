@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from base64 import b64encode
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
@@ -51,6 +52,11 @@ def vm_template(image: int, memory_mb: int = guests.TINY_MEMORY_MB) -> str:
         NIC = [NETWORK = {NAME}, MODEL = virtio]
         CONTEXT = [NETWORK = YES, SET_HOSTNAME = "$NAME"]
     """
+
+
+def with_start_script(template: str, script: bytes) -> str:
+    item = f'START_SCRIPT_BASE64 = "{b64encode(script).decode()}"'
+    return template.replace("CONTEXT = [", f"CONTEXT = [{item}, ")
 
 
 def id_of(element: ET.Element) -> int:

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import re
-from base64 import b64encode
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from lab.cloudlab.cloud import NAME, Cloud, vm_template
+from lab.cloudlab.cloud import NAME, Cloud, vm_template, with_start_script
 from lab.cloudlab.gates import Moment
 from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Servers
@@ -25,16 +24,15 @@ START_SCRIPT = b"""#!/bin/sh
 echo online_movable >/sys/devices/system/memory/auto_online_blocks
 """
 REDUCED_TC = """#!/bin/sh
-case "$*" in *" sfq "* | *" fw "*) exit ;; esac
+case "$*" in *" sfq "* | *" fw "*) /sbin/tc "$@"; exit 0 ;; esac
 exec /sbin/tc "$@"
 """
-"""Skips what some kernels lack. HTB alone limits inbound traffic, through its default class."""
+"""Tolerates what a kernel lacks. HTB alone limits inbound traffic, through its default class."""
 
 
 def boot(cloud: Cloud, zone: Servers, extra: str) -> Guest:
     template = vm_template(cloud.import_image("linux", guests.linux()), MEMORY_MB)
-    script = f'START_SCRIPT_BASE64 = "{b64encode(START_SCRIPT).decode()}"'
-    template = template.replace("CONTEXT = [", f"CONTEXT = [{script}, ")
+    template = with_start_script(template, START_SCRIPT)
     return Guest.boot(cloud, zone, template + extra)
 
 
@@ -56,7 +54,8 @@ def test_size_and_context_change_without_a_reboot(cloud: Cloud, zone: Servers) -
         guest.call("attachnic", f"NIC_ALIAS = [NETWORK = {NAME}, PARENT = NIC0]")
     address = cloud.info("vm", guest.vm).findtext("TEMPLATE/NIC_ALIAS/IP", "")
     guest.shows(lambda it: it["context"].get("ETH0_ALIAS0_IP") == address and len(it["nics"]) == 1)
-    guest.change("detachnic", 1)
+    with guest.leader_killed("context", Moment.AFTER):
+        guest.call("detachnic", 1)
     guest.shows(lambda it: it["context"] and "ETH0_ALIAS0_IP" not in it["context"])
 
     with pytest.raises(ClientError, match="qemu driver cannot remove vCPUs"):
@@ -141,7 +140,7 @@ def test_a_limit_follows_its_guest(cloud: Cloud, zone: Servers) -> None:
 def test_a_limit_that_the_host_cannot_set_is_undone(
     cloud: Cloud, zone: Servers, tc_scripts: list[Path]
 ) -> None:
-    tc_scripts[1].write_text(REDUCED_TC.replace("exit", "exit 2"))
+    tc_scripts[1].write_text(REDUCED_TC.replace("exit 0", "exit 2"))
     guest = Guest.boot(cloud, zone, vm_template(cloud.import_image("tiny", guests.tiny())))
     guest.error = "tc qdisc add"
     with guest.leader_killed("limit-nic", Moment.AFTER):

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import subprocess
-from base64 import b64encode
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
-from lab.cloudlab.cloud import DATASTORES, Cloud, settle, vm_template
+from lab.cloudlab.cloud import DATASTORES, Cloud, settle, vm_template, with_start_script
 from lab.cloudlab.gates import Moment
 from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Servers
@@ -39,8 +38,7 @@ def test_a_running_guest_grows_and_goes_back(cloud: Cloud, zone: Servers, tmp_pa
     file = tmp_path / "linux.qcow2"
     subprocess.run(["qemu-img", "convert", "-O", "qcow2", guests.linux(), file], check=True)
     template = vm_template(cloud.import_image("qcow2", file), guests.LINUX_MEMORY_MB)
-    script = f'START_SCRIPT_BASE64 = "{b64encode(START_SCRIPT).decode()}"'
-    template = template.replace("CONTEXT = [", f"CONTEXT = [{script}, ")
+    template = with_start_script(template, START_SCRIPT)
     extra = "GRAPHICS = [TYPE = vnc, PASSWD = secret] FEATURES = [GUEST_AGENT = YES]"
     guest = Guest.boot(cloud, zone, template + extra)
     guest.page()

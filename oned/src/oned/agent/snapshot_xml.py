@@ -123,7 +123,7 @@ def _keep_io_threads(saved: ET.Element, present: ET.Element) -> None:
 
 
 def _keep_hardware(saved: ET.Element, present: ET.Element) -> None:
-    """Make the present devices fit a snapshot of a domain that OpenNebula started.
+    """Make the present devices fit the saved ones, which OpenNebula may have defined.
 
     QEMU cannot load a guest's memory into devices with another boot ROM or number of queues.
     """

@@ -19,11 +19,7 @@ _POLL_SECONDS = 1
 _DIMM = "<memory model='dimm'><target><size unit='MiB'>{}</size><node>0</node></target></memory>"
 
 
-class _ResizeOptions(TypedDict, total=False):
-    plugs_memory: bool
-
-
-class Resize(_ResizeOptions):
+class Resize(TypedDict):
     """Set the guest's capacity. A value of 0 stays as it is.
 
     With ``plugs_memory``, a domain without slots for modules does not fall back on its balloon.
@@ -34,6 +30,7 @@ class Resize(_ResizeOptions):
     vcpus: int
     memory_mb: int
     shares: int
+    plugs_memory: bool
 
 
 class LimitNic(TypedDict):
@@ -72,7 +69,7 @@ async def _resize(attempt: Attempt, work: Resize) -> None:
     tuning, uuid = attempt.system.facet(TUNING), work["machine"]["uuid"]
     await attempt.say(f"Resizing {work['machine']['domain']}")
     domain = await _describe(attempt, uuid)
-    if work["memory_mb"] and (work.get("plugs_memory") or domain.find("maxMemory") is not None):
+    if work["memory_mb"] and (work["plugs_memory"] or domain.find("maxMemory") is not None):
         await _set_dimms(attempt, uuid, work["memory_mb"])
     elif work["memory_mb"]:
         await attempt.check()
