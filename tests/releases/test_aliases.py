@@ -25,7 +25,7 @@ def python(*arguments: str) -> str:
     return done.stdout
 
 
-@pytest.mark.parametrize("commit", ["451b6f1", "e20b589"])
+@pytest.mark.parametrize("commit", ["451b6f1", "e20b589", "87c7525e"])
 @pytest.mark.parametrize("source", ["oned/src", "operator/src"])
 def test_every_module_of_a_release_imports_and_is_loaded_once(commit, source, tmp_path):
     try:

@@ -3,6 +3,6 @@
 from oned.alias_finder import AliasFinder
 from oned.aliases import ALIASES
 
-__version__ = "0.3.0.dev0"
+__version__ = "0.4.0.dev0"
 
 AliasFinder(ALIASES).install()

@@ -99,7 +99,7 @@ class Settings(BaseSettings):
         env_prefix="ONEZONE_", extra="forbid", frozen=True, use_attribute_docstrings=True
     )
 
-    oned_image: str = "localhost/onezone/oned:0.3.0-dev"
+    oned_image: str = "localhost/onezone/oned:0.4.0-dev"
     """Image of a zone that names none."""
 
     namespaces: Annotated[tuple[str, ...], NoDecode] = ()

@@ -19,11 +19,11 @@ __all__ = ["LAST_MINORS", "LOG_FORMATS", "Version", "find_blocked", "hold_image"
 
 _VERSION = re.compile(r"^v?(\d{1,4})\.(\d{1,4})\.(\d{1,6})(?:(?:[-+]|\.dev)[0-9A-Za-z.+-]*)?$")
 
-LOG_FORMATS: dict[tuple[int, int], int] = {(0, 1): 1, (0, 2): 2, (0, 3): 2}
+LOG_FORMATS: dict[tuple[int, int], int] = {(0, 1): 1, (0, 2): 2, (0, 3): 2, (0, 4): 2}
 """The format of log and database that a minor version writes. A server goes back to an older minor
 version only within one format; a version that is not listed is taken to have one of its own."""
 
-ZONE_LEVELS: dict[tuple[int, int], int] = {(0, 2): 3, (0, 3): 4}
+ZONE_LEVELS: dict[tuple[int, int], int] = {(0, 2): 3, (0, 3): 4, (0, 4): 5}
 """The highest zone level that a minor version can open."""
 
 LAST_MINORS: dict[int, int] = {}

@@ -29,6 +29,8 @@ class Level(IntEnum):
     """Release 0.2: VMs, templates, images, datastores, networks and orders."""
     OPERATIONS = 4
     """Release 0.3: operations, placements, leases and references as rows; data migrations."""
+    SAFEGUARDS = 5
+    """Release 0.4: the identity of devices, the author of text, and users' shares."""
 
 
 FIRST = min(Level).value
