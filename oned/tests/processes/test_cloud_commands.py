@@ -398,3 +398,17 @@ def test_snapshots_and_saving(sh, zone):
     sh("oneimage snapshot-flatten kept clean")
     sh.wait("oneimage", "kept", "rdy")
     sh("oneimage nonpersistent kept")
+
+
+def test_a_warning_reaches_the_caller_through_any_server(zone, sh):
+    for server in zone.listed():
+        name, at = f"warned-{server['name']}", f"--endpoint {server['endpoint']}"
+        text = NETWORK.format(name) + "\nGATEWAI=10.0.0.1"
+        code, _, error = sh.run(f"onevnet create {at}", text)
+        assert code == 0
+        assert "Warning: GATEWAI has no effect. Did you mean GATEWAY?\n" in error
+        client = zone.client(server)
+        oid = next(it.ID for it in client.vnpool.info(-2, -1, -1).VNET if name == it.NAME)
+        assert client.vn.update(oid, "NOTE=x", 1) == oid
+        assert "GATEWAI" in client.vn.info(oid).TEMPLATE["TEMPLATE_WARNING"]
+        client.vn.delete(oid)

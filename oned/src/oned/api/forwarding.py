@@ -15,6 +15,8 @@ from weakref import WeakValueDictionary
 import aiohttp
 
 from oned.model.calls.failures import internal_error, lost
+from oned.model.calls.values import with_warnings
+from oned.template import warnings
 
 HOPS_HEADER = "X-One-Hops"
 """Counts how often a call was forwarded, to stop loops."""
@@ -150,7 +152,8 @@ class Forwarder:
                 timeout=self._slow_timeout if is_slow else self._timeout,
             ) as response:
                 if response.status == _OK:
-                    return await response.read()
+                    lines = warnings.from_headers(response.headers.getall(warnings.HEADER, ()))
+                    return with_warnings(await response.read(), lines)
                 if NOT_RUN_HEADER in response.headers:
                     raise internal_error(
                         f"Cannot process request, the leader answered HTTP {response.status}"

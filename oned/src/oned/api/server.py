@@ -35,11 +35,12 @@ from oned.api.xmlrpc import write_fault
 from oned.config import Config
 from oned.errors import StorageError
 from oned.model.calls.registry import Registry
-from oned.model.calls.values import Fault, FaultCode
+from oned.model.calls.values import Fault, FaultCode, Warned
 from oned.net.listener import Listener
 from oned.net.tls import Certificates
 from oned.resources.catalogue import all_methods
 from oned.sources import SYSTEM, Sources
+from oned.template import warnings
 from oned.transactions.database import ReplicatedDatabase
 from oned.transactions.turns import Work, pause
 
@@ -326,6 +327,9 @@ class ApiServer:
             )
             if isinstance(answer, LongAnswer):
                 return await self._send(request, answer)
+            if isinstance(answer, Warned):
+                notes = [(warnings.HEADER, it) for it in warnings.to_headers(answer.warnings)]
+                return web.Response(body=bytes(answer), content_type=_CONTENT_TYPE, headers=notes)
             if request.version == HttpVersion11:
                 return ShortResponse(answer)
             return web.Response(body=answer, content_type=_CONTENT_TYPE)

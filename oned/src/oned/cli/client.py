@@ -13,6 +13,7 @@ import http.client
 import re
 import socket
 import ssl
+import sys
 import time
 import xmlrpc.client
 from collections.abc import Iterable, Iterator, Mapping
@@ -25,6 +26,7 @@ from xml.parsers.expat import ExpatError
 
 from oned import textfiles
 from oned.errors import OnedError
+from oned.printable import printable
 
 DEFAULT_TIMEOUT_SECONDS = 60.0
 """Longer than the longest wait inside the front-end, so that its own answer is what is seen."""
@@ -189,6 +191,8 @@ class Client:
         with self.answer("POST", None, request, {"Content-Type": "text/xml"}) as response:
             status, reason = response.status, response.reason
             body = response.read(MAXIMUM_ANSWER + 1)
+            if notes := response.headers.get_all("Warning"):
+                _print_warnings(notes)
         if status != http.client.OK:
             raise ClientError(f"{self.endpoint} answered {status} {reason}")
         if len(body) > MAXIMUM_ANSWER:
@@ -249,6 +253,13 @@ class Client:
             )
             return secure, path
         return http.client.HTTPConnection(host, port, timeout=self.timeout_seconds), path
+
+
+def _print_warnings(headers: list[str]) -> None:
+    from oned.template import warnings  # noqa: PLC0415 (rarely needed)
+
+    for line in warnings.from_headers(headers):
+        sys.stderr.write(f"Warning: {printable(line)}\n")
 
 
 def _request(method: str, *parameters: str | int | bool) -> bytes:

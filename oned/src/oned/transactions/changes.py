@@ -23,6 +23,7 @@ from oned.model.accounts import users
 from oned.model.calls.call import Call
 from oned.model.calls.failures import ZONE_DISABLED, Failure, internal_error
 from oned.model.calls.registry import Method
+from oned.model.calls.values import with_warnings
 from oned.model.tables import orders, rows
 from oned.model.tables.entry import Change
 from oned.model.tables.orders import Target
@@ -139,7 +140,8 @@ class Changes:
             raise
         if request and decision.event:
             await self.report(decision.event, caller)
-        return decision.answer if answer is None else self.services.encode(answer)
+        response = decision.answer if answer is None else self.services.encode(answer)
+        return with_warnings(response, decision.call.warnings)
 
     async def report(self, event: CallEvent, caller: Caller) -> None:
         """Publish a call that changed nothing. The leader queues its hooks in a separate entry."""

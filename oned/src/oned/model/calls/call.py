@@ -6,6 +6,7 @@ tested without a server.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Protocol, TypeVar, cast
 
 from oned.agent.protocol import Query, Result
@@ -24,6 +25,7 @@ from oned.model.tables import counters, levels
 from oned.model.tables.entry import Reader, Statement
 from oned.model.tables.orders import Target
 from oned.raft.types import Configuration, Follower, RaftStatus, ServerId
+from oned.template import Template, warnings
 
 T = TypeVar("T", bound=PoolObject)
 
@@ -102,11 +104,12 @@ class Call:
         configuration: the member set after it, if it changes.
         ids: the last id that it allocated, by table.
         effect: a side effect to run after the change.
+        warnings: for the caller, if the call succeeds.
     """
 
     __slots__ = (
         *("caller", "changes", "config", "configuration", "fresh", "ids", "method", "now"),
-        *("_level", "_views", "effect", "reader", "servers"),
+        *("_level", "_views", "effect", "reader", "servers", "warnings"),
     )
 
     def __init__(
@@ -133,6 +136,7 @@ class Call:
         self.configuration: Configuration | None = None
         self.ids: dict[str, int] = {}
         self.effect: Effect | None = None
+        self.warnings: Sequence[str] = ()
         self._views: dict[tuple[type[PoolObject], int], PoolObject] = {}
 
     def again(self) -> Call:
@@ -147,6 +151,15 @@ class Call:
             fresh=self.fresh,
             level=self._level,
         )
+
+    def warn(self, *texts: str) -> None:
+        """Tell the caller of input that is accepted, but does not apply as written."""
+        self.warnings = warnings.joined(self.warnings, texts)
+
+    def warn_of(self, template: Template) -> None:
+        """Tell the caller the warnings that an object's template lists."""
+        if text := template.get(warnings.ATTRIBUTE):
+            self.warn(*text.splitlines())
 
     def has(self, level: int) -> bool:
         """Whether the zone has reached a level, so that its formats may be written."""

@@ -83,6 +83,7 @@ class Draft:
         self._writes: defaultdict[Layout, dict[Row, Write]] = defaultdict(dict)
         self._rows: dict[Hashable, tuple[Any, Callable[[Any], None]]] = {}
         self._last_ids: dict[str, int] = {}
+        self._inserted: list[PoolObject] = []
 
     def __enter__(self) -> Self:
         return self
@@ -94,6 +95,8 @@ class Draft:
     def commit(self, *nested: Statement) -> None:
         """Make this the call's change, followed by the change of a call that it has made."""
         self.call.change(*self.statements(), *nested)
+        for new in self._inserted:
+            self.call.warn_of(new.template)
 
     def changes(self) -> list[Write]:
         """Return the change of each row so far, without the rows that stay as they are."""
@@ -139,6 +142,7 @@ class Draft:
         """Add a new object and allocate its id; it may still be modified."""
         new.oid = self.new_id(new.KIND.table)
         self._objects[type(new), new.oid] = new
+        self._inserted.append(new)
         self._set(new.KIND.rows, (new.oid,), None, is_new=True)
         return new
 

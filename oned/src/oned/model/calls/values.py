@@ -49,3 +49,17 @@ Value: TypeAlias = "str | int | bool | tuple[Value, ...] | Unsupported"
 """What a parameter can be; ``Int64`` is among ``int``."""
 
 Answer: TypeAlias = "str | int | bool | Sequence[Answer]"
+
+
+class Warned(bytes):
+    """The response to a call that succeeded with warnings."""
+
+    warnings: Sequence[str]
+
+
+def with_warnings(response: bytes, warnings: Sequence[str]) -> bytes:
+    if not warnings:
+        return response
+    warned = Warned(response)
+    warned.warnings = warnings
+    return warned

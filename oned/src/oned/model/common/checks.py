@@ -4,20 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from itertools import islice
 from typing import TypeVar
 
 from oned.model.calls.failures import Code, Failure, action_error, internal_error
-from oned.template import Template, types
+from oned.template import Template, types, warnings
 from oned.template.schema import InvalidAttribute, Schema, UnsupportedAttribute, refusal
 
 T = TypeVar("T")
 D = TypeVar("D")
 
 Values = Mapping[str, str] | Template
-
-_WARNING = "TEMPLATE_WARNING"  # a host's reports overwrite WARNING
-_WARNINGS_MAX = 16
 
 
 def validate(schema: Schema, values: Values, *stored: Values) -> None:
@@ -36,16 +32,17 @@ def accept(schema: Schema, template: Template) -> None:
 
 
 def refresh_warnings(schema: Schema, template: Template) -> None:
-    """List in a template which of its attributes have no effect."""
-    if schema.ignored or schema.hinted:
-        template.remove(_WARNING)
-        for text in islice(schema.warnings(template), _WARNINGS_MAX):
-            warn(template, text)
+    """List in a template which of its attributes do not apply as written."""
+    if schema.fields:
+        template.remove(warnings.ATTRIBUTE)
+        warn(template, *warnings.joined((), schema.warnings(template)))
 
 
-def warn(template: Template, text: str) -> None:
-    """Add a warning to a template. It stays until the next update."""
-    template.set(_WARNING, f"{template.get(_WARNING)} {text}".lstrip())
+def warn(template: Template, *texts: str) -> None:
+    """Add warnings to a template, until its next update. Who creates or updates it is told."""
+    if texts:
+        lines = warnings.joined(template.get(warnings.ATTRIBUTE).splitlines(), texts)
+        template.set(warnings.ATTRIBUTE, "\n".join(lines))
 
 
 def required(values: Values, key: str, kind: types.Type[T]) -> T:

@@ -190,6 +190,7 @@ def register_update(
             sealing.seal(draft, resource.kind, new, old=old)
             check_quota(found)
             UPDATED.run(draft, draft.update(found))
+        call.warn_of(found.template)
         return oid
 
     registry.write(

@@ -45,8 +45,7 @@ def allocate(draft: Draft, template: Template, *, hold: bool, origin: Origin | N
     if hold:
         vm.spec.set("SUBMIT_ON_HOLD", "YES")
     submit(draft, vm, readiness(call, vm), cause=f"created by {call.caller.uname}")
-    for line in origin.log_lines():
-        transitions.log(draft, vm, "W", line)
+    transitions.warn(draft, vm, *origin.log_lines())
     return vm
 
 

@@ -79,7 +79,7 @@ def _relevant(run: Run, given: Template, shown: Template) -> Template:
     if given and not kept:
         raise internal_error(f"{message}. See also 'onevm resize' and 'onevm update'")
     if others:
-        run.log("W", f"{message}, not {', '.join(others[:_IGNORED_SHOWN])}")
+        run.warn(f"{message}, not {', '.join(others[:_IGNORED_SHOWN])}")
     return kept
 
 
@@ -114,8 +114,7 @@ def _set_machine(run: Run, merged: Template) -> None:
     scratch = replace(vm, spec=Template(), template=Template())
     _copy(merged, scratch.template, _MACHINE)
     sealing.unseal(run.call, Vm.KIND, scratch.template)
-    for line in hardware.password_warnings(scratch.template):
-        run.log("W", line)
+    run.warn(*hardware.password_warnings(scratch.template))
     hardware.resolve(scratch, run.call.fresh)
     _copy(scratch.spec, vm.spec, _MACHINE)
     internal = {key: system.get(key, "") for key in hardware.INTERNAL_ITEMS}
@@ -135,7 +134,7 @@ def _keep_port(run: Run) -> None:
             run.revise(placement._replace(port=vnc_ports.assign(run.draft, vm, placement.host_id)))
     port = run.placement(Role.HOME).port
     if vnc_ports.port_of(vm) not in (None, port):
-        run.log("W", f"GRAPHICS/PORT stays {port}: it can change only while the VM has no host")
+        run.warn(f"GRAPHICS/PORT stays {port}: it can change only while the VM has no host")
     vnc_ports.show(vm, port)
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import dated
+from oned.model.common import checks
 from oned.model.pools import xml
 from oned.model.tables import series
 from oned.resources.vms import ledger
@@ -26,6 +27,14 @@ def log(draft: Draft, vm: Vm, severity: str, message: str) -> None:
     entry = {"TIME": draft.call.now, "SEVERITY": severity, "MESSAGE": message}
     row = series.LOG.row(vm.oid, draft.new_id(series.LOG.table), xml.record("ENTRY", entry))
     draft.put(series.LOG.rows, row, is_new=True)
+
+
+def warn(draft: Draft, vm: Vm, *texts: str) -> None:
+    """Report input that does not apply as written: to the caller, on the VM and in its log."""
+    draft.call.warn(*texts)
+    checks.warn(vm.template, *texts)
+    for text in texts:
+        log(draft, vm, "W", text)
 
 
 def explain(draft: Draft, vm: Vm, attribute: str, message: str) -> None:

@@ -125,6 +125,9 @@ class Run:
     def log(self, severity: str, message: str) -> None:
         transitions.log(self.draft, self.vm, severity, message)
 
+    def warn(self, *texts: str) -> None:
+        transitions.warn(self.draft, self.vm, *texts)
+
     def error(self, message: str) -> None:
         """Set the VM's ERROR. The result's own error then goes only into the log."""
         if self.problem not in ("", message):

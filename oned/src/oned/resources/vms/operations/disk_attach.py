@@ -41,8 +41,7 @@ class AttachDisk(Operation):
         self.given = {}  # It may have secrets, and the operation is stored.
         if run.began_in is State.RUNNING:
             devices.check_hotpluggable(run.vm, devices.get(run.vm, "DISK", self.disk_id))
-        for line in origin.log_lines():
-            run.log("W", line)
+        run.warn(*origin.log_lines())
         devices.mark(run.vm, "DISK", self.disk_id)
         run.split_record(_HISTORY_ACTION)
         return self.create
