@@ -12,7 +12,7 @@ CPUS := $(shell nproc)
 # Servers and tests start hundreds of times, each time faster when Python keeps what it compiled.
 unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
-.PHONY: help run stop test-all deps prepare up cloud hosts cloud-down down test test-databases lint unit integration e2e sim mutants exhaust chaos chaos-cloud bench bench-compare bench-cloud bench-migration bench-import bench-console bench-firewall bench-scale bench-operator image package sbom lock crds tables docs check-generated failover soak
+.PHONY: help run stop test-all deps prepare up cloud hosts cloud-down down test test-system test-databases lint unit integration e2e sim mutants exhaust chaos chaos-cloud bench bench-compare bench-cloud bench-migration bench-import bench-console bench-firewall bench-scale bench-operator image package sbom lock crds tables docs check-generated failover soak
 
 help:             ## list the verbs
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -44,14 +44,17 @@ down: deps        ## take away what `make up` and `make cloud` made
 	-$(BIN)/python tools/cloud down
 	$(BIN)/python tools/cluster down
 
-test: deps        ## what CI runs, in under 25 minutes (PARTS="unit processes" for some of it)
+test: deps        ## ruff, unit tests, the simulator and three real servers, in five minutes; needs only Python
 	$(BIN)/python tools/test $(or $(PARTS),quick)
+
+test-system: deps ## real processes and hosts, the chart and kind; needs root and Go (PARTS=processes for some of it)
+	$(BIN)/python tools/test $(or $(PARTS),system)
 
 test-all: deps    ## the other tests, the sweep and the mutants, in parts of under 30 minutes (PARTS="guests sweep")
 	$(BIN)/python tools/test $(or $(PARTS),slow)
 
 prepare: deps     ## install and build what tests need, to run pytest yourself (PARTS=apiserver)
-	$(BIN)/python tools/test --prepare $(or $(PARTS),quick slow)
+	$(BIN)/python tools/test --prepare $(or $(PARTS),system slow)
 
 lint: deps        ## format, lint, types, import contracts, generated files
 	$(BIN)/python tools/lint

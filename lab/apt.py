@@ -28,9 +28,11 @@ PACKAGE_OF = {
     "mariadbd": "mariadb-server-core",
     "mmdebstrap": "mmdebstrap",
     "/usr/share/novnc/core/rfb.js": "novnc",
+    "openssl": "openssl",
     "ping": "iputils-ping",
     "promtool": "prometheus",
     "slapd": "slapd",
+    "ssh-keygen": "openssh-client",
 }
 
 _SEARCH_PATH = f"{os.environ.get('PATH', '')}:/usr/sbin:/sbin"

@@ -1,6 +1,6 @@
 """``python -m proof.regressions``: the test of each reported defect fails on the code that had it.
 
-That they pass on this code is part of ``make test``.
+That they pass on this code is checked by ``make test-system``.
 """
 
 from __future__ import annotations

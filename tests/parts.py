@@ -1,4 +1,7 @@
-"""Divides the tests into named parts: `make test` runs QUICK, and `make test-all` runs SLOW.
+"""Divides the tests into named parts.
+
+`make test` runs QUICK, which needs only Python. `make test-system` runs SYSTEM, and `make test-all`
+runs SLOW.
 
 Every test is in exactly one part: the one that lists the longest prefix of its ID. A test that no
 part lists goes by its marker, so a new test always runs somewhere.
@@ -13,6 +16,7 @@ SUITES = ("oned/tests", "operator/tests", "proof/tests", "tests")
 
 PREPARATIONS = {
     "network tools": "-m lab.apt ip arping ping iptables cc",
+    "OpenSSH": "-m lab.apt ssh-keygen openssl",
     "HAProxy": "-m lab.apt haproxy",
     "MariaDB": "-m lab.apt mariadbd mariadb-dump",
     "OpenLDAP": "-m lab.apt slapd",
@@ -75,17 +79,53 @@ def _on_kind(name: str, tests: tuple[str, ...], *needs: str) -> Part:
 
 
 QUICK = (
-    Part("lint", command="tools/lint", background=True),
+    Part("ruff", command="tools/lint lint format"),
+    Part("unit", workers_per_cpu=1),
+    Part(
+        "smoke",
+        (
+            "oned/tests/processes/test_demo.py",
+            "proof/tests/test_sim.py::*[first]",
+            "proof/tests/test_sim_cloud.py::test_the_first_seeds_break_no_rule",
+        ),
+        workers_per_cpu=1,
+    ),
+)
+
+SYSTEM = (
     Part(
         "samples",
         (
             *_files("proof/tests", "sim sim_cloud mutants exhaust linearizability"),
-            "operator/tests/test_interruption.py",
+            *_files("operator/tests", "interruption model_world"),
+            "oned/tests/raft/test_reads.py",
         ),
         workers_per_cpu=1,
         background=True,
     ),
-    Part("unit", needs=("Helm", "Prometheus"), workers_per_cpu=1),
+    Part(
+        "searches",
+        (
+            "oned/tests/api/test_rights_do_not_grow.py",
+            "oned/tests/server/forced_bootstrap/test_forced_bootstrap.py::*at_every_step",
+            "oned/tests/storage/test_damage.py",
+        ),
+        workers_per_cpu=1,
+    ),
+    Part(
+        "programs",
+        (
+            "oned/tests/cli/test_shared_files.py",
+            "oned/tests/model/test_encryption.py",
+            "oned/tests/net/test_ssh_files.py",
+            *_files("oned/tests/resources", "dedicated vm_hardware"),
+            "tests/alerts/test_alerts.py",
+            "tests/chart/",
+            "tests/releases/test_aliases.py",
+        ),
+        needs=("OpenSSH", "Helm", "Prometheus", "host lab"),
+        workers_per_cpu=1,
+    ),
     Part("processes", needs=("network tools", "host lab")),
     _on_kind(
         "kind",
@@ -234,7 +274,10 @@ SLOW = (
     ),
 )
 
-PARTS = {part.name: part for part in (*QUICK, *SLOW)}
+LINT = Part("lint", command="tools/lint", background=True)
+
+GROUPS = {"quick": QUICK, "system": SYSTEM, "slow": SLOW}
+PARTS = {part.name: part for part in (*QUICK, LINT, *SYSTEM, *SLOW)}
 
 
 def part_of(test_id: str, markers: Collection[str]) -> str:

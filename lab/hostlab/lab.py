@@ -6,6 +6,7 @@ with its processes. ``up`` and ``down`` may be repeated, and complete an interru
 
 from __future__ import annotations
 
+import filecmp
 import hashlib
 import json
 import os
@@ -90,9 +91,12 @@ class Lab:
 
     def share(self, file: Path) -> str:
         """Copy a file to where all hosts can read it; returns its path there."""
-        copy = shutil.copyfile(file, self.shared / f".{uuid.uuid4()}")
-        copy.chmod(0o644)
-        copy.rename(self.shared / file.name)  # a host may be reading an earlier copy
+        target = self.shared / file.name
+        # A host refuses a file that is replaced while it opens it.
+        if not (target.exists() and filecmp.cmp(file, target, shallow=False)):
+            copy = shutil.copyfile(file, self.shared / f".{uuid.uuid4()}")
+            copy.chmod(0o644)
+            copy.rename(target)  # a host may be reading an earlier copy
         return f"/shared/{file.name}"
 
     def share_datastore(self, datastore: int) -> Path:

@@ -20,7 +20,11 @@ from proof.sim.loop import Agenda, Loop
 from proof.sim.network import Network, Socket
 
 ROOT = Path(__file__).parents[2]
-SAMPLES = {"few": os.environ.get("SIM_SEEDS", "5000:5024"), "many": "5024:5120"}
+SAMPLES = {
+    "first": "5000:5004",
+    "few": os.environ.get("SIM_SEEDS", "5004:5024"),
+    "many": "5024:5120",
+}
 """Other seeds than those of ``make sim``, so that both together see more."""
 
 REPEATED = {"few": "0:4", "many": "4:8"}

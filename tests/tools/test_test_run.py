@@ -1,4 +1,4 @@
-"""`make test` and `make test-all` leave no test out, and leave nothing running or enabled."""
+"""The targets that run tests leave no test out, and leave nothing running or enabled."""
 
 import os
 import runpy
@@ -30,6 +30,10 @@ def test_every_file_is_collected_by_the_part_that_it_belongs_to(markers):
     for file in (file.relative_to(ROOT) for file in files):
         part = parts.PARTS[parts.part_of(f"{file}::test_new", markers)]
         assert any(file.is_relative_to(path) for path in part.paths), file
+
+
+def test_make_test_installs_nothing():
+    assert not [part.name for part in parts.QUICK if part.needs or part.background]
 
 
 def test_the_longest_prefix_decides():
