@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import pkgutil
 import subprocess
 import sys
@@ -12,6 +13,7 @@ import pytest
 from lab import aliases as lab_aliases
 from lab import history
 from oned.aliases import ALIASES
+from oned.model.calls.failures import Failure
 from oned.model.vm_states import State
 from oned.resources.vms.model import Vm
 from onezone_operator import aliases as operator_aliases
@@ -25,17 +27,31 @@ def python(*arguments: str) -> str:
     return done.stdout
 
 
+def modules(commit, source, folder):
+    try:
+        history.extract(commit, folder, source)
+    except history.UnknownCommit as error:
+        pytest.skip(str(error))
+    for path in (folder / source).rglob("*.py"):
+        name = ".".join(path.relative_to(folder / source).with_suffix("").parts)
+        yield name.removesuffix(".__init__"), path
+
+
+def defined_names(path):
+    for node in ast.parse(path.read_text()).body:
+        if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)):
+            yield node.name
+        elif isinstance(node, (ast.Assign, ast.AnnAssign)):
+            for target in getattr(node, "targets", None) or [node.target]:
+                yield from (it.id for it in getattr(target, "elts", [target]) if hasattr(it, "id"))
+
+
 @pytest.mark.parametrize("commit", ["451b6f1", "e20b589", "87c7525e"])
 @pytest.mark.parametrize("source", ["oned/src", "operator/src"])
 def test_every_module_of_a_release_imports_and_is_loaded_once(commit, source, tmp_path):
-    try:
-        history.extract(commit, tmp_path, source)
-    except history.UnknownCommit as error:
-        pytest.skip(str(error))
     by_file = {}
-    for path in (tmp_path / source).rglob("*.py"):
-        name = ".".join(path.relative_to(tmp_path / source).with_suffix("").parts)
-        module = import_module(name.removesuffix(".__init__"))
+    for name, _ in modules(commit, source, tmp_path):
+        module = import_module(name)
         if hasattr(module, "__file__"):
             by_file[module.__file__] = module
     assert by_file
@@ -45,6 +61,35 @@ def test_every_module_of_a_release_imports_and_is_loaded_once(commit, source, tm
             .removesuffix("/__init__")
             .endswith(module.__name__.replace(".", "/"))
         )
+
+
+@pytest.mark.parametrize("commit", ["e20b589", "87c7525e"])
+@pytest.mark.parametrize("source", ["oned/src", "operator/src"])
+def test_every_public_name_of_a_release_is_still_there(commit, source, tmp_path):
+    lost = [
+        f"{name}:{each}"
+        for name, path in modules(commit, source, tmp_path)
+        for each in defined_names(path)
+        if not each.startswith("_") and not hasattr(import_module(name), each)
+    ]
+    assert not lost, "keep them, or add them to oned.aliases"
+
+
+def test_helpers_without_a_successor_still_work():
+    checks, text = import_module("oned.methods.checks"), import_module("oned.template.text")
+    assert (text.quoted('a "b"'), checks.integer({"CPU": " 2"}, "CPU")) == (r'"a \"b\""', 2)
+    checks.choose(values := {"TYPE": "VNC"}, "TYPE", "vnc", "spice")
+    assert values == {"TYPE": "vnc"}
+    assert import_module("oned.resources.images.model").parse_size("10") == 10
+    assert import_module("oned.state.orders").delete("vm", 3).sql.startswith("DELETE FROM")
+    assert "userset" in import_module("oned.schema").acl.columns
+    for refuse in (
+        lambda: checks.refuse_later({"PCI": "YES"}, "PCI"),
+        lambda: import_module("oned.resources.vms.hardware").check_queues({"Q": "100"}, "Q"),
+        lambda: import_module("oned.resources.networks.model").check_link({"BRIDGE": "a/b"}),
+    ):
+        with pytest.raises(Failure):
+            refuse()
 
 
 def test_each_alias_is_the_current_object():

@@ -1,0 +1,108 @@
+"""Constants and helpers of release 0.2 that have no successor. Only ``oned.aliases`` names them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Literal, TypeAlias, TypeVar
+
+from oned.agent import network
+from oned.cli.declare.program import Column
+from oned.cli.toolkit.tables import Table
+from oned.model.access import rules
+from oned.model.access.acl import Rule
+from oned.model.calls.failures import internal_error
+from oned.model.common import checks
+from oned.model.tables import attributes, levels, orders, rows
+from oned.model.tables.entry import Reader, Statement
+from oned.resources.images.attributes import SIZE
+from oned.resources.networks.attributes import LINK
+from oned.storage import schema
+from oned.template import Template
+from oned.template.schema import Schema
+from oned.template.text import assignment
+from oned.template.types import INT_MAX, UNSUPPORTED, Choice, Integer, Unsupported
+
+T = TypeVar("T")
+Action: TypeAlias = Literal[
+    "prepare", "boot", "shutdown", "destroy", "reboot", "reset", "inspect", "save", "cleanup"
+]
+
+LATER: tuple[str, ...] = ()
+"""What 0.2 refused by such lists is supported, or declared with its attribute."""
+LATER_METHODS: dict[str, str] = {}
+
+MOUNTED = ("shared", "qcow2")
+ORDERS_LEVEL, VLANS_LEVEL = levels.Level.VMS, levels.Level.HOSTS
+
+acl = schema.metadata.tables["acl"]
+user_quotas = schema.metadata.tables["user_quotas"]
+group_quotas = schema.metadata.tables["group_quotas"]
+group_vlans = schema.metadata.tables["group_vlans"]
+open_orders = schema.metadata.tables[orders.TABLE]
+vm_history = schema.metadata.tables["vm_history"]
+vm_log = schema.metadata.tables["vm_log"]
+
+ensure = network.before
+
+
+@dataclass(frozen=True)
+class Layout:
+    """The columns that a list shows, and what is changed of each."""
+
+    default: Sequence[str] = ()
+    columns: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
+
+    def table(self, columns: Iterable[Column]) -> Table:
+        return Table((it._replace(**self.columns.get(it.name, {})) for it in columns), self.default)
+
+
+def quoted(value: str) -> str:
+    return assignment("", value).removeprefix("=")
+
+
+def integer(values: Mapping[str, str], key: str, least: int = 1, most: int = INT_MAX) -> int:
+    return checks.required(values, key, Integer(least, most))
+
+
+def parse_size(digits: str) -> int:
+    return checks.required({"SIZE": digits}, "SIZE", SIZE)
+
+
+def choose(values: dict[str, str], key: str, *words: str) -> None:
+    if key in values:
+        values[key] = checks.required(values, key, Choice(*words)).lower()
+
+
+def match(values: Mapping[str, str], key: str, pattern: str, expected: str) -> None:
+    if values.get(key) and not re.fullmatch(pattern, values[key], re.ASCII):
+        raise internal_error(f"{key} must be {expected}")
+
+
+def check_queues(values: Mapping[str, str], key: str) -> None:
+    match(values, key, "auto|[0-9]{1,2}", "auto or a number below 100")
+
+
+def check_link(values: Template | Mapping[str, str]) -> None:
+    checks.validate(LINK, values)
+
+
+def refuse_later(values: Template | Mapping[str, str], *keys: str, **only: str) -> None:
+    fields = dict.fromkeys(keys, UNSUPPORTED) | {key: Unsupported(it) for key, it in only.items()}
+    checks.validate(Schema(fields), values)
+
+
+def hold(reader: Reader, *, held: bool) -> tuple[Statement, ...]:
+    if held == levels.is_held(reader):
+        return ()
+    delete_and_insert = attributes.put(*levels.HELD)
+    return delete_and_insert if held else delete_and_insert[:1]
+
+
+def delete_order(kind: str, oid: int) -> Statement:
+    return rows.delete(orders.TABLE, by="name")(orders.name(kind, oid))
+
+
+def delete_rules(found: Iterable[Rule]) -> tuple[Statement, ...]:
+    return tuple(rows.delete(rules.TABLE, by="oid")(rule.oid) for rule in found)
