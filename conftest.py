@@ -25,7 +25,7 @@ from lab import history, isolation
 from lab.goprograms import NotBuilt
 from tests import parts
 
-assert oned.__file__ is not None, "oned is not installed: run uv sync, or pip install -e oned"
+assert oned.__file__ is not None, "oned is not installed: run make deps"
 
 if not hasattr(operator, "__path__"):
     operator.__path__ = []

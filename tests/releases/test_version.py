@@ -25,6 +25,13 @@ def test_python_projects(folder):
     assert project["version"] == __version__
 
 
+def test_installing_the_repository_installs_both_programs():
+    needed = WheelBuilder(str(ROOT)).metadata.core.dependencies
+    assert [it.rpartition("@")[2].strip() for it in needed] == [
+        (ROOT / folder).as_uri() for folder in ("oned", "operator")
+    ]
+
+
 def test_chart_and_default_image():
     tag = __version__.replace(".dev0", "-dev")
     chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
