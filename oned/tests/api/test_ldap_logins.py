@@ -158,6 +158,7 @@ async def test_groups_and_roles_follow_the_directory(
     [
         ({"group": dn("dev")}, {DEV, OPS}),
         ({"group": dn("dev"), "rfc2307bis": False}, {DEV, OPS}),
+        ({"group": dn("dev"), "rfc2307bis": False, "group_field": "member:2.5.13.1"}, {DEV, OPS}),
         ({"mapping_default": None, "user": None, "password": None}, {DEV, OPS}),
         ({"mapping_default": None, "order": [["down", "main"]]}, {DEV, OPS}),
         (

@@ -6,6 +6,7 @@ from oned.config import ldap
 from oned.errors import ConfigError
 
 SERVER = "a:\n  :base: dc=example\n  :auth_method: :simple\n  :user: u\n  :password: hush\n"
+TLS = ":encryption:\n    :method: :start_tls\n    :tls_options:\n      "
 ORDER = ":order: [a]\n"
 
 
@@ -26,6 +27,20 @@ def test_a_pattern_selects_the_server_and_the_name(load):
 
 
 @pytest.mark.parametrize(
+    "line",
+    [
+        ":group_field: 'member:1.2.840.113556.1.4.1941'",
+        ":user_field: 0.9.2342.19200300.100.1.1",
+        ":user_field: cn;lang-de",
+        ":attributes: [memberOf]",
+        TLS + ":ssl_version: TLSv1_2",
+    ],
+)
+def test_settings_of_real_directories_are_accepted(load, line):
+    assert load(f"{SERVER}  {line}\n{ORDER}").order[0][0].base == "dc=example"
+
+
+@pytest.mark.parametrize(
     ("rest", "cause"),
     [
         ("", "either :order or"),
@@ -33,6 +48,8 @@ def test_a_pattern_selects_the_server_and_the_name(load):
         ("  :encrypton: :start_tls\n" + ORDER, "encrypton"),
         ("  :encryption: :ssl\n" + ORDER, "encryption"),
         ("  :mapping_generate: false\n" + ORDER, "mapping files"),
+        ("  :group_field: 'member)(cn'\n" + ORDER, "group_field"),
+        (f"  {TLS}:verify_mode: 0\n{ORDER}", "verify_mode"),
         ("  :port: 70000\n" + ORDER, "port"),
         ("  :password: 'hush", "invalid YAML"),
     ],

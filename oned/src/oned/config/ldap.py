@@ -15,7 +15,11 @@ from oned.errors import ConfigError
 
 SIZE_MAX = 64 * 1024
 
-_Name = Annotated[str, Meta(pattern=r"^[A-Za-z][\w-]*$")]
+_NAME = r"(?:[A-Za-z][\w-]*|\d+(?:\.\d+)+)"
+_Name = Annotated[str, Meta(pattern=rf"^{_NAME}(?:;[\w-]+)*$")]
+"""An attribute by name or OID, with options."""
+_Match = Annotated[str, Meta(pattern=rf"^{_NAME}(?:;[\w-]+)*(?::dn)?(?::{_NAME})?$")]
+"""An attribute, perhaps with a matching rule."""
 _Method = Literal["simple_tls", "start_tls"]
 
 
@@ -25,6 +29,9 @@ class _Strict(Struct, frozen=True, forbid_unknown_fields=True):
 
 class TlsOptions(_Strict, frozen=True):
     ca_file: str | None = None
+    ssl_version: str = ""
+    """Unused: the newest version that both sides have is negotiated."""
+    verify_mode: Literal[1, "OpenSSL::SSL::VERIFY_PEER"] = 1
 
 
 class Encryption(_Strict, frozen=True):
@@ -40,13 +47,13 @@ class Server(_Strict, frozen=True):
     port: Annotated[int, Meta(ge=1, le=65535)] = 389
     user: str | None = None
     password: str | None = None
-    auth_method: Literal["simple"] = "simple"
+    auth_method: Literal["simple", "anonymous"] = "simple"
     encryption: _Method | Encryption | None = None
     timeout: Annotated[int, Meta(ge=1, le=60)] = 15
     user_field: _Name = "cn"
     group: str | None = None
     group_base: str | None = None
-    group_field: _Name = "member"
+    group_field: _Match = "member"
     user_group_field: _Name = "dn"
     group_admin_group_dn: str | None = None
     rfc2307bis: bool = True
@@ -55,10 +62,14 @@ class Server(_Strict, frozen=True):
     mapping_generate: bool = True
     mapping_filename: str = ""
     mapping_timeout: int = 0
+    attributes: tuple[str, ...] = ()
+    """Unused: those that a login needs are always read."""
 
     def __post_init__(self) -> None:
         if bool(self.user) != bool(self.password):
             raise ValueError("give both :user and :password, or neither")
+        if self.auth_method == "anonymous" and self.user:
+            raise ValueError(":auth_method: :anonymous takes no :user")
         if not self.mapping_generate:
             raise ValueError("mapping files are not supported: set GROUP_DN in the groups")
 

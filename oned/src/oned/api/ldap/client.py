@@ -127,7 +127,8 @@ def _find(link: Any, server: ldap.Server, name: str) -> Entry | None:
 
 
 def _search(link: Any, base: str, field: str, value: str, wanted: list[str]) -> list[Any]:
-    condition = f"({field}={escape_filter_chars(value)})"
+    operator = ":=" if ":" in field else "="  # with a matching rule
+    condition = f"({field}{operator}{escape_filter_chars(value)})"
     link.search(base, condition, attributes=wanted, size_limit=GROUPS_MAX)
     if link.result["result"]:  # a partial result would take groups away
         raise ConnectionError(f"the search in {base} failed: {link.result['description']}")
