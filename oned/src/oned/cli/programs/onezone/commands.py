@@ -224,9 +224,9 @@ def level(session: Session, zoneid: str, held: bool | None) -> None:
     """
     zone = session.identify(ZONE, zoneid)
     if held is None:
-        echo(session.call("one.zone.level"))
+        echo(str(session.call("one.zone.level")))
     else:
-        echo(session.call("one.zone.holdlevel", zone, held))
+        echo(str(session.call("one.zone.holdlevel", zone, held)))
 
 
 @onezone.command("migrations")
