@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import shlex
+from subprocess import PIPE, Popen
+
 import pytest
 
 from lab.cloudlab.cloud import MIGRATABLE, Cloud, settle, vm_template
@@ -9,7 +12,7 @@ from lab.cloudlab.gates import Moment
 from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Servers
 from lab.hostlab import guests
-from lab.hostlab.ceph import CAPABILITIES, Ceph
+from lab.hostlab.ceph import CAPABILITIES, USER, Ceph
 from oned.model.vm_states import State
 from tests.cloud import markets
 from tests.cloud.ceph_cloud import Pool
@@ -75,6 +78,32 @@ def test_a_disk_outlasts_its_placements(
     guest.act("terminate", State.DONE)
     assert ceph.read_byte(f"one/one-{copy}", 512) == 2
     pool.delete(base, cdrom, saved, copy)
+
+
+MIRROR_DAEMON = """
+import sys, rados, rbd
+with rados.Rados(conffile="", rados_id=sys.argv[1]) as cluster, cluster.open_ioctx("one") as pool:
+    pool.write_full("rbd_mirroring", b"")
+    with pool.watch("rbd_mirroring", print), rbd.Image(pool, sys.argv[2]):
+        print("watching", flush=True)
+        sys.stdin.read()
+"""
+"""One client that watches what rbd-mirror does on the primary side."""
+
+
+def test_a_mirror_daemon_is_not_taken_for_a_guest(
+    cloud: Cloud, ceph: Ceph, tiny_image: str
+) -> None:
+    pool, (first, second) = Pool(cloud, ceph), cloud.lab.hosts
+    image = pool.image("mirrored", f"PATH={tiny_image} PERSISTENT=YES")
+    command = shlex.join(("/usr/bin/python3", "-c", MIRROR_DAEMON, USER, f"one-{image}"))
+    with Popen([*first.ssh("oneadmin"), command], stdin=PIPE, stdout=PIPE) as daemon:
+        assert daemon.stdout.readline() == b"watching\n"
+        assert first.address in ceph.run("rbd", "status", f"one/one-{image}")
+        vm = cloud.deploy(vm_template(image), second, pool.system)
+        cloud.call("vm.action", "terminate-hard", vm)
+        cloud.wait_for_vm(vm, State.DONE)
+    pool.delete(image)
 
 
 def test_a_wrong_setting_is_named(cloud: Cloud, ceph: Ceph) -> None:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from lab.cloudlab.cloud import NAME, Cloud, vm_template, with_start_script
+from lab.cloudlab.cloud import MIGRATABLE, NAME, Cloud, vm_template, with_start_script
 from lab.cloudlab.gates import Moment
 from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Servers
@@ -67,9 +67,8 @@ def test_size_and_context_change_without_a_reboot(cloud: Cloud, zone: Servers) -
 
 
 def test_memory_modules_are_added_and_removed_once(cloud: Cloud, zone: Servers) -> None:
-    guest = boot(
-        cloud, zone, "VCPU = 2 VCPU_MAX = 4 MEMORY_MAX = 1024 MEMORY_RESIZE_MODE = HOTPLUG"
-    )
+    sizes = "VCPU = 2 VCPU_MAX = 4 MEMORY_MAX = 1024 MEMORY_RESIZE_MODE = HOTPLUG"
+    guest = boot(cloud, zone, MIGRATABLE + sizes)
     before = memory_mb(guest.shows(lambda it: it["cpus"] == 2))
     with guest.leader_killed("resize", Moment.AFTER):
         guest.call("resize", f"MEMORY = {MEMORY_MB + 128}")

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
+from lxml import etree
 
 from lab.cloudlab.cloud import DATASTORES, MIGRATABLE, Cloud, settle, vm_template
-from lab.cloudlab.gates import Moment
+from lab.cloudlab.gates import JOURNAL, Moment
 from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Servers
 from lab.hostlab import guests
@@ -101,11 +104,20 @@ def test_raw_xml_that_libvirt_would_skip_fails_the_boot(cloud: Cloud) -> None:
     ("machine", "variables"),
     [
         ("OS=[FIRMWARE=UEFI]", "nvram"),
+        ("OS=[FIRMWARE=UEFI, FIRMWARE_SECURE=YES]", "nvram.secure"),
         ("OS=[FIRMWARE=/usr/share/OVMF/OVMF_CODE_4M.fd]", "nvram.OVMF_CODE_4M.fd"),
+        ("OS=[FIRMWARE=/usr/share/OVMF/OVMF_CODE.fd]", "nvram.OVMF_CODE.fd"),
         ("OS=[ARCH=aarch64] GRAPHICS=[TYPE=VNC] TPM=[MODEL=tpm-tis]", "nvram"),
     ],
 )
-def test_other_firmware_starts(cloud: Cloud, machine: str, variables: str) -> None:
+def test_other_firmware_starts_with_variables_that_oneadmin_made(
+    cloud: Cloud, machine: str, variables: str
+) -> None:
+    """With root_squash, libvirt could not create them."""
     host = cloud.lab.hosts[1]
     vm = cloud.deploy(vm_template(cloud.import_image("tiny", guests.tiny()), 128) + machine, host)
-    assert host.path(f"{DATASTORES}/0/{vm}/{variables}").stat().st_size
+    domain = host.run("virsh", "-c", "qemu:///system", "dumpxml", f"one-{vm}")
+    (template,) = etree.fromstring(domain).xpath("os/nvram/@template")
+    made = host.path(f"{DATASTORES}/0/{vm}/{variables}").stat()
+    assert made.st_size == Path(template).stat().st_size
+    assert f"complete {DATASTORES}/0/{vm}/{variables}" in host.run("grep", "-rh", "nvram", JOURNAL)

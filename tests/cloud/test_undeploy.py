@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from lab.cloudlab.cloud import DATASTORES, Cloud, settle, vm_template
+from lab.cloudlab.cloud import DATASTORES, Cloud, settle, vm_template, with_start_script
 from lab.cloudlab.gates import Moment
 from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Servers
@@ -77,3 +77,26 @@ def test_files_on_shared_storage_stay_there(cloud: Cloud, zone: Servers) -> None
     assert not stored(guest)
     guest.act("terminate", State.DONE)
     assert not disk.parent.exists()
+
+
+WRONG_CLOCK = rb"""#!/bin/sh
+cat >/www/cgi-bin/clock <<'END'
+#!/bin/sh
+printf 'Content-Type: application/json\r\n\r\n{"year": %s}' "$(date +%Y)"
+END
+chmod +x /www/cgi-bin/clock
+date -s 2001-01-01
+qemu-ga --path /dev/vport* --statedir /run &
+"""
+
+
+def test_the_clock_is_set_after_a_resume(cloud: Cloud, zone: Servers) -> None:
+    template = vm_template(cloud.import_image("linux", guests.linux()), guests.LINUX_MEMORY_MB)
+    template = with_start_script(template, WRONG_CLOCK) + "FEATURES = [GUEST_AGENT = YES]"
+    guest = Guest.boot(cloud, zone, template)
+    guest.page()
+    assert guests.page(cloud.address(guest.vm), "/cgi-bin/clock") == {"year": 2001}
+    guest.act("suspend", State.SUSPENDED)
+    guest.act("resume", State.RUNNING)
+    guest.page()
+    assert guests.page(cloud.address(guest.vm), "/cgi-bin/clock")["year"] > 2001

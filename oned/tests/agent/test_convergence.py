@@ -10,15 +10,16 @@ from oned.agent.migration.convergence import Convergence, describe
 @pytest.mark.parametrize(
     ("sample", "second", "reason"),
     [
-        (lambda _: None, 30, "sent nothing"),
+        (lambda _: None, 600, "sent nothing.*raise MIGRATION_TIMEOUT"),
+        (lambda now: Progress(int(now >= 500), 1, 1), 530, "sent nothing for 30 seconds"),
         (lambda now: Progress(min(now, 100), 1, 1), 130, "sent nothing"),
         (lambda now: Progress(now, 1, 1, now, min(now, 99)), 109, "does not converge"),
         (lambda now: Progress(now, 1, 1, now // 60, 99), 180, "does not converge"),
     ],
-    ids=["no job", "dead link", "short passes", "long passes"],
+    ids=["no job", "slow start", "dead link", "short passes", "long passes"],
 )
 def test_a_hopeless_migration_is_given_up_and_no_sooner(sample, second, reason):
-    judge = Convergence(0)
+    judge = Convergence(0, 3600)
     for now in range(second):
         judge.check(sample(now), now)
     with pytest.raises(Failed, match=reason):

@@ -7,6 +7,7 @@ import pytest
 from decisions import ALICE, ONEADMIN, Known, new_call
 from lxml import etree
 
+from oned.agent.linux.volumes import lock_warnings
 from oned.config.settings import HaSettings
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
@@ -130,6 +131,29 @@ def test_a_vm_moves_only_after_a_fence_agent_has_succeeded(zone):
     zone.evacuate()
     assert (zone.run(), zone.where()) == ("take-over@b boot@b", ("RUNNING", "b"))
     assert Host.load(zone.known, A).share["CPU_USAGE"] == 0
+
+
+@pytest.mark.parametrize(
+    ("message", "seconds"), [("no such file", 120), ('Failed to get "write" lock', 360)]
+)
+def test_a_restart_waits_longer_for_the_locks_of_the_dead_host(zone, message, seconds):
+    zone.deploy()
+    zone.declare()
+    zone.evacuate()
+    zone.answer("take-over@b")
+    waited = 0
+    while zone.answer("boot@b", "failed", message=message) and "pause@b" in zone.sent():
+        waited += zone.sent()["pause@b"].order["work"]["seconds"]
+        zone.answer("pause@b")
+    assert (waited, zone.where()) == (seconds, ("BOOT_FAILURE", "b"))
+
+
+def test_the_cluster_names_hosts_with_unsafe_locks(zone):
+    (warning,) = lock_warnings("nas:/ds /ds nfs rw,vers=3 0 0", ["/ds"])
+    with zone.known.draft() as draft:
+        draft.edit(Host, B).template.set("WARNING", warning)
+    shown = etree.fromstring(zone.call("cluster.ha", 0))
+    assert shown.xpath("HOST[UNSAFE_LOCKS='YES']/NAME/text()") == ["kvm-b"]
 
 
 def test_the_secrets_of_the_device_are_decrypted_only_for_sending(zone):

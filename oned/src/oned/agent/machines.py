@@ -70,6 +70,7 @@ async def boot(attempt: Attempt, work: Boot) -> Result:
     if await system.exists(checkpoint := join(machine["directory"], CHECKPOINT)):
         await disks.delete(attempt, checkpoint)
     await vm_files.provide(attempt, machine)
+    await vm_files.provide_uefi_variables(attempt, work["xml"])
     await network.before(attempt, nics)
     if work["context_disk"]:
         path = join(machine["directory"], work["context_disk"])

@@ -38,6 +38,9 @@ CONTEXT_FILE = "file."
 SNAPSHOTS_SUFFIX = ".snap"
 """Added to the name of a disk or image file, it names the directory of its snapshots."""
 
+UNSAFE_LOCKS = "has unsafe locks"
+"""In a host's warning about a mount on which VMs cannot safely restart."""
+
 STAT_SECONDS = 50
 """A host answers a ``Stat`` within this time, before the leader and its client give up."""
 

@@ -7,9 +7,11 @@ operation has to move them.
 from __future__ import annotations
 
 from functools import partial
+from xml.etree import ElementTree as ET
 
 from oned.agent import disks
 from oned.agent.attempt import Attempt
+from oned.agent.facets.uefi import UEFI
 from oned.agent.protocol import CONTEXT_FILE, Location, Machine
 
 
@@ -21,6 +23,17 @@ async def provide(attempt: Attempt, machine: Machine) -> None:
             for directory in disks.mounts([file["source"]]):
                 await attempt.mounts.space(directory)
             await disks.publish(attempt, disks.local(path), partial(_copy, attempt, file["source"]))
+
+
+async def provide_uefi_variables(attempt: Attempt, xml: str) -> None:
+    """Create them before a first boot. libvirt would do it as root, which NFS may not allow."""
+    system = attempt.system
+    path = ET.fromstring(xml).findtext("os/nvram") if "<nvram" in xml else ""  # noqa: S314
+    if path and not await system.exists(path):
+        template = await system.facet(UEFI).variables_template(xml)
+        if template and await system.exists(template):
+            copy = partial(_copy, attempt, disks.local(template))
+            await disks.publish(attempt, disks.local(path), copy)
 
 
 async def remove_unused(attempt: Attempt, machine: Machine) -> None:

@@ -44,6 +44,9 @@ class _Checkpoints:
 
         await self.system.virsh("restore", host.health.start_seconds, read, lock)
 
+    async def set_clock(self, uuid: str) -> None:
+        """Simulated guests have no clock."""
+
 
 def facet(system: SimSystem) -> Checkpoints:
     return _Checkpoints(system)

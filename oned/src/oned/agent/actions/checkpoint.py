@@ -92,6 +92,7 @@ async def _continue(attempt: Attempt, machine: Machine, path: str) -> None:
     except Failed as error:
         if "already running" not in str(error):
             raise
+    await attempt.system.facet(CHECKPOINTS).set_clock(machine["uuid"])
 
 
 def _partial(path: str) -> str:

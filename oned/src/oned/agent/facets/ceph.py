@@ -27,7 +27,10 @@ class Cluster(Protocol):
         """Remove a key, if it exists."""
 
     async def clients(self, image: str) -> list[str]:
-        """The addresses of those who have it open. A dead client is listed for 30 more seconds."""
+        """The addresses of those who have it open, except ``rbd-mirror``.
+
+        A dead client is listed for 30 more seconds.
+        """
 
     async def size_mb(self, image: str) -> int: ...
 

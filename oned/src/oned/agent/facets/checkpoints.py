@@ -19,5 +19,8 @@ class Checkpoints(Protocol):
     async def restore(self, path: str, lock: Lock) -> None:
         """Start a domain from a file, paused."""
 
+    async def set_clock(self, uuid: str) -> None:
+        """Have the guest agent read the hardware clock again. Does nothing without one."""
+
 
 CHECKPOINTS = Facet[Checkpoints]("checkpoints")

@@ -1,4 +1,4 @@
-"""Ceph, through its programs ``rbd`` and ``ceph``."""
+"""Ceph, through its programs ``rbd``, ``rados`` and ``ceph``."""
 
 from __future__ import annotations
 
@@ -69,7 +69,17 @@ class Cluster:
         await self._rbd("image-meta", "remove", image, key, tolerated="no existing metadata key")
 
     async def clients(self, image: str) -> list[str]:
-        return [it["address"] for it in (await self._query("rbd", "status", image))["watchers"]]
+        found = [it["address"] for it in (await self._query("rbd", "status", image))["watchers"]]
+        mirrors = await self._mirror_daemons(image.partition("/")[0]) if found else ()
+        return [it for it in found if it not in mirrors]
+
+    async def _mirror_daemons(self, pool: str) -> set[str]:
+        """They watch every mirrored image. Unlike guests, they also watch this object."""
+        try:
+            output = await self._run("rados", f"--pool={pool}", "listwatchers", "rbd_mirroring")
+        except ProgramFailed:  # The pool is not mirrored.
+            return set()
+        return set(re.findall(r"watcher=(\S+)", output))
 
     async def size_mb(self, image: str) -> int:
         return formats.megabytes((await self._query("rbd", "info", image))["size"])

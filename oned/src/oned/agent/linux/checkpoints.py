@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
+from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.checkpoints import Checkpoints
 from oned.agent.linux import files, libvirt, migrations
 from oned.agent.system import Lock
@@ -9,6 +12,7 @@ from oned.agent.system import Lock
 _COMPLETE = b"LibvirtQemudSave"
 """libvirt writes this header last."""
 _DEFINITION_BYTES_MAX = 1 << 20
+_GUEST_AGENT_SECONDS = 10
 
 
 class _Checkpoints:
@@ -23,6 +27,10 @@ class _Checkpoints:
         if migrations.names_layers(xml):
             command, xml = [*command, "--xml=/proc/self/fd/0"], migrations.relocated(xml, {}, 0)
         await libvirt.change(*command, text=xml, lock=lock, outlives_agent=True)
+
+    async def set_clock(self, uuid: str) -> None:
+        with suppress(Failed, Unavailable):
+            await libvirt.change("domtime", uuid, "--sync", seconds=_GUEST_AGENT_SECONDS)
 
 
 def facet() -> Checkpoints:

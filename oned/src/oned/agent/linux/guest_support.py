@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-import json
 import os
-from contextlib import suppress
 from glob import glob
 
 from oned.agent.errors import Failed
-from oned.agent.linux import programs
+from oned.agent.linux import programs, uefi
 
-_DESCRIPTORS = ("usr/share/qemu/firmware", "etc/qemu/firmware")
 _LOADERS = ("usr/share/*VMF/*_CODE*.fd", "usr/share/edk2/*/*_CODE*.fd")
 
 
@@ -27,19 +24,11 @@ def attributes(root: str = "/") -> dict[str, str]:
 
 def _described(root: str) -> set[str]:
     """List the firmware that libvirt can select by itself, such as x86_64 and x86_64-secure."""
-    paths = {
-        os.path.basename(path): path  # a later directory overrides
-        for directory in _DESCRIPTORS
-        for path in glob(os.path.join(root, directory, "*.json"))
+    return {
+        architecture + ("-secure" if firmware.has_keys else "")
+        for firmware in uefi.described(root)
+        for architecture in firmware.architectures
     }
-    found: set[str] = set()
-    for path in paths.values():
-        with suppress(OSError, ValueError, LookupError, TypeError), open(path) as file:
-            descriptor = json.load(file)
-            if "uefi" in descriptor["interface-types"]:
-                suffix = "-secure" if "enrolled-keys" in descriptor["features"] else ""
-                found.update(it["architecture"] + suffix for it in descriptor["targets"])
-    return found
 
 
 def _is_installed(program: str) -> bool:

@@ -10,7 +10,7 @@ from glob import glob
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.inventory import DEVICES_MAX
-from oned.agent.linux import bridges, files, guest_support, libvirt, programs, sysfs
+from oned.agent.linux import bridges, files, guest_support, libvirt, programs, sysfs, volumes
 from oned.agent.linux.meter import Meter
 from oned.agent.protocol import Report, Space
 from oned.agent.system import Storage
@@ -132,6 +132,16 @@ def _check_datastores(directory: str, storage: Storage) -> None:
                 f" To see what uses the space, run on the host: du -xh -d2 {directory}"
             )
             break
+    storage.warnings.extend(volumes.lock_warnings(volumes.mount_table(), _places(directory)))
+
+
+def _places(datastores: str) -> list[str]:
+    """Where the datastores are. Links are followed only once, since a mount may hang."""
+    real = os.path.realpath(datastores)
+    with suppress(OSError), os.scandir(real) as entries:
+        names = (os.readlink(it) if it.is_symlink() else it.name for it in entries)
+        return [real, *(os.path.normpath(os.path.join(real, name)) for name in names)]
+    return [real]
 
 
 def _cgroups() -> dict[str, str]:

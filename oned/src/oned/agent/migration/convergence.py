@@ -8,7 +8,9 @@ from oned.agent.system import MB
 
 POLL_SECONDS = 1.0
 SILENCE_SECONDS = 30
-"""How long a migration may send nothing."""
+"""How long a migration may send nothing, after its first byte."""
+START_SHARE = 1 / 6
+"""Of the order's timeout, for the first byte: the target's QEMU may first touch all its memory."""
 THROTTLE_MAX = 99
 """QEMU slows a guest down by this percentage at most."""
 THROTTLED_PASSES, THROTTLED_SECONDS = 3, 10
@@ -16,7 +18,8 @@ THROTTLED_PASSES, THROTTLED_SECONDS = 3, 10
 
 
 class Convergence:
-    def __init__(self, now: float) -> None:
+    def __init__(self, now: float, timeout_seconds: float) -> None:
+        self._start_seconds = max(SILENCE_SECONDS, round(timeout_seconds * START_SHARE))
         self._sent, self._sent_at = 0, now
         self._limit: tuple[int, float] | None = None
 
@@ -24,10 +27,12 @@ class Convergence:
         """Take a sample, and raise ``Failed`` if the migration is hopeless."""
         if progress and progress.sent != self._sent:
             self._sent, self._sent_at = progress.sent, now
-        if now - self._sent_at >= SILENCE_SECONDS:
+        seconds = SILENCE_SECONDS if self._sent else self._start_seconds
+        if now - self._sent_at >= seconds:
             raise Failed(
-                f"The migration sent nothing for {SILENCE_SECONDS} seconds. Check the target, and"
+                f"The migration sent nothing for {seconds} seconds. Check the target, and"
                 " that this host reaches its TCP ports 49152 to 49215"
+                + ("" if self._sent else ". If the guest is slow to start, raise MIGRATION_TIMEOUT")
             )
         if progress and progress.throttle >= THROTTLE_MAX:
             if self._limit is None:

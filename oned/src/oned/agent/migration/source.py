@@ -72,7 +72,7 @@ class DomainMove:
 
     async def _watch(self, sending: asyncio.Future[None]) -> None:
         """Report progress until the transfer ends; raise ``Failed`` if it never will."""
-        judge = convergence.Convergence(clock())
+        judge = convergence.Convergence(clock(), self._attempt.order["timeout_seconds"])
         while not (await asyncio.wait([sending], timeout=convergence.POLL_SECONDS))[0]:
             progress = None
             with suppress(Unavailable):

@@ -8,6 +8,7 @@ from posixpath import dirname
 from oned.agent import directories, disks, machines, network, storage, tpm, vm_files
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed, Unavailable
+from oned.agent.facets.checkpoints import CHECKPOINTS
 from oned.agent.facets.migrations import ARRIVED, MIGRATIONS
 from oned.agent.migration.protocol import Adopt, Arrival, Receive
 from oned.agent.protocol import CHECKPOINT, Disk, Location, Machine, Result
@@ -57,6 +58,8 @@ async def adopt(attempt: Attempt, work: Adopt) -> Result:
         if state == ARRIVED:
             await attempt.check()
             await system.resume_domain(machine["uuid"], state)
+            # The source has not resumed the guest, so it may have been paused for long.
+            await system.facet(CHECKPOINTS).set_clock(machine["uuid"])
     elif work["port"] or former != machine["directory"]:
         if await system.exists(path := store.path(CHECKPOINT)):
             await attempt.check()

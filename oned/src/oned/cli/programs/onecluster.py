@@ -69,6 +69,11 @@ def _without_agent(summary: _Element) -> str | None:
     return ", ".join(it.findtext("NAME", "") for it in hosts) or None
 
 
+def _with_unsafe_locks(summary: _Element) -> str | None:
+    hosts = (it for it in summary.itersiblings() if it.findtext("UNSAFE_LOCKS") == "YES")
+    return ", ".join(it.findtext("NAME", "") for it in hosts) or None
+
+
 def _membership(verb: str, noun: str, description: str) -> Command:
     member = Argument(f"{noun}id", of=noun)
     return Command(f"{verb}{noun}", description, "updated", On.ONE, parameters=(member,))
@@ -108,6 +113,7 @@ PROGRAM = Program(
                 ("CAN LOSE ANY HOST", text("CAN_LOSE_A_HOST")),
                 ("VMS WITHOUT ROOM", _without_room),
                 ("NO FENCE AGENT", _without_agent),
+                ("UNSAFE NFS LOCKS", _with_unsafe_locks),
             ),
             18,
             method="one.cluster.ha",

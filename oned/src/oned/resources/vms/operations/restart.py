@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import re
+
 from oned.agent.protocol import Result, Work
+from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms import work
 from oned.resources.vms.lifecycle import (
@@ -20,6 +23,11 @@ from oned.resources.vms.steps import power, teardown
 
 PAUSES_SECONDS = (1, 2, 4, 8, 15, 30, 30, 30)
 """Between attempts to boot. An NFS server keeps a dead host's locks for 90 seconds by default."""
+LOCKED_PAUSES_SECONDS = (*PAUSES_SECONDS, 60, 60, 60, 60)
+"""If a disk is still locked then. CephFS keeps the locks for 300 seconds."""
+
+_LOCKED = re.compile(r'Failed to get (shared )?"[\w ]+" lock|Failed to lock byte')
+"""QEMU's words."""
 
 _RECREATE = 14
 """The ACTION of the history record."""
@@ -53,7 +61,9 @@ class Restart(Operation):
     def booted(self, run: Run, result: Result) -> Next:
         if power.has_booted(run, result):
             return COMMIT
-        if run.verdict is not None or self.failures == len(PAUSES_SECONDS):
+        is_locked = run.call.has(Level.SAFEGUARDS) and _LOCKED.search(run.problem)
+        pauses = LOCKED_PAUSES_SECONDS if is_locked else PAUSES_SECONDS
+        if run.verdict is not None or self.failures >= len(pauses):
             run.stamp("retime")
             return FAIL
         run.log("W", run.problem)
@@ -64,7 +74,7 @@ class Restart(Operation):
     @step(_BOOTING, fails_to=State.BOOT_FAILURE)
     def pause(self, run: Run) -> Work:
         """After a failure, wait for stale locks to expire and for storage to be mounted."""
-        return {**run.control("pause"), "seconds": PAUSES_SECONDS[self.failures - 1]}
+        return {**run.control("pause"), "seconds": LOCKED_PAUSES_SECONDS[self.failures - 1]}
 
     @pause.result
     def paused(self, run: Run, result: Result) -> Next:
