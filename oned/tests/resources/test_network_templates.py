@@ -46,7 +46,7 @@ def test_instances_in_different_vlans_may_have_the_same_addresses(inventory):
         ("CLUSTER_IDS=100", "restricted attribute CLUSTER_IDS"),
         ("AR=[TYPE=ETHER, SIZE=1, BRIDGE=br1]", "restricted attribute AR/BRIDGE"),
         ("VLAN_ID=7", "requested VLAN_ID"),
-        ("AS_UID=0", "AS_UID"),
+        ("AS_UID=1", "MANAGE USER"),
         (RANGE, "would overlap virtual network 0"),
     ],
 )

@@ -22,7 +22,6 @@ REFUSED = {
     "NIC=[NETWORK_ID=0, NETWORK_MASK=24x]": "NIC 0: NETWORK_MASK must be",
     "CONTEXT=[TOKEN=maybe]": "TOKEN",
     "NIC=[A=1] " * 33: "Too many NIC attributes",
-    "AS_UID=0": "AS_UID other than 2",
     'SCHED_REQUIREMENTS="(ID = 1"': "Error in SCHED_REQUIREMENTS",
     'REQUIREMENTS="ID"': "Error in SCHED_REQUIREMENTS",
     'SCHED_DS_REQUIREMENTS="ID ="': "Error in SCHED_DS_REQUIREMENTS",

@@ -107,8 +107,7 @@ def test_a_wrong_template_is_refused(inventory, text, reason):
 @pytest.mark.parametrize(
     "text",
     [
-        *("PCI=[PROFILE=a]", "AS_UID=2"),
-        *("OS=[BOOTLOADER=/etc/shadow]", "CONTEXT=[FILES=/etc/shadow]"),
+        *("PCI=[PROFILE=a]", "OS=[BOOTLOADER=/etc/shadow]"),
         *("NIC=[NETWORK_MODE=dummy]", "NIC=[BRIDGE=br0]", "NIC=[NETWORK_ID=0, SCRIPT=/bin/sh]"),
         *("NUMA_NODE=[DISTANCE=1:20]", "DISK=[IMAGE_ID=0, SHAREABLE=YES]"),
     ],

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from oned.model.access.acl import ObjectType
+from oned.model.access.callers import ONEADMIN
 from oned.model.access.permissions import Right
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
@@ -13,7 +14,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error, unauthorized
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, ownership, sealing, verbs
+from oned.model.common import acting, checks, ownership, sealing, verbs
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
@@ -22,7 +23,6 @@ from oned.resources import clusters
 from oned.resources.networks import attributes, definitions, links, methods, vlan_ids
 from oned.resources.networks.model import SIZE_MAX, Network
 from oned.template import Template, types
-from oned.template.schema import Schema
 
 KIND = Kind(
     type=ObjectType.VNTEMPLATE,
@@ -141,8 +141,11 @@ def _insert(call: Call, name: str, new: Template) -> int:
 
 def _instantiate(call: Call, oid: int, name: str, given: TemplateArgument) -> int:
     source = call.load_authorized(NetworkTemplate, oid, Right.USE)
-    new = _merged(call, source.template, given.accept())
-    with Draft(call) as draft:
+    extra = given.accept()
+    acting.check_stored(call, source, extra, is_trusted=source.uid == ONEADMIN)
+    new = _merged(call, source.template, extra)
+    with acting.as_owner(call, acting.take_owner(call, new)), Draft(call) as draft:
+        call.authorize(needs(Right.USE, source, KIND))
         network = draft.insert(call.own(Network(name=name, template=new, template_id=oid)))
         network.name = name or f"{source.name}-{network.oid}"
         methods.set_up(draft, network, _clusters(new), source.template)
@@ -160,6 +163,4 @@ def _merged(call: Call, base: Template, extra: Template) -> Template:
     for vector in ranges:
         definitions.check_restricted(call, vector, {})
         new.add("AR", vector)
-    owner = {"AS_UID": call.caller.uid, "AS_GID": call.caller.gid}
-    checks.validate(Schema({key: types.Unsupported(str(it)) for key, it in owner.items()}), new)
     return new

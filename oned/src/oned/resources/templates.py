@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import ClassVar
@@ -16,7 +17,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Code, Failure, action_error, internal_error, unauthorized
 from oned.model.calls.registry import Parameter, Registry, Type, Where, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, footprint, ownership, sealing, verbs
+from oned.model.common import acting, checks, footprint, ownership, sealing, verbs
 from oned.model.common.lists import Stream
 from oned.model.common.resource import Resource
 from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
@@ -240,7 +241,7 @@ def _create_vm(
     origin = merge(call, source, given)
     if checks.is_yes(origin.template, "VROUTER"):
         origin.warnings.append("VROUTER of the template is ignored: only YES marks a router")
-    with Draft(call) as draft:
+    with for_owner(call, source), Draft(call) as draft:
         if persistent:
             source = insert(draft, name or f"{source.name}-copy", source.template)
             _clone_images(draft, source, call.caller.uid, persistent=True)
@@ -255,11 +256,20 @@ def merge(call: Call, source: VmTemplate, given: TemplateArgument) -> Origin:
     """Check extra attributes, and add them to a loaded template that will not be stored."""
     new, extra = source.template, given.accept()
     origin = Origin(Template.stored(new), is_trusted=source.uid == ONEADMIN)
+    acting.check_stored(call, source, extra, is_trusted=origin.is_trusted)
     verbs.check_restricted_over(call, KIND, extra, new)
     _check_user_inputs(call, extra, new)
     sealing.check_own(call, KIND, extra, old=new)
     new.merge(extra)
     return origin
+
+
+@contextmanager
+def for_owner(call: Call, source: VmTemplate) -> Iterator[None]:
+    """Act for the AS_UID and AS_GID of a merged template, which that owner must be able to use."""
+    with acting.as_owner(call, acting.take_owner(call, source.template)):
+        call.authorize(needs(Right.USE, source, KIND))
+        yield
 
 
 def create_vm(draft: Draft, source: VmTemplate, name: str, origin: Origin, *, hold: bool) -> Vm:

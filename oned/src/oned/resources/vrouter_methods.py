@@ -165,9 +165,10 @@ def _instantiate(  # noqa: PLR0917  # the parameters of the API
     with Draft(call) as draft:
         draft.update(router).template.set("TEMPLATE_ID", str(template_id))
         _prepare(draft, router, source.template)
-        for index in range(count):
-            called = (name or f"vr-{router.name[:100]}-%i").replace("%i", str(index))
-            router.vms.add(templates.create_vm(draft, source, called, origin, hold=hold).oid)
+        with templates.for_owner(call, source):
+            for index in range(count):
+                called = (name or f"vr-{router.name[:100]}-%i").replace("%i", str(index))
+                router.vms.add(templates.create_vm(draft, source, called, origin, hold=hold).oid)
     return oid
 
 

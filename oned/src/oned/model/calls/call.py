@@ -100,6 +100,7 @@ class Call:
         level: the zone's level, if the caller has it cached.
 
     Attributes:
+        author: the authenticated user, also while ``caller`` is an owner whom they act for.
         changes: the statements of its change.
         configuration: the member set after it, if it changes.
         ids: the last id that it allocated, by table.
@@ -109,7 +110,7 @@ class Call:
 
     __slots__ = (
         *("caller", "changes", "config", "configuration", "fresh", "ids", "method", "now"),
-        *("_level", "_views", "effect", "reader", "servers", "warnings"),
+        *("_level", "_views", "author", "effect", "reader", "servers", "warnings"),
     )
 
     def __init__(
@@ -126,7 +127,7 @@ class Call:
     ) -> None:
         self._level = level
         self.method = method
-        self.caller = caller
+        self.caller = self.author = caller
         self.reader = facts
         self.servers = servers
         self.config = config

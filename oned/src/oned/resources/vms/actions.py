@@ -9,7 +9,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import ownership, sealing, verbs
+from oned.model.common import acting, ownership, sealing, verbs
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
@@ -83,7 +83,7 @@ def _allocate(call: Call, given: TemplateArgument, hold: bool) -> int:
     new = given.accept()
     verbs.check_restricted(call, RESOURCE, new, called="VM Template")
     sealing.check_own(call, Vm.KIND, new, old=Template())
-    with Draft(call) as draft:
+    with acting.as_owner(call, acting.take_owner(call, new)), Draft(call) as draft:
         return allocation.allocate(draft, new, hold=hold).oid
 
 

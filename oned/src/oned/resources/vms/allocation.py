@@ -44,7 +44,7 @@ def allocate(draft: Draft, template: Template, *, hold: bool, origin: Origin | N
     spec.resolve(draft, vm, origin)
     if hold:
         vm.spec.set("SUBMIT_ON_HOLD", "YES")
-    submit(draft, vm, readiness(call, vm), cause=f"created by {call.caller.uname}")
+    submit(draft, vm, readiness(call, vm), cause=f"created by {call.author.uname}")
     transitions.warn(draft, vm, *origin.log_lines())
     return vm
 

@@ -74,7 +74,7 @@ def resolve_boot(draft: Draft, vm: Vm, origin: Origin) -> None:
 
 def check_host_paths(call: Call, new: Template, old: Template) -> None:
     """Restrict OS/KERNEL and OS/INITRD whatever oned.conf says: they show a guest any file."""
-    if not call.caller.is_admin:
+    if not call.author.is_admin:
         for use, _ in sorted(_host_paths(new) - _host_paths(old)):
             raise unauthorized(
                 call.caller.uid, f"Template includes a restricted attribute OS/{use}. Use {use}_DS"
