@@ -37,8 +37,8 @@ def with_odd_rule(cloud):
     cloud.vm("it", host=0, networks=[network])
 
 
-def with_files(cloud):
-    cloud.vm("it", host=0, spec={"CONTEXT": {"FILES": "/etc/a", "DISK_ID": 0, "TARGET": "hda"}})
+def with_encryption(cloud):
+    cloud.vm("it", host=0, spec={"MEMORY_ENCRYPTION": {"TYPE": "SEV"}})
 
 
 def in_state(state):
@@ -55,7 +55,7 @@ CASES = [
     (with_raw_device, ["DS_MAD dev", "IMAGE 1 (sdb): It needs datastore", "It needs image 1"]),
     (on_elastic_network, ["It needs virtual network 1", "VNET 1 (public): VN_MAD"]),
     (with_odd_rule, ["Unknown attribute PORT", "It needs security group 100"]),
-    (with_files, ["VM 1 (it): CONTEXT: FILES is not supported"]),
+    (with_encryption, ["VM 1 (it): MEMORY_ENCRYPTION is not supported"]),
     (in_state("MIGRATE"), ["VM 1 (it): It is in the transient state MIGRATE"]),
     (in_state("BOOT_FAILURE"), ["VM 1 (it): It is in the state BOOT_FAILURE"]),
     (in_unknown_state, ["transient state 3/199"]),

@@ -15,7 +15,7 @@ from oned.model.vm_states import ACTIVE, State
 
 _OWNED_ROWS = (
     *((table, "vm") for table in ("migration_routes", "operations")),
-    *((table, "oid") for table in ("vm_short_forms", "vm_spellings")),
+    *((table, "oid") for table in ("vm_short_forms", "vm_spellings", "vm_uuids")),
     *((table, "oid >> 32") for table in ("vm_history", "vm_log")),
 )
 """Closed records of accounting are not among them: they outlast a VM that is purged."""

@@ -179,6 +179,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "vm_spellings": ("oid", "stored_xml", "shown_xml"),
     "vmgroup_members": ("group_id", "vm", "role", "host_id", "target_id"),
     "vrouter_ports": ("network_id", "router_id", "nic_id", "vm"),
+    "vm_uuids": ("oid", "uuid"),
     "pool_control": ("tablename", "last_oid"),
     "db_versioning": ("oid", "version", "timestamp", "comment"),
     "system_attributes": ("name", "body"),
@@ -249,6 +250,7 @@ LEVELS: dict[str, int] = {
     "vm_spellings": 4,
     "vmgroup_members": 4,
     "vrouter_ports": 4,
+    "vm_uuids": 5,
 }
 """From which level on a zone has a table, if that is not the first one."""
 
@@ -944,6 +946,13 @@ CREATE: tuple[str, ...] = (
     shown_xml TEXT NOT NULL,
     PRIMARY KEY (oid)
 )""",
+    """CREATE TABLE IF NOT EXISTS vm_uuids (
+    oid INTEGER NOT NULL,
+    uuid VARCHAR(128) NOT NULL,
+    PRIMARY KEY (oid)
+)""",
+    """CREATE INDEX IF NOT EXISTS vm_uuids_uuid
+    ON vm_uuids (uuid)""",
     """CREATE TABLE IF NOT EXISTS vmgroup_members (
     group_id INTEGER NOT NULL,
     vm INTEGER NOT NULL,
@@ -1639,6 +1648,11 @@ MYSQL: tuple[str, ...] = (
     nic_id BIGINT NOT NULL,
     vm BIGINT NOT NULL,
     PRIMARY KEY (network_id, router_id, nic_id, vm)
+)""",
+    """CREATE TABLE IF NOT EXISTS vm_uuids (
+    oid BIGINT NOT NULL,
+    uuid VARCHAR(128) NOT NULL,
+    PRIMARY KEY (oid)
 )""",
     """CREATE TABLE IF NOT EXISTS pool_control (
     tablename VARCHAR(32) NOT NULL,

@@ -120,6 +120,12 @@ class Datastore(Member):
         return "" if self.backend.is_central or self.is_dummy or self.is_backup else self.bridge
 
     @property
+    def disk_defaults(self) -> dict[str, str]:
+        """The items that its disks inherit, unless they have their own."""
+        sparse = types.BOOLEAN.read(self.template.get("SPARSE"), None)
+        return {} if sparse is None else {"SPARSE": types.BOOLEAN.format(sparse)}
+
+    @property
     def available_mb(self) -> int:
         limit = LIMIT.read(self.template.get("LIMIT_MB"), -1)
         return self.free_mb if limit < 0 else max(0, min(self.free_mb, limit - self.used_mb))

@@ -13,6 +13,7 @@ from oned.model.calls.failures import internal_error
 from oned.model.common import checks, references
 from oned.model.pools.objects import PoolObject
 from oned.model.tables import orders
+from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore, ceph, check_space
 from oned.resources.datastores.attributes import COMPATIBLE
 from oned.resources.datastores.backends import DiskType
@@ -56,12 +57,14 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
     inherited = {name: image.template.get(name) for name in attributes.OF_DISKS.fields}
     image.vms.add(vm.oid)
     image.update_state()
+    datastore = call.view(Datastore, image.datastore_id)
     return {
+        **(datastore.disk_defaults if call.has(Level.SAFEGUARDS) else {}),
         **checks.given(attributes.OF_DISKS.canonical(inherited)),
         "READONLY": types.BOOLEAN.format(checks.is_yes(inherited, "READONLY")),
         **{name: value for name, value in disk.items() if value and name not in _FLAGS},
         **_image_keys(image),
-        **_datastore_keys(call.view(Datastore, image.datastore_id)),
+        **_datastore_keys(datastore),
         "SIZE": str(size),
     }
 

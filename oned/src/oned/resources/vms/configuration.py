@@ -19,6 +19,7 @@ from oned.resources.vms import (
     firmware,
     hardware,
     spec,
+    uuids,
     vnc_ports,
     written,
 )
@@ -32,7 +33,7 @@ from oned.template.types import bare, is_off
 _MACHINE = ("OS", "FEATURES", "INPUT", "GRAPHICS", "VIDEO", "RAW", "CPU_MODEL")
 NAMES = (*_MACHINE, "CONTEXT")
 _CHECKED = (*NAMES, backups.NAME)
-_FIXED = ("UUID", "KERNEL_DS", "INITRD_DS")
+_FIXED = ("KERNEL_DS", "INITRD_DS")
 """Prefixes of the items of OS that stay as the VM was created."""
 _IGNORED_SHOWN = 10
 
@@ -120,6 +121,8 @@ def _set_machine(run: Run, merged: Template) -> None:
     internal = {key: system.get(key, "") for key in hardware.INTERNAL_ITEMS}
     internal |= {key: value for key, value in system.items() if key.startswith(_FIXED)}
     vm.spec.set("OS", Vector(checks.given({**hardware.section(vm, "OS"), **internal})))
+    if (uuid := hardware.given_uuid(merged)) not in ("", system.get("UUID")):
+        uuids.change(run.draft, vm, uuid)
 
 
 def _keep_port(run: Run) -> None:

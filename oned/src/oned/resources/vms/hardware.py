@@ -50,7 +50,7 @@ VARIABLES = "UEFI_VARIABLES"
 _NEW, _IMPORTED = "2", "imported"
 
 INTERNAL_ITEMS = ("UUID", _VERSION, ADDRESSES, BOOT_DISKS, _DEFAULTS, VARIABLES)
-"""The items of OS that only the server sets."""
+"""The items of OS that ``resolve`` does not take from a template."""
 
 _CAN_BE_OFF = {
     name: [key for key, kind in schema.fields.items() if isinstance(kind, fields.OrOff)]
@@ -93,6 +93,11 @@ def resolve(vm: Vm, fresh: str) -> None:
         if device.get("BUS") == "ps2" and device.setdefault("TYPE", "mouse") == "tablet":
             raise internal_error("INPUT: a tablet needs BUS=usb or BUS=virtio")
         vm.spec.add("INPUT", Vector(device))
+
+
+def given_uuid(given: Template) -> str:
+    """The OS/UUID that a validated template asks for; empty if it leaves that to the server."""
+    return without_disabled("OS", attributes.items("OS", given.vector("OS") or {})).get("UUID", "")
 
 
 def section(vm: Vm, name: str) -> Vector:

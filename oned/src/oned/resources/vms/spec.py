@@ -24,6 +24,7 @@ from oned.resources.vms import (
     nics,
     requirements,
     routers,
+    uuids,
     volumes,
     written,
 )
@@ -99,7 +100,10 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
     for name in _DROPPED:
         given.remove(name)
     origin.warnings.extend(hardware.password_warnings(given))
+    uuid = hardware.given_uuid(given)
     hardware.resolve(vm, draft.call.fresh)
+    if uuid:
+        uuids.claim(draft, vm, uuid)
     numa.resolve(vm)
     volumes.check_mode(draft.call, vm)
     file_images.resolve_boot(draft, vm, origin)

@@ -13,5 +13,5 @@ _PATH = _OptionalPath(r"/[\w./+~-]{1,255}", "an absolute path")
 
 TOPIC = Topic(
     sections={"OS": {"KERNEL": _PATH, "INITRD": _PATH, "KERNEL_DS": TEXT, "INITRD_DS": TEXT}},
-    devices={"CONTEXT": {"FILES_DS": TEXT}},
+    devices={"CONTEXT": {"FILES": TEXT, "FILES_DS": TEXT}},
 )
