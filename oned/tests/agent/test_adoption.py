@@ -50,6 +50,24 @@ CASES = {
         put disk.0 2""",
         *("copy", "0/7/disk.0", {0: [1], None: [1, 2]}),
     ),
+    "recovery snapshots of a replica": (
+        """cd 0/7 && mkdir disk.0.snap && ln -s disk.0.snap/base.1 disk.0 && cd disk.0.snap
+        ln -s . disk.0.snap && cp $ROOT/1/os base && layer base.1 disk.0.snap/base
+        put base.1 2""",
+        *("copy", "0/7/disk.0", {None: [1, 2]}),
+    ),
+    "a clone of a raw image": (
+        """qemu-img convert 1/os 1/raw && mv 1/raw 1/os && cd 0/7 && mkdir disk.0.snap
+        qemu-img create -q -f qcow2 -F raw -b $ROOT/1/os disk.0.snap/0
+        ln -s disk.0.snap/0 disk.0 && put disk.0 2""",
+        *("copy", "0/7/disk.0", {None: [1, 2]}),
+    ),
+    "persistent, as 5.x linked it": (
+        """ln -s $ROOT/1/os.snap 0/7/disk.0.snap && ln -s disk.0.snap/1 0/7/disk.0
+        mkdir 1/os.snap && cd 1/os.snap && ln -s . os.snap && ln -s $ROOT/1/os 0
+        layer 1 $PWD/0 && put 1 2""",
+        *("link", "1/os", {0: [1], None: [1, 2]}),
+    ),
     "fetched": (
         """rm -r 0/7 && cd old/7 && mkdir disk.0.snap && ln -s disk.0.snap/1 disk.0
         cd disk.0.snap && cp $ROOT/1/os 0 && layer 1 $PWD/0 && put 1 2""",
@@ -125,7 +143,7 @@ def content(path: Path) -> list[int]:
 def check(disk: Path, marks, backing: bytes = b"") -> None:
     files = {it: disk if it is None else Path(f"{disk}.snap/{it}") for it in marks}
     assert {number: content(it) for number, it in files.items()} == marks
-    assert {it.name for it in Path(f"{disk}.snap").iterdir()} == {*map(str, marks)} - {"None"}
+    assert {it.name for it in Path(f"{disk}.snap").glob("[!b]*")} == {*map(str, marks)} - {"None"}
     for file in files.values():
         header = file.read_bytes()
         start, length = int.from_bytes(header[8:16]), int.from_bytes(header[16:20])
@@ -189,3 +207,69 @@ async def test_a_refusal_changes_no_disk(tmp_path, change, reason):
     result = await run(tmp_path, vm_order(tmp_path, "after a revert"))
     assert (result["outcome"], layers()) == ("failed", before)
     assert reason in result["message"]
+
+
+def disk_order(root: Path, kind: str, disk_format: str, **options):
+    order = vm_order(root, "no snapshots")
+    order["work"]["disks"]["vda"] |= {"kind": kind, "format": disk_format}
+    order["work"] |= options
+    return order
+
+
+def files_of(root: Path):
+    found = (it for it in root.glob("[01]/**/*") if it.is_symlink() or it.is_file())
+    return {
+        it: it.readlink() if it.is_symlink() else it.read_bytes()
+        for it in found
+        if not it.name.startswith(".")
+    }
+
+
+LAYERED = "mkdir 1/os.snap; ln -s . 1/os.snap/os.snap; layer 1/os.snap/1 $ROOT/1/os; "
+
+
+@pytest.mark.parametrize(
+    ("script", "kind", "disk_format", "reason"),
+    [
+        ("cp 1/os 0/7/disk.0", "link", "raw", "should be a link"),
+        ("cp 1/os 0/7/disk.0", "link", "qcow2", "should be a link"),
+        (CASES["no snapshots"][0], "link", "qcow2", "should be a link"),
+        ("new 1/other; ln -s $ROOT/1/other 0/7/disk.0", "link", "raw", "should be a link"),
+        (f"{LAYERED} ln -s $ROOT/1/os 0/7/disk.0", "link", "qcow2", "the disk's top layer is"),
+        ("ln -s $ROOT/1/os 0/7/disk.0", "copy", "raw", "should be a copy"),
+        ("ln -s $ROOT/1/os 0/7/disk.0", "thin", "qcow2", "should be a copy"),
+        (f"{LAYERED} ln -s $ROOT/1/os.snap/1 0/7/disk.0", "copy", "qcow2", "should be a copy"),
+        ("new 1/other; ln -s $ROOT/1/other 0/7/disk.0", "copy", "qcow2", "which is not in"),
+    ],
+)
+async def test_a_file_that_is_something_else_stays(tmp_path, script, kind, disk_format, reason):
+    build(tmp_path, script)
+    before = files_of(tmp_path)
+    result = await run(tmp_path, disk_order(tmp_path, kind, disk_format))
+    assert (result["outcome"], files_of(tmp_path)) == ("failed", before)
+    assert reason in result["message"]
+
+
+async def test_a_vms_own_file_is_not_replaced_by_a_layer_that_was_left(tmp_path):
+    left = "mkdir disk.0.snap; ln -s . disk.0.snap/disk.0.snap; new disk.0.snap/3"
+    build(tmp_path, f"cd 0/7; cp $ROOT/1/os disk.0; {left}")
+    assert (await run(tmp_path, disk_order(tmp_path, "copy", "qcow2")))["outcome"] == "done"
+    assert content(tmp_path / "0/7/disk.0") == [1]
+
+
+async def test_the_file_of_an_image_is_set_aside_for_its_top_layer(tmp_path):
+    layers = "mkdir 1/os.snap; ln -s . 1/os.snap/os.snap; new 1/os.snap/1; put 1/os.snap/1 2"
+    build(tmp_path, f"{layers}; ln -s $ROOT/1/os.snap/1 0/7/disk.0")
+    await run(tmp_path, disk_order(tmp_path, "link", "qcow2"))
+    assert [content(it) for it in (tmp_path / "1/os", *tmp_path.glob("1/os.stale-*"))] == [[2], [1]]
+
+
+@pytest.mark.parametrize(("as_defined", "formats"), [(["vda"], {"vda": "qcow2"}), ([], {})])
+async def test_the_last_boot_tells_a_format_that_the_disk_lacks(tmp_path, as_defined, formats):
+    build(tmp_path, CASES["no snapshots"][0])
+    (tmp_path / "0/7/deployment.0").write_text(
+        "<domain><devices><disk><target dev='vda'/><driver type='qcow2'/></disk></devices></domain>"
+    )
+    result = await run(tmp_path, disk_order(tmp_path, "copy", "raw", as_defined=as_defined))
+    assert result["details"]["formats"] == formats
+    assert (tmp_path / "0/7/disk.0").is_symlink() != bool(formats)

@@ -173,12 +173,15 @@ async def test_the_next_leader_continues_after_any_entry(outputs, database, serv
     assert [(await one("vm.info", oid)).STATE for oid in range(4)] == [3, 4, 6, 10]
 
 
-async def test_one_odd_vm_does_not_keep_the_zone_down(outputs, database, server, one):
+async def test_one_odd_vm_does_not_keep_the_zone_down(outputs, database, server, one, typed):
     await one("zone.activate", 0, False, OPTIONS)
     database.rows("UPDATE vm_pool SET body = replace(body, 'TARGET>', 'ODD>') WHERE oid = 0")
     await activator.run(server.changes)
     assert list(open_orders(database)) == ["image-0", "vm-1"]
     assert "Cannot adopt VM" in Vm.load(database, 0).template.get("ERROR")
+    with pytest.raises(pyone.OneActionException, match="has not been adopted"):
+        await one("vm.action", "terminate-hard", 0)
+    assert "VM 0: " in (await typed("onezone", "activate", 0, "--check"))[2]
 
 
 async def test_failed_adoptions_are_reported_and_repeated(active, database, server, one, typed):

@@ -83,6 +83,12 @@ class Workspace:
         """Return the objects of a kind that later steps read or change."""
         return self._held[model]
 
+    def view(self, model: type[T], oid: int) -> T:
+        """Return a held object that another one needs."""
+        if (found := self.held(model).get(oid)) is None:
+            raise ValueError(f"its {model.KIND.word} {oid} does not exist")
+        return found
+
     def hold(self, found: PoolObject) -> None:
         self._held[type(found)][found.oid] = found
 

@@ -11,7 +11,7 @@ from xml.etree import ElementTree as ET
 from oned.agent import directories, files, network, snapshot_xml, storage
 from oned.agent.action import Action
 from oned.agent.actions.system_snapshots import description_file
-from oned.agent.adoption import fetching, pooled
+from oned.agent.adoption import fetching, links, pooled
 from oned.agent.adoption.layers import Chain
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
@@ -21,7 +21,6 @@ from oned.agent.facets.migrations import MIGRATIONS
 from oned.agent.facets.opennebula import OPENNEBULA
 from oned.agent.facets.snapshots import SNAPSHOTS
 from oned.agent.facets.tpms import TPM_STATE
-from oned.agent.facets.volumes import VOLUMES
 from oned.agent.protocol import CHECKPOINT, Disk, Location, Machine, Result, Work
 from oned.agent.storage.file_volume import data_path
 from oned.agent.storage.guest import Guest
@@ -30,7 +29,12 @@ _DEPLOYMENT = "deployment."
 _FREE_TEXTS = ("title", "description", "metadata")
 
 
-class AdoptVm(TypedDict):
+class _AdoptVmOptions(TypedDict, total=False):
+    as_defined: list[str]
+    checkpoint: Location
+
+
+class AdoptVm(_AdoptVmOptions):
     """Take over a VM's directory, disks, snapshots and NICs. The details are ``Findings``.
 
     Attributes:
@@ -38,6 +42,9 @@ class AdoptVm(TypedDict):
         has_directory: False for an undeployed VM that has only RBD disks.
         former_directory: where the ``front_ends`` have the files of a stored VM; or empty.
         memory: the VM's MEMORY, for its system snapshots.
+        as_defined: the devices that get their format from the domain's definition even if the
+            guest is not running. Without this item, the leader would not record another format.
+        checkpoint: the RBD image that may hold the guest's memory.
     """
 
     action: Literal["adopt-vm"]
@@ -50,7 +57,11 @@ class AdoptVm(TypedDict):
     memory: str
 
 
-class Findings(TypedDict):
+class _FindingsOptions(TypedDict, total=False):
+    formats: dict[str, str]
+
+
+class Findings(_FindingsOptions):
     """What the database of OpenNebula does not tell.
 
     Attributes:
@@ -58,6 +69,7 @@ class Findings(TypedDict):
             Each tag is an item, because the leader shortens long texts.
         thin: the devices whose disk has its image as backing file.
         reserved: by device, the snapshot ID whose file name the running domain uses.
+        formats: by device, the format in which the guest uses a file.
     """
 
     definition: list[str]
@@ -80,7 +92,8 @@ class AdoptImage(TypedDict):
 def may_copy(work: Work) -> bool:
     """Whether an adoption may take long, so that quick ones should not queue behind it."""
     holders = work["disks"].values() if "disks" in work else [work]
-    return bool(work["front_ends"]) or any(it.get("snapshots") for it in holders)
+    is_fetched = bool(work["front_ends"]) or "checkpoint" in work
+    return is_fetched or any(it.get("snapshots") for it in holders)
 
 
 async def adopt_vm(attempt: Attempt, work: AdoptVm) -> Result:
@@ -94,7 +107,10 @@ async def adopt_vm(attempt: Attempt, work: AdoptVm) -> Result:
             await pooled.claim(attempt, disk["volume"])
     if work["has_directory"]:
         await _claim_directory(attempt, work)
+        if "checkpoint" in work and uuid is None:
+            await pooled.move_checkpoint(attempt, work["checkpoint"], machine["directory"])
         definition = await _definition(attempt, machine, uuid)
+        work = _with_formats(work, definition, found, is_running=uuid is not None)
         found["definition"] = re.findall("<[^<]*", definition)
         await _adopt_tpm(attempt, machine, definition, is_running=uuid is not None)
         await _adopt_files(attempt, work, uuid, found)
@@ -135,17 +151,44 @@ async def _claim_directory(attempt: Attempt, work: AdoptVm) -> None:
     await storage.of(attempt, machine).claim()
 
 
+def _with_formats(work: AdoptVm, definition: str, found: Findings, *, is_running: bool) -> AdoptVm:
+    """Give each file the format that its domain has.
+
+    A file is never probed: a guest can write any header into a raw disk. And the definition of a
+    guest that is off may be older than its disks.
+    """
+    disks, formats = dict(work["disks"]), {}
+    for node in ET.fromstring(definition or "<domain/>").iterfind("devices/disk"):  # noqa: S314
+        device = "".join(it.get("dev", "") for it in node.iterfind("target"))
+        used = "".join(it.get("type", "") for it in node.iterfind("driver"))
+        disk = disks.get(device)
+        if disk is None or "volume" in disk or used in ("", disk["format"]):
+            continue
+        if is_running or device in work.get("as_defined", ()):
+            problem = f"The guest uses {disk['name']} as {used}, not as {disk['format']}"
+            if used not in ("raw", "qcow2"):
+                raise Failed(f"{problem}. Shut it down, and convert the file with qemu-img")
+            if "as_defined" not in work:
+                raise Failed(f"{problem}. Finish the zone's upgrade first")
+            disks[device], formats[device] = {**disk, "format": used}, used
+    found["formats"] = formats
+    return {**work, "disks": disks}
+
+
 async def _adopt_files(attempt: Attempt, work: AdoptVm, uuid: str | None, found: Findings) -> None:
     system, machine = attempt.system, work["machine"]
     drives = await system.facet(MIGRATIONS).drives(uuid) if uuid else {}
-    for device, disk in work["disks"].items():
-        if "volume" in disk:
-            continue
+    own = {device: disk for device, disk in work["disks"].items() if "volume" not in disk}
+    for disk in own.values():
+        await links.check(system, machine, disk)
+    for device, disk in own.items():
         path, image = data_path(machine, disk), disk["source"]
         if disk["format"] == "qcow2" and not disk.get("is_cdrom"):
             guest = Guest(attempt, uuid, device) if uuid and device in drives else None
-            base = image["path"] if image and disk.get("kind") == "thin" else ""
-            chain = Chain(attempt, path, base, guest)
+            source = image["path"] if image and disk.get("kind") != "link" else ""
+            base = source if disk.get("kind") == "thin" else ""
+            entry = f"{machine['directory']}/{disk['name']}"
+            chain = Chain(attempt, path, base, guest, entry=entry, source=source)
             await chain.convert(disk.get("snapshots", ()))
             if await chain.is_thin():
                 found["thin"].append(device)
@@ -154,16 +197,7 @@ async def _adopt_files(attempt: Attempt, work: AdoptVm, uuid: str | None, found:
         elif not await system.exists(await system.real_path(path)):
             raise Failed(f"{path} is missing. Check that its datastore is mounted")
         if disk.get("kind") == "link":
-            await _link_to_image(attempt, machine, disk)
-
-
-async def _link_to_image(attempt: Attempt, machine: Machine, disk: Disk) -> None:
-    """OpenNebula links to the image's top layer, whose name a later snapshot may get."""
-    system, link = attempt.system, f"{machine['directory']}/{disk['name']}"
-    await attempt.check()
-    await system.remove(temporary := f"{link}.part-link")
-    await system.facet(VOLUMES).link(temporary, data_path(machine, disk))
-    await files.rename(system, temporary, link)
+            await links.renew(attempt, machine, disk)
 
 
 async def _definition(attempt: Attempt, machine: Machine, uuid: str | None) -> str:

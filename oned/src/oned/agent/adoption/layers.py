@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from posixpath import basename, dirname
 
 from oned.agent import disks, files, layer_names, progress, snapshot_files
-from oned.agent.adoption import turns
+from oned.agent.adoption import links, turns
 from oned.agent.attempt import POLL_SECONDS, Attempt
 from oned.agent.errors import Failed
 from oned.agent.facets.disk_files import DISK_FILES
@@ -37,11 +37,22 @@ class Chain:
         path: the name that the disk has afterwards.
         base: the image that it may keep as its backing file; empty if it must stand alone.
         guest: the running guest that has it open.
+        entry: the name by which a VM boots from it; empty for an image that no VM has in place.
+        source: the image of which it is a clone. That may be raw, and is never changed.
     """
 
-    def __init__(self, attempt: Attempt, path: str, base: str, guest: Guest | None) -> None:
+    def __init__(
+        self,
+        attempt: Attempt,
+        path: str,
+        base: str,
+        guest: Guest | None,
+        *,
+        entry: str = "",
+        source: str = "",
+    ) -> None:
         self._attempt, self._system, self._guest = attempt, attempt.system, guest
-        self._path, self._base = path, base
+        self._path, self._base, self._entry, self._source = path, base, entry, source or base
         self._directory = snapshot_files.directory(path)
         self._qemu = attempt.system.facet(DISK_FILES)
         self._leftovers = attempt.system.facet(OPENNEBULA)
@@ -54,7 +65,8 @@ class Chain:
             raise Failed(f"{self._path} is missing. Check that its datastore is mounted")
         if top in layers.values():
             raise Failed(f"{top} is both a snapshot and the disk. Import the database again")
-        await self._check_guest(top)
+        await self._check_users(top)
+        await self._check_own([top, *layers.values()])
         await self._repair_names([top, *layers.values()])
         # A disk is thin or not, also after a revert.
         if not all([(await self._below(it))[1] for it in (top, *layers.values())]):
@@ -92,7 +104,13 @@ class Chain:
         return await self._system.real_path(path)
 
     async def _top(self, snapshots: list[str]) -> str:
-        if await self._system.exists(self._marker) and not await self._is_link(self._path):
+        """OpenNebula links a VM to the last layer of an image. A VM's own file is its top."""
+        is_image = self._entry != self._path
+        if (
+            is_image
+            and await self._system.exists(self._marker)
+            and not await self._is_link(self._path)
+        ):
             numbers = await snapshot_files.numbers(self._system, disks.local(self._path))
             for number in numbers[-1:]:
                 last = await self._system.real_path(snapshot_files.path_of(self._path, number))
@@ -100,10 +118,23 @@ class Chain:
                     return last
         return await self._system.real_path(self._path)
 
-    async def _check_guest(self, top: str) -> None:
-        path = await self._guest_path()
-        if path and await self._system.exists(path) and await self._system.real_path(path) != top:
-            raise Failed(f"The guest writes to {path}, but the disk's top layer is {top}")
+    async def _check_users(self, top: str) -> None:
+        for path in filter(None, (await self._guest_path(), self._entry)):
+            real = await self._system.real_path(path)
+            if real != top and await self._system.exists(real):
+                raise Failed(f"The guest writes to {path}, but the disk's top layer is {top}")
+        if self._guest is None and top != await self._own_name(self._path):
+            await disks.require_unused(self._system, top)
+
+    async def _check_own(self, layers: list[str]) -> None:
+        """Links may lead to the files of other disks."""
+        own, directory = await self._own_name(self._path), await self._own_name(self._directory)
+        for layer in layers:
+            if layer != own and dirname(layer) != directory:
+                raise Failed(
+                    f"{self._path} has the layer {layer}, which is not in {self._directory}."
+                    " Shut its guest down, and replace the link with that file"
+                )
 
     async def _repair_names(self, layers: list[str]) -> None:
         """Layers that were copied here may name their backing files in the former directory."""
@@ -160,11 +191,11 @@ class Chain:
 
     async def _below(self, layer: str) -> tuple[list[str], str]:
         """Return the files between a layer and the base, and the base if the chain ends there."""
-        base = self._base and await self._system.real_path(self._base)
+        source = self._source and await self._system.real_path(self._source)
         lower: list[str] = []
         while backing := await self._backing(layer):
-            if (layer := await self._system.real_path(backing)) == base:
-                return lower, self._base
+            if (layer := await self._system.real_path(backing)) == source:
+                return (lower, self._base) if self._base else ([*lower, layer], "")
             if len(lower) == _DEPTH_MAX:
                 raise Failed(f"The layers of {self._path} form a loop")
             lower.append(layer)
@@ -186,7 +217,10 @@ class Chain:
                 if name != in_use:
                     await self._remove(path)
             elif await self._system.real_path(path) != top:
-                await self._rename(path, f"{path}.stale-{self._attempt.unique_name()}")
+                await self._set_aside(path)
+
+    async def _set_aside(self, path: str) -> None:
+        await self._rename(path, f"{path}.stale-{self._attempt.unique_name()}")
 
     async def _leave_link(self) -> None:
         """Keep the path in the running domain's definition valid."""
@@ -207,14 +241,16 @@ class Chain:
         return drives[self._guest.device].path if self._guest.device in drives else ""
 
     async def _is_link(self, path: str) -> bool:
-        return await self._system.real_path(path) != await self._own_name(path)
+        return await links.is_link(self._system, path)
 
     async def _own_name(self, path: str) -> str:
-        """Resolve the directory, but not the last part: datastores are often links."""
-        return f"{await self._system.real_path(dirname(path))}/{basename(path)}"
+        return await links.own_name(self._system, path)
 
     async def _rename(self, path: str, target: str) -> None:
+        """It replaces only a link. A file that is in the way is set aside."""
         if await self._own_name(path) != await self._own_name(target):
+            if await self._system.exists(target) and not await self._is_link(target):
+                await self._set_aside(target)
             await self._attempt.check()
             await files.rename(self._system, path, target)
             await self._system.sync(dirname(path))

@@ -1,13 +1,17 @@
-"""Marks OpenNebula's RBD images with their owner. No data is read or written."""
+"""Marks OpenNebula's RBD images with their owner, and takes its checkpoints out of Ceph."""
 
 from __future__ import annotations
 
 import re
 from posixpath import split
 
+from oned.agent import disks
+from oned.agent.adoption import turns
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
-from oned.agent.protocol import Location
+from oned.agent.facets.checkpoints import CHECKPOINTS
+from oned.agent.facets.opennebula import OPENNEBULA
+from oned.agent.protocol import CHECKPOINT, Location
 from oned.agent.storage.rbd import OWNER, RbdImage
 
 
@@ -29,3 +33,25 @@ async def claim(attempt: Attempt, location: Location) -> None:
     matches = filter(None, map(renamed.fullmatch, await image.cluster.names(pool)))
     newest_first = sorted(matches, key=lambda it: int(it[1]), reverse=True)
     await image.adopt([f"{pool}/{it[0]}" for it in newest_first])
+
+
+async def move_checkpoint(attempt: Attempt, location: Location, directory: str) -> None:
+    """Turn the RBD image with a guest's memory into the checkpoint file in its directory."""
+    system, image, path = attempt.system, RbdImage(attempt, location), f"{directory}/{CHECKPOINT}"
+    checkpoints = system.facet(CHECKPOINTS)
+
+    async def write(temporary: str) -> None:
+        size_mb = await image.cluster.size_mb(image.name)
+        async with turns.taken(attempt, directory, size_mb, f"export {image.name}"):
+            await attempt.say(f"Copying the guest's memory from {image.name}")
+            await system.facet(OPENNEBULA).export(location, temporary, attempt.lock)
+        if not await checkpoints.is_complete(temporary):
+            raise Failed(f"{image.name} is no checkpoint. To go on without it, rename it with rbd")
+
+    # OpenNebula deletes its file only once the image is complete.
+    if not (await disks.is_published(system, path) and await checkpoints.is_complete(path)):
+        if await image.metadata() is None:
+            return
+        await disks.publish(attempt, disks.local(path), write)
+    await attempt.check()
+    await attempt.interruptible(image.cluster.remove(image.name))

@@ -76,6 +76,9 @@ class VmConverter:
 
     def _check(self, space: Workspace, vm: Vm) -> None:
         _check_state(space, vm)
+        state = vm.lifecycle_state
+        if vm.record is None and (state.is_on_host or state in storing.STORED):
+            raise ValueError("it has no history record")
         if vm.oid in self._wild:
             action = f"Release it with 'onevm recover --delete-db {vm.oid}'."
             space.unsupported(vm, "It is a wild VM that was imported from its host", action)
@@ -84,13 +87,12 @@ class VmConverter:
             space.unsupported(vm, problem, _CHANGE)
         for problem in vm_attributes.template_faults(vm.template, vectors=False):
             space.note(vm, f"In its USER_TEMPLATE, {problem}", "It is kept, but has no effect.")
-        for problem, action in imported.obstacles(vm):
+        imported.update(vm, space.view)
+        for problem, action in imported.obstacles(vm, space.view):
             space.unsupported(vm, problem, action)
 
     def _hold(self, space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
         state = vm.lifecycle_state
-        if vm.record is None and (state.is_on_host or state in storing.STORED):
-            raise ValueError("it has no history record")
         References(space, draft, vm, uses).add(self._leases, self._files)
         placing.place(space, draft, vm, uses)
         schedules.store(space, vm, self._actions.get((Vm.KIND.root, vm.oid), []))

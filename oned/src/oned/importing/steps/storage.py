@@ -17,6 +17,7 @@ from oned.resources.datastores.model import DISABLED, Type
 from oned.resources.images import attributes as image_attributes
 from oned.resources.images import model as images
 from oned.resources.images.model import Image, State
+from oned.resources.vms import imported_disks
 
 _MOVE = "Change it, or move its images and VMs to another datastore and delete it."
 _SETTLED = (State.READY, State.USED, State.DISABLED, State.ERROR, State.USED_PERS)
@@ -82,7 +83,8 @@ def _image(space: Workspace, image: Image) -> None:
             problem = "Ceph's incremental backups can be deleted here, but not restored"
             space.note(image, problem, "Make a full backup after activation.")
     elif not (datastore.is_dummy or image.is_file or image.has_failed):
-        if image.format not in ("", "raw", "qcow2"):
+        image.format = imported_disks.read_format(image.format)
+        if image.format not in ("", *imported_disks.FORMATS):
             action = "Convert it to qcow2 with qemu-img, and register it again."
             space.unsupported(image, f"FORMAT {image.format} is not supported", action)
     with space.checking(image, "Remove the attribute with 'oneimage update'."):

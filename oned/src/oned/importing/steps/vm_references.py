@@ -53,12 +53,17 @@ class References:
     def _disks(self, vm: Vm) -> None:
         for disk in vm.spec.vectors("DISK"):
             if "IMAGE_ID" in disk:
-                if (image := self._space.held(Image).get(int(disk["IMAGE_ID"]))) is None:
-                    raise ValueError(f"its image {disk['IMAGE_ID']} does not exist")
-                self._use(vm, image)
-                if image.is_pooled and disk.get("TM_MAD_SYSTEM", "").lower() in ("ssh", "local"):
-                    problem = f"DISK {disk['DISK_ID']} is a local copy of a Ceph image"
-                    self._space.unsupported(vm, problem, "Save it as an image, and use that.")
+                self._use(vm, image := self._space.view(Image, int(disk["IMAGE_ID"])))
+                if image.format and (own := disk["FORMAT"]) != image.format:
+                    problem = (
+                        f"DISK {disk['DISK_ID']} is used as {own}, but new disks of its image"
+                        f" {image.oid} are {image.format}"
+                    )
+                    action = (
+                        f"If qemu-img info shows that the image is {own}, run: onedb change-body"
+                        f" image --id {image.oid} /IMAGE/FORMAT {own}"
+                    )
+                    self._space.note(vm, problem, action)
 
     def _file_images(self, vm: Vm, files: Mapping[str, Image]) -> None:
         """OpenNebula has resolved these to paths, and does not keep the images from deletion."""

@@ -10,12 +10,10 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.tables import attributes, rows
 from oned.model.vm_states import State
-from oned.resources.datastores import Datastore
 from oned.resources.images import Image, adoption
-from oned.resources.vms import allocation, hardware, lifecycle, storing, transitions
-from oned.resources.vms.lifecycle.placements import PLACEMENTS
+from oned.resources.vms import allocation, hardware, imported, imported_disks, lifecycle, storing
 from oned.resources.vms.model import Vm
-from oned.resources.vms.operations.adopt import Adopt
+from oned.resources.vms.operations import adopt
 
 OBJECTS = 16
 """In one entry."""
@@ -49,7 +47,7 @@ def skip(call: Call, reason: str) -> None:
         for oid in images:
             draft.edit(Image, oid).fail(adoption.FAILED + reason, call.now)
         for oid in vms:
-            transitions.explain(draft, draft.edit(Vm, oid), "ERROR", f"Cannot adopt VM: {reason}")
+            adopt.refuse(draft, draft.edit(Vm, oid), reason)
         _record(draft, state, images, vms)
 
 
@@ -74,18 +72,17 @@ def _record(draft: Draft, state: Import, images: list[int], vms: list[int]) -> N
 
 def _is_in_place(call: Call, image: Image) -> bool:
     """Whether a VM writes to the image's own file. That VM's order then covers it."""
-    if not (image.persistent and call.view(Datastore, image.datastore_id).backend.is_shared):
-        return False
-    return any(
-        call.view(Datastore, placement.ds_id).backend.is_shared
-        for vm in image.vms
-        for placement in PLACEMENTS.find(call.reader, vm=vm)
+    return image.persistent and any(
+        disk.get("IMAGE_ID") == str(image.oid) and imported_disks.was_link(disk)
+        for vm in Vm.load_all(call.reader, image.vms)
+        if imported.is_deployed(vm)
+        for disk in vm.spec.vectors("DISK")
     )
 
 
 def _adopt(draft: Draft, vm: Vm) -> None:
     if hardware.is_legacy(vm):  # Otherwise it was created after the import.
-        lifecycle.start(draft, vm, Adopt(), cause="adopted from OpenNebula")
+        lifecycle.start(draft, vm, adopt.Adopt(), cause="adopted from OpenNebula")
     if vm.lifecycle_state is State.PENDING and not storing.is_stored(vm):
         vm.spec.remove("SUBMIT_ON_HOLD")
         if (state := allocation.readiness(draft.call, vm)) is not State.PENDING:

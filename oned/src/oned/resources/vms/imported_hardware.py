@@ -32,10 +32,11 @@ _SWITCHES = {
     "LOCALTIME": "clock[@offset='localtime']",
     "GUEST_AGENT": "devices/channel/target[@name='org.qemu.guest_agent.0']",
 }
+_POLICIES = {"require": "", "force": "", "disable": "-", "forbid": "-"}
 _NUMBER_MAX = 99
 
 
-def keep(vm: Vm, definition: str) -> None:
+def keep(vm: Vm, definition: str, *, keeps_cpu: bool = True) -> None:
     """Store the hardware of a domain. An XML that cannot be read changes nothing."""
     try:
         domain = etree.fromstring(definition.encode(), _PARSER)
@@ -45,7 +46,8 @@ def keep(vm: Vm, definition: str) -> None:
         hardware.set_item(vm, "OS", "UUID", str(UUID(domain.findtext("uuid", ""))))
     found = _defaults(domain)
     hardware.store_defaults(vm, {it: fields.valid_items(PINNED[it], found[it]) for it in found})
-    _keep_cpu(vm, domain)
+    if keeps_cpu:
+        _keep_cpu(vm, domain)
     for nic in vm.spec.vectors("NIC"):
         if (node := _interface(domain, nic.get("MAC", ""))) is not None and "MODEL" not in nic:
             model = fields.NIC["MODEL"].read(_value(node, "model/@type") or "rtl8139", "virtio")
@@ -76,10 +78,18 @@ def _defaults(domain: Node) -> dict[str, dict[str, str]]:
 
 
 def _keep_cpu(vm: Vm, domain: Node) -> None:
+    """A running domain shows host-model as a named model with features added and removed."""
     mode = _value(domain, "cpu/@mode")
     model = fields.CPU_MODEL.read(mode if "host" in mode else domain.findtext("cpu/model", ""), "")
     if model not in ("", "qemu64", "qemu32") and "MODEL" not in hardware.section(vm, "CPU_MODEL"):
         hardware.set_item(vm, "CPU_MODEL", "MODEL", model)
+        flags = ",".join(
+            _POLICIES[policy] + it.get("name", "")
+            for it in domain.iterfind("cpu/feature")
+            if (policy := it.get("policy", "require")) in _POLICIES
+        )
+        if fields.CPU_FEATURES.read(flags, ()):
+            hardware.set_item(vm, "CPU_MODEL", "FEATURES", flags)
 
 
 def _keep_addresses(vm: Vm, domain: Node) -> None:

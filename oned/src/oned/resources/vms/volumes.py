@@ -65,8 +65,10 @@ def bind_disk(draft: Draft, vm: Vm, disk: MutableMapping[str, str], datastore: D
 
 def describe(call: Call, vm: Vm, disk: MutableMapping[str, str], datastore: Datastore) -> None:
     """Set the items that say what a DISK is in a system datastore."""
-    backend = datastore.backend
+    backend, image = datastore.backend, image_of(call, disk)
     disk.pop("VOLUME_TYPE", None)
+    if image and disk.get("FORMAT"):  # The former file of an imported disk may have had another.
+        disk.update(FORMAT=image.format, DRIVER=image.format)
     rbd.bind(disk, vm.oid, datastore)
     if is_pooled(disk):
         return
@@ -74,7 +76,6 @@ def describe(call: Call, vm: Vm, disk: MutableMapping[str, str], datastore: Data
         disk["LN_TARGET"] = "SYSTEM"
     if not backend.is_shared:
         return
-    image = image_of(call, disk)
     if image and (home := call.view(Datastore, image.datastore_id)).backend == backend:
         disk["LN_TARGET"] = "NONE"
         is_standalone = checks.is_yes(home.template, "QCOW2_STANDALONE")
@@ -191,7 +192,7 @@ def reference(call: Call, disk: Mapping[str, str]) -> Disk:
     volume = Disk(
         name=file_name(disk),
         source=images.location(call, image) if image else None,
-        format=image.format if image else disk["FORMAT"],
+        format=disk.get("FORMAT") or (image.format if image else "raw"),
         size_mb=int(disk["SIZE"]),
         filesystem="" if image else filesystem,
     )

@@ -6,6 +6,7 @@ from math import gcd
 
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
+from oned.resources.clusters import Cluster
 from oned.resources.vm_settings.fields import CPU_FEATURES, CPU_MODEL, CPU_MODES, is_arm_cpu
 from oned.resources.vms import hardware
 from oned.resources.vms.device_xml import add
@@ -23,7 +24,11 @@ def check(_call: Call, vm: Vm) -> None:
 def build(domain: Domain) -> None:
     wanted = _settings(domain)
     features = CPU_FEATURES.read(wanted.get("FEATURES", ""), ())
-    model = wanted.get("MODEL") or _fallback_model(domain, has_features=bool(features))
+    model = (
+        cluster_model(domain.call.view(Cluster, domain.host.cluster_id), domain.vm)
+        or wanted.get("MODEL")
+        or _fallback_model(domain, has_features=bool(features))
+    )
     if model == "host-passthrough" and domain.root.get("type") == "qemu":
         domain.node("cpu").set("mode", "maximum")  # an emulator cannot pass the host's CPU through
     elif model in CPU_MODES.words:
@@ -44,6 +49,12 @@ def finish(domain: Domain) -> None:
         cores = gcd(count // threads, int(topology["CORES"]))
         sockets = count // threads // cores
         add(domain.node("cpu"), "topology", sockets=sockets, cores=cores, threads=threads)
+
+
+def cluster_model(cluster: Cluster, vm: Vm) -> str:
+    """Return the cluster's EVC_MODE, which overrides the model of each VM that can use it."""
+    model = CPU_MODEL.read(cluster.template.get("EVC_MODE"), "")
+    return model if _suits(vm, model) and not _is_32_bit(vm) else ""
 
 
 def _suits(vm: Vm, model: str) -> bool:

@@ -6,21 +6,25 @@ from collections.abc import Mapping
 from typing import cast
 
 from oned.agent.actions.adoption import AdoptVm, Findings
-from oned.agent.protocol import Disk, Result, Work
+from oned.agent.protocol import Disk, Location, Result, Work
 from oned.model import activation
+from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
+from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
-from oned.resources.datastores import Datastore
-from oned.resources.vms import imported, storing, volumes, work
-from oned.resources.vms.lifecycle import COMMIT, FAIL, Kind, Next, Operation, Role, Run, step
+from oned.resources.datastores import Datastore, ceph
+from oned.resources.vms import hardware, imported, imported_disks, storing, volumes, work
+from oned.resources.vms.lifecycle import COMMIT, FAIL, Kind, Next, Operation, Role, Run, step, store
+from oned.resources.vms.lifecycle.run import OpenOperation
+from oned.resources.vms.model import Vm
 from oned.resources.vms.snapshots import records
 from oned.resources.vms.steps import power, storage
 
 NAME = "adopt"
 _SECONDS = 7 * 24 * 3600
 """A host copies or merges one disk at a time, so an order may wait for many others."""
-_FAILED = "ADOPT-VM: "
+_FAILED, _REFUSED = "ADOPT-VM: ", "Cannot adopt VM: "
 
 
 class Adopt(Operation):
@@ -34,8 +38,14 @@ class Adopt(Operation):
     )
 
     def begin(self, run: Run) -> Next:
+        if problem := _obstacle(run):
+            return _park(run, problem)
         imported.complete(run.draft, run.vm, is_deployed=run.has(Role.HOME))
-        if not run.has(Role.HOME) or run.placement(Role.HOME).vm_mad == DUMMY:
+        if not run.has(Role.HOME):
+            return COMMIT
+        home = run.placement(Role.HOME)
+        run.revise(home._replace(tm_mad=run.vm.current_history.tm_mad))
+        if home.vm_mad == DUMMY:
             return COMMIT
         if run.is_stored:
             _choose_storage_host(run)
@@ -46,7 +56,7 @@ class Adopt(Operation):
         """Mark the VM's volumes, separate its qcow2 layers, and remove its iptables rules."""
         vm, home, machine = run.vm, run.placement(Role.HOME), work.machine(run.call, run.vm)
         origin = activation.read(run.call.reader) or activation.Import()
-        return AdoptVm(
+        order = AdoptVm(
             action="adopt-vm",
             machine=machine,
             disks={it["TARGET"]: _disk(run, it) for it in vm.spec.vectors("DISK")},
@@ -56,15 +66,30 @@ class Adopt(Operation):
             system_snapshots=[it["HYPERVISOR_ID"] for it in vm.spec.vectors("SNAPSHOT")],
             memory=vm.spec.get("MEMORY"),
         )
+        if run.call.has(Level.SAFEGUARDS):
+            order["as_defined"] = [
+                it["TARGET"]
+                for it in vm.spec.vectors("DISK")
+                if _is_saved(run) or not it.get("DRIVER")
+            ]
+            if checkpoint := _pooled_checkpoint(run):
+                order["checkpoint"] = checkpoint
+        return order
 
     @take_over.result
     def taken_over(self, run: Run, result: Result) -> Next:
         if result["outcome"] != "done":
             return FAIL
         imported.apply(run.draft, run.vm, cast("Findings", result["details"]))
-        if _FAILED in run.vm.template.get("ERROR"):
-            run.vm.template.remove("ERROR")
         return COMMIT
+
+    def commit(self, run: Run) -> State:
+        if any(it in run.vm.template.get("ERROR") for it in (_FAILED, _REFUSED)):
+            run.vm.template.remove("ERROR")
+        return run.began_in
+
+    def retry(self, run: Run) -> Next:
+        return self.begin(run) if hardware.is_legacy(run.vm) else self.take_over
 
     def recover(self, run: Run, *, success: bool) -> Next:
         """No verdict skips the step: no other operation could work."""
@@ -75,8 +100,47 @@ class Adopt(Operation):
         return False
 
 
+def refuse(draft: Draft, vm: Vm, reason: str) -> None:
+    """Leave a VM with a failed adoption, so that it accepts no other operation."""
+    with store.editing(draft, vm) as run:
+        caller = run.call.caller
+        run.open = OpenOperation(
+            *(vm.oid, 0, NAME, "", run.state.name, "{}"),
+            *(run.call.now, caller.uid, caller.gid, caller.uname),
+        )
+        _park(run, reason)
+
+
+def _park(run: Run, reason: str) -> Next:
+    number = run.current.id or run.draft.new_id(store.OPERATIONS.name)
+    run.open = run.current._replace(id=number, step=Adopt.take_over.name)
+    run.error(_REFUSED + reason)
+    return FAIL
+
+
+def _obstacle(run: Run) -> str:
+    if _pooled_checkpoint(run) and not run.call.has(Level.SAFEGUARDS):
+        return "Its memory is in Ceph, which needs a higher zone level. See: onezone level"
+    return next((problem for problem, _ in imported.obstacles(run.vm, run.call.view)), "")
+
+
+def _is_saved(run: Run) -> bool:
+    return run.began_in is State.SUSPENDED or storing.has_memory(run.vm)
+
+
+def _pooled_checkpoint(run: Run) -> Location | None:
+    """OpenNebula moves the checkpoints of a Ceph system datastore into its pool."""
+    if not _is_saved(run):
+        return None
+    system = run.call.view(Datastore, run.vm.current_history.ds_id)
+    name = f"{ceph.pool(system)}/one-sys-{run.vm.oid}-checkpoint"
+    return ceph.location(system, name) if system.backend.has_pool else None
+
+
 def _disk(run: Run, disk: Mapping[str, str]) -> Disk:
     found = volumes.reference(run.call, disk)
+    if imported_disks.is_plain_cdrom(disk):
+        found["is_cdrom"] = True
     found["snapshots"] = records.tree(run.vm, int(disk["DISK_ID"])).ids
     return found
 

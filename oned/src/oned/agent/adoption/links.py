@@ -1,0 +1,52 @@
+"""Checks that a disk is a link to its image exactly if the order says so, and renews that link."""
+
+from __future__ import annotations
+
+from posixpath import basename, dirname
+
+from oned.agent import files, layer_names
+from oned.agent.attempt import Attempt
+from oned.agent.errors import Failed
+from oned.agent.facets.volumes import VOLUMES
+from oned.agent.protocol import Disk, Machine
+from oned.agent.storage.file_volume import data_path
+from oned.agent.system import System
+
+
+async def own_name(system: System, path: str) -> str:
+    """Resolve the directory, but not the last part: datastores are often links."""
+    return f"{await system.real_path(dirname(path))}/{basename(path)}"
+
+
+async def is_link(system: System, path: str) -> bool:
+    return await system.real_path(path) != await own_name(system, path)
+
+
+async def check(system: System, machine: Machine, disk: Disk) -> None:
+    """Raise ``Failed`` unless the file is what the order takes it for."""
+    path, source = f"{machine['directory']}/{disk['name']}", disk["source"]
+    if source is None or not await system.exists(path):
+        return
+    image, real = source["path"], await system.real_path(path)
+    names = (await own_name(system, image), await system.real_path(image))
+    is_image = real in names or layer_names.disk_of(real) in names
+    if disk.get("kind") == "link" and not is_image:
+        raise Failed(
+            f"{path} should be a link to the image {image}, but its data is in {real}. Shut the"
+            " guest down, move the file that has the current data to the image's path, and link it"
+        )
+    if disk.get("kind") != "link" and is_image and not disk.get("is_cdrom"):
+        raise Failed(
+            f"{path} should be a copy, but is a link to the image {image}. Shut the guest down,"
+            " and replace the link with a copy from qemu-img convert"
+        )
+
+
+async def renew(attempt: Attempt, machine: Machine, disk: Disk) -> None:
+    """OpenNebula links to the image's top layer, whose name a later snapshot may get."""
+    system, link = attempt.system, f"{machine['directory']}/{disk['name']}"
+    await check(system, machine, disk)
+    await attempt.check()
+    await system.remove(temporary := f"{link}.part-link")
+    await system.facet(VOLUMES).link(temporary, data_path(machine, disk))
+    await files.rename(system, temporary, link)
