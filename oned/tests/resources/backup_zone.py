@@ -14,6 +14,7 @@ from oned.model.tables.orders import OpenOrder
 from oned.resources import results
 from oned.resources.images import Image
 from oned.resources.vms import backup_queue
+from oned.resources.vms.backups.turns import Turns
 from oned.resources.vms.model import Vm
 
 VAULT = 100
@@ -31,7 +32,7 @@ class Backups(Zone):
 
     def __init__(self):
         super().__init__()
-        self.works, self._sources = [], count(0xA0000000)
+        self.works, self._sources, self._turns = [], count(0xA0000000), Turns()
         assert self.admin("datastore.allocate", text(RESTIC), -1) == VAULT
         self.admin("datastore.chmod", VAULT, 1, 1, 0, 1, 0, 0, 1, 0, 0)
 
@@ -60,7 +61,7 @@ class Backups(Zone):
     def visit(self):
         """Start the queued backups that may start, and return their VMs."""
         started = []
-        while (oid := self.decide(backup_queue.next_vm)) is not None:
+        while (oid := self.decide(self._turns.next_vm)) is not None:
             self.decide(backup_queue.visit, oid)
             started.append(oid)
         return started

@@ -5,13 +5,16 @@ from dataclasses import replace
 
 import pytest
 from backup_zone import VAULT, Backups, text
-from decisions import ALICE, ONEADMIN
+from decisions import ALICE, ONEADMIN, decided
 
 from oned.config.settings import BackupSettings
+from oned.model.access.callers import Caller
 from oned.model.calls.failures import Failure
 from oned.resources.backupjob_runs import schedules
 from oned.resources.backupjobs.model import BackupJob
+from oned.resources.vms.backups import moves
 from oned.resources.vms.backups.rows import BACKUPS
+from oned.resources.vms.model import Vm
 
 HOUR = 3600
 
@@ -23,6 +26,17 @@ class Jobs(Backups):
 
     def do(self, verb, *arguments):
         return self(ALICE, f"one.backupjob.{verb}", *arguments)
+
+    def tenant(self, name):
+        uid = self.admin("user.allocate", name, "secret", "", [1])
+        return Caller(uid, 1, name, "users", frozenset({1}), umask=0o177)
+
+    def give(self, user, *vms):
+        for vm in vms:
+            self.admin("vm.chown", vm, user.uid, -1)
+
+    def queued(self):
+        return [(each.vm, each.job) for each in BACKUPS.find(self)]
 
     def lists(self, oid=0):
         names = ("UPDATED", "OUTDATED", "BACKING_UP", "ERROR")
@@ -214,3 +228,144 @@ def test_a_job_without_datastore_or_vms_takes_the_calls_of_the_go_client(zone):
     assert zone.shown("TEMPLATE/SCHED_ACTION/DAYS", "backupjob") == ["5"]
     zone.admin("backupjob.scheddelete", job, action)
     assert zone.shown("TEMPLATE/SCHED_ACTION", "backupjob") == []
+
+
+def test_absent_and_foreign_vms_take_no_place_in_the_queue(zone):
+    carol, greedy = zone.tenant("carol"), zone.job("4,5,0")
+    zone.give(carol, zone.boot())
+    zone.do("backup", greedy)
+    assert (zone.queued(), zone.lists()) == ([(0, greedy)], {"OUTDATED": [0], "ERROR": [4, 5]})
+    zone(carol, "one.backupjob.backup", own := zone.job("4", caller=carol))
+    zone.do("retry", greedy)
+    zone.rounds()
+    assert zone.lists(own) == {"UPDATED": [4]}
+
+
+def test_a_vm_of_the_group_may_be_backed_up(zone):
+    zone.job("4")
+    zone.give(zone.tenant("carol"), zone.boot())
+    zone.admin("vm.chmod", 4, 0, 0, 0, 0, 1, 0, 0, 0, 0)
+    zone.do("backup", 0), zone.rounds()
+    assert zone.lists() == {"UPDATED": [4]}
+
+
+def test_a_vm_that_was_given_away_shows_the_refusal_and_may_join_another_job(zone):
+    zone.job("0")
+    zone.give(carol := zone.tenant("carol"), 0)
+    zone.do("backup", 0), zone.rounds()
+    assert "MANAGE VM [0]" in zone.shown("USER_TEMPLATE/ERROR", "vm", 0)[0]
+    zone.job("0", caller=carol)
+    zone.do("backup", 0)
+    assert (zone.queued(), zone.lists()) == ([], {"ERROR": [0]})
+    zone.do("delete", 0)
+    assert zone.shown(".//BACKUP_JOB_ID", "vm", 0) == ["1"]
+
+
+def test_the_job_of_a_disabled_user_shows_why_it_does_not_run(zone):
+    zone.job("0", "SCHED_ACTION=[TIME=+0]")
+    zone.admin("user.enable", ALICE.uid, False)
+    zone.decide(schedules.run_due, 0), zone.rounds()
+    assert "disabled" in zone.shown("TEMPLATE/ERROR", "backupjob")[0]
+    assert "disabled" in zone.shown("USER_TEMPLATE/ERROR", "vm", 0)[0]
+
+
+@pytest.mark.parametrize(
+    ("most", "priority", "rounds"),
+    [
+        (1, 50, [[0], [3], [1], [2]]),
+        (2, 50, [[0, 3], [1, 2]]),
+        (1, 99, [[0], [1], [2], [3]]),
+    ],
+)
+def test_users_take_turns_unless_an_administrator_raises_a_priority(zone, most, priority, rounds):
+    zone.config = replace(zone.config, backups=BackupSettings(most, 0))
+    zone.give(carol := zone.tenant("carol"), 3)
+    zone.admin("backupjob.priority", zone.job("0,1,2", "EXECUTION=PARALLEL"), priority)
+    zone.do("backup", 0)
+    zone(carol, "one.backupjob.backup", zone.job("3", "PRIORITY=1", carol))
+    assert zone.rounds() == rounds
+
+
+def test_choosing_the_next_backup_parses_no_vm_that_waits(zone, monkeypatch):
+    zone.do("backup", zone.job("0,1,2,3", "EXECUTION=PARALLEL"))
+    assert zone.visit() == [0, 1]
+    monkeypatch.setattr(Vm, "parse", None)
+    assert zone.visit() == []
+
+
+def test_a_run_without_usable_vms_is_one_log_entry(zone):
+    zone.job("0", f"X={'x' * 200_000}")
+    zone.do("update", 0, text(f'BACKUP_VMS="{",".join(map(str, range(9, 1033)))}"'), 1)
+    zone.do("backup", 0)
+    assert (zone.queued(), len(zone.lists()["ERROR"])) == ([], 1024)
+
+
+def test_a_job_has_a_size_limit(zone):
+    with pytest.raises(Failure, match="256 KiB at most"):
+        zone.job("0", f"X={'x' * 300_000}")
+    zone.job("0", f"X={'x' * 200_000}")
+    with pytest.raises(Failure, match="256 KiB at most"):
+        zone.do("update", 0, text(f"Y={'y' * 100_000}"), 1)
+
+
+def test_vms_join_and_leave_a_large_job_in_several_entries(zone, monkeypatch):
+    def jobs():
+        return [Vm.load(zone, oid).backups.job for oid in range(4)]
+
+    monkeypatch.setattr(moves, "BATCH_VMS", 1)
+    zone.job("0,1,2,3")
+    assert jobs() == [0, -1, -1, -1]
+    with pytest.raises(Failure, match="already in Backup Job 0"):
+        zone.job("3")
+    with pytest.raises(Failure, match="part of Backup Job ID 0"):
+        zone.back_up(3)
+    zone.decide(moves.advance)
+    assert jobs() == [0, 0, -1, -1]
+    zone.admin("vm.action", "terminate", 3), zone.finish()
+    zone.do("backup", 0), zone.rounds()
+    assert (zone.lists(), jobs()) == ({"UPDATED": [0, 1, 2]}, [0, 0, 0, -1])
+    zone.do("delete", 0)
+    zone.job("0,1")
+    zone.decide(moves.advance), zone.decide(moves.advance)
+    assert (jobs(), moves.MOVES.find(zone)) == ([1, 1, -1, -1], [])
+
+
+def test_the_entry_of_a_job_has_a_few_of_its_large_vms(zone):
+    for vm in range(4):
+        zone.admin("vm.update", vm, text(f"X={'x' * 200_000}"), 1)
+    _, changes = decided(zone, ALICE, "one.backupjob.allocate", text('NAME=j BACKUP_VMS="0,1,2,3"'))
+    assert sum("vm_pool" in each.sql for each in changes) == 1
+
+
+class TestATokenForOneGroup:
+    token = replace(ALICE, restricted=True)
+
+    @pytest.fixture
+    def other(self, zone):
+        zone.admin("user.addgroup", ALICE.uid, gid := zone.admin("group.allocate", "other"))
+        return gid
+
+    def test_its_job_stays_limited_until_a_full_session_changes_it(self, zone, other):
+        zone.job("0,4", "SCHED_ACTION=[TIME=+0]", self.token)
+        zone.admin("vm.chown", zone.boot(), -1, other)
+        zone.decide(schedules.run_due, 0), zone.rounds()
+        assert zone.lists() == {"UPDATED": [0], "ERROR": [4]}
+        zone.do("update", 0, text("KEEP_LAST=1"), 1)
+        zone.do("retry", 0), zone.rounds()
+        assert zone.lists() == {"UPDATED": [0, 4]}
+
+    @pytest.mark.parametrize(
+        "call", [("backup", 0), ("schedadd", 0, text("SCHED_ACTION=[TIME=+0]"))]
+    )
+    def test_it_gains_nothing_from_the_job_of_a_full_session(self, zone, other, call):
+        zone.job("0,1")
+        zone.admin("vm.chown", 1, -1, other)
+        zone(self.token, f"one.backupjob.{call[0]}", *call[1:])
+        zone.decide(schedules.run_due, 0), zone.rounds()
+        assert zone.lists() == {"UPDATED": [0], "ERROR": [1]}
+
+    def test_the_limit_ends_with_a_change_of_owner(self, zone):
+        zone.job("0", caller=self.token)
+        assert zone.shown("EGID", "backupjob") == ["1"]
+        zone.admin("backupjob.chown", 0, 0, -1)
+        assert zone.shown("EGID", "backupjob") == []

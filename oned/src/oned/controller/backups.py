@@ -5,7 +5,9 @@ from __future__ import annotations
 import asyncio
 
 from oned.resources.vms import backup_queue
+from oned.resources.vms.backups import moves
 from oned.resources.vms.backups.rows import BACKUPS
+from oned.resources.vms.backups.turns import Turns
 from oned.transactions.changes import Changes
 
 PAUSE_SECONDS = 0.25
@@ -15,16 +17,30 @@ PAUSE_SECONDS = 0.25
 class BackupQueue:
     def __init__(self, changes: Changes) -> None:
         self._changes, self._services = changes, changes.services
+        self._turns = Turns()
         self._is_empty = False
-        self._has_changed = asyncio.Event()
+        self._has_changed, self._has_moves = asyncio.Event(), asyncio.Event()
 
     def rows_changed(self) -> None:
         self._has_changed.set()
+
+    def moves_changed(self) -> None:
+        self._has_moves.set()
 
     def zone_changed(self) -> None:
         """A VM, a job or the fence of a host has changed."""
         if not self._is_empty:
             self._has_changed.set()
+
+    async def move_vms(self) -> None:
+        while True:
+            self._has_moves.clear()
+            if not moves.MOVES.find(self._services.database.reader, limit=1):
+                await self._has_moves.wait()
+            elif self._services.zone_disabled:
+                await asyncio.sleep(PAUSE_SECONDS)
+            else:
+                await self._changes.decide(moves.advance)
 
     async def run(self) -> None:
         while True:
@@ -33,7 +49,7 @@ class BackupQueue:
             if self._services.zone_disabled:
                 self._has_changed.set()
             elif (
-                not self._is_empty and (oid := self._changes.read(backup_queue.next_vm)) is not None
+                not self._is_empty and (oid := self._changes.read(self._turns.next_vm)) is not None
             ):
                 await self._changes.decide(backup_queue.visit, oid)
                 await asyncio.sleep(0)

@@ -38,6 +38,7 @@ from oned.resources.hosts import fences
 from oned.resources.hosts.fences import FENCES
 from oned.resources.hosts.model import Host
 from oned.resources.images import Image
+from oned.resources.vms.backups.moves import MOVES
 from oned.resources.vms.backups.rows import BACKUPS
 from oned.resources.vms.guest_commands import RUNNING
 from oned.resources.vms.migration.tables import MARKS
@@ -65,7 +66,7 @@ FOLLOWED = frozenset(
         FENCES.name,
         RUNNING.name,
         SCHEDULES.name,
-        *(BACKUPS.name, BackupJob.KIND.table, JOB_SCHEDULES.name),
+        *(BACKUPS.name, MOVES.name, BackupJob.KIND.table, JOB_SCHEDULES.name),
         QUEUE.name,
         *network_updater.TABLES,
         *firewalls.TABLES,
@@ -118,6 +119,7 @@ class _Leadership:
         self._tasks.start("scheduled actions", self._timetable.run)
         self._tasks.start("backup jobs", self._job_timetable.run)
         self._tasks.start("backups", self._backups.run)
+        self._tasks.start("VMs of backup jobs", self._backups.move_vms)
         self._tasks.start("network updates", self._networks.run)
         self._tasks.start("retention", self._retain)
         self._commands.load()
@@ -144,6 +146,8 @@ class _Leadership:
             self._backups.zone_changed()
         elif change.table == BACKUPS.name:
             self._backups.rows_changed()
+        elif change.table == MOVES.name:
+            self._backups.moves_changed()
         elif change.table in network_updater.TABLES:
             self._networks.row_changed(change)
         elif change.table in firewalls.TABLES:

@@ -12,7 +12,7 @@ from oned.fsck.objects import BACKUP_CONFIG, BACKUP_IDS, IMAGE, JOB, VM, Key, Ob
 from oned.fsck.references import IMAGE_VMS, REFERENCES, is_backup
 from oned.model.tables.repairs import SetMember, SetText
 
-_QUEUE = "vm_backups"
+_QUEUE, _MOVES = "vm_backups", "backupjob_moves"
 
 
 def check(content: Content) -> Iterator[Finding]:
@@ -30,11 +30,12 @@ def check(content: Content) -> Iterator[Finding]:
         for oid, job in content.pools[JOB].items()
         for vm in re.findall(r"[0-9]{1,10}", job.first("TEMPLATE").text("BACKUP_VMS"))
     }
+    moving = {vm for (vm,) in content.select(_MOVES, "vm")}
     for oid, found in content.live_vms.items():
         saved = {image for image in begun[oid] if "SOURCE" in images[image]}
         yield from _check_images(found, saved, begun[oid])
         job = Key(JOB, found.first(BACKUP_CONFIG).number("BACKUP_JOB_ID", -1))
-        if job.oid >= 0 and (job.oid, oid) not in listed:
+        if job.oid >= 0 and (job.oid, oid) not in listed and oid not in moving:
             fix = SetText(*found.key, f"{BACKUP_CONFIG}/BACKUP_JOB_ID", "-1")
             text = f"{found.key} names {job}, which does not list it"
             yield Finding(text, (fix,), (found.key.unchanged, job.unchanged))

@@ -137,5 +137,12 @@ class State(Enum):
         return self
 
     @property
+    def is_changing(self) -> bool:
+        """Whether an operation is under way that will end by itself."""
+        return self.value[0] == ACTIVE and not (
+            self.is_failure or self in (State.RUNNING, State.UNKNOWN)
+        )
+
+    @property
     def is_failure(self) -> bool:
         return self.name.endswith("_FAILURE")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import partial
 
 from oned.model.access.permissions import Right
 from oned.model.calls.access import create
@@ -18,10 +17,13 @@ from oned.resources.backupjob_runs import members, schedules
 from oned.resources.backupjobs import attributes
 from oned.resources.backupjobs.attributes import PRIORITY
 from oned.resources.backupjobs.model import DEFAULT_PRIORITY, BackupJob
+from oned.resources.vms import callers
 from oned.resources.vms.attributes.schedules import NAME
 from oned.template import Template, Vector
 
 KIND = BackupJob.KIND
+SIZE_MAX = 256 * 1024
+"""Of a job: each step of a run writes all of it to the log."""
 
 
 def _updated(call: Call, job: BackupJob, _former: Template) -> None:
@@ -36,6 +38,7 @@ def _updated(call: Call, job: BackupJob, _former: Template) -> None:
     for name in ("PRIORITY", NAME):
         job.template.remove(name)
     attributes.complete(job.template)
+    callers.keep_group(call, job)
 
 
 @UPDATED.of(BackupJob)
@@ -61,7 +64,7 @@ RESOURCE: Resource[BackupJob] = Resource(
     schema=attributes.SCHEMA,
     after_update=_updated,
     cascade=_cascade,
-    quota=partial(footprint.limit, KIND),
+    quota=footprint.within(KIND, SIZE_MAX),
     show=_shown,
 )
 
@@ -147,13 +150,13 @@ def _prioritize(call: Call, oid: int, priority: int) -> int:
 
 def _add_action(call: Call, oid: int, given: TemplateArgument) -> int:
     with Draft(call) as draft:
-        job = _load(draft, oid)
+        callers.keep_group(call, job := _load(draft, oid))
         return schedules.write(draft, job, schedules.allocate(draft, job), _vector(given))
 
 
 def _update_action(call: Call, oid: int, sched_id: int, given: TemplateArgument) -> int:
     with Draft(call) as draft:
-        job = _load(draft, oid)
+        callers.keep_group(call, job := _load(draft, oid))
         return schedules.write(draft, job, schedules.find(draft, job, sched_id), _vector(given))
 
 

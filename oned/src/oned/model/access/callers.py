@@ -35,6 +35,11 @@ class Caller:
     token: str = field(default="", repr=False)
 
     @property
+    def egid(self) -> int:
+        """The one group that the session is limited to, or -1."""
+        return self.gid if self.restricted else -1
+
+    @property
     def is_admin(self) -> bool:
         """Whether permissions and rules do not matter (locks still do)."""
         return ONEADMIN in self.groups or (self.uid == ONEADMIN and not self.restricted)

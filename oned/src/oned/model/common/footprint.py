@@ -7,6 +7,7 @@ from collections.abc import Callable
 from oned.model.access.callers import ONEADMIN
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Code, Failure
+from oned.model.common.resource import at_most
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader
@@ -52,3 +53,18 @@ def limit(kind: Kind, call: Call, uid: int, oid: int) -> Callable[[PoolObject], 
                 )
 
     return check
+
+
+def within(kind: Kind, most: int) -> Callable[[Call, int, int], Callable[[PoolObject], None]]:
+    """The quota of objects that count in DOCUMENT_QUOTA, and have ``most`` characters at most."""
+
+    def quota(call: Call, uid: int, oid: int) -> Callable[[PoolObject], None]:
+        checks = at_most(most)(call, uid, oid), limit(kind, call, uid, oid)
+
+        def check(found: PoolObject) -> None:
+            for each in checks:
+                each(found)
+
+        return check
+
+    return quota

@@ -10,7 +10,7 @@ from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
-from oned.model.calls.draft import Draft, save
+from oned.model.calls.draft import Draft, Reactions, save
 from oned.model.calls.failures import Code, Failure, action_error, internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer
 from oned.model.common import usage
@@ -21,6 +21,9 @@ from oned.model.pools.elements import LOCK
 from oned.model.pools.objects import PoolObject
 
 T = TypeVar("T", bound=PoolObject)
+
+CHOWNED = Reactions()
+"""An object got another user or group. The table still has the former ones."""
 
 BITS = tuple(
     integer(f"{who}_{right}") for who in ("owner", "group", "other") for right in ("u", "m", "a")
@@ -97,6 +100,8 @@ def set_owner(draft: Draft, resource: Resource[T], oid: int, uid: int, gid: int)
         found.gid, found.gname = gid, group.name
     usage.move(draft, resource.usage(found), old=old, new=(found.uid, found.gid))
     draft.update(found)
+    if old != (found.uid, found.gid):
+        CHOWNED.run(draft, found)
     return found
 
 

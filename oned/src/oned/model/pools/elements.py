@@ -147,6 +147,13 @@ LOCK = Element(
     _read_lock,
     plain=Plain("()", lambda _: None),
 )
+EGID = Element(
+    "egid",
+    "EGID",
+    lambda gid: f"<EGID>{gid}</EGID>" if gid >= 0 else "",
+    lambda body: body.integer("EGID", -1),
+)
+"""The one group whose rights the leader uses when it acts for the owner; absent for all groups."""
 TEMPLATE = Element(
     "template",
     "TEMPLATE",

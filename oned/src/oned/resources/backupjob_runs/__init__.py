@@ -1,1 +1,1 @@
-"""What backup jobs do with VMs: their ``members``, and the ``schedules`` that start a run."""
+"""What backup jobs do with VMs: their ``members`` and a ``survey`` of them, and ``schedules``."""

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import ClassVar
 
 from oned.model.access.acl import ObjectType
-from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, ids, number
+from oned.model.pools.elements import EGID, ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, ids, number
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.tables.levels import Level
 from oned.resources.backup_settings import FIELDS
@@ -32,7 +32,7 @@ class BackupJob(PoolObject):
             *(ID, *OWNER, NAME, LOCK, PERMISSIONS, number("priority")),
             *(number("last_backup_time"), number("last_backup_duration"), ids("sched_actions")),
             *(ids("updated_vms"), ids("outdated_vms"), ids("backing_up_vms"), ids("error_vms")),
-            TEMPLATE,
+            *(TEMPLATE, EGID),
         ),
         taken_by="BACKUP JOB",
         per_owner=True,
@@ -49,6 +49,7 @@ class BackupJob(PoolObject):
     outdated_vms: set[int] = field(default_factory=set)
     backing_up_vms: set[int] = field(default_factory=set)
     error_vms: set[int] = field(default_factory=set)
+    egid: int = -1
 
     @property
     def vms(self) -> tuple[int, ...]:

@@ -38,6 +38,7 @@ END = -1
 _IN_USE = (
     *((table, "vm") for table in ("placements", "operations", "host_leftovers")),
     *((table, "vm") for table in ("resched_marks", "guest_commands", "vm_backups")),
+    ("backupjob_moves", "vm"),
     ("network_updates", "vm_id"),
 )
 """While a VM has one of these rows, the leader has work left that reads it."""

@@ -2,22 +2,19 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from functools import cache, partial
-
 from oned.model.access.permissions import Right
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error, internal_error
 from oned.model.common import checks
-from oned.model.vm_states import ACTIVE, State
-from oned.resources.backupjobs.model import DEFAULT_PRIORITY, BackupJob
+from oned.resources.backupjobs.model import BackupJob
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import fences
 from oned.resources.vms import callers, lifecycle, transitions
-from oned.resources.vms.backups import images, rows, settings, storing
+from oned.resources.vms.backups import images, moves, rows, settings, storing
 from oned.resources.vms.backups.rows import BACKUPS, Backup
+from oned.resources.vms.backups.turns import Turns
 from oned.resources.vms.lifecycle import engine, store
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations.backup import BackUp
@@ -26,6 +23,7 @@ from oned.resources.vms.operations.backup import BackUp
 def request(draft: Draft, vm: Vm, datastore_id: int, *, reset: bool) -> None:
     """Queue a backup outside any job, if the caller may use its datastore."""
     call = draft.call
+    moves.settle(draft, vm)
     if vm.backups.job >= 0:
         raise internal_error(
             "Unable to start an individual backup for the Virtual Machine, it is part of Backup Job"
@@ -58,33 +56,8 @@ def cancel(draft: Draft, backup: Backup, error: str | None = None) -> None:
 
 
 def next_vm(call: Call) -> int | None:
-    """Choose the VM to ``visit`` now, within MAX_BACKUPS and MAX_BACKUPS_HOST."""
-    backups, limits = BACKUPS.find(call.reader), call.config.backups
-    running = [each for each in backups if not each.is_waiting]
-    if lost := [each.vm for each in running if fences.is_off(call.reader, each.host)]:
-        return lost[0]
-    if 0 < limits.most <= len(running):
-        return None
-    job_of = cache(partial(call.load, BackupJob))
-    on_host, busy_jobs = Counter(it.host for it in running), {it.job for it in running}
-
-    def priority(backup: Backup) -> int:
-        return DEFAULT_PRIORITY if backup.job < 0 else job_of(backup.job).priority
-
-    floor = 0  # A job does not start while one of a higher priority waits.
-    waiting = (each for each in backups if each.is_waiting)
-    for backup in sorted(waiting, key=lambda each: (-priority(each), each.turn)):
-        if backup.job >= 0 and priority(backup) < floor:
-            continue
-        if backup.job < 0 or backup.job not in busy_jobs or not job_of(backup.job).is_sequential:
-            vm = Vm.load(call.reader, backup.vm)
-            if vm and _is_changing(vm):
-                continue
-            if not (vm and vm.record and 0 < limits.per_host <= on_host[vm.record.hid]):
-                return backup.vm
-        if backup.job >= 0:
-            floor = priority(backup)
-    return None
+    """Choose the VM to ``visit`` without regard to earlier ``Turns``, as release 0.3 did."""
+    return Turns().next_vm(call)
 
 
 def visit(call: Call, oid: int) -> None:
@@ -94,13 +67,15 @@ def visit(call: Call, oid: int) -> None:
         if fences.is_off(call.reader, backup.host):
             with Draft(call) as draft:
                 cancel(draft, backup, "The backup's host is fenced")
-    elif backup and not (vm and _is_changing(vm)):
+    elif backup and not (vm and vm.lifecycle_state.is_changing):
         try:
             with Draft(call) as draft:
                 _start(draft, draft.edit(Vm, oid), backup)
         except Failure as failure:
             with Draft(call) as draft:
                 rows.end(draft, backup, failure.text)
+                if vm:
+                    moves.settle(draft, vm)
                 if vm and vm.lifecycle_state.exists and vm.backups.job == backup.job:
                     transitions.explain(draft, draft.update(vm), "ERROR", f"BACKUP: {failure.text}")
 
@@ -118,8 +93,9 @@ def _start(draft: Draft, vm: Vm, backup: Backup) -> None:
 def _apply_job(draft: Draft, vm: Vm, backup: Backup) -> None:
     """Give a VM the settings of its job, if the job's owner may manage it now."""
     job, own = draft.edit(BackupJob, backup.job), draft.call.again()
-    own.caller = callers.caller(own, job.uid)
+    own.caller = callers.caller(own, job.uid, job.egid)
     own.authorize(needs(Right.MANAGE, vm, Vm.KIND, lock=False))
+    moves.settle(draft, vm)
     if vm.backups.job not in (-1, job.oid):
         raise action_error(f"The VM is in Backup Job {vm.backups.job}")
     settings.apply(vm, job.settings, appends=True)
@@ -132,12 +108,6 @@ def _apply_job(draft: Draft, vm: Vm, backup: Backup) -> None:
         datastore = images.datastore_of(own, vm, backup.datastore)
     own.authorize(needs(Right.USE, datastore, Datastore.KIND))
     draft.put(BACKUPS, backup._replace(datastore=datastore.oid))
-
-
-def _is_changing(vm: Vm) -> bool:
-    """Whether an operation is under way that will end by itself."""
-    state = vm.lifecycle_state
-    return vm.state == ACTIVE and not (state.is_failure or state in (State.RUNNING, State.UNKNOWN))
 
 
 def _refusal(vm: Vm, reason: str) -> Failure:

@@ -8,7 +8,12 @@ from oned.model.access.callers import Caller
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import NO_EGID, User
 from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
 from oned.model.calls.failures import unauthorized
+from oned.model.common.ownership import CHOWNED
+from oned.model.tables.levels import Level
+from oned.resources.backupjobs.model import BackupJob
+from oned.resources.vms.model import Vm
 
 
 def caller(call: Call, uid: int, egid: int = NO_EGID) -> Caller:
@@ -25,3 +30,25 @@ def caller(call: Call, uid: int, egid: int = NO_EGID) -> Caller:
     return replace(
         found, gid=group.oid, gname=group.name, groups=frozenset([group.oid]), restricted=True
     )
+
+
+def keep_group(call: Call, found: Vm | BackupJob) -> None:
+    """Give the leader's later work on an object the groups of its owner's present session."""
+    if call.caller.uid == found.uid and call.has(Level.SAFEGUARDS):
+        found.egid = call.caller.egid
+
+
+def group_for(call: Call, found: Vm | BackupJob) -> int:
+    """Return the one group with which this call may act as an object's owner, or ``NO_EGID``."""
+    is_limited = call.caller.restricted and call.caller.uid == found.uid
+    return call.caller.gid if is_limited else found.egid
+
+
+def _forget_group(draft: Draft, found: Vm | BackupJob) -> None:
+    """A session cannot lift its own limit by changing the object's group."""
+    if not (draft.call.caller.restricted and draft.call.caller.uid == found.uid):
+        found.egid = NO_EGID
+
+
+CHOWNED.of(Vm)(_forget_group)
+CHOWNED.of(BackupJob)(_forget_group)

@@ -8,6 +8,7 @@ from typing import Any, ClassVar
 from oned.model.access.acl import ObjectType
 from oned.model.pools import xml
 from oned.model.pools.elements import (
+    EGID,
     ID,
     LOCK,
     NAME,
@@ -124,6 +125,7 @@ class Vm(PoolObject):
             Element("record", "HISTORY_RECORDS", _write_record, _read_record),
             snapshot_tree.OF_DISKS,
             backup_settings.ELEMENT,
+            EGID,
         ),
         called="virtual machine",
         level=Level.VMS,
@@ -140,6 +142,7 @@ class Vm(PoolObject):
     record: HistoryRecord | None = None
     snapshots: dict[int, snapshot_tree.Tree] = field(default_factory=dict)
     backups: backup_settings.Backups = backup_settings.NO_BACKUPS
+    egid: int = -1
 
     @property
     def lifecycle_state(self) -> State:

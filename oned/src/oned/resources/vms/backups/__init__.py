@@ -5,6 +5,8 @@ host. An order of the backup's image then moves that copy to the datastore, so t
 
 settings  BACKUP_CONFIG, and the disks that it selects
 rows      a row for each backup that waits or runs
+turns     the order of those that wait
+moves     VMs that join or leave a job
 images    reserves the image or increment, and gives it back
 storing   follows the image's orders: store, merge, delete
 blueprint the VM template that ``one.image.restore`` creates

@@ -9,6 +9,7 @@ from oned.model.calls.failures import dated
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.backupjobs.model import VMS, BackupJob
+from oned.resources.vms.backups import moves
 from oned.resources.vms.model import Vm
 
 
@@ -83,6 +84,7 @@ def leave(draft: Draft, job: BackupJob, vm: int) -> None:
 
 def release(draft: Draft, vm: Vm) -> None:
     """Take a VM that ends out of its job."""
+    moves.settle(draft, vm)
     if vm.backups.job >= 0 and BackupJob.load(draft.call.reader, vm.backups.job):
         leave(draft, job := draft.edit(BackupJob, vm.backups.job), vm.oid)
         job.template.set("BACKUP_VMS", VMS.format(tuple(it for it in job.vms if it != vm.oid)))
