@@ -64,7 +64,8 @@ def _uses(census: Census) -> Iterator[tuple[Element, str, int, int]]:
                 yield vm, prefix + name, -1, _hundredths(vm, f"TEMPLATE/{name}")
         for metric, own, key in (("LEASES", "NIC", "NETWORK_ID"), ("RVMS", "DISK", "IMAGE_ID")):
             for device in vm.iterfind(f"TEMPLATE/*[{own}_ID][{key}]"):
-                yield vm, metric, number(device, key), 100
+                if device.findtext("FLOATING_ONLY") != "YES":
+                    yield vm, metric, number(device, key), 100
     for router in census["vrouter"].values():
         for nic in router.iterfind("TEMPLATE/NIC[FLOATING_IP='YES']"):
             yield router, "LEASES", number(nic, "NETWORK_ID"), 100

@@ -215,6 +215,17 @@ def test_a_floating_address_stays_until_its_router_and_vms_are_gone(imported, cl
     assert leases(zone, 0)[1:] == []
 
 
+def test_a_floating_address_alone_counts_as_one_lease(imported, cloud):
+    floating = {f"VROUTER_{key}": it for key, it in cloud.lease(0, 0, kind=ROUTER).items()}
+    nic = {"NETWORK_ID": 0, "NIC_ID": 0, "FLOATING_IP": "YES", "FLOATING_ONLY": "YES", **floating}
+    vm = cloud.vm("router", host=0, networks=[0], spec={"VROUTER_ID": 0})
+    cloud.objects["VM"][vm]["TEMPLATE"]["NIC"][0].update(nic)
+    cloud.add("VROUTER", "gateway", VMS={vm}, TEMPLATE={"NIC": nic}, owner=cloud.ana)
+    zone = imported(cloud)
+    assert len(leases(zone, 0)) == 2
+    assert zone.texts("user", cloud.ana, "NETWORK_QUOTA/NETWORK/LEASES_USED") == ["2"]
+
+
 def test_what_opennebula_has_miscounted_is_corrected_with_a_note(imported, cloud):
     cloud.lease(0, 99)
     cloud.objects["IMAGE"][0]["VMS"].add(99)

@@ -1,14 +1,19 @@
 """Virtual routers, with the hosts' answers given by the test."""
 
+from contextlib import closing
+
 import pytest
 import scheduling_zone
-from decisions import ALICE, ONEADMIN
+from decisions import ALICE, ONEADMIN, Known
 from scheduling_zone import parse
 
+from oned import fsck
 from oned.model.calls.failures import Failure
+from oned.model.tables.levels import Level
 from oned.resources.networks.router_ports import PORTS
 
 PLAIN, FLOATING = "NIC=[NETWORK_ID=0]", "NIC=[NETWORK_ID=0, FLOATING_IP=YES]"
+ONLY = "NIC=[NETWORK_ID=0, FLOATING_IP=YES, FLOATING_ONLY=YES]"
 
 
 class Zone(scheduling_zone.Zone):
@@ -28,6 +33,9 @@ class Zone(scheduling_zone.Zone):
         held = [len(self.shown("vn", 0, f"//LEASE/{tag}")) for tag in ("VROUTER", "VM")]
         return *held, sum(map(int, self.shown("user", 2, "NETWORK_QUOTA//LEASES_USED")))
 
+    def miscounted(self):
+        return [it.text for it in fsck.check(self.known) if "quota" in it.text]
+
     def context(self, vm, names):
         return [
             " ".join(filter(None, self.shown("vm", vm, f"//CONTEXT/{it}"))) for it in names.split()
@@ -36,6 +44,10 @@ class Zone(scheduling_zone.Zone):
 
 @pytest.fixture
 def zone(known):
+    return prepared(known)
+
+
+def prepared(known):
     zone = Zone(known)
     zone.call("group.addadmin", 1, 2)
     addresses = "AR=[TYPE=IP4_6, IP=10.0.0.1, SIZE=8, GLOBAL_PREFIX=2001:db8::]"
@@ -59,9 +71,36 @@ def test_vms_without_a_lease_still_follow_their_network(zone):
     zone.start("NIC=[NETWORK_ID=0, IP=10.0.0.5, FLOATING_IP=YES, FLOATING_ONLY=YES]")
     assert zone.context(0, "ETH0_IP ETH0_VROUTER_IP") == ["", "10.0.0.5"]
     assert zone.context(0, "ETH0_MAC") != zone.context(1, "ETH0_MAC")
-    assert zone.leases() == (1, 0, 3)
+    assert zone.leases() == (1, 0, 1)
     zone.set("vn", 0, "MTU=1400")
     assert zone.shown("vn", 0, "OUTDATED_VMS/ID") == ["0", "1"]
+
+
+def test_a_floating_address_alone_fits_a_quota_of_one_lease(zone):
+    zone.start("")
+    zone.call("user.quota", 2, parse("NETWORK=[ID=0, LEASES=1]"))
+    zone.router("attachnic", parse(ONLY)), zone.run()
+    assert (zone.leases(), zone.miscounted()) == ((1, 0, 1), [])
+    zone.router("detachnic", 0), zone.run()
+    assert zone.leases() == (0, 0, 0)
+
+
+def test_the_leases_that_release_0_3_counted_are_refunded():
+    with closing(Known(Level.OPERATIONS)) as known:
+        zone = prepared(known)
+        zone.start(ONLY)
+        assert (zone.leases(), zone.miscounted()) == ((1, 0, 3), [])
+        known.raise_level()
+        zone.call("vm.action", "terminate-hard", 1), zone.run()
+        assert (zone.leases(), zone.miscounted()) == ((1, 0, 2), [])
+        known.migrate()
+        assert (zone.leases(), zone.miscounted()) == ((1, 0, 1), [])
+
+
+def test_a_user_cannot_mark_a_lease_as_free(zone):
+    nic = "NIC=[NETWORK_ID=0, VROUTER_UNCOUNTED=YES, VROUTER_AR_ID=0, FLOATING_ONLY=NO]"
+    zone.create(nic)
+    assert (zone.leases(), zone.miscounted()) == ((0, 1, 1), [])
 
 
 def test_a_floating_address_is_kept_until_every_guest_has_released_it(zone):

@@ -179,6 +179,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "vm_spellings": ("oid", "stored_xml", "shown_xml"),
     "vmgroup_members": ("group_id", "vm", "role", "host_id", "target_id"),
     "vrouter_ports": ("network_id", "router_id", "nic_id", "vm"),
+    "backupjob_moves": ("vm", "job"),
     "vm_uuids": ("oid", "uuid"),
     "pool_control": ("tablename", "last_oid"),
     "db_versioning": ("oid", "version", "timestamp", "comment"),
@@ -250,6 +251,7 @@ LEVELS: dict[str, int] = {
     "vm_spellings": 4,
     "vmgroup_members": 4,
     "vrouter_ports": 4,
+    "backupjob_moves": 5,
     "vm_uuids": 5,
 }
 """From which level on a zone has a table, if that is not the first one."""
@@ -289,6 +291,11 @@ CREATE: tuple[str, ...] = (
     zone INTEGER NOT NULL,
     PRIMARY KEY (oid),
     CONSTRAINT acl_rule UNIQUE (userset, resource, rights, zone)
+)""",
+    """CREATE TABLE IF NOT EXISTS backupjob_moves (
+    vm INTEGER NOT NULL,
+    job INTEGER NOT NULL,
+    PRIMARY KEY (vm)
 )""",
     """CREATE TABLE IF NOT EXISTS backupjob_pool (
     oid INTEGER NOT NULL,
@@ -1648,6 +1655,11 @@ MYSQL: tuple[str, ...] = (
     nic_id BIGINT NOT NULL,
     vm BIGINT NOT NULL,
     PRIMARY KEY (network_id, router_id, nic_id, vm)
+)""",
+    """CREATE TABLE IF NOT EXISTS backupjob_moves (
+    vm BIGINT NOT NULL,
+    job BIGINT NOT NULL,
+    PRIMARY KEY (vm)
 )""",
     """CREATE TABLE IF NOT EXISTS vm_uuids (
     oid BIGINT NOT NULL,

@@ -57,6 +57,7 @@ def link(router: VirtualRouter, nics: list[dict[str, str]]) -> None:
             unused.remove(same[0])
             nic.update({key: it for key, it in same[0].items() if key.startswith("VROUTER_")})
             nic[interfaces.ROUTER_NIC_ID] = same[0]["NIC_ID"]
+            nic.update(interfaces.uncounted(nic))
 
 
 def store(space: Workspace, members: Mapping[int, set[int]]) -> None:

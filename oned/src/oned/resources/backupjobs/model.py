@@ -6,7 +6,17 @@ from dataclasses import dataclass, field
 from typing import ClassVar
 
 from oned.model.access.acl import ObjectType
-from oned.model.pools.elements import EGID, ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, ids, number
+from oned.model.pools.elements import (
+    EGID,
+    ID,
+    LOCK,
+    NAME,
+    OWNER,
+    PERMISSIONS,
+    TEMPLATE,
+    ids,
+    number,
+)
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.tables.levels import Level
 from oned.resources.backup_settings import FIELDS

@@ -9,12 +9,16 @@ from decimal import Decimal
 from math import ceil
 
 from oned.model.calls.draft import Draft
+from oned.model.calls.migrations import Migration
 from oned.model.common.usage import Usage, charge, refund
+from oned.model.pools import objects
+from oned.model.tables.levels import Level
 from oned.resources.hosts.model import Capacity
 from oned.resources.vms import volumes
 from oned.resources.vms.dedicated import pci
 from oned.resources.vms.disks import total_mb
 from oned.resources.vms.model import Vm
+from oned.resources.vrouters import interfaces
 
 _REFERENCES = (
     ("DISK", "IMAGE", "RVMS"),
@@ -55,7 +59,7 @@ def usage(vm: Vm) -> Usage:
         (section, vector[f"{section}_ID"], metric)
         for device, section, metric in _REFERENCES
         for vector in vm.spec.vectors(device)
-        if f"{section}_ID" in vector
+        if f"{section}_ID" in vector and interfaces.is_counted(vector)
     )
     for disk in filter(volumes.is_cloned_in_pool, vm.spec.vectors("DISK")):
         references["DATASTORE", disk["DATASTORE_ID"], "SIZE"] += total_mb(disk)
@@ -87,3 +91,14 @@ def check_cluster_quota(draft: Draft, vm: Vm, cluster_id: int) -> None:
         record.cid = cluster_id
     with recounted(draft, vm, check=False):
         record.cid = own
+
+
+def _refund_unleased(draft: Draft, oid: int) -> None:
+    stored = objects.read_body(draft.call.reader, Vm.KIND, oid)
+    if stored and "<FLOATING_ONLY>" in stored[1]:
+        vm = draft.edit(Vm, oid)
+        with recounted(draft, vm, check=False):
+            interfaces.replace(vm.spec, list(map(interfaces.uncounted, vm.spec.vectors("NIC"))))
+
+
+MIGRATION = Migration("vm-leases", Level.SAFEGUARDS, Vm.KIND.rows, _refund_unleased)

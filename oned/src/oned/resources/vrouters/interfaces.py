@@ -27,8 +27,11 @@ Items = Mapping[str, str]
 ROUTER_NIC_ID = "VROUTER_NIC_ID"
 """In a VM's NIC. Its own NIC_ID differs if the VM was created after a detach."""
 
+UNCOUNTED = "VROUTER_UNCOUNTED"
+"""In a VM's NIC that takes no lease, once the quota leaves it out. Release 0.3 counted it."""
+
 _LEASE = ("AR_ID", "MAC", "IP", "IP6", "IP6_LINK", "IP6_ULA", "IP6_GLOBAL")
-DERIVED = (ROUTER_NIC_ID, "PCI_ID", *(f"VROUTER_{key}" for key in _LEASE))
+DERIVED = (ROUTER_NIC_ID, UNCOUNTED, "PCI_ID", *(f"VROUTER_{key}" for key in _LEASE))
 """Never taken from users: they decide which addresses a guest may send from."""
 
 
@@ -66,6 +69,19 @@ def quota_usage(nics: Iterable[Items]) -> usage.Usage:
 
 def for_vm(nic: Items) -> dict[str, str]:
     return checks.given(nic, without=("NIC_ID",)) | {ROUTER_NIC_ID: nic["NIC_ID"]}
+
+
+def takes_no_lease(nic: Items) -> bool:
+    return "VROUTER_AR_ID" in nic and checks.is_yes(nic, "FLOATING_ONLY")
+
+
+def is_counted(nic: Items) -> bool:
+    """Whether a VM's NIC counts in the quota LEASES."""
+    return not (UNCOUNTED in nic and takes_no_lease(nic))
+
+
+def uncounted(nic: Items) -> dict[str, str]:
+    return {**nic, UNCOUNTED: "YES"} if takes_no_lease(nic) else dict(nic)
 
 
 def port(router_id: int, nic: Items, vm: int = ROUTER) -> Port:
