@@ -11,7 +11,7 @@ from oned.model.common.resource import Resource, at_most
 from oned.model.pools import names
 from oned.model.vm_states import State
 from oned.resources.images import Image
-from oned.resources.vms import file_images, holdings, spec, transitions
+from oned.resources.vms import callers, file_images, holdings, spec, transitions
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.template import Template
@@ -37,6 +37,7 @@ def allocate(draft: Draft, template: Template, *, hold: bool, origin: Origin | N
     vm.name = template.get("NAME") or f"{template.get('TEMPLATE_NAME')[:100] or 'one'}-{vm.oid}"
     if fault := names.check_name(vm.name):
         raise internal_error(fault)
+    callers.keep_group(call, vm)
     spec.validate(call, vm, origin)
     hold = hold or call.config.vm_submit_on_hold or checks.is_yes(template, "SUBMIT_ON_HOLD")
     for name in ("NAME", "TEMPLATE_NAME", "SUBMIT_ON_HOLD"):

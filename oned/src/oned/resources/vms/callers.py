@@ -35,18 +35,22 @@ def caller(call: Call, uid: int, egid: int = NO_EGID) -> Caller:
 def keep_group(call: Call, found: Vm | BackupJob) -> None:
     """Give the leader's later work on an object the groups of its owner's present session."""
     if call.caller.uid == found.uid and call.has(Level.SAFEGUARDS):
-        found.egid = call.caller.egid
+        found.egid = call.caller.egid if _is_limited(call, found) else NO_EGID
 
 
 def group_for(call: Call, found: Vm | BackupJob) -> int:
     """Return the one group with which this call may act as an object's owner, or ``NO_EGID``."""
-    is_limited = call.caller.restricted and call.caller.uid == found.uid
-    return call.caller.gid if is_limited else found.egid
+    return call.caller.egid if _is_limited(call, found) else found.egid
+
+
+def _is_limited(call: Call, found: Vm | BackupJob) -> bool:
+    """Whether the owner calls, with a token for one group."""
+    return call.caller.restricted and call.caller.uid == found.uid and not call.author.is_admin
 
 
 def _forget_group(draft: Draft, found: Vm | BackupJob) -> None:
     """A session cannot lift its own limit by changing the object's group."""
-    if not (draft.call.caller.restricted and draft.call.caller.uid == found.uid):
+    if not _is_limited(draft.call, found):
         found.egid = NO_EGID
 
 

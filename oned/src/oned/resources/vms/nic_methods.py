@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from oned.model.calls.call import Call
 from oned.model.calls.registry import Registry, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.resources.vms import attributes, nics, routers
+from oned.resources.vms import attributes, callers, nics, routers
 from oned.resources.vms.dedicated import pci
 from oned.resources.vms.hotplug import devices, methods
 from oned.resources.vms.operations import pci_devices
@@ -29,5 +31,6 @@ def _attach(call: Call, oid: int, given: TemplateArgument) -> int:
     items = attributes.items(name, nic)
     is_ready = vm.lifecycle_state.without_backup in AttachNic.KIND.begins_in
     if is_ready and name == "NIC" and nics.is_automatic(vm, items):
-        nic["NETWORK_ID"] = str(networks.choose_for_hotplug(call, vm, items))
+        limited = replace(vm, egid=callers.group_for(call, vm))
+        nic["NETWORK_ID"] = str(networks.choose_for_hotplug(call, limited, items))
     return methods.start(call, oid, AttachNic(nic, name), "Could not add a new NIC to")

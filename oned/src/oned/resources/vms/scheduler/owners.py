@@ -10,9 +10,12 @@ from oned.model.access.permissions import Right
 from oned.model.accounts.users import NO_EGID, User
 from oned.model.calls import access
 from oned.model.calls.call import Call
+from oned.model.calls.draft import UPDATED, Draft
 from oned.model.pools.objects import PoolObject
 from oned.resources.vms import callers
 from oned.resources.vms.model import Vm
+
+_STEERING = ("SCHED_REQUIREMENTS", "SCHED_RANK", "SCHED_DS_REQUIREMENTS", "SCHED_DS_RANK")
 
 
 def of(call: Call, vm: Vm) -> Caller:
@@ -22,6 +25,15 @@ def of(call: Call, vm: Vm) -> Caller:
     if restricted:
         groups &= {egid}
     return Caller(vm.uid, vm.gid, vm.uname, vm.gname, groups, umask=0, restricted=restricted)
+
+
+@UPDATED.of(Vm)
+def _keep_group(draft: Draft, vm: Vm) -> None:
+    """A token for one group cannot steer a VM to the hosts of the owner's other groups."""
+    if draft.call.caller.restricted:
+        old = draft.call.view(Vm, vm.oid).template
+        if any(old.get(name) != vm.template.get(name) for name in _STEERING):
+            callers.keep_group(draft.call, vm)
 
 
 def rights(call: Call, user: Caller) -> Callable[[Right, PoolObject], bool]:
