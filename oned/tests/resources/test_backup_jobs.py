@@ -12,9 +12,11 @@ from oned.model.access.callers import Caller
 from oned.model.calls.failures import Failure
 from oned.resources.backupjob_runs import schedules
 from oned.resources.backupjobs.model import BackupJob
+from oned.resources.vms import due_actions
 from oned.resources.vms.backups import moves
 from oned.resources.vms.backups.rows import BACKUPS
 from oned.resources.vms.model import Vm
+from oned.resources.vms.schedules.model import JOB_SCHEDULES
 
 HOUR = 3600
 
@@ -180,6 +182,13 @@ def test_a_schedule_runs_once_for_each_time(zone):
     assert zone.shown(path, "backupjob") == ["0", "BACKUPJOB", "backup", "5"]
     zone.do("delete", 0)
     assert not zone.rows("SELECT * FROM backupjob_schedules")
+
+
+def test_a_job_does_not_run_after_the_end_of_its_series(zone):
+    zone.job("0", f"SCHED_ACTION=[TIME=+0, REPEAT=3, DAYS=1, END_TYPE=2, END_VALUE={zone.now + 9}]")
+    zone.now += HOUR
+    zone.decide(schedules.run_due, 0)
+    assert (zone.queued(), zone.decide(due_actions.pending, 0, JOB_SCHEDULES)) == ([], [])
 
 
 def test_a_job_that_an_import_kept_read_only_does_not_run(zone):

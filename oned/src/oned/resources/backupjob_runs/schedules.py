@@ -35,7 +35,8 @@ def write(draft: Draft, job: BackupJob, old: ScheduledAction, vector: Mapping[st
     """Store an action with the vector's items. A relative TIME counts from now."""
     if vector.get("ACTION", "").strip().lower() not in ("", BACKUP):
         raise internal_error(f"The ACTION of a backup job is always {BACKUP}")
-    new = reading.read(old, checks.given(vector, without=("ARGS",)), draft.call.now)
+    now = draft.call.now
+    new = reading.read(old, checks.given(vector, without=("ARGS",)), now, now)
     job.sched_actions.add(new.id)
     draft.put(JOB_SCHEDULES, new)
     return new.id
@@ -55,14 +56,18 @@ def to_xml(call: Call, oid: int) -> str:
 def run_due(call: Call, oid: int) -> None:
     """Start one run for all due actions. While the last run continues, they stay due."""
     actions = JOB_SCHEDULES.find(call.reader, vm=oid)
-    if not (due := [each for each in actions if each.is_pending and each.time <= call.now]):
+    if not (due := [each for each in actions if each.is_due(call.now)]):
         return
     job = call.load(BackupJob, oid)
-    if job.is_running and all(each.message for each in due):
+    expired = [each for each in due if recurrence.has_expired(each, call.now)]
+    due = [each for each in due if each not in expired]
+    if job.is_running and not expired and all(each.message for each in due):
         return
     with Draft(call) as draft:
+        for each in expired:
+            draft.put(JOB_SCHEDULES, recurrence.skipped(each, call.now))
         message = dated("The last run has not ended yet", call.now) if job.is_running else ""
-        if not (message or job.read_only):
+        if due and not (message or job.read_only):
             members.run(draft, draft.update(job))
         for each in due:
             new = (

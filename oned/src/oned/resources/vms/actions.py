@@ -19,6 +19,7 @@ from oned.resources.vms.lifecycle import engine, store
 from oned.resources.vms.lifecycle.declaration import is_idle
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import networks
+from oned.resources.vms.schedules import power
 from oned.resources.vms.steps.power import UP
 from oned.template import Template
 
@@ -88,16 +89,21 @@ def _allocate(call: Call, given: TemplateArgument, hold: bool) -> int:
 
 
 def _action(call: Call, name: str, oid: int) -> int:
-    name = _FORMER_NAMES.get(name, name)
-    operation = name.removesuffix("-hard")
+    with Draft(call) as draft:
+        power.follow_user(draft, perform(draft, _FORMER_NAMES.get(name, name), oid), name)
+    return oid
+
+
+def perform(draft: Draft, name: str, oid: int) -> Vm:
+    """Begin an action of ``one.vm.action``, if the caller may."""
+    call, operation = draft.call, name.removesuffix("-hard")
     vm = call.load_authorized(Vm, oid, lifecycle.right(call, operation))
     kinds = [each for each in lifecycle.KINDS.values() if name in each.KIND.actions]
     if not kinds:
         raise action_error(f'Action "{name}" is not supported')
     if (vm.lifecycle_state, operation) != (State.DONE, "terminate"):
-        with Draft(call) as draft:
-            _start(draft, draft.update(vm), name, *[it(**it.KIND.actions[name]) for it in kinds])
-    return oid
+        _start(draft, draft.update(vm), name, *[it(**it.KIND.actions[name]) for it in kinds])
+    return vm
 
 
 def _start(draft: Draft, vm: Vm, action: str, *candidates: lifecycle.Operation) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from oned.model.access.permissions import Right
-from oned.model.accounts.users import NO_EGID
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
@@ -86,7 +85,7 @@ def _write(draft: Draft, vm: Vm, old: ScheduledAction, given: TemplateArgument) 
     if len(vectors) != 1:
         raise action_error(f"{'More than one' if vectors else 'No'} {NAME} attribute in template")
     # An action runs as its last editor, so an edit cannot borrow another user's rights.
-    own = old._replace(uid=caller.uid, egid=caller.gid if caller.restricted else NO_EGID)
+    own = old._replace(uid=caller.uid, egid=caller.egid)
     editing.write(draft, vm, own, vectors[0])
     transitions.log(draft, vm, "I", f"scheduled action {old.id} set by {caller.uname}")
     return old.id

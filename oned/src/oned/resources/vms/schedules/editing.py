@@ -4,25 +4,35 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from oned.model.access.callers import ONEADMIN
+from oned.model.accounts.users import NO_EGID, User
 from oned.model.calls.access import needs
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.common import checks
-from oned.resources.vms import lifecycle
+from oned.model.common.ownership import CHOWNED
+from oned.resources.vms import callers, lifecycle
 from oned.resources.vms.attributes.schedules import ACTIONS_MAX, NAME
 from oned.resources.vms.model import Vm
-from oned.resources.vms.schedules import reading
-from oned.resources.vms.schedules.model import SCHEDULES, ScheduledAction
+from oned.resources.vms.schedules import reading, recurrence
+from oned.resources.vms.schedules.model import OWNER, SCHEDULES, Repeat, ScheduledAction
 from oned.template import Template
+
+_CLOCK_SECONDS = 10
+"""The time that a client gives for "now" may be so much before the creation of its VM."""
 
 
 def take(draft: Draft, vm: Vm) -> None:
     """Turn the vectors in a new VM's template into actions that run as its owner."""
     if vectors := [each for each in vm.template.vectors(NAME) if checks.given(each)]:
         vm.template.remove(NAME)
+        egid = callers.group_for(draft.call, vm)
         for number, vector in enumerate(vectors):
             with checks.within(f"{NAME} {number}"):
-                write(draft, vm, allocate(draft, vm), vector)
+                new = write(draft, vm, allocate(draft, vm)._replace(egid=egid), vector)
+            # A template is older than its VM, which has not missed the series' earlier runs.
+            if new.period != Repeat.NONE and new.time < (born := vm.stime - _CLOCK_SECONDS):
+                draft.put(SCHEDULES, recurrence.skipped(new, born))
 
 
 def allocate(draft: Draft, vm: Vm) -> ScheduledAction:
@@ -36,18 +46,32 @@ def allocate(draft: Draft, vm: Vm) -> ScheduledAction:
     return ScheduledAction(vm.oid, draft.new_id(SCHEDULES.name) - 1)
 
 
-def write(draft: Draft, vm: Vm, old: ScheduledAction, vector: Mapping[str, str]) -> None:
+def write(draft: Draft, vm: Vm, old: ScheduledAction, vector: Mapping[str, str]) -> ScheduledAction:
     """Store an action with the vector's items, if the caller may perform it."""
-    call, new = draft.call, reading.read(old, vector, vm.stime)
+    call, new = draft.call, reading.read(old, vector, vm.stime, draft.call.now)
     call.authorize(needs(lifecycle.right(call, reading.operation(new)), vm, Vm.KIND))
     vm.sched_actions |= {new.id}
     draft.put(SCHEDULES, new)
+    return new
 
 
 def delete(draft: Draft, vm: Vm, *ids: int) -> None:
     for each in sorted(ids):
         vm.sched_actions -= {each}
         draft.delete(SCHEDULES, vm.oid, each)
+
+
+@CHOWNED.of(Vm)
+def _follow_owner(draft: Draft, vm: Vm) -> None:
+    """The former owner's actions become the new one's. An administrator's keep their rights."""
+    former = draft.call.view(Vm, vm.oid).uid
+    if former == vm.uid or not vm.sched_actions:
+        return
+    user = User.load(draft.call.reader, former)
+    is_admin = user is not None and (former == ONEADMIN or ONEADMIN in user.groups)
+    for each in draft.find(SCHEDULES, vm=vm.oid):
+        if each.uid == OWNER or (each.uid == former and not is_admin):
+            draft.put(SCHEDULES, each._replace(uid=OWNER, egid=NO_EGID))
 
 
 def check_update(vm: Vm, old: Template) -> None:

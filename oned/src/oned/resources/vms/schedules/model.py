@@ -64,6 +64,13 @@ class ScheduledAction(NamedTuple):
         )
         return self.time > self.done and (self.period == Repeat.NONE or not has_ended)
 
+    def is_due(self, now: int) -> bool:
+        return self.is_pending and self.time <= now
+
+    @property
+    def title(self) -> str:
+        return f"scheduled action {self.id} ({self.action})"
+
     def to_xml(self, parent: str = "VM") -> str:
         fields = {
             "ID": self.id,

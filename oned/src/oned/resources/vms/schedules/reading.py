@@ -20,7 +20,9 @@ _DAYS: dict[int, tuple[str, int, int]] = {
 }
 
 
-def read(old: ScheduledAction, vector: Mapping[str, str], created: int) -> ScheduledAction:
+def read(
+    old: ScheduledAction, vector: Mapping[str, str], created: int, now: int = 0
+) -> ScheduledAction:
     """Apply a vector's items to an action, or raise ``Failure``. ``created`` is the VM's STIME."""
     checks.validate(SCHEMA, vector)
     given = checks.given(SCHEMA.canonical(vector))
@@ -47,7 +49,11 @@ def read(old: ScheduledAction, vector: Mapping[str, str], created: int) -> Sched
         raise internal_error("No TIME in template for Scheduled Action.")
     api_call(new)
     if period != Repeat.NONE:
-        return _repeated(new)
+        new = _repeated(new)
+        # After the first run, TIME is the server's choice among the former days.
+        if old.done >= 0 and new.time == old.time > now > 0 and new.period != Repeat.HOURLY:
+            return new._replace(time=recurrence.following(new, max(now, old.done)))
+        return new
     if "DAYS" in given and "REPEAT" not in given:
         raise internal_error("DAYS set, but REPEAT is empty")
     if new.time != old.time and not new.is_pending:

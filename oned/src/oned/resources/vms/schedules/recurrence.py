@@ -10,6 +10,9 @@ from oned.resources.vms.schedules.model import End, Repeat, ScheduledAction
 
 _HOUR, _DAY = 3600, 86400
 
+LATE_SECONDS = 10
+"""The last run of a series may begin so long after its time, even if that is past the end."""
+
 
 def following(action: ScheduledAction, now: int) -> int:
     """Return the first time after ``now`` of a repeated action that is due."""
@@ -59,3 +62,17 @@ def after_run(action: ScheduledAction, now: int) -> ScheduledAction:
     left = action.end_value - (action.end_type == End.COUNT)
     repeated = done._replace(time=following(action, now), end_value=left)
     return repeated if repeated.is_pending else done._replace(end_value=left)
+
+
+def skipped(action: ScheduledAction, now: int) -> ScheduledAction:
+    """Drop the runs up to ``now``. Those of a series do not count."""
+    if action.period == Repeat.NONE:
+        return action._replace(done=now, message="")
+    return action._replace(time=following(action, now), message="")
+
+
+def has_expired(action: ScheduledAction, now: int) -> bool:
+    """Whether it is too late for a due action, because its series has ended."""
+    if action.period == Repeat.NONE or action.end_type != End.DATE:
+        return False
+    return now > max(action.end_value, latest(action, action.end_value) + LATE_SECONDS)
