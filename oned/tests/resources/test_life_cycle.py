@@ -226,6 +226,16 @@ def test_recreating_needs_running_quota_but_terminating_does_not(cloud, detour):
     assert cloud.used("RUNNING_VMS") == 2
 
 
+def test_a_halt_leaves_an_earlier_error(cloud):
+    cloud.start()
+    cloud.admin("vm.update", 0, TemplateArgument.parse("ERROR=earlier"), 1)
+    running = REPORT | {"domains": {"one-0": cloud.vm().deploy_id}, "halted": {}}
+    cloud.known.decide(halts.compare, 0, 0, running | {"halted": {"one-0": "paused (user)"}})
+    assert cloud.vm().template.get("ERROR").startswith("earlier | ")
+    cloud.known.decide(halts.compare, 0, 0, running)
+    assert cloud.vm().template.get("ERROR") == "earlier"
+
+
 def test_a_halt_is_logged_once_and_shown_while_it_lasts(cloud):
     cloud.start()
     with pytest.raises(Failure, match="not available for state RUNNING"):

@@ -13,14 +13,16 @@ from oned.controller.links import Links
 from oned.controller.tasks import Tasks
 from oned.controller.zombies import Zombies
 from oned.model.access.callers import SERVER
+from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, not_supported
-from oned.model.tables.orders import Target
+from oned.model.tables.orders import OpenOrder, Target
 from oned.resources import datastores, sampling
 from oned.resources.datastores import Datastore, measurements
 from oned.resources.hosts import inventory, records, reports
 from oned.resources.hosts.model import INIT, OFFLINE, Host
 from oned.resources.vms import halts, monitoring
 from oned.resources.vms.failover import autostart
+from oned.resources.vms.model import Vm
 from oned.transactions.changes import Changes
 
 LATE_SECONDS = 10.0
@@ -58,6 +60,8 @@ class Monitor:
         """Failed measurements by datastore. After each, another host is asked."""
         self._without_halts: set[int] = set()
         """Hosts none of whose VMs is shown as halted, so that their bodies need no search."""
+        self._settling: set[int] = set()
+        """VMs whose last order may be newer than their host's report."""
 
     def follow_host(self, oid: int, host: Host | None) -> None:
         """A host was written, or deleted. One in INIT is asked for a report at once."""
@@ -89,9 +93,12 @@ class Monitor:
         if oid in self._measured:
             self._tasks.start(("datastore", oid), partial(self._measure, oid))
 
-    def order_closed(self, target: Target) -> None:
+    def order_closed(self, row: OpenOrder) -> None:
         """Reports are ignored for a VM with an open order, so the last one is looked at again."""
-        if (oid := self._ids.get(target.host)) is not None:
+        if (oid := self._ids.get(row.target.host)) is not None:
+            if row.kind == Vm.KIND.root:
+                self._settling.add(row.oid)
+                self._tasks.start(("settle", row.oid), partial(self._settle, row.oid, oid))
             # One for each second: with a single one, later orders would keep putting it off.
             key = "compare", oid, self._changes.services.now()
             self._tasks.start(key, partial(self._compare, oid, SETTLE_SECONDS))
@@ -172,9 +179,20 @@ class Monitor:
             self._without_halts.add(oid)
         for vm_id in suspects:
             try:
-                await self._changes.decide(halts.compare, vm_id, oid, report)
+                await self._changes.decide(self._compare_halt, vm_id, oid, report)
             finally:
                 self._without_halts.discard(oid)
+
+    def _compare_halt(self, call: Call, vm_id: int, oid: int, report: Report) -> None:
+        # Checked in the decision, which may have waited for the end of the order.
+        if vm_id not in self._settling:
+            halts.compare(call, vm_id, oid, report)
+
+    async def _settle(self, vm_id: int, oid: int) -> None:
+        await asyncio.sleep(SETTLE_SECONDS)
+        self._settling.discard(vm_id)
+        if oid in self._reports:
+            await self._compare_halts(oid, self._reports[oid][1])
 
     async def _measure(self, oid: int) -> None:
         while datastore := self._changes.read(lambda call: Datastore.load(call.reader, oid)):

@@ -17,7 +17,7 @@ from oned.controller.slots import Slots
 from oned.controller.tasks import Tasks
 from oned.model.calls.failures import Failure
 from oned.model.observed import Progress
-from oned.model.tables.orders import OpenOrder, Target
+from oned.model.tables.orders import OpenOrder
 from oned.resources import results
 from oned.resources.fencing.phases import may_send
 from oned.resources.hosts.fences import Phase
@@ -37,7 +37,7 @@ _COPIES = ("import", "create", "await-upload", "restore-image", "publish")
 
 
 class Sender:
-    """The open orders of one term; ``closed`` is told the host of each that ends.
+    """The open orders of one term; ``closed`` is told each that ends.
 
     Attributes:
         open: by the key of their row.
@@ -49,7 +49,7 @@ class Sender:
         links: Links,
         tasks: Tasks,
         firewalls: Firewalls,
-        closed: Callable[[Target], None],
+        closed: Callable[[OpenOrder], None],
     ) -> None:
         self.open: dict[str, OpenOrder] = {}
         self._changes = changes
@@ -69,7 +69,7 @@ class Sender:
         if former := self.open.pop(name, None):
             self._tasks.cancel(("order", name))
             self._progress.pop(former.order["id"], None)
-            self._closed(former.target)
+            self._closed(former)
         if row is not None:
             self.open[name] = row
             self._dispatch(name, row)

@@ -10,7 +10,7 @@ from oned.model.calls.draft import Draft
 from oned.model.pools import xml
 from oned.model.vm_states import State
 from oned.resources.hosts.model import Host
-from oned.resources.vms import transitions, work
+from oned.resources.vms import notices, transitions, work
 from oned.resources.vms.model import Vm
 
 _SHOWN = "SELECT oid FROM vm_pool WHERE oid IN (SELECT value FROM json_each(?)) AND instr(body, ?)"
@@ -18,7 +18,7 @@ _SHOWN = "SELECT oid FROM vm_pool WHERE oid IN (SELECT value FROM json_each(?)) 
 
 def shown(vm: Vm) -> str:
     """The reason that the VM's ERROR gives for a halt; empty if it gives none."""
-    return vm.template.get("ERROR").partition(HALTED)[2]
+    return notices.find(vm, HALTED)
 
 
 def suspects(call: Call, host_id: int, report: Report) -> list[int]:
@@ -36,13 +36,15 @@ def compare(call: Call, oid: int, host_id: int, report: Report) -> None:
     machine = work.machine(call, vm)
     exists = (report["domains"] or {}).get(machine["domain"]) == machine["uuid"]
     reason = xml.printable(report["halted"].get(machine["domain"], "")) if exists else ""
-    if reason == shown(vm) or (reason and vm.lifecycle_state is not State.RUNNING):
+    if notices.as_shown(reason) == shown(vm) or (
+        reason and vm.lifecycle_state is not State.RUNNING
+    ):
         return
     with Draft(call) as draft:
         vm = draft.edit(Vm, oid)
         if reason:
-            transitions.explain(draft, vm, "ERROR", f"MONITOR: {HALTED}{reason}")
+            notices.show(draft, vm, HALTED, f"MONITOR: {HALTED}{reason}")
         else:
-            vm.template.remove("ERROR")
+            notices.remove(vm, HALTED)
             if exists:
                 transitions.log(draft, vm, "I", f"MONITOR: {HALTED}running again")
