@@ -174,6 +174,14 @@ def test_the_old_settings_are_compared_with_the_new(imported, cloud, tmp_path):
     assert "hunter2" not in report.to_json()
 
 
+def test_the_schedulers_window_is_named_unless_it_is_kept(imported, cloud, tmp_path):
+    (old := tmp_path / "oned.conf").write_text("SCHED_MAX_WND_TIME = 10\nSCHED_MAX_WND_LENGTH = 7")
+    (note,) = imported(cloud, old_config=old).report.findings
+    assert note.action == 'To keep it, set: SCHED_MAX_WND_TIME="10"'
+    kept = parse_config(old.read_text())
+    assert not imported(cloud, old_config=old, config=kept).report.findings
+
+
 def test_an_empty_old_config_is_refused(imported, cloud, tmp_path):
     (old := tmp_path / "oned.conf").touch()
     with pytest.raises(SourceError, match="has no settings"):

@@ -178,11 +178,13 @@ class ResourcePolicy:
 
 @dataclass(frozen=True, slots=True)
 class SchedulerSettings:
-    """Automatic NICs, and cluster plans."""
+    """Automatic NICs, cluster plans, and how long new VMs wait for the scheduler."""
 
     different_networks: bool = lenient("DIFFERENT_VNETS", types.BOOLEAN, True)
     max_per_cluster: int = lenient("MAX_ACTIONS_PER_CLUSTER", types.Integer(1), 10)
     drs_interval_seconds: int = lenient("DRS_INTERVAL", types.Integer(-1), 600)
+    window_seconds: int = lenient("SCHED_MAX_WND_TIME", types.Integer(0), 0)
+    window_vms: int = lenient("SCHED_MAX_WND_LENGTH", types.Integer(0), 7)
 
 
 @dataclass(frozen=True, slots=True)

@@ -114,6 +114,7 @@ class _Leadership:
             self._scheduler.follow(*row)
         self.fencer.is_loaded = True
         self._tasks.start("new VMs", self._scheduler.place_new)
+        self._tasks.start("scheduling windows", self._scheduler.close_windows)
         self._tasks.start("waiting VMs", self._scheduler.retry_waiting)
         self._tasks.start("marked VMs", self._rescheduler.run)
         self._tasks.start("scheduled actions", self._timetable.run)

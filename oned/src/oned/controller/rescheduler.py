@@ -1,4 +1,4 @@
-"""Migrates the VMs with RESCHED. It keeps no state, so the next leader simply continues."""
+"""Migrates the VMs with RESCHED. The marks are in a table, so the next leader continues."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from oned.model.calls.failures import Failure
 from oned.resources.vms.migration.tables import MARKS
 from oned.resources.vms.scheduler import rescheduling
 from oned.resources.vms.scheduler.offers import Offers
+from oned.resources.vms.scheduler.window import Window
 from oned.transactions.changes import Changes
 
 PAUSE_SECONDS = (0.25, 10.0)
@@ -23,6 +24,7 @@ _log = structlog.get_logger()
 class Rescheduler:
     def __init__(self, changes: Changes, offers: Offers) -> None:
         self._changes, self._services, self._offers = changes, changes.services, offers
+        self._window = Window(self._services.config.scheduler)
         self._has_marks = asyncio.Event()
 
     def marks_changed(self) -> None:
@@ -32,11 +34,13 @@ class Rescheduler:
         now, (shortest, longest) = self._services.sources.now, PAUSE_SECONDS
         while True:
             self._has_marks.clear()
-            if not (marks := MARKS.find(self._services.database.reader)):
+            marks = MARKS.find(self._services.database.reader)
+            passed = self._window.admit({mark.vm for mark in marks}, now())
+            if not marks:
                 await self._has_marks.wait()
                 continue
             started, busy = now(), self._changes.read(rescheduling.busy_hosts)
-            for mark in marks:
+            for mark in (each for each in marks if each.vm in passed):
                 if mark.host_id not in busy and not self._services.zone_disabled:
                     await self._attempt(mark.vm)
                     await asyncio.sleep(0)

@@ -1,4 +1,4 @@
-"""Places pending VMs: a new one at once, the others again when the zone has changed."""
+"""Places pending VMs: a new one when its window closes, the others again after changes."""
 
 from __future__ import annotations
 
@@ -11,12 +11,14 @@ import structlog
 from oned.errors import NotLeader, OnedError
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
+from oned.model.vm_states import State
 from oned.resources.vms.scheduler import scheduling
 from oned.resources.vms.scheduler.backlog import Backlog
 from oned.resources.vms.scheduler.choice import Placement
 from oned.resources.vms.scheduler.offers import Offers
 from oned.resources.vms.scheduler.scheduling import Batch
 from oned.resources.vms.scheduler.screening import Screening
+from oned.resources.vms.scheduler.window import Window
 from oned.transactions.changes import Changes
 from oned.transactions.turns import Work, pause
 
@@ -26,6 +28,10 @@ RETRY_SECONDS = 10.0
 PAUSE_FACTOR = 9
 """VMs that fit nowhere get a tenth of the leader's time at most."""
 
+WINDOW_SECONDS = 0.25
+"""Between looks at a window that is open."""
+
+_PENDING = State.PENDING.value[0]
 _log = structlog.get_logger()
 
 
@@ -39,7 +45,8 @@ class Scheduler:
         self._waiting: dict[int, set[int]] = {}  # the same VMs, by owner
         self._new, self._retries = Backlog(), Backlog()
         self._due: set[int] = set()  # owners whose VMs get another pass after the current one
-        self._has_new = asyncio.Event()
+        self._window = Window(changes.services.config.scheduler)
+        self._has_new, self._has_window = asyncio.Event(), asyncio.Event()
         self._zone_changed = asyncio.Event()
         self._one_at_a_time = asyncio.Lock()  # each sees the capacity that the last one took
 
@@ -49,15 +56,30 @@ class Scheduler:
             self._waiting[former].remove(oid)
             if not self._waiting[former]:
                 del self._waiting[former]
+        if state != _PENDING:
+            self._window.forget(oid)
         if state in scheduling.WAITING:
             self._owners[oid] = uid
             self._waiting.setdefault(uid, set()).add(oid)
+            if state == _PENDING and self._window.holds(oid, self._changes.services.sources.now()):
+                self._has_window.set()
+                return
             self._new.add(uid, oid)
             self._has_new.set()
 
     def zone_changed(self) -> None:
         """A host, a datastore or an image has."""
         self._zone_changed.set()
+
+    async def close_windows(self) -> None:
+        while True:
+            await self._has_window.wait()
+            for oid in self._window.close(self._changes.services.sources.now()):
+                self._new.add(self._owners[oid], oid)
+                self._has_new.set()
+            if not self._window:
+                self._has_window.clear()
+            await asyncio.sleep(WINDOW_SECONDS)
 
     async def place_new(self) -> None:
         while True:
@@ -103,7 +125,10 @@ class Scheduler:
 
     def _is_current(self, uid: int, oid: int) -> bool:
         """Whether the VM still waits, and was not queued again by a later change."""
-        return self._owners.get(oid) == uid and not self._new.has(uid, oid)
+        return self._is_ready(uid, oid) and not self._new.has(uid, oid)
+
+    def _is_ready(self, uid: int, oid: int) -> bool:
+        return self._owners.get(oid) == uid and oid not in self._window
 
     async def _place(self, backlog: Backlog, uid: int, oid: int) -> None:
         changes, turns = self._changes, self._changes.services.turns
@@ -123,7 +148,7 @@ class Scheduler:
         with suppress(Exception):
             while backlog and not batch.is_full:
                 owner, oid = backlog.peek()
-                if owner != uid or self._owners.get(oid) != uid or not batch.add(call, oid):
+                if owner != uid or not self._is_ready(uid, oid) or not batch.add(call, oid):
                     return
                 backlog.pop()
 

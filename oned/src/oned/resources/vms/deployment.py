@@ -11,6 +11,11 @@ from oned.resources.hosts.model import OFFLINE, Capacity, Host
 from oned.resources.vms import architectures, holdings, lifecycle, storing, volumes
 from oned.resources.vms.model import Vm
 
+_TOO_LATE = (
+    ". The VM already has a host. To choose the host yourself, create the VM with --hold, or let"
+    " the scheduler wait with SCHED_MAX_WND_TIME in oned.conf"
+)
+
 
 def default_datastore(call: Call, vm: Vm, host: Host) -> Datastore:
     """Choose the system datastore of a host's cluster that suits the VM best."""
@@ -45,7 +50,10 @@ def deploy(draft: Draft, vm: Vm, host: Host, datastore: Datastore, *, by: str) -
         kind = "deploy-stopped" if storing.has_memory(vm) else "deploy-undeployed"
     operation = lifecycle.create(kind, host_id=host.oid, datastore_id=datastore.oid)
     if not lifecycle.accepts(draft, vm, operation):
-        raise action_error(f"Deploy action is not available for state {vm.lifecycle_state.name}")
+        hint = _TOO_LATE if vm.lifecycle_state.is_on_host else ""
+        raise action_error(
+            f"Deploy action is not available for state {vm.lifecycle_state.name}{hint}"
+        )
     if host.state == OFFLINE:
         raise action_error("Host is offline, cannot use it to deploy VM")
     if host.target is None:

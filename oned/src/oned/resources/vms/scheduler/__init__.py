@@ -5,6 +5,7 @@ screening     evaluates requirements and ranks, with ``scoring``; ``networks`` d
 demands       describes a VM's needs, with ``owners`` and ``software``
 choice        picks a host and a datastore, or gives the reasons against them
 scheduling    deploys pending VMs in batches, in the order of the ``backlog``
+window        delays VMs for SCHED_MAX_WND_TIME
 rescheduling  finds another host for a VM
 optimizer     balances or packs; ``planning`` feeds it a cluster, and ``plans`` applies the result
 explanation   ``onevm why`` and dry runs
