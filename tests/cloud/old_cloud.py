@@ -12,6 +12,7 @@ from tempfile import gettempdir
 
 from lab.cloudlab.cloud import settle
 from lab.hostlab import guests
+from lab.hostlab.ceph import POOL
 from lab.hostlab.lab import VIRSH, Host, Lab
 from lab.hostlab.processes import run
 from lab.opennebula import Database
@@ -178,10 +179,12 @@ class OldVm:
         state: str = "RUNNING",
         machine: str = "q35",
         script: str = "",
+        emulator: str = "/usr/bin/qemu-system-x86_64",
     ) -> None:
         db = cloud.db
         self.cloud, self.host, self.state, self.machine = cloud, cloud.hosts[host], state, machine
         self.is_linux = db.objects["IMAGE"][images[0]]["SIZE"] > 1
+        self.emulator = "/etc/libvirt/qemu-migratable" if self.is_linux else emulator
         memory = guests.LINUX_MEMORY_MB if self.is_linux else guests.TINY_MEMORY_MB
         self.oid = db.vm(
             name,
@@ -218,9 +221,7 @@ class OldVm:
             uuid=self.body["DEPLOY_ID"],
             memory=self.spec["MEMORY"] * 1024,
             machine=self.machine,
-            emulator="/etc/libvirt/qemu-migratable"
-            if self.is_linux
-            else "/usr/bin/qemu-system-x86_64",
+            emulator=self.emulator,
             disks="".join(map(self._create_disk, self.spec["DISK"])),
             directory=self.directory,
             context=number,
@@ -314,6 +315,9 @@ class OldVm:
         if self.state in ("SUSPENDED", "STOPPED"):
             self.sh("touch checkpoint; chmod 666 checkpoint")
             virsh(self.host, "save", self.domain, f"{self.directory}/checkpoint")
+            if self.tm_mad == "ceph":
+                image = f"{POOL}/one-sys-{self.oid}-checkpoint"
+                self.sh(f"rbd --id libvirt import --no-progress checkpoint {image}; rm checkpoint")
         elif self.state != "RUNNING":
             virsh(self.host, "destroy", self.domain)
         if self.state in ("STOPPED", "UNDEPLOYED") and self.tm_mad != "qcow2":

@@ -65,6 +65,10 @@ def test_guests_on_ceph_are_adopted(lab, tmp_path):
         old.boot(state.lower(), 1, [tiny], datastore=system, state=state)
         for state in ("POWEROFF", "UNDEPLOYED")
     )
+    saved = [
+        old.boot(state.lower(), 1, [tiny], datastore=system, state=state).finish()
+        for state in ("SUSPENDED", "STOPPED")
+    ]
     disk = with_a_revert(off, ceph)
     with_a_revert(undeployed, ceph)
     undeployed.sh("rm -r $PWD")  # The front-end has nothing of it that is needed.
@@ -101,6 +105,12 @@ def test_guests_on_ceph_are_adopted(lab, tmp_path):
         host = cloud.info("vm", guest.vm).findall(".//HOSTNAME")[-1].text
         wait_for_write(lab.host(host), undeployed.domain)
         guest.act("terminate-hard", State.DONE)
+
+        for vm in saved:
+            guest = Guest(cloud, zone, vm.oid, State[vm.state])
+            guest.act("resume", State.RUNNING)
+            assert ceph.read_byte(f"{POOL}/one-1-{vm.oid}-0", 512) == 1
+            guest.act("terminate-hard", State.DONE)
 
         for image in (linux, tiny, copy):
             cloud.call("image.delete", image)

@@ -1,6 +1,9 @@
 """An imported zone before and during its activation. The hosts' answers are given."""
 
 import json
+import re
+import shlex
+from base64 import b64encode
 from xml.etree import ElementTree as ET
 
 import pyone
@@ -233,3 +236,52 @@ def test_the_dry_run_names_what_cannot_be_adopted(old, tmp_path):
         old.vm(f"tpm-{state}", host=0, state=state, spec={"TPM": {"MODEL": "tpm-crb"}})
     report = convert(old, tmp_path, lambda result: json.loads(result.report.to_json()))
     assert [it["name"] for it in report["findings"] if "TPM" in it["problem"]] == ["tpm-RUNNING"]
+
+
+def settings_file(name: str, text: str) -> str:
+    return f"\nfile {name} {b64encode(text.encode()).decode()}"
+
+
+CHECK = ("onezone", "activate", 0, "--front-end", "old", "--check")
+
+
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("OpenNebulaNetwork.conf", ":vxlan_mode: evpn\n:ip_link_conf:\n  :nolearning:\n  :tos: 3"),
+        ("vmm_exec_kvm.conf", 'DISK = [ CACHE = "none", TOTAL_IOPS_SEC = 500 ]'),
+        ("kvmrc", "export LANG=C\nDEFAULT_ATTACH_READ_BYTES_SEC=1000000"),
+    ],
+)
+async def test_the_printed_command_takes_over_a_setting(outputs, typed, one, name, text):
+    await one("vn.allocate", 'NAME=far VN_MAD=vxlan PHYDEV=eth0 VLAN_ID=7 CONF="vxlan_ttl=3"', -1)
+    outputs["old"] += settings_file(name, text)
+    code, _, errors = await typed(*CHECK)
+    (command,) = re.findall(r"run: echo (.*) \| one(\w+) update \w+ --append", errors)
+    assert code != 0
+    await one(
+        {"vnet": "vn.update", "zone": "zone.update"}[command[1]], 0, *shlex.split(command[0]), 1
+    )
+    assert (await typed(*CHECK))[0] == 0
+    if command[1] == "vnet":
+        template = (await one("vn.info", 0)).TEMPLATE
+        assert template["CONF"] == "vxlan_mode=evpn,vxlan_ttl=3"
+        assert template["IP_LINK_CONF"] == "nolearning=,tos=3"
+
+
+async def test_other_settings_of_the_drivers_are_only_named(outputs, typed):
+    outputs["old"] += settings_file("kvmrc", "export MIGRATE_OPTIONS=--unsafe")
+    outputs["old"] += settings_file("OpenNebulaNetwork.conf", "- [") + "\nhook vnm/fw/pre.d/route"
+    code, output, _ = await typed(*CHECK)
+    assert code == 0
+    for part in ("MIGRATE_OPTIONS", "cannot be read", "vnm/fw/pre.d/route", "files of VM 1"):
+        assert part in output
+
+
+async def test_a_protection_in_a_cluster_prevents_it_until_removed(outputs, database, typed, one):
+    added = "<TEMPLATE><GRAPHICS><PASSWD><![CDATA[s3cret]]></PASSWD></GRAPHICS>"
+    database.rows("UPDATE cluster_pool SET body = replace(body, '<TEMPLATE>', ?)", (added,))
+    code, _, errors = await typed(*CHECK)
+    assert (code != 0, "Cluster 0: GRAPHICS/PASSWD" in errors, "s3cret" in errors) == (1, 1, 0)
+    await one("cluster.update", 0, "", 0)
+    assert (await typed(*CHECK))[0] == 0

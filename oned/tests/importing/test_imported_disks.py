@@ -10,7 +10,7 @@ from oned.model.calls.failures import Failure
 from oned.model.tables import attributes, orders
 from oned.model.tables.orders import OpenOrder
 from oned.resources import results
-from oned.resources.activation import batches
+from oned.resources.activation import batches, vm_files
 from oned.resources.images import Image
 from oned.resources.vms import imported as adoption
 from oned.resources.vms import work
@@ -205,3 +205,21 @@ def test_the_cpu_keeps_its_features_unless_the_cluster_decides(imported):
         cpu = next_boot(zone, definition=[definition]).find("cpu")
         found.append([it.text or f"{it.get('policy')} {it.get('name')}" for it in cpu])
     assert found == [["Cascadelake-Server", "require ss", "disable hle"], ["Haswell"]]
+
+
+@pytest.mark.parametrize(
+    ("changes", "target", "problem"),
+    [
+        ({}, "{image}.snap/2", None),
+        ({}, "", "should be a link"),
+        ({}, "/ds/101/0/disk.0.snap/0", "should be a link"),
+        ({"TM_MAD": "ssh"}, "/ds/101/0/disk.0.snap/0", None),
+        ({"TM_MAD": "ssh"}, "{image}", "should be a copy"),
+    ],
+)
+def test_the_check_compares_a_disk_with_its_file(imported, changes, target, problem):
+    zone = imported(cloud_with(changes, persistent=True))
+    targets = {"0/disk.0": target.format(image=Image.load(zone.database, 0).source)}
+    vm = Vm.load(zone.database, *zone.decide(vm_files.chosen))
+    found = list(zone.decide(vm_files.problems, vm, targets))
+    assert [problem in it for it in found] == [True] * bool(problem)

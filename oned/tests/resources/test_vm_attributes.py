@@ -187,6 +187,15 @@ def test_the_cpu_model_comes_from_vm_host_cluster_or_zone(inventory):
     assert domain(inventory, own).findtext("cpu/model") == "IvyBridge"
 
 
+def test_the_evc_mode_of_a_cluster_overrides_each_cpu_model(inventory):
+    vm = inventory.vm("CPU_MODEL=[MODEL=host-passthrough, FEATURES=aes]")
+    arm = inventory.vm("OS=[ARCH=aarch64]")
+    inventory(ONEADMIN, "one.cluster.update", 0, TemplateArgument.parse("EVC_MODE=sandybridge"), 1)
+    path = "cpu/@mode | cpu/model/text() | cpu/feature/@name"
+    assert domain(inventory, vm).xpath(path) == ["SandyBridge", "aes"]
+    assert "SandyBridge" not in domain(inventory, arm).xpath(path)
+
+
 @pytest.mark.parametrize("garbage", ["x", "DISK.9.A=", "OS.0.%3C=", "DISK.0.SIZE=1"])
 def test_a_vm_of_release_0_2_keeps_its_hardware_and_odd_values(inventory, garbage):
     vm = inventory.vm("DISK=[IMAGE_ID=0, TARGET=hda]")

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from oned.config import Config
 from oned.config.settings import ENCRYPTED_SUFFIX
-from oned.importing import secrets, settings, steps, versions
+from oned.importing import drivers, secrets, settings, steps, versions
 from oned.importing.findings import Finding, Report, Severity, Status
 from oned.importing.scratch import Scratch
 from oned.importing.sources import files, mysql_server
@@ -91,6 +91,8 @@ def convert(
                 space.findings.append(settings.not_given())
             else:
                 space.findings += settings.compare(attributes, old, request.config)
+            if request.old_config:
+                space.findings += drivers.compare(space, request.old_config)
             yield Result(_report(space, request, str(source), version), target)
     except sqlite3.OperationalError as error:
         raise translated(error, f"convert the database in {scratch}") from error

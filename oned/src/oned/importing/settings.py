@@ -50,7 +50,8 @@ def load(path: Path) -> tuple[Template, Config]:
 
 def not_given() -> Finding:
     problem = "The old oned.conf was not read, so its settings were not compared."
-    return Finding(Severity.NOTE, _KIND, None, "", problem, "Give it with --old-config.")
+    action = "Give it with --old-config, and put the drivers' settings files beside it."
+    return Finding(Severity.NOTE, _KIND, None, "", problem, action)
 
 
 def compare(attributes: Template, old: Config, new: Config) -> Iterator[Finding]:

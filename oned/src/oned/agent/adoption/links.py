@@ -25,7 +25,7 @@ async def is_link(system: System, path: str) -> bool:
 async def check(system: System, machine: Machine, disk: Disk) -> None:
     """Raise ``Failed`` unless the file is what the order takes it for."""
     path, source = f"{machine['directory']}/{disk['name']}", disk["source"]
-    if source is None or not await system.exists(path):
+    if source is None or disk.get("is_cdrom") or not await system.exists(path):
         return
     image, real = source["path"], await system.real_path(path)
     names = (await own_name(system, image), await system.real_path(image))
@@ -35,7 +35,7 @@ async def check(system: System, machine: Machine, disk: Disk) -> None:
             f"{path} should be a link to the image {image}, but its data is in {real}. Shut the"
             " guest down, move the file that has the current data to the image's path, and link it"
         )
-    if disk.get("kind") != "link" and is_image and not disk.get("is_cdrom"):
+    if disk.get("kind") != "link" and is_image:
         raise Failed(
             f"{path} should be a copy, but is a link to the image {image}. Shut the guest down,"
             " and replace the link with a copy from qemu-img convert"
@@ -45,7 +45,8 @@ async def check(system: System, machine: Machine, disk: Disk) -> None:
 async def renew(attempt: Attempt, machine: Machine, disk: Disk) -> None:
     """OpenNebula links to the image's top layer, whose name a later snapshot may get."""
     system, link = attempt.system, f"{machine['directory']}/{disk['name']}"
-    await check(system, machine, disk)
+    if await system.exists(link) and not await is_link(system, link):
+        return  # the copy of a CD-ROM
     await attempt.check()
     await system.remove(temporary := f"{link}.part-link")
     await system.facet(VOLUMES).link(temporary, data_path(machine, disk))

@@ -24,7 +24,7 @@ class _Checkpoints:
 
     async def restore(self, path: str, lock: Lock) -> None:
         command, xml = ["restore", "--paused", path], await definition(path)
-        if migrations.names_layers(xml):
+        if migrations.is_of_opennebula(xml):
             command, xml = [*command, "--xml=/proc/self/fd/0"], migrations.relocated(xml, {}, 0)
         await libvirt.change(*command, text=xml, lock=lock, outlives_agent=True)
 

@@ -31,6 +31,8 @@ _FLAGS = (
 )
 _THEN_RENAME = 'from=$1 to=$2; shift 2; "$@" || exit; mv -T -- "$from" "$to" || true'
 _STDIN = "/proc/self/fd/0"
+_OLD_EMULATOR = "/usr/bin/qemu-kvm-one"
+"""A link that only OpenNebula's package for hosts creates."""
 _ANSWER_SECONDS = 20
 _ABORT_SECONDS = 3
 _EXIT_POLL_SECONDS = 0.005
@@ -86,7 +88,7 @@ class _Migrations:
         if transfer.devices:
             command += ["--copy-storage-all", f"--migrate-disks={','.join(transfer.devices)}"]
         xml = await _ask("dumpxml", transfer.uuid, "--migratable", "--security-info")
-        if transfer.port or names_layers(xml):
+        if transfer.port or is_of_opennebula(xml):
             xml = relocated(xml, {}, transfer.port)
             command.append(f"--xml={_STDIN}")
         script = ("sh", "-c", _THEN_RENAME, "sh", transfer.marker, transfer.receipt)
@@ -182,8 +184,12 @@ async def block_job(uuid: str, device: str) -> dict[str, int]:
     return _numbers(await _ask("blockjob", uuid, device, "--raw"))
 
 
+def is_of_opennebula(xml: str) -> bool:
+    """Whether a domain has paths that only ``relocated`` makes valid elsewhere."""
+    return _OLD_EMULATOR in xml or names_layers(xml)
+
+
 def names_layers(xml: str) -> bool:
-    """Whether a domain of OpenNebula has paths that only ``relocated`` makes valid elsewhere."""
     return ".snap/" in xml and layer_names.replace_layers(ET.fromstring(xml))  # noqa: S314
 
 
@@ -191,6 +197,8 @@ def relocated(xml: str, directories: dict[str, str], port: int) -> str:
     """Return a domain's XML with its files in other directories, and another port unless 0."""
     domain = ET.fromstring(xml)  # noqa: S314
     layer_names.replace_layers(domain)
+    for devices in domain.iterfind("devices"):  # Without an emulator, libvirt takes its default.
+        devices[:] = [it for it in devices if (it.tag, it.text) != ("emulator", _OLD_EMULATOR)]
     # OpenNebula writes some paths with a double slash.
     directories = {os.path.normpath(old): new for old, new in directories.items()}
 

@@ -3,19 +3,29 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 
 import msgspec
 
 from oned.agent.inventory import Device, Inventory, Node
 from oned.importing import bodies
 from oned.importing.bodies import Element
+from oned.importing.findings import Severity
 from oned.importing.workspace import Workspace
+from oned.model.calls.failures import Failure
+from oned.model.common import checks
+from oned.resources import host_settings
+from oned.resources.activation import old_settings
 from oned.resources.clusters import DEFAULT, Cluster, Member
 from oned.resources.datastores import Datastore
 from oned.resources.dedication_settings import Settings
+from oned.resources.hosts import methods
 from oned.resources.hosts.inventory import INVENTORIES
 from oned.resources.hosts.model import DISABLED, DRIVERS, ERROR, INIT, MONITORED, OFFLINE, Host
 from oned.resources.networks.model import Network
+from oned.resources.vm_settings import defaults
+from oned.template import Template, warnings
+from oned.template.schema import Schema
 
 _WHILE_MONITORING = {1: MONITORED, 5: ERROR, 6: INIT, 7: DISABLED}
 _USAGE = ("CPU_USAGE", "MEM_USAGE", "DISK_USAGE", "RUNNING_VMS")
@@ -37,11 +47,39 @@ def read(space: Workspace) -> None:
         found.vms = set()
         found.share.update(dict.fromkeys(_USAGE, 0))
         _inventory(space, found, element)
+        if not found.read_only:
+            _check_template(space, found, methods.RESOURCE.schema)
         space.hold(found)
 
-    space.each(Cluster, lambda found, _element: space.hold(found))
+    def cluster(found: Cluster, _element: Element) -> None:
+        _check_template(space, found, host_settings.CLUSTER)
+        space.hold(found)
+
+    space.each(Cluster, cluster)
     clusters = space.held(Cluster)
     space.each(Host, host)
+
+
+def _check_template(space: Workspace, holder: Host | Cluster, schema: Schema | None) -> None:
+    """Name what would not apply. The object stays writable, so that it can be corrected here."""
+    command = f"one{holder.KIND.word} update {holder.oid}"
+    concerns = list(old_settings.of_template(holder.template, command))
+    for each in concerns:
+        severity = Severity.UNSUPPORTED if each.is_loss else Severity.NOTE
+        space.report(severity, holder, each.problem, each.action)
+    named = " ".join(it.problem for it in concerns)
+    for name in (it for it in holder.template.names() if f"{it}/" not in named):
+        trial = replace(holder, template=Template.stored(holder.template.attributes(name)))
+        try:
+            if schema:
+                checks.accept(schema, trial.template)
+            defaults.check(space.draft().call, trial, Template())
+        except Failure as failure:  # A malformed DISK may be a limit.
+            severity = Severity.UNSUPPORTED if name == "DISK" else Severity.NOTE
+            space.report(severity, holder, failure.text, f"Change it with '{command}'.")
+        else:
+            if name != warnings.ATTRIBUTE and (text := trial.template.get(warnings.ATTRIBUTE)):
+                space.note(holder, text, f"Change it with '{command}'.")
 
 
 def join_clusters(space: Workspace, member: Member) -> None:

@@ -11,6 +11,7 @@ from oned.importing.steps.leases import Leases
 from oned.importing.workspace import Workspace
 from oned.model.common import checks
 from oned.resources.networks import attributes, links, ranges, reservations, vlan_ids
+from oned.resources.networks.drivers import OPEN_VSWITCH
 from oned.resources.networks.model import RESERVATIONS, Network
 from oned.resources.secgroups import rules
 from oned.resources.secgroups.model import SecurityGroup
@@ -45,6 +46,7 @@ def read(space: Workspace, leases: Leases) -> None:
             space.unsupported(found, f"It is in state {state}, not READY", action)
         with space.checking(found, _CHANGE):
             _check(found)
+            _note_lost_filters(space, found)
         space.charge(found, reservations.quota_usage(found))
         space.hold(found)
 
@@ -79,6 +81,13 @@ def _check(network: Network) -> None:
     checks.required({"VN_MAD": network.vn_mad}, "VN_MAD", attributes.NETWORK.fields["VN_MAD"])  # type: ignore[arg-type]
     for link in links.by_range(network).values():
         links.check(link)
+
+
+def _note_lost_filters(space: Workspace, network: Network) -> None:
+    """OpenNebula filters ARP on Open vSwitch by default, and more on request."""
+    if any(it["BRIDGE_TYPE"] == OPEN_VSWITCH for it in links.by_range(network).values()):
+        problem = "On Open vSwitch, guests get no filters against ARP, MAC or IP spoofing here"
+        space.note(network, problem, "Use the driver 802.1Q or vxlan for guests that need them.")
 
 
 def store(space: Workspace) -> None:

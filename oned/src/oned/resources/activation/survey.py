@@ -7,6 +7,7 @@ is a word and a value.
 from __future__ import annotations
 
 import re
+from base64 import b64decode
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -21,14 +22,21 @@ from oned.model.pools import xml
 from oned.model.tables import counters, rows
 from oned.model.tables.orders import DUMMY, SSH, Target
 from oned.model.vm_states import State
+from oned.model.zones import Zone
 from oned.resources import datastores
+from oned.resources.activation import old_settings, vm_files
+from oned.resources.activation.old_settings import Concern
+from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
+from oned.resources.networks.model import Network
 from oned.resources.secgroups import enforcement
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement
+from oned.resources.vms.model import Vm
 
 _HOSTS = rows.loose("host_pool", "SELECT body FROM host_pool ORDER BY oid")
 _DATASTORES = rows.loose("datastore_pool", "SELECT oid FROM datastore_pool")
+_NETWORKS = rows.loose("network_pool", "SELECT body FROM network_pool ORDER BY oid")
 _LIVE_VMS = rows.loose(
     "vm_pool", "SELECT oid FROM vm_pool INDEXED BY vm_pool_access WHERE state != ?"
 )
@@ -54,8 +62,17 @@ known=$(ssh -G -- {host} </dev/null | sed -n 's/^userknownhostsfile //p' | grep 
 ssh -n -oBatchMode=yes -oConnectTimeout=5 -oControlPath=none -oUpdateHostKeys=no \\
     -oUserKnownHostsFile="/dev/null $known" -- {host} true || echo refused {host}
 """
+_SETTINGS = """\
+[ ! -f {path} ] || echo "file {name} $(head -c {size} {path} | base64 | tr -d '\\n')"
+"""
+_HOOKS = """\
+[ ! -d {remotes} ] || (cd {remotes} && for it in {patterns}; do
+    [ ! -f "$it" ] || [ ! -x "$it" ] || echo "hook $it"
+done)
+"""
 _END = "echo end\n"
 
+_ON_HOSTS = "/var/tmp/one"  # noqa: S108 (where OpenNebula copies its drivers)
 _MISSING = {
     "ps": "Install procps there",
     "python3": "Install python3 there",
@@ -105,8 +122,10 @@ class _Survey:
         self.verdict = Verdict()
         self._call, self._skipped = call, skipped
         self._front_ends = [it for it in front_ends if it not in skipped]
-        hosts = (Host.parse(str(body)) for (body,) in call.reader.rows(*_HOSTS()))
+        hosts = [Host.parse(str(body)) for (body,) in call.reader.rows(*_HOSTS())]
+        self._all_hosts = [it for it in hosts if not it.read_only]
         self._hosts = {it.oid: it.name for it in hosts if it.target and it.vm_mad != DUMMY}
+        self._vms = set(vm_files.chosen(call))
         oids = [int(oid or 0) for (oid,) in call.reader.rows(*_DATASTORES())]
         found = Datastore.load_all(call.reader, oids)
         self._datastores = {
@@ -128,11 +147,19 @@ class _Survey:
         parts: defaultdict[str, str] = defaultdict(str)
         filtered = set(enforcement.hosts(self._call.reader))
         for oid, name in self._hosts.items():
-            parts[name] += _PYTHON + _DOMAINS + _NFT * (oid in filtered)
-        for name, oid in sorted({(it.hostname, it.ds_id) for it in self._on_hosts()}):
-            parts[name] += _listing(self._datastores[oid])
+            parts[name] += _PYTHON + _DOMAINS + _NFT * (oid in filtered) + vm_files.SCRIPT
+            if not self._front_ends:  # Each host has a copy of the drivers.
+                parts[name] += _drivers(_ON_HOSTS)
+        places: defaultdict[tuple[str, int], list[int]] = defaultdict(list)
+        for each in self._on_hosts():
+            places[each.hostname, each.ds_id] += [each.vm] * (each.vm in self._vms)
+        for (name, oid), vms in sorted(places.items()):
+            parts[name] += _listing(datastore := self._datastores[oid])
+            parts[name] += f"disks {quote(datastore.base_path)} {' '.join(map(str, vms))}\n"
         for name in self._front_ends:
-            parts[name] += ""
+            parts[name] += _drivers("/var/lib/one/remotes")
+            for oid in sorted({it.ds_id for it in self._on_front_ends()}):
+                parts[name] += _listing(self._datastores[oid])
         for datastore in self._datastores.values():
             if datastore.storage_host:
                 for name in {datastore.bridge, *self._front_ends}:
@@ -157,12 +184,20 @@ class _Survey:
         self._check_domains()
         self._check_directories()
         self._check_datastores()
+        self._check_vms()
+        self._check_settings()
         self.verdict.notes += [f"{name} was not checked" for name in sorted(self._skipped)]
 
     def _on_hosts(self) -> Iterator[Placement]:
         for each in self._placements.values():
             if each.host_id in self._hosts and each.ds_id in self._datastores:
                 yield each
+
+    def _on_front_ends(self) -> Iterator[Placement]:
+        for each in self._placements.values():
+            if each.is_stored and (datastore := self._datastores.get(each.ds_id)):
+                if not datastore.backend.is_central:
+                    yield each
 
     def _check_domains(self) -> None:
         reader = self._call.reader
@@ -189,14 +224,16 @@ class _Survey:
                     f"{each.vm}. Mount the datastore, or import again if the VM has moved. To go"
                     f" on without it: onevm recover --delete-db {each.vm}"
                 )
+        checked = [it for it in self._front_ends if it in self._lines]
+        for each in self._on_front_ends() if checked else ():
+            if not any(str(each.vm) in self._lines[it][str(each.ds_id)] for it in checked):
+                self.verdict.notes.append(
+                    f"No front-end has the files of VM {each.vm}. Its adoption fails unless its"
+                    f" storage host has them in {self._datastores[each.ds_id].base_path}/{each.vm}"
+                )
 
     def _check_datastores(self) -> None:
-        has_stored_vms = any(
-            it.is_stored and not self._datastores[it.ds_id].backend.is_central
-            for it in self._placements.values()
-            if it.ds_id in self._datastores
-        )
-        fetchers = set(self._keepers) if has_stored_vms else set()
+        fetchers = set(self._keepers) if any(self._on_front_ends()) else set()
         for oid, datastore in self._datastores.items():
             if not datastore.images:
                 continue
@@ -220,12 +257,62 @@ class _Survey:
                     f" oneadmin on {keeper}: ssh-copy-id {name}"
                 )
 
+    def _check_vms(self) -> None:
+        targets = dict(it.partition(" ")[::2] for it in self._said("disk"))
+        for vm in Vm.load_all(self._call.reader, sorted(self._vms)):
+            for text in vm_files.problems(self._call, vm, targets):
+                self.problem(text)
+        if len(self._vms) == vm_files.VMS_MAX:
+            self.verdict.notes.append(
+                f"The disks of {vm_files.VMS_MAX} VMs were checked; adoption checks the others"
+            )
+
+    def _check_settings(self) -> None:
+        call, hosts = self._call, self._all_hosts
+        clusters = {it.cluster_id: call.view(Cluster, it.cluster_id) for it in hosts}
+        for holder in (*clusters.values(), *hosts):
+            command = f"one{holder.KIND.word} update {holder.oid}"
+            for each in old_settings.of_template(holder.template, command):
+                self._concern(f"{holder.KIND.word.title()} {holder.oid}", each)
+        files = {
+            name: b64decode(text).decode(errors="replace")
+            for name, _, text in (it.partition(" ") for it in self._said("file"))
+        }
+        zone = call.view(Zone, call.zone_id).template
+        cloud = old_settings.Cloud(
+            zone=zone,
+            defaults=[(it.template, clusters[it.cluster_id].template, zone) for it in hosts],
+            networks=[Network.parse(str(body)) for (body,) in call.reader.rows(*_NETWORKS())],
+            datastores=self._datastores.values(),
+        )
+        for name, each in old_settings.of_files(files, cloud):
+            self._concern(name, each)
+        for each in old_settings.of_hooks(self._said("hook")):
+            self._concern("Network drivers", each)
+
+    def _concern(self, subject: str, concern: Concern) -> None:
+        lines = self.verdict.problems if concern.is_loss else self.verdict.notes
+        lines.append(xml.printable(f"{subject}: {concern.problem}. {concern.action}"))
+
+    def _said(self, word: str) -> list[str]:
+        return [value for lines in self._lines.values() for value in lines[word]]
+
     def _entries(self, name: str, datastore: int) -> set[str]:
         return set(self._lines[name][str(datastore)]) if name in self._lines else set()
 
 
 def _listing(datastore: Datastore) -> str:
     return f"list {datastore.oid} {quote(datastore.base_path)}\n"
+
+
+def _drivers(remotes: str) -> str:
+    folders = {name: f"/etc/one/{it}" for name, it in old_settings.IN_ETC.items()}
+    folders |= {name: f"{remotes}/{it}" for name, it in old_settings.IN_REMOTES.items()}
+    files = "".join(
+        _SETTINGS.format(name=name, path=f"{it}/{name}", size=old_settings.FILE_BYTES)
+        for name, it in folders.items()
+    )
+    return files + _HOOKS.format(remotes=remotes, patterns=" ".join(old_settings.HOOKS))
 
 
 def _daemons(name: str, processes: list[str], *, is_enabled: bool) -> Iterator[str]:

@@ -1,0 +1,65 @@
+"""Finds the settings files of the old drivers near its oned.conf, and names what they change."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+from oned.importing.findings import Finding, Severity
+from oned.importing.staging import SourceError
+from oned.importing.workspace import Workspace
+from oned.resources.activation import old_settings
+from oned.resources.clusters import Cluster
+from oned.resources.datastores import Datastore
+from oned.resources.hosts.model import Host
+from oned.resources.networks.model import Network
+from oned.template import Template
+
+_REMOTES = ("remotes", "../var/remotes", "../../var/lib/one/remotes")
+"""From the directory of oned.conf: a copy, a self-contained installation, and the packages."""
+
+
+def compare(space: Workspace, old_config: Path) -> Iterator[Finding]:
+    """These are notes: the new zone can take the settings over, and its activation checks that."""
+    etc = old_config.parent
+    remotes = [etc / it for it in _REMOTES]
+    folders = {name: [etc / it] for name, it in old_settings.IN_ETC.items()}
+    folders |= {
+        name: [each / it for each in remotes] for name, it in old_settings.IN_REMOTES.items()
+    }
+    try:
+        files = {
+            name: text
+            for name, places in folders.items()
+            if (text := _read([it / name for it in (*places, etc)])) is not None
+        }
+    except OSError as error:
+        raise SourceError(f"{error.filename}: {error.strerror}") from None
+    scripts = (
+        str(path.relative_to(each))
+        for each in remotes
+        for pattern in old_settings.HOOKS
+        for path in each.glob(pattern)
+        if path.is_file() and path.stat().st_mode & 0o111
+    )
+    found = [*old_settings.of_files(files, _cloud(space))]
+    found += [("vnm", it) for it in old_settings.of_hooks(scripts)]
+    for name, each in found:
+        yield Finding(Severity.NOTE, "SETTING", None, name, f"{each.problem}.", each.action)
+
+
+def _read(paths: list[Path]) -> str | None:
+    for path in filter(Path.is_file, paths):
+        with path.open("rb") as file:
+            return file.read(old_settings.FILE_BYTES).decode(errors="replace")
+    return None
+
+
+def _cloud(space: Workspace) -> old_settings.Cloud:
+    clusters, hosts = space.held(Cluster), space.held(Host).values()
+    return old_settings.Cloud(
+        zone=Template(),
+        defaults=[(it.template, clusters[it.cluster_id].template) for it in hosts],
+        networks=space.held(Network).values(),
+        datastores=[it for it in space.held(Datastore).values() if not it.read_only],
+    )

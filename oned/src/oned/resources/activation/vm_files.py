@@ -1,0 +1,65 @@
+"""The survey's comparison of the VMs' disks with their datastores and their files."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from posixpath import basename
+
+from oned.agent import layer_names
+from oned.model.calls.call import Call
+from oned.model.tables import rows
+from oned.model.vm_states import State
+from oned.resources.images import Image
+from oned.resources.vms import disks, hardware, imported, imported_disks, volumes
+from oned.resources.vms.model import Vm
+
+VMS_MAX = 1000
+"""One call reads so many. The adoption of each VM makes the same checks."""
+
+_VMS = rows.loose(
+    "vm_pool",
+    "SELECT oid FROM vm_pool INDEXED BY vm_pool_access WHERE state != ?"
+    " ORDER BY instr(body, '<PERSISTENT>') = 0, oid LIMIT ?",
+)
+
+SCRIPT = r"""
+disks() {
+    base=$1; shift
+    for vm; do for it in "$base/$vm"/disk.*; do
+        [ ! -f "$it" ] || echo "disk $vm/${it##*/} $(if [ -L "$it" ]; then readlink -f "$it"; fi)"
+    done; done
+}
+"""
+"""Prints each file, with its target if it is a link."""
+
+
+def chosen(call: Call) -> list[int]:
+    """Return the VMs to check: first those with persistent disks."""
+    return [int(oid or 0) for (oid,) in call.reader.rows(*_VMS(State.DONE.value[0], VMS_MAX))]
+
+
+def problems(call: Call, vm: Vm, targets: Mapping[str, str]) -> Iterator[str]:
+    """Yield why a VM's adoption would fail. ``targets`` has what ``SCRIPT`` has printed."""
+    if vm.read_only or not hardware.is_legacy(vm):
+        return
+    escape = f"To go on without the VM: onevm recover --delete-db {vm.oid}"
+    for problem, action in imported.obstacles(vm, call.view):
+        yield f"VM {vm.oid}: {problem}. In OpenNebula: {action} Then import again. {escape}"
+    for given in volumes.files(vm.spec.vectors("DISK")):
+        name = disks.file_name(given)
+        if "IMAGE_ID" not in given or (target := targets.get(f"{vm.oid}/{name}")) is None:
+            continue
+        image = call.view(Image, int(given["IMAGE_ID"]))
+        disk, owner = imported_disks.updated(given, image), basename(layer_names.disk_of(target))
+        if imported_disks.is_plain_cdrom(disk):
+            continue
+        if imported_disks.was_link(disk) and owner in ("", name):
+            yield (
+                f"VM {vm.oid}: {name} should be a link to {image.source}, but has data of its own."
+                f" Shut the guest down, move the current file to that path, and link it. {escape}"
+            )
+        elif not imported_disks.was_link(disk) and owner == basename(image.source):
+            yield (
+                f"VM {vm.oid}: {name} should be a copy, but is a link to {image.source}. Shut the"
+                f" guest down, and replace the link with a copy from qemu-img convert. {escape}"
+            )
