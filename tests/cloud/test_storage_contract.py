@@ -194,6 +194,23 @@ async def test_the_volume_of_another_vm_stays(pair: Pair, backend: Backend) -> N
 
 
 @pooled
+async def test_a_volume_of_another_owner_is_not_reverted(pair: Pair, backend: Backend) -> None:
+    host, owner = pair.hosts[0], Guest(backend, pair.new_image(), "thin")
+    await do(host, owner.create(), owner.change("create-disk-snapshot", snapshot=0), owner.start())
+    await pair.let_guest_write(owner, owner.disk, 1)
+    await do(host, owner.order("release"))
+    alias = Guest(backend, owner.disk, "link")  # A persistent image has that volume as its SOURCE.
+    image = {"image": locate(owner.disk), "format": "raw", "snapshots": [0]}
+    for order in (
+        *(alias.change(f"{verb}-disk-snapshot", snapshot=0) for verb in ("revert", "delete")),
+        *(Subject().order(it, **image) for it in ("revert-image", "delete-image-snapshots")),
+    ):
+        await refused(host, order, f"belongs to {owner.name}")
+    assert (await send(host, owner.change("settle-disk")))["details"]["snapshots"] == [0]
+    assert pair.writes(owner.disk) == 1
+
+
+@pooled
 async def test_a_clone_has_the_changes_of_a_persistent_use(pair: Pair, backend: Backend) -> None:
     host, image = pair.hosts[0], pair.new_image()
     before, user, after = (Guest(backend, image, kind) for kind in ("thin", "link", "thin"))

@@ -39,6 +39,10 @@ class DiskImage:
     base: tuple[int, ...] = ()
 
 
+class Link(bytes):
+    """The content of a symbolic link: its target. Only ``real_path`` follows it."""
+
+
 Content = bytes | DiskImage
 
 

@@ -14,7 +14,7 @@ from oned.agent.protocol import Location, Reading, Report, Space
 from oned.agent.system import Facet, ImageInfo, Lock, Signal, Storage
 from oned.controller.drivers.dummy import INVENTORY
 from proof.sim.clock import WALL_START
-from proof.sim.cloud.files import Content, DiskImage
+from proof.sim.cloud.files import Content, DiskImage, Link
 from proof.sim.cloud.hypervisor import CORES, HOME, MEMORY_KB, USED_MEMORY_KB, Hypervisor
 
 STEP_SECONDS = 0.002
@@ -105,7 +105,8 @@ class SimSystem:
 
     async def real_path(self, path: str) -> str:
         await self.host.reach(path)
-        return normpath(path)
+        content = self.host.files.read(path)
+        return normpath(content.decode() if isinstance(content, Link) else path)
 
     real_user_path = real_path
 

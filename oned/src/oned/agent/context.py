@@ -11,6 +11,8 @@ from oned.agent.facets.transfers import TRANSFERS
 from oned.agent.protocol import CONTEXT_SCRIPT, TOKEN_FILE, Machine
 
 _LABEL = "CONTEXT"
+_SIGNATURE, _SIGNATURE_AT = b"CD001", 0x8001
+"""Of every ISO 9660 file."""
 
 
 async def write_cd(
@@ -21,6 +23,8 @@ async def write_cd(
     token = variables.pop(TOKEN_FILE, "")
     system, script = attempt.system, _script(variables)
     transfers, sizes = system.facet(TRANSFERS), {CONTEXT_SCRIPT: len(script)}
+    if await transfers.read(path, _SIGNATURE_AT, len(_SIGNATURE)) not in (b"", _SIGNATURE):
+        raise Failed(f"{path} should be the context CD, but is another disk. Move it away")
     parts: list[bytes | str] = [script, iso.padding(len(script))]
     if token:
         sizes[TOKEN_FILE] = len(line := f"{token}\n".encode())

@@ -64,7 +64,7 @@ async def remove_partial(system: System, target: Location, order_id: str = "") -
 async def require_unused(system: System, path: str) -> None:
     if await system.facet(VOLUMES).is_in_use(path):
         raise Failed(
-            f"{path} is in use by a guest, so it is not deleted. To find that guest,"
+            f"{path} is in use by a guest, so it is kept. To find that guest,"
             " look for ZOMBIES in: onehost show"
         )
 

@@ -23,6 +23,7 @@ async def purge(attempt: Attempt, work: Work) -> Result:
         store, qemu = storage.of(attempt, work["machine"]), system.facet(DISK_FILES)
         try:
             await store.require()
+            await storage.volume(attempt, work["machine"], disk).verify()
             path = data_path(work["machine"], disk)
             for name in (await qemu.describe(path, "qcow2")).internal:
                 if name in names:

@@ -31,6 +31,7 @@ from oned.agent.protocol import (
     Result,
     Save,
 )
+from oned.agent.storage import inspection
 from oned.agent.system import CRASHED, Signal, System
 from oned.agent.watch import DomainWatch
 
@@ -207,14 +208,17 @@ async def save(attempt: Attempt, work: Save) -> Result:
     await storage.of(attempt, machine).require()
     result = await internal_snapshots.purge(attempt, work)
     for name, image in work["disks"].items():
-        await save_disk(attempt, machine, name, image)
+        await save_disk(attempt, machine, name, image, work.get("formats", {}).get(name, ""))
     return result
 
 
-async def save_disk(attempt: Attempt, machine: Machine, name: str, image: Location) -> None:
+async def save_disk(
+    attempt: Attempt, machine: Machine, name: str, image: Location, disk_format: str
+) -> None:
     """Replace a persistent image with a copy of a disk that no guest has open."""
     if not attempt.noted(f"saved {name}"):
         path = f"{machine['directory']}/{name}"
+        await inspection.require_savable(attempt.system, path, disk_format, image)
         await disks.publish(attempt, image, partial(_copy_back, attempt, path, image))
         await snapshot_files.save(attempt, path, image)
         await attempt.note(f"saved {name}", True)

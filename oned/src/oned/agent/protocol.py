@@ -120,6 +120,7 @@ class VmFile(TypedDict):
 
 class _MachineOptions(TypedDict, total=False):
     files: list[VmFile]
+    links: list[str]
     storage: str
     epoch: int
     is_stored: bool
@@ -137,6 +138,7 @@ class Machine(_MachineOptions):
         epoch: grows with each placement of the VM. Shared storage requires it.
         is_stored: it is stopped or undeployed. Only its files are here, and libvirt may not be.
         volumes: its disks that are RBD images.
+        links: the names in its directory that stand for images which it uses in place.
     """
 
     directory: str
@@ -224,7 +226,11 @@ class Control(_ControlOptions):
     machine: Machine
 
 
-class Save(TypedDict):
+class _SaveOptions(TypedDict, total=False):
+    formats: dict[str, str]
+
+
+class Save(_SaveOptions):
     """Copy disks of a VM that is off, by name, back to their persistent images; they stay here."""
 
     action: Literal["save"]

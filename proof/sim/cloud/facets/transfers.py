@@ -19,6 +19,10 @@ class _Transfers:
         content = self.system.host.peer(host).files.open(path).content
         return content.size_mb * MB if isinstance(content, DiskImage) else len(content)
 
+    async def read(self, path: str, offset: int, length: int) -> bytes:
+        content = self.system.host.files.read(path) or b""
+        return content[offset : offset + length] if isinstance(content, bytes) else bytes(length)
+
     async def concatenate(self, path: str, parts: Sequence[bytes | str]) -> None:
         pieces = [
             part if isinstance(part, bytes) else repr(self.system.disk(part)).encode()

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 
 from oned.agent.facets.volumes import Volumes
 from oned.agent.system import Lock
-from proof.sim.cloud.files import DiskImage
+from proof.sim.cloud.files import DiskImage, Link
 from proof.sim.cloud.system import SimSystem
 
 
@@ -22,9 +22,11 @@ class _Volumes:
         files.write(path, replace(image, size_mb=max(size_mb, image.size_mb), external=True))
 
     async def link(self, path: str, target: str) -> None:
-        """Nothing follows these links, so a file with the target's path will do."""
-        self.system.host.files.write(path, target.encode())
+        self.system.host.files.write(path, Link(target.encode()))
         self.system.host.files.sync(path)
+
+    async def is_link(self, path: str) -> bool:
+        return isinstance(self.system.host.files.read(path), Link)
 
     async def is_in_use(self, path: str) -> bool:
         host = self.system.host

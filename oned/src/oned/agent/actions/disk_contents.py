@@ -69,7 +69,7 @@ async def change_disk(attempt: Attempt, work: ChangeDisk) -> Result:
 
 
 async def change_image(attempt: Attempt, work: ChangeImage) -> Result:
-    content = storage.image_content(attempt, work["image"], work["format"])
+    content = await storage.image_content(attempt, work["image"], work["format"])
     change = content.revert if work["action"] == "revert-image" else content.delete_snapshot
     try:
         for number in work["snapshots"]:
@@ -94,7 +94,11 @@ async def _open(attempt: Attempt, work: ChangeDisk) -> Content:
         if work["device"] in await system.facet(MIGRATIONS).drives(machine["uuid"]):
             guest = Guest(attempt, machine["uuid"], work["device"])
             await guest.settle()
-    return await storage.volume(attempt, machine, work["disk"]).open(guest)
+    volume = storage.volume(attempt, machine, work["disk"])
+    content = await volume.open(guest)
+    if work["action"] not in ("export-disk", "settle-disk"):
+        await volume.verify()
+    return content
 
 
 ACTIONS = {

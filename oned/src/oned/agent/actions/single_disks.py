@@ -35,7 +35,7 @@ async def save(attempt: Attempt, work: DiskWork) -> Result:
     await store.require()
     await require_closed(attempt, store.path(disk["name"]))
     result = await internal_snapshots.purge(attempt, work)
-    await machines.save_disk(attempt, work["machine"], disk["name"], disk["source"])
+    await machines.save_disk(attempt, work["machine"], disk["name"], disk["source"], disk["format"])
     return result
 
 

@@ -54,7 +54,7 @@ async def revert(attempt: Attempt, work: SystemSnapshot) -> Result:
     """All checks come first: libvirt destroys the guest before it reads the snapshot."""
     system, machine, name = attempt.system, work["machine"], work["name"]
     if not attempt.noted("complete"):
-        await storage.of(attempt, machine).require()
+        await _require_disks(attempt, work)
         # A second revert would discard what the guest has written since the first.
         machines.require_not_issued(attempt)
         saved = (await system.read(_description(work)) or b"").decode(errors="replace")
@@ -79,7 +79,7 @@ async def revert(attempt: Attempt, work: SystemSnapshot) -> Result:
 
 async def delete(attempt: Attempt, work: SystemSnapshot) -> Result:
     system, machine, name = attempt.system, work["machine"], work["name"]
-    await storage.of(attempt, machine).require()
+    await _require_disks(attempt, work)
     times = await _times(attempt, work)
     if times and await machines.is_running(system, machine):
         xml = snapshot_xml.describe(
@@ -106,6 +106,12 @@ async def settle(attempt: Attempt, work: SystemSnapshot) -> Result:
         await system.facet(SNAPSHOTS).forget(machine["uuid"], work["name"], attempt.lock)
         await network.after(attempt, machine.get("nics", ()))
     return {"outcome": "done", "details": {"exists": bool(await _times(attempt, work))}}
+
+
+async def _require_disks(attempt: Attempt, work: SystemSnapshot) -> None:
+    await storage.of(attempt, work["machine"]).require()
+    for disk in work["disks"]:
+        await storage.volume(attempt, work["machine"], disk).verify()
 
 
 async def _definition(attempt: Attempt, work: SystemSnapshot) -> str:

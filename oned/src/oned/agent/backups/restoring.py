@@ -26,6 +26,8 @@ async def restore_disks(attempt: Attempt, work: RestoreDisks) -> Result:
         raise Failed(f"{machine['domain']} is running, so its disks cannot be restored")
     paths, images = await _open(attempt, work)
     if attempt.noted("files") is None:
+        for disk in work["disks"]:
+            await storage.volume(attempt, machine, disk).verify()
         await _settle(attempt, work)
         for image in images.values():
             await image.begin_overwrite()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 from collections.abc import Sequence
+from contextlib import suppress
 
 from oned.agent.facets.transfers import Transfers
 from oned.agent.linux import files, remote
@@ -16,8 +17,17 @@ class _Transfers:
             return int(await remote.run(host, "stat", "-Lc", "%s", "--", path))
         return await files.in_thread(os.path.getsize, path)
 
+    async def read(self, path: str, offset: int, length: int) -> bytes:
+        return await files.in_thread(_read, path, offset, length)
+
     async def concatenate(self, path: str, parts: Sequence[bytes | str]) -> None:
         await files.in_thread(_concatenate, path, parts)
+
+
+def _read(path: str, offset: int, length: int) -> bytes:
+    with suppress(FileNotFoundError), open(path, "rb") as file:
+        return os.pread(file.fileno(), length, offset)
+    return b""
 
 
 def _concatenate(path: str, parts: Sequence[bytes | str]) -> None:

@@ -40,6 +40,9 @@ class _Volumes:
     async def link(self, path: str, target: str) -> None:
         await files.in_thread(lambda name: os.symlink(target, name), path)
 
+    async def is_link(self, path: str) -> bool:
+        return await files.in_thread(os.path.islink, path)
+
     async def is_in_use(self, path: str) -> bool:
         return await files.in_thread(_is_locked, path)
 

@@ -18,6 +18,7 @@ from oned.agent.facets.disk_files import DISK_FILES
 from oned.agent.facets.trees import TREES
 from oned.agent.facets.volumes import VOLUMES
 from oned.agent.protocol import Location
+from oned.agent.storage import inspection
 from oned.agent.storage.guest import Guest
 
 
@@ -61,12 +62,14 @@ class FileContent:
 
     async def revert(self, number: int) -> None:
         await require_closed(self._attempt, path := await self._current())
+        await self._require_no_layers(self._snapshot(number))
         write = partial(self._duplicate, self._snapshot(number))
         await disks.publish(self._attempt, disks.local(path), write)
 
     async def delete_snapshot(self, number: int) -> None:
         path = self._snapshot(number)
         if await self._system.exists(self._directory) and not await self._is_current(path):
+            await self._require_no_layers(await self._current(), path)
             await disks.delete(self._attempt, path)
 
     async def export(self, image: Location, snapshot: int | None) -> None:
@@ -115,6 +118,10 @@ class FileContent:
             await self._qemu.convert(source, target, info.backing, lock)
         else:
             await self._system.copy(disks.local(source), disks.local(target), lock)
+
+    async def _require_no_layers(self, *paths: str) -> None:
+        for path in paths if self._format == "qcow2" else ():
+            await inspection.require_no_layer(self._system, path, self._path)
 
     async def _current(self) -> str:
         return await self._system.real_path(self._path)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from oned.agent import files, snapshot_files
 from oned.agent.attempt import Attempt
 from oned.agent.protocol import Disk, Machine
+from oned.agent.storage import inspection
 from oned.agent.storage.content import Content
 from oned.agent.storage.file_content import FileContent, require_closed
 from oned.agent.storage.guest import Guest
@@ -23,6 +24,9 @@ class FileVolume:
         path = data_path(self._machine, self._disk)
         return FileContent(self._attempt, path, self._disk["format"], guest)
 
+    async def verify(self) -> None:
+        await inspection.require_kind(self._attempt.system, self._machine, self._disk)
+
     async def set_aside(self) -> None:
         attempt = self._attempt
         await self._store.require()
@@ -35,6 +39,10 @@ class FileVolume:
                 await files.rename(attempt.system, path, f"{path}.stale-{attempt.unique_name()}")
 
     async def delete(self) -> None:
+        if self._disk.get("kind") == "link":
+            await inspection.require_link(
+                self._attempt.system, self._store.path(self._disk["name"])
+            )
         await self._store.delete(self._disk["name"])
 
 

@@ -18,6 +18,9 @@ class Volume(Protocol):
     async def open(self, guest: Guest | None) -> Content:
         """Return its data, or raise ``Failed`` if this placement may not change it."""
 
+    async def verify(self) -> None:
+        """Raise ``Failed`` if a change of this disk would reach other data."""
+
     async def set_aside(self) -> None:
         """Rename what an earlier disk with this ID has left, unless a guest uses it."""
 

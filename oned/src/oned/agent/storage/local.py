@@ -5,13 +5,14 @@ from __future__ import annotations
 from oned.agent import directories, disks, snapshot_files
 from oned.agent.attempt import Attempt
 from oned.agent.protocol import Disk, Machine
+from oned.agent.storage import inspection
 
 
 class LocalStore:
     def __init__(self, attempt: Attempt, machine: Machine) -> None:
         self._attempt = attempt
         self._system = attempt.system
-        self._directory = machine["directory"]
+        self._machine, self._directory = machine, machine["directory"]
 
     def path(self, name: str) -> str:
         return f"{self._directory}/{name}"
@@ -27,6 +28,7 @@ class LocalStore:
 
     async def create(self, disk: Disk) -> None:
         await self.require()
+        await inspection.require_kind(self._system, self._machine, disk)
         await disks.create(self._attempt, self._directory, disk)
         if image := disk["source"]:
             copy = disks.local(self.path(disk["name"]))
@@ -38,4 +40,11 @@ class LocalStore:
         await snapshot_files.delete_all(self._attempt, self.path(name))
 
     async def delete_all(self) -> None:
-        await directories.delete(self._attempt, self._directory)
+        await directories.delete(self._attempt, self._directory, "", self._check_unused)
+
+    async def _check_unused(self, directory: str) -> None:
+        for name in await self._system.names(directory):
+            if name in self._machine.get("links", ()):
+                await inspection.require_link(self._system, f"{directory}/{name}")
+            elif not name.startswith("."):
+                await disks.require_unused(self._system, f"{directory}/{name}")

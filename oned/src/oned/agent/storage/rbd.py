@@ -46,6 +46,15 @@ class RbdImage:
     def is_owned(self, metadata: Mapping[str, str] | None) -> bool:
         return metadata is not None and metadata.get(OWNER) == self._owner
 
+    async def require_no_other_owner(self) -> None:
+        """For an image that is changed in place. One that was registered by SOURCE has no owner."""
+        owner = (await self.metadata() or {}).get(OWNER, "")
+        if owner.startswith(f"{self._zone} ") and owner != self._owner:
+            raise Failed(
+                f"{self.name} belongs to {owner.partition(' ')[2]}. If it is only a copy of that,"
+                f" run: rbd image-meta remove {self.name} {OWNER}"
+            )
+
     async def adopt(self, former: Sequence[str]) -> None:
         """Take an image of OpenNebula, whose reverts have left snapshots in ``former`` images."""
         await self._attempt.check()

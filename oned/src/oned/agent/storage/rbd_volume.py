@@ -44,6 +44,11 @@ class RbdVolume:
         await self.require()
         return RbdContent(self._attempt, self._disk["volume"], guest)
 
+    async def verify(self) -> None:
+        await self.require()
+        if self._is_link and (image := self._disk["source"]):
+            await RbdImage(self._attempt, image).require_no_other_owner()
+
     async def set_aside(self) -> None:
         if not self._is_link and (found := await self._inspect()) is not None:
             await self._image.set_aside(found)

@@ -16,6 +16,7 @@ from oned.agent.errors import Failed
 from oned.agent.facets.volumes import VOLUMES
 from oned.agent.mounts import SHARED_MARKER
 from oned.agent.protocol import Disk, Machine
+from oned.agent.storage import inspection
 from oned.agent.storage.local import LocalStore
 
 
@@ -53,6 +54,7 @@ class SharedStore(LocalStore):
         await self.require()
         path, image = self.path(disk["name"]), source["path"]
         attempt, volumes = self._attempt, self._system.facet(VOLUMES)
+        await inspection.require_kind(self._system, self._machine, disk)
         if await disks.is_published(self._system, path):
             return
         if not await self._system.exists(image):
@@ -80,9 +82,7 @@ class SharedStore(LocalStore):
 
     async def _check_unused(self, directory: str) -> None:
         await self._check_epoch(directory)
-        for name in await self._system.names(directory):
-            if not name.startswith("."):
-                await disks.require_unused(self._system, f"{directory}/{name}")
+        await super()._check_unused(directory)
 
     async def _check_epoch(self, directory: str) -> None:
         numbers = (

@@ -63,10 +63,12 @@ def publish(draft: Draft, app: App, market: Marketplace) -> None:
     app.size, app.format = image.size, image.format
     image.app_clones.add(app.oid)
     image.update_state()
+    # A restored zone gives out the ID again, and must not publish what the former app has left.
+    staged = f"{datastore.base_path}/app-{app.oid}-{app.regtime}.staged"
     work = Publish(
         action="publish",
         source=images.location(call, image),
-        staged=f"{datastore.base_path}/app-{app.oid}.staged" if image.is_pooled else "",
+        staged=staged if image.is_pooled else "",
     )
     _order(draft, app, target, {**work, **_place(draft, app, market)}, PUBLISH)
 

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from oned.agent.actions.placements import TakeOver
 from oned.agent.protocol import Boot, Bridge, Machine, Nic, Prepare, Save
 from oned.model.calls.call import Call
+from oned.model.tables.levels import Level
 from oned.resources import images
 from oned.resources.datastores import Datastore
 from oned.resources.networks import bandwidth, filtering
@@ -27,6 +28,9 @@ def machine(call: Call, vm: Vm) -> Machine:
     )
     if pooled := list(filter(volumes.is_pooled, vm.spec.vectors("DISK"))):
         found["volumes"] = [volumes.reference(call, disk) for disk in pooled]
+    links = list(filter(volumes.is_in_place, volumes.files(vm.spec.vectors("DISK"))))
+    if links and call.has(Level.SAFEGUARDS):
+        found["links"] = list(map(disks.file_name, links))
     if state_files := firmware.state_files(vm):
         found["state_files"] = state_files
     if files := file_images.for_host(call, vm):
@@ -104,7 +108,13 @@ def save(call: Call, vm: Vm) -> Save | None:
         for disk in vm.spec.vectors("DISK")
         if (target := volumes.save_target(call, disk))
     }
-    return Save(action="save", machine=machine(call, vm), disks=targets) if targets else None
+    if not targets:
+        return None
+    order = Save(action="save", machine=machine(call, vm), disks=targets)
+    if call.has(Level.SAFEGUARDS):
+        found = (volumes.reference(call, disk) for disk in vm.spec.vectors("DISK"))
+        order["formats"] = {it["name"]: it["format"] for it in found if it["name"] in targets}
+    return order
 
 
 def drive(call: Call, disk: Mapping[str, str]) -> Drive:
