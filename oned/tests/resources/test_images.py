@@ -21,7 +21,7 @@ from storage_zone import (
 
 from oned.model.calls.failures import Code, Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.resources.images import Image
+from oned.resources.images import Image, files
 
 
 @pytest.fixture
@@ -83,6 +83,29 @@ def test_only_administrators_register_a_file_and_it_is_never_deleted(zone):
     assert (state(zone, oid), open_order(zone, oid)) == ("READY", None)
     zone(ONEADMIN, "one.image.delete", oid, False)
     assert (state(zone, oid), open_order(zone, oid)) == (None, None)
+
+
+def test_a_file_outside_the_datastore_is_never_deleted_whatever_its_name(zone):
+    oid = allocate(zone, "SOURCE=/srv/image-0-golden FORMAT=raw SIZE=5", caller=ONEADMIN)
+    zone(ONEADMIN, "one.image.delete", oid, False)
+    assert (oid, state(zone, oid), open_order(zone, oid)) == (0, None, None)
+
+
+@pytest.mark.parametrize("directory", ["/var/lib/one/datastores/1", "/mnt/link"])
+def test_a_file_stays_while_another_image_has_it_as_source(zone, directory):
+    oid, other = ready(zone), ready(zone, name="other")
+    source = f"{directory}/{Image.load(zone, oid).source.rpartition('/')[2]}"
+    allocate(zone, f"SOURCE={source} FORMAT=raw SIZE=5", caller=ONEADMIN)
+    for each in (oid, other):
+        zone(ALICE, "one.image.delete", each, False)
+    assert (state(zone, oid), open_order(zone, oid)) == (None, None)
+    assert open_order(zone, other).order["work"]["action"] == "remove"
+
+
+def test_a_shared_source_is_found_without_reading_other_images(zone):
+    sql, values = files._SAME_SOURCE("", 0)
+    ((*_, plan),) = zone.rows(f"EXPLAIN QUERY PLAN {sql}", values)
+    assert plan.startswith("SEARCH image_pool USING INDEX image_pool_found")
 
 
 def test_only_administrators_skip_the_capacity_check(zone):

@@ -61,6 +61,7 @@ def _pool(kind: Kind) -> Table:
             text(SIZE),
         ),
         *([Index(f"{name}_size", "uid", text(SIZE))] if kind.has_sizes else ()),
+        *([Index(f"{name}_found", text(kind.found_by))] if kind.found_by else ()),
     )
 
 

@@ -543,6 +543,8 @@ CREATE: tuple[str, ...] = (
 )""",
     """CREATE INDEX IF NOT EXISTS image_pool_access
     ON image_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
+    """CREATE INDEX IF NOT EXISTS image_pool_found
+    ON image_pool (substr(body, instr(body, ']]></SOURCE>'), -24))""",
     """CREATE TABLE IF NOT EXISTS lease_cursors (
     network_id INTEGER NOT NULL,
     range_id INTEGER NOT NULL,

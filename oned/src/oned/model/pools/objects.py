@@ -54,6 +54,7 @@ class Kind:
         level: from which level on a zone has it: one more than the last release had, see
             ``oned.model.tables.levels``.
         has_sizes: what an owner's objects hold can be summed up without reading them.
+        found_by: an SQL expression over the body, which gets an index.
         is_read_mostly: many calls load the same body, so it is cached in parsed form.
         called: how messages name it, unless that is its root.
         stored_in: its table, unless that is named after its root.
@@ -71,6 +72,7 @@ class Kind:
     last_counts: bool = False
     level: int = 1
     has_sizes: bool = False
+    found_by: str = ""
     is_read_mostly: bool = False
     called: str = ""
     stored_in: str = ""

@@ -16,18 +16,23 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error, internal_error
 from oned.model.common import usage, verbs
 from oned.model.pools.objects import NO_OID
-from oned.model.tables import orders
+from oned.model.tables import orders, rows
 from oned.model.tables.orders import OpenOrder, Target
 from oned.resources import datastores
 from oned.resources.datastores import Datastore, ceph
 from oned.resources.images import backups, uploads
 from oned.resources.images.disks import location
-from oned.resources.images.model import RESOURCE, SAVE_AS, Image, State
+from oned.resources.images.model import RESOURCE, SAVE_AS, SOURCE_END, Image, State
 
 _FORCED, _DISCARDED = "forced", "discarded"
 _TIMEOUT_SECONDS = 3600
 """For an order, with one more second for each megabyte, and a week at most."""
 _TIMEOUT_MAX_SECONDS = 7 * 24 * 3600
+_SAME_SOURCE = rows.loose(
+    Image.KIND.table,
+    f"SELECT 1 FROM image_pool WHERE {Image.KIND.found_by} = {SOURCE_END.format('?1')}"  # noqa: S608
+    " AND oid != ?2 LIMIT 1",
+)
 
 
 def new_source(call: Call, datastore: Datastore, image: Image) -> str:
@@ -45,6 +50,8 @@ def _is_registered(call: Call, image: Image) -> bool:
     source = PurePosixPath(image.source)
     if image.is_pooled:
         return source.name != f"one-{image.oid}"
+    if source.parent != PurePosixPath(call.view(Datastore, image.datastore_id).base_path):
+        return True
     return not (source.name.startswith(_prefix(image)) or _is_adopted(call, image, source))
 
 
@@ -53,9 +60,13 @@ def _is_adopted(call: Call, image: Image, source: PurePosixPath) -> bool:
     imported = activation.read(call.reader)
     if imported is None or not re.fullmatch(r"[0-9a-f]{32}", source.name):
         return False
-    is_earlier = imported.phase is not activation.Phase.ACTIVE or image.oid <= imported.last_image
-    directory = PurePosixPath(call.view(Datastore, image.datastore_id).base_path)
-    return is_earlier and source.parent == directory
+    return imported.phase is not activation.Phase.ACTIVE or image.oid <= imported.last_image
+
+
+def _is_shared(call: Call, image: Image) -> bool:
+    """Whether another image has its file as SOURCE, perhaps through a link to the directory."""
+    is_complete = image.format and not image.is_locked
+    return bool(is_complete and call.reader.rows(*_SAME_SOURCE(image.body(), image.oid)))
 
 
 def for_backend(call: Call, image: Image, work: Work) -> Work:
@@ -109,8 +120,9 @@ def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
             delete_backup(draft, draft.edit(Image, oid), force=force)
         return
     _check_unused(found, force=force or uploads.waiting_order(call, found) is not None)
-    if found.read_only or _is_registered(call, found) or (force and found.state == State.DELETE):
-        drop(draft, draft.edit(Image, oid))  # a file that was given as SOURCE is not ours
+    keeps_file = found.read_only or _is_registered(call, found) or _is_shared(call, found)
+    if keeps_file or (force and found.state == State.DELETE):
+        drop(draft, draft.edit(Image, oid))
     elif found.state != State.DELETE:
         # Only the host that copies can cancel the copy.
         if copying := orders.load(call.reader, Image.KIND.root, oid):

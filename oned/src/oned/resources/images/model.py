@@ -42,8 +42,12 @@ ATTRIBUTES_MAX = 128
 
 _MAY_HAVE_URL = re.compile(r"<PATH><!\[CDATA\[[^/\]]")
 
-_OF_BACKUPS = ("BACKUP_JOB_ID", "BACKUP_SELECTED_DISKS")
+BACKUP_DISKS = "BACKUP_DISKS"
+_OF_BACKUPS = ("BACKUP_JOB_ID", "BACKUP_SELECTED_DISKS", BACKUP_DISKS)
 """These say where a backup is and what it holds, so an update keeps them."""
+
+SOURCE_END = "substr({0}, instr({0}, ']]></SOURCE>'), -24)"
+"""In SQL, the end of an image's SOURCE: its ID and the random part of its name, or a hash."""
 
 SAVE_AS = "save_as"
 """The FS of an image that an operation of a VM is still writing."""
@@ -111,6 +115,7 @@ class Image(PoolObject):
             OF_IMAGE,
             *(INCREMENTS, DISK_IDS),
         ),
+        found_by=SOURCE_END.format("body"),
         is_read_mostly=True,
         taken_by="IMAGE",
         per_owner=True,
