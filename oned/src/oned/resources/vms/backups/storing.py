@@ -2,21 +2,25 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
 
 from oned.agent.backups.protocol import Merge, Store
 from oned.agent.protocol import Result
+from oned.model.access.permissions import Right
+from oned.model.calls.access import needs, refusal
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.pools import objects
 from oned.model.tables import orders
 from oned.model.tables.orders import OpenOrder, Target
+from oned.resources.backupjobs.model import BackupJob
 from oned.resources.datastores import Datastore, repositories
 from oned.resources.images import Image, State, backups, files
 from oned.resources.images.backups import DISCARD, MERGE, PRUNE, STORE
 from oned.resources.images.increments import Increment
-from oned.resources.vms import transitions
+from oned.resources.vms import callers, transitions
 from oned.resources.vms.backups import images, rows
 from oned.resources.vms.backups.rows import BACKUPS, Backup
 from oned.resources.vms.lifecycle import COMMIT, engine, store
@@ -87,15 +91,36 @@ def _add(draft: Draft, image: Image, backup: Backup, source: str) -> None:
     _log(draft, image, "I", f"{backup.reserved_mb} MB are stored in backup {image.oid}")
     if keep := vm.backups.keep_last:
         with suppress(Failure):  # No host can work on the datastore now: the next backup retries.
-            if len(image.increments) > keep and not backups.reader(draft.call, image):
+            is_long = len(image.increments) > keep and not backups.reader(draft.call, image)
+            if is_long and _deletable(draft, vm, backup, [image]):
                 _merge(draft, image, backup.label, keep)
-            _delete_older(draft, vm.backups.images - {image.oid}, keep - 1)
+            older = Image.load_all(draft.call.reader, vm.backups.images - {image.oid})
+            _delete_older(draft, _deletable(draft, vm, backup, older), keep - 1)
 
 
-def _delete_older(draft: Draft, ids: frozenset[int], keep: int) -> None:
-    """Delete all but the newest images. Those that a user has locked stay, and do not count."""
-    found = Image.load_all(draft.call.reader, ids)
-    usable = [it for it in found if not it.lock and it.state in (State.READY, State.LOCKED)]
+def _deletable(draft: Draft, vm: Vm, backup: Backup, found: Iterable[Image]) -> list[Image]:
+    """Return the images without a lock that both the VM's owner and the job's may delete."""
+    call, unlocked = draft.call, [it for it in found if not it.lock]
+    uids = {vm.uid} if backup.job < 0 else {vm.uid, call.view(BackupJob, backup.job).uid}
+    try:
+        users = [callers.caller(call, uid) for uid in sorted(uids)]
+    except Failure as failure:
+        transitions.log(draft, vm, "W", f"KEEP_LAST deletes nothing: {failure.text}")
+        return []
+    allowed = []
+    for image in unlocked:
+        check = needs(Right.MANAGE, image, Image.KIND)
+        if not any(refusal(user, check, call.rules, is_removal=True) for user in users):
+            allowed.append(image)
+    if others := len(unlocked) - len(allowed):
+        message = f"KEEP_LAST leaves {others} of the backups: the owner of the VM or of its job"
+        transitions.log(draft, vm, "W", f"{message} may not delete them")
+    return allowed
+
+
+def _delete_older(draft: Draft, found: list[Image], keep: int) -> None:
+    """Delete all but the newest of these images."""
+    usable = [it for it in found if it.state in (State.READY, State.LOCKED)]
     for old in usable[: max(len(usable) - keep, 0)]:
         image = draft.edit(Image, old.oid)
         if image.state == State.READY and not backups.reader(draft.call, image):
