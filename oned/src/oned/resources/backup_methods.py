@@ -2,10 +2,6 @@
 
 from __future__ import annotations
 
-import binascii
-from base64 import b64decode
-
-from oned.agent.backup_protocol import Describe
 from oned.agent.backups.protocol import RestoreImage
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
@@ -16,11 +12,11 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, sealing, verbs
 from oned.model.tables.levels import Level
 from oned.resources import datastores, templates
-from oned.resources.datastores import Datastore, repositories
+from oned.resources.datastores import Datastore
 from oned.resources.images import Image, backups, creation, files
 from oned.resources.images import Type as ImageType
 from oned.resources.vms import backup_queue, lifecycle
-from oned.resources.vms.backups import blueprint
+from oned.resources.vms.backups import blueprint, contents
 from oned.resources.vms.backups.blueprint import Saved
 from oned.resources.vms.backups.rows import BACKUPS
 from oned.resources.vms.model import Vm
@@ -93,7 +89,7 @@ def _restore(call: Call, oid: int, datastore_id: int, given: TemplateArgument) -
     backup = backups.load_readable(call, oid, increment)
     _check(backup, datastore, only)
     chain = backups.chain(backup, increment)
-    saved, disk_ids = _describe(call, backup, chain[-1]["source"])
+    saved, disk_ids = contents.describe(call, backup, chain[-1]["source"])
     if only >= 0 and only not in disk_ids:
         raise action_error(f"Cannot restore disk {only}, it is not part of the backup")
     name, made = options.get("NAME") or f"{backups.saved_vm(backup)}-{chain[-1]['source']}", {}
@@ -126,23 +122,6 @@ def _check(backup: Image, datastore: Datastore, only: int) -> None:
         raise action_error(f"Backup {backup.oid} is from a dummy host, and has no data")
     if only < 0 and checks.is_yes(backup.template, "BACKUP_SELECTED_DISKS"):
         raise action_error("Cannot restore a VM from a selected disk backup. Give a DISK_ID")
-
-
-def _describe(call: Call, backup: Image, source: str) -> tuple[Saved, set[int]]:
-    """Return the saved VM, and the disks that the backup has."""
-    if backups.is_dummy(backup):
-        vm = call.load(Vm, backups.saved_vm(backup))
-        return Saved(vm.uid, vm.spec, vm.template), backup.backup_disk_ids
-    repository = repositories.with_password(call, backups.repository(call, backup))
-    query = Describe(query="backup", repository=repository, source=source)
-    result = call.reader.ask(backups.worker(call, backup), query)
-    if "details" not in result:
-        raise action_error(f"Cannot read backup {backup.oid}: {result.get('message', '')}")
-    try:
-        text = b64decode("".join(result["details"]["description"])).decode()
-    except (binascii.Error, UnicodeDecodeError):
-        text = ""
-    return Saved.parse(text), {int(it.partition(".")[2]) for it in result["details"]["disks"]}
 
 
 def _new_image(name: str, disk: Vector, backup: Image, datastore: Datastore) -> Image:

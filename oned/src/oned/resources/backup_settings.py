@@ -14,8 +14,17 @@ INCREMENTS_MAX = 256
 """In one chain. The next backup is a full one."""
 
 
+NO_DISKS = (-1,)
+"""As DISK_IDS, once all its disks are detached. An empty list would select all others."""
+
+
 class _DiskIds(types.ListOf[int]):
+    def format(self, value: tuple[int, ...]) -> str:
+        return "NONE" if value == NO_DISKS else super().format(value)
+
     def parse(self, text: str) -> tuple[int, ...]:
+        if types.bare(text) == "NONE":
+            return NO_DISKS
         # Forms send -1 for all disks.
         return () if types.bare(text) == "-1" else tuple(sorted(set(super().parse(text))))
 

@@ -17,9 +17,12 @@ from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.template.types import BOOLEAN, bare
 
+ATTACHED = "ATTACH_SEQ"
+"""The history record that an attach ended. It tells a disk from earlier ones with its DISK_ID."""
+
 _DERIVED = (
     *("DISK_ID", "ORDER", "SOURCE", "CLONE", "SAVE", "PERSISTENT", "CLONING", "IMAGE_STATE"),
-    *("RBD_NAME", *ceph.SETTINGS),
+    *("RBD_NAME", ATTACHED, *ceph.SETTINGS),
     *("DATASTORE", "DATASTORE_ID", "CLUSTER_ID", "TM_MAD", "DISK_TYPE", "ATTACH", "VOLUME_TYPE"),
     *("CLONE_TARGET", "LN_TARGET", "ORIGINAL_SIZE", "SIZE_PREV", "DISK_SNAPSHOT_TOTAL_SIZE"),
 )

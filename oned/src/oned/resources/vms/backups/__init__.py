@@ -8,6 +8,7 @@ rows      a row for each backup that waits or runs
 turns     the order of those that wait
 moves     VMs that join or leave a job
 images    reserves the image or increment, and gives it back
+contents  what a backup holds, and whether those are still the VM's disks
 storing   follows the image's orders: store, merge, delete
 blueprint the VM template that ``one.image.restore`` creates
 """

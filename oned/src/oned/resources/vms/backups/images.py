@@ -16,7 +16,7 @@ from oned.resources import datastores
 from oned.resources.backup_settings import INCREMENTS_MAX
 from oned.resources.datastores import Datastore
 from oned.resources.images import Image, State, Type, backups, files
-from oned.resources.vms.backups import settings
+from oned.resources.vms.backups import contents, settings
 from oned.resources.vms.backups.rows import BACKUPS, Backup
 from oned.resources.vms.model import Vm
 
@@ -53,6 +53,7 @@ def reserve(draft: Draft, vm: Vm, backup: Backup) -> Backup:
     else:
         image = _create(draft, vm, datastore, size_mb)
         image.backup_disk_ids = ids
+        contents.record(call, image, disks)
         if any("IMAGE_ID" in it and it not in disks for it in settings.eligible(vm)):
             image.template.set("BACKUP_SELECTED_DISKS", "YES")
         vm.backups = vm.backups.without_chain()

@@ -9,7 +9,7 @@ from oned.model.calls.failures import Failure, action_error, internal_error
 from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
-from oned.resources.backup_settings import FIELDS
+from oned.resources.backup_settings import FIELDS, NO_DISKS
 from oned.resources.vms import attributes, disks, volumes
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
@@ -75,7 +75,10 @@ def apply(vm: Vm, given: Mapping[str, str], *, appends: bool) -> None:
     unset = {"INCREMENTAL_BACKUP_ID": -1, "LAST_INCREMENT_ID": -1}
     vm.backups = new = old.configured(**(unset | old.config | items))
     if new.disk_ids != old.disk_ids:
-        for missing in set(new.disk_ids) - {int(it["DISK_ID"]) for it in selected(vm)}:
+        for missing in set(new.disk_ids) - {
+            *NO_DISKS,
+            *(int(it["DISK_ID"]) for it in selected(vm)),
+        }:
             raise internal_error(f"Invalid DISK_IDS, disk {missing} cannot be backed up")
     if not new.is_incremental or (new.disk_ids, new.has_volatile) != (
         old.disk_ids,

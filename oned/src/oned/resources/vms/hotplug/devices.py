@@ -9,6 +9,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.common import checks, sealing
+from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.resources import images
 from oned.resources.datastores import Datastore
@@ -22,6 +23,7 @@ from oned.resources.vms import (
     domain,
     hardware,
     nics,
+    reused_ids,
     routers,
     spec,
     volumes,
@@ -61,6 +63,9 @@ def add_disk(draft: Draft, vm: Vm, given: Vector, origin: Origin) -> int:
     check_space(call, vm, disk, datastore)
     drives = [work.drive(call, each) for each in vm.spec.vectors("DISK")]
     hardware.set_item(vm, "OS", hardware.BOOT_DISKS, " ".join(domain.boot_disks(vm, drives)))
+    reused_ids.forget_disk(draft, vm, int(disk["DISK_ID"]), is_new=True)
+    if call.has(Level.SAFEGUARDS):
+        disk[disks.ATTACHED] = str(vm.current_history.seq)
     _add(draft, vm, "DISK", disk, given)
     return int(disk["DISK_ID"])
 
@@ -70,6 +75,7 @@ def add_nic(draft: Draft, vm: Vm, name: Name, given: Vector) -> int:
     _check_count(vm, name, attributes.NICS_MAX if name == "NIC" else ALIASES_MAX)
     nic = nics.resolve_another(draft, vm, name, given)
     _check_cluster(vm, nic, "Virtual network")
+    reused_ids.forget_nic(draft, vm, int(nic["NIC_ID"]))
     _add(draft, vm, name, nic, given)
     if name == "NIC_ALIAS":
         _list_aliases(vm, nic["PARENT_ID"])
@@ -104,6 +110,7 @@ def update_nic(vm: Vm, number: int, items: Mapping[str, str]) -> None:
 def remove_disk(draft: Draft, vm: Vm, number: int) -> None:
     """Remove a DISK, and release its image unless another disk has the same one."""
     vm.snapshots.pop(number, None)
+    reused_ids.forget_disk(draft, vm, number)
     image = _remove(draft.call, vm, "DISK", number).get("IMAGE_ID")
     if image and all(disk.get("IMAGE_ID") != image for disk in vm.spec.vectors("DISK")):
         images.release(draft, int(image), vm.oid)
@@ -119,6 +126,7 @@ def remove_nic(draft: Draft, vm: Vm, number: int) -> None:
             if alias["PARENT_ID"] == str(number):
                 remove_nic(draft, vm, int(alias["NIC_ID"]))
         nic = _remove(draft.call, vm, "NIC", number)
+        reused_ids.forget_nic(draft, vm, number)
     context.remove_nic(vm, nic)
     leases.release(draft, vm.oid, nic)
     routers.disconnect(draft, vm, nic)

@@ -7,14 +7,14 @@ from typing import Literal
 from oned.agent.backups.protocol import RestoreDisks
 from oned.agent.protocol import Result, Work
 from oned.model.calls.call import Call
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import Failure, action_error
 from oned.model.calls.registry import Registry, integer
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
 from oned.resources.images import Image, backups
 from oned.resources.vms import volumes, work
-from oned.resources.vms.backups import settings
+from oned.resources.vms.backups import contents, settings
 from oned.resources.vms.hotplug import devices
 from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step
 from oned.resources.vms.operations.backup import COPY_SECONDS
@@ -41,7 +41,7 @@ class RestoreBackup(Operation):
         self.increment_id = backups.chain(image, self.increment_id)[-1]["id"]
         # Older releases of OpenNebula did not record the disks.
         saved = image.backup_disk_ids or {int(it["DISK_ID"]) for it in settings.selected(vm)}
-        self.disk_ids = self.disk_ids or sorted(saved)
+        is_chosen, self.disk_ids = bool(self.disk_ids), self.disk_ids or sorted(saved)
         writable = {int(disk["DISK_ID"]) for disk in settings.eligible(vm)}
         for number in self.disk_ids:
             if devices.find(vm, "DISK", number) is None:
@@ -53,6 +53,7 @@ class RestoreBackup(Operation):
         for disk in self._disks(run):
             checks.image_rights(run, disk)
         checks.no_system_snapshots(vm, "restore a backup")
+        self._check_identity(run, image, is_chosen=is_chosen)
         run.split_record(_HISTORY_ACTION)
         vm.backups = vm.backups.without_chain()
         return self.restore
@@ -78,6 +79,19 @@ class RestoreBackup(Operation):
     def recover(self, run: Run, *, success: bool) -> Next:
         """A verdict cannot replace the work: `--success` repeats the step."""
         return self.retry(run) if success else self.settle
+
+    def _check_identity(self, run: Run, image: Image, *, is_chosen: bool) -> None:
+        """Only a disk that the caller has chosen by its ID gets the content of another one."""
+        try:
+            difference = contents.difference(
+                run.call, image, self.increment_id, run.vm, self._disks(run)
+            )
+        except Failure as failure:
+            difference = failure.text
+        if difference and not is_chosen:
+            raise action_error(f"{difference}. To overwrite a disk anyway, give its --disk-id")
+        if difference:
+            run.log("W", f"{difference}. Disk {self.disk_ids[0]} is overwritten as requested")
 
     def _disks(self, run: Run) -> list[Vector]:
         return [it for it in run.vm.spec.vectors("DISK") if int(it["DISK_ID"]) in self.disk_ids]

@@ -11,7 +11,7 @@ from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer, string
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
-from oned.resources.vms import disks, firmware, volumes, work
+from oned.resources.vms import disks, firmware, reused_ids, volumes, work
 from oned.resources.vms.lifecycle import (
     ABORT,
     COMMIT,
@@ -191,6 +191,7 @@ class DeleteSnapshot(_SnapshotChange):
         return ABORT if result.get("details", {}).get("exists", True) else COMMIT
 
     def commit(self, run: Run) -> State:
+        reused_ids.forget_snapshots(run.draft, run.vm, [self.snapshot_id])
         return self.remove(run)
 
     def recover(self, run: Run, *, success: bool) -> Next:

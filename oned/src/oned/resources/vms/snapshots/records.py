@@ -14,7 +14,7 @@ from oned.model.calls.draft import Draft
 from oned.model.common import checks
 from oned.resources.images import snapshots
 from oned.resources.images.snapshot_tree import EMPTY, Tree
-from oned.resources.vms import disks, volumes
+from oned.resources.vms import disks, reused_ids, volumes
 from oned.resources.vms.model import Vm
 from oned.template import Vector, types
 
@@ -51,11 +51,14 @@ def set_tree(draft: Draft, vm: Vm, disk_id: int, new: Tree, *, check: bool = Fal
 
 def discard_unsaved(draft: Draft, vm: Vm) -> None:
     """Forget the changes that were deleted with the VM's volumes."""
+    system = [int(each["SNAPSHOT_ID"]) for each in vm.spec.vectors("SNAPSHOT")]
+    reused_ids.forget_snapshots(draft, vm, system)
     vm.spec.remove("SNAPSHOT")
     for disk in vm.spec.vectors("DISK"):
         disk_id = int(disk["DISK_ID"])
         if "PERSISTENT" not in disk:
-            if vm.snapshots.pop(disk_id, None):
+            if deleted := vm.snapshots.pop(disk_id, None):
+                reused_ids.forget_snapshots(draft, vm, deleted.ids, disk_id)
                 edit(vm, "DISK", disk_id, DISK_SNAPSHOT_TOTAL_SIZE="0")
         elif volumes.save_target(draft.call, disk):
             _restore_image(draft, vm, disk_id, disk)

@@ -1,0 +1,82 @@
+"""What a backup holds: its VM, and which disk each DISK_ID meant then. IDs are reused."""
+
+from __future__ import annotations
+
+import binascii
+from base64 import b64decode
+from collections.abc import Iterable, Mapping
+
+from oned.agent.backup_protocol import Describe
+from oned.model.calls.call import Call
+from oned.model.calls.failures import action_error
+from oned.model.common import checks
+from oned.model.tables.levels import Level
+from oned.resources.datastores import repositories
+from oned.resources.images import Image, backups
+from oned.resources.images.model import BACKUP_DISKS
+from oned.resources.vms import disks
+from oned.resources.vms.backups.blueprint import Saved
+from oned.resources.vms.model import Vm
+
+
+def record(call: Call, image: Image, saved: Iterable[Mapping[str, str]]) -> None:
+    """Record the disks of a new backup, so that a restore need not ask the backup server."""
+    if call.has(Level.SAFEGUARDS):
+        pairs = (f"{number}={identity}" for number, identity in _identities(saved).items())
+        image.template.set(BACKUP_DISKS, " ".join(pairs))
+
+
+def describe(call: Call, backup: Image, source: str) -> tuple[Saved, set[int]]:
+    """Return the saved VM, and the disks that the backup has."""
+    if backups.is_dummy(backup):
+        vm = call.load(Vm, backups.saved_vm(backup))
+        return Saved(vm.uid, vm.spec, vm.template), backup.backup_disk_ids
+    repository = repositories.with_password(call, backups.repository(call, backup))
+    query = Describe(query="backup", repository=repository, source=source)
+    result = call.reader.ask(backups.worker(call, backup), query)
+    if "details" not in result:
+        raise action_error(f"Cannot read backup {backup.oid}: {result.get('message', '')}")
+    try:
+        text = b64decode("".join(result["details"]["description"])).decode()
+    except (binascii.Error, UnicodeDecodeError):
+        text = ""
+    return Saved.parse(text), {int(it.partition(".")[2]) for it in result["details"]["disks"]}
+
+
+def difference(
+    call: Call, backup: Image, increment: int, vm: Vm, targets: Iterable[Mapping[str, str]]
+) -> str:
+    """Say why a backup is not one of these disks of a VM; empty if it is.
+
+    Raises:
+        Failure: the backup has no record of its disks, and its vm.xml cannot be read.
+    """
+    if (saved_vm := backups.saved_vm(backup)) != vm.oid:
+        return f"Backup {backup.oid} is of VM {saved_vm}, not of VM {vm.oid}"
+    saved = _saved_identities(call, backup, increment)
+    for number, identity in _identities(targets).items():
+        if saved.get(number) != identity:
+            return f"Disk {number} is not the disk that backup {backup.oid} has under that ID"
+    return ""
+
+
+def _saved_identities(call: Call, backup: Image, increment: int) -> dict[str, str]:
+    if recorded := backup.template.get(BACKUP_DISKS):
+        return dict(pair.partition("=")[::2] for pair in recorded.split())
+    saved, _ = describe(call, backup, backups.chain(backup, increment)[-1]["source"])
+    found = saved.spec.vectors("DISK")
+    if backups.is_dummy(backup):  # These are the present disks. Marked ones are newer than it.
+        found = [disk for disk in found if disks.ATTACHED not in disk]
+    return _identities(found)
+
+
+def _identities(found: Iterable[Mapping[str, str]]) -> dict[str, str]:
+    """A persistent image stays the same disk. Any other disk is new each time it is attached."""
+
+    def identity(disk: Mapping[str, str]) -> str:
+        if checks.is_yes(disk, "PERSISTENT"):
+            return f"image-{disk.get('IMAGE_ID')}"
+        origin = f"clone-{disk['IMAGE_ID']}" if "IMAGE_ID" in disk else "volatile"
+        return f"{origin}@{disk[disks.ATTACHED]}" if disks.ATTACHED in disk else origin
+
+    return {disk.get("DISK_ID", ""): identity(disk) for disk in found}
