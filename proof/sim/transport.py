@@ -11,11 +11,12 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Protocol
 
 import aiohttp
+from multidict import CIMultiDict
 
 from oned.api.dispatcher import Envelope
 from oned.api.forwarding import CONNECT_TIMEOUT_SECONDS, HOPS_HEADER, Forwarder
@@ -172,6 +173,7 @@ class Response:
 
     status: int
     body: bytes
+    headers: CIMultiDict[str] = field(default_factory=CIMultiDict)
 
     async def read(self) -> bytes:
         return self.body
