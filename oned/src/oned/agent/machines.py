@@ -213,7 +213,7 @@ async def save(attempt: Attempt, work: Save) -> Result:
 
 
 async def save_disk(
-    attempt: Attempt, machine: Machine, name: str, image: Location, disk_format: str
+    attempt: Attempt, machine: Machine, name: str, image: Location, disk_format: str = ""
 ) -> None:
     """Replace a persistent image with a copy of a disk that no guest has open."""
     if not attempt.noted(f"saved {name}"):

@@ -12,6 +12,7 @@ from oned.agent.facets.migrations import MIGRATIONS
 from oned.agent.protocol import Disk, Location, Machine, Result
 from oned.agent.storage.content import Content
 from oned.agent.storage.guest import Guest
+from oned.agent.storage.rbd import RbdImage
 
 Verb = Literal[
     "resize-disk",
@@ -69,7 +70,9 @@ async def change_disk(attempt: Attempt, work: ChangeDisk) -> Result:
 
 
 async def change_image(attempt: Attempt, work: ChangeImage) -> Result:
-    content = await storage.image_content(attempt, work["image"], work["format"])
+    if "ceph" in work["image"]:
+        await RbdImage(attempt, work["image"]).require_no_other_owner()
+    content = storage.image_content(attempt, work["image"], work["format"])
     change = content.revert if work["action"] == "revert-image" else content.delete_snapshot
     try:
         for number in work["snapshots"]:

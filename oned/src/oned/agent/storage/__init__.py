@@ -15,7 +15,6 @@ from oned.agent.storage.file_volume import FileVolume
 from oned.agent.storage.interface import Store, Volume
 from oned.agent.storage.local import LocalStore
 from oned.agent.storage.pooled import PooledStore
-from oned.agent.storage.rbd import RbdImage
 from oned.agent.storage.rbd_content import RbdContent
 from oned.agent.storage.rbd_volume import RbdVolume
 from oned.agent.storage.shared import SharedStore
@@ -44,10 +43,9 @@ def volume(attempt: Attempt, machine: Machine, disk: Disk) -> Volume:
     return FileVolume(attempt, machine, disk, of(attempt, machine))
 
 
-async def image_content(attempt: Attempt, image: Location, disk_format: str) -> Content:
+def image_content(attempt: Attempt, image: Location, disk_format: str) -> Content:
     """Open an image that no VM uses, on its storage host."""
     if "ceph" in image:
-        await RbdImage(attempt, image).require_no_other_owner()
         return RbdContent(attempt, image, None)
     return FileContent(attempt, image["path"], disk_format, None)
 
