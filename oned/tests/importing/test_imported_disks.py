@@ -223,3 +223,16 @@ def test_the_check_compares_a_disk_with_its_file(imported, changes, target, prob
     vm = Vm.load(zone.database, *zone.decide(vm_files.chosen))
     found = list(zone.decide(vm_files.problems, vm, targets))
     assert [problem in it for it in found] == [True] * bool(problem)
+
+
+@pytest.mark.parametrize("state", ["HOLD", "POWEROFF"])
+def test_a_shared_image_that_no_vm_has_in_place_loses_its_layers(imported, state):
+    cloud = cloud_with({"TM_MAD_SYSTEM": "ssh"}, persistent=True, state=state)
+    snapshot = {"ID": 0, "DATE": 1, "PARENT": -1, "SIZE": 64}
+    cloud.objects["IMAGE"][0]["SNAPSHOTS"] |= {"NEXT_SNAPSHOT": 1, "SNAPSHOT": snapshot}
+    zone = imported(cloud)
+    assert activated(zone)["image-0"]["snapshots"] == [0]
+    if state == "POWEROFF":
+        next_boot(zone)
+        with pytest.raises(Failure, match="still being adopted"):
+            zone.call("vm.action", "terminate", 0)

@@ -24,7 +24,7 @@ def order(draft: Draft, image: Image, front_ends: Sequence[str]) -> None:
     if datastore.is_dummy or datastore.is_backup or not image.source:
         return
     target = datastores.required_target(draft.call, datastore)
-    is_base = datastore.backend.is_shared and bool(image.vms)
+    is_base = datastore.backend.is_shared and bool(image.vms) and not image.persistent
     is_disk = image.format == "qcow2" and image.may_persist
     work = AdoptImage(
         action="adopt-image",

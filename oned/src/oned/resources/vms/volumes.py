@@ -216,6 +216,14 @@ def save_target(call: Call, disk: Mapping[str, str]) -> Location | None:
     return None
 
 
+def check_saving(call: Call, disks: Iterable[Mapping[str, str]]) -> None:
+    """Refuse to copy a disk back while its image's layers are being separated."""
+    for disk in disks:
+        if save_target(call, disk) and (image := image_of(call, disk)):
+            if image.is_locked and image.snapshots.next_id:
+                raise action_error(f"Image {image.oid} is still being adopted. Try again later")
+
+
 def add_source(node: etree._Element, machine: Machine, volume: Disk) -> None:
     """Name a volume and its whole backing chain in libvirt's ``<disk>``."""
     if "volume" in volume:

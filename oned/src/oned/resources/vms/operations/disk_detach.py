@@ -37,6 +37,7 @@ class DetachDisk(Operation):
     def begin(self, run: Run) -> Next:
         if (disk := devices.find(run.vm, "DISK", self.disk_id)) is None:
             raise action_error("VM disk does not exist")
+        volumes.check_saving(run.call, [disk])
         devices.mark(run.vm, "DISK", self.disk_id)
         run.split_record(_HISTORY_ACTION)
         backups.rewrite_disk(run.vm, self.disk_id)

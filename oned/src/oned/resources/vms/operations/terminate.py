@@ -5,7 +5,7 @@ from __future__ import annotations
 from oned.agent.protocol import Result, Work
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
-from oned.resources.vms import work
+from oned.resources.vms import volumes, work
 from oned.resources.vms.lifecycle import (
     ABORT,
     COMMIT,
@@ -48,6 +48,7 @@ class Terminate(Teardown):
     def begin(self, run: Run) -> Next:
         if not run.has(Role.HOME):
             return COMMIT
+        volumes.check_saving(run.call, run.vm.spec.vectors("DISK"))
         if run.began_in in (*power.UP, State.SHUTDOWN):
             run.set_reason(_HISTORY_ACTIONS[self.hard])
             return self.destroy if self.hard else self.shutdown
