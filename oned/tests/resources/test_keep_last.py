@@ -5,7 +5,9 @@ from dataclasses import replace
 
 import pytest
 from backup_zone import INCREMENTAL, VAULT, Backups, text
-from decisions import ALICE, ONEADMIN
+from decisions import ALICE, METHODS, ONEADMIN
+
+from oned.resources.vms import due_actions
 
 FIRST = 3
 BOB = replace(ALICE, uid=3, uname="bob")
@@ -57,6 +59,25 @@ def test_the_right_to_manage_a_vm_does_not_reach_its_backups(zone, mode, kept):
     zone(BOB, "one.backupjob.backup", zone(BOB, "one.backupjob.allocate", job))
     zone.visit(), zone.finish()
     assert zone.chains() == kept
+
+
+@pytest.mark.parametrize("way", ["schedule", "deleted job"])
+def test_a_backup_keeps_the_rights_of_who_has_asked_for_it(zone, way):
+    zone.boot(KEEP_ONE)
+    zone.back_up()
+    zone.admin("vm.chmod", 0, *TO_GROUP)
+    if way == "schedule":
+        zone(BOB, "one.vm.schedadd", 0, text(f"SCHED_ACTION=[ACTION=backup, ARGS={VAULT}, TIME=1]"))
+        zone.decide(due_actions.run_due, METHODS, 0)
+        zone.visit()
+    else:
+        job = text(f"NAME=job BACKUP_VMS=0 DATASTORE_ID={VAULT} KEEP_LAST=1")
+        zone(BOB, "one.backupjob.backup", zone(BOB, "one.backupjob.allocate", job))
+        zone.visit(), zone(BOB, "one.backupjob.delete", 0)
+    zone.finish()
+    assert zone.backups() == [FIRST, FIRST + 1]
+    assert "which alice or bob may not delete" in zone.admin("vm.log", 0)
+    assert zone.rows("SELECT * FROM backup_requesters") == []
 
 
 def test_a_locked_chain_is_not_merged(zone):

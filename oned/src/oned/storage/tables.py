@@ -179,6 +179,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "vm_spellings": ("oid", "stored_xml", "shown_xml"),
     "vmgroup_members": ("group_id", "vm", "role", "host_id", "target_id"),
     "vrouter_ports": ("network_id", "router_id", "nic_id", "vm"),
+    "backup_requesters": ("vm", "uid", "egid"),
     "backupjob_moves": ("vm", "job"),
     "vm_uuids": ("oid", "uuid"),
     "pool_control": ("tablename", "last_oid"),
@@ -251,6 +252,7 @@ LEVELS: dict[str, int] = {
     "vm_spellings": 4,
     "vmgroup_members": 4,
     "vrouter_ports": 4,
+    "backup_requesters": 5,
     "backupjob_moves": 5,
     "vm_uuids": 5,
 }
@@ -291,6 +293,12 @@ CREATE: tuple[str, ...] = (
     zone INTEGER NOT NULL,
     PRIMARY KEY (oid),
     CONSTRAINT acl_rule UNIQUE (userset, resource, rights, zone)
+)""",
+    """CREATE TABLE IF NOT EXISTS backup_requesters (
+    vm INTEGER NOT NULL,
+    uid INTEGER NOT NULL,
+    egid INTEGER NOT NULL,
+    PRIMARY KEY (vm)
 )""",
     """CREATE TABLE IF NOT EXISTS backupjob_moves (
     vm INTEGER NOT NULL,
@@ -1657,6 +1665,12 @@ MYSQL: tuple[str, ...] = (
     nic_id BIGINT NOT NULL,
     vm BIGINT NOT NULL,
     PRIMARY KEY (network_id, router_id, nic_id, vm)
+)""",
+    """CREATE TABLE IF NOT EXISTS backup_requesters (
+    vm BIGINT NOT NULL,
+    uid BIGINT NOT NULL,
+    egid BIGINT NOT NULL,
+    PRIMARY KEY (vm)
 )""",
     """CREATE TABLE IF NOT EXISTS backupjob_moves (
     vm BIGINT NOT NULL,

@@ -35,6 +35,7 @@ def request(draft: Draft, vm: Vm, datastore_id: int, *, reset: bool) -> None:
         raise _refusal(vm, f"wrong state {vm.lifecycle_state.name}")
     if (former := draft.get(BACKUPS, vm.oid)) and not former.is_waiting:
         raise _refusal(vm, "its last backup is still being stored")
+    rows.set_requester(draft, vm.oid, call.caller)
     rows.put(draft, Backup(vm.oid, datastore.oid, int(reset), turn=draft.new_id(BACKUPS.name)))
 
 
@@ -107,6 +108,7 @@ def _apply_job(draft: Draft, vm: Vm, backup: Backup) -> None:
     with checks.within("DATASTORE_ID"):
         datastore = images.datastore_of(own, vm, backup.datastore)
     own.authorize(needs(Right.USE, datastore, Datastore.KIND))
+    rows.set_requester(draft, vm.oid, own.caller)
     draft.put(BACKUPS, backup._replace(datastore=datastore.oid))
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from oned.model.access.callers import Caller
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import dated
 from oned.model.tables.levels import Level
@@ -49,6 +50,22 @@ class Backup(NamedTuple):
 BACKUPS = Table("vm_backups", Backup, level=Level.OPERATIONS, has_counter=True)
 
 
+class Requester(NamedTuple):
+    """Who has asked for a VM's backup. KEEP_LAST deletes nothing that this user may not."""
+
+    vm: int
+    uid: int
+    egid: int
+
+
+REQUESTERS = Table("backup_requesters", Requester, level=Level.SAFEGUARDS)
+
+
+def set_requester(draft: Draft, vm: int, caller: Caller) -> None:
+    if draft.call.has(REQUESTERS.level):
+        draft.put(REQUESTERS, Requester(vm, caller.uid, caller.egid))
+
+
 def put(draft: Draft, backup: Backup) -> None:
     """Store a backup that waits or runs."""
     draft.put(BACKUPS, backup)
@@ -58,7 +75,7 @@ def put(draft: Draft, backup: Backup) -> None:
 
 def end(draft: Draft, backup: Backup, error: str | None) -> None:
     """Delete a backup's row. ``error`` is empty after a success, and None if it was cancelled."""
-    draft.delete(BACKUPS, backup.vm)
+    _delete(draft, backup.vm)
     if (job := _job(draft, backup)) and error is not None:
         record(draft, job, backup.vm, error)
 
@@ -77,7 +94,7 @@ def leave(draft: Draft, job: BackupJob, vm: int) -> None:
     job.forget(vm)
     if (backup := draft.get(BACKUPS, vm)) and backup.job == job.oid:
         if backup.is_waiting:
-            draft.delete(BACKUPS, vm)
+            _delete(draft, vm)
         else:
             draft.put(BACKUPS, backup._replace(job=-1))
 
@@ -89,6 +106,12 @@ def release(draft: Draft, vm: Vm) -> None:
         leave(draft, job := draft.edit(BackupJob, vm.backups.job), vm.oid)
         job.template.set("BACKUP_VMS", VMS.format(tuple(it for it in job.vms if it != vm.oid)))
         vm.backups = vm.backups.configured(BACKUP_JOB_ID="")
+
+
+def _delete(draft: Draft, vm: int) -> None:
+    draft.delete(BACKUPS, vm)
+    if draft.get(REQUESTERS, vm):
+        draft.delete(REQUESTERS, vm)
 
 
 def _job(draft: Draft, backup: Backup) -> BackupJob | None:

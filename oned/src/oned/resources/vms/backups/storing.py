@@ -22,7 +22,7 @@ from oned.resources.images.backups import DISCARD, MERGE, PRUNE, STORE
 from oned.resources.images.increments import Increment
 from oned.resources.vms import callers, transitions
 from oned.resources.vms.backups import images, rows
-from oned.resources.vms.backups.rows import BACKUPS, Backup
+from oned.resources.vms.backups.rows import BACKUPS, REQUESTERS, Backup
 from oned.resources.vms.lifecycle import COMMIT, engine, store
 from oned.resources.vms.model import Vm
 
@@ -99,11 +99,14 @@ def _add(draft: Draft, image: Image, backup: Backup, source: str) -> None:
 
 
 def _deletable(draft: Draft, vm: Vm, backup: Backup, found: Iterable[Image]) -> list[Image]:
-    """Return the images without a lock that both the VM's owner and the job's may delete."""
+    """Return the images without a lock that the VM's owner and the requester may both delete."""
     call, unlocked = draft.call, [it for it in found if not it.lock]
-    uids = {vm.uid} if backup.job < 0 else {vm.uid, call.view(BackupJob, backup.job).uid}
     try:
-        users = [callers.caller(call, uid) for uid in sorted(uids)]
+        users = [callers.caller(call, vm.uid)]
+        if requester := draft.get(REQUESTERS, vm.oid):
+            users.append(callers.caller(call, requester.uid, requester.egid))
+        elif backup.job >= 0:
+            users.append(callers.caller(call, call.view(BackupJob, backup.job).uid))
     except Failure as failure:
         transitions.log(draft, vm, "W", f"KEEP_LAST deletes nothing: {failure.text}")
         return []
@@ -112,9 +115,10 @@ def _deletable(draft: Draft, vm: Vm, backup: Backup, found: Iterable[Image]) -> 
         check = needs(Right.MANAGE, image, Image.KIND)
         if not any(refusal(user, check, call.rules, is_removal=True) for user in users):
             allowed.append(image)
-    if others := len(unlocked) - len(allowed):
-        message = f"KEEP_LAST leaves {others} of the backups: the owner of the VM or of its job"
-        transitions.log(draft, vm, "W", f"{message} may not delete them")
+    if left := len(unlocked) - len(allowed):
+        names = " or ".join(dict.fromkeys(user.uname for user in users))
+        message = f"KEEP_LAST leaves {left} of the backups, which {names} may not delete"
+        transitions.log(draft, vm, "W", message)
     return allowed
 
 
