@@ -41,7 +41,7 @@ from oned.model.access.callers import Caller
 from oned.model.accounts import users
 from oned.model.calls import failures
 from oned.model.calls.failures import Code, Failure, from_proposal, internal_error, lost
-from oned.model.calls.registry import INTROSPECTION, Method, Registry, Where
+from oned.model.calls.registry import INTROSPECTION, MULTICALL, Method, Registry, Where
 from oned.model.calls.values import Fault, FaultCode
 from oned.model.common.lists import Listing, Stream
 from oned.raft.types import RaftStatus, Role
@@ -65,6 +65,9 @@ CALLS_EACH = 1024
 
 The limit on connections does not bound them, since a call goes on when its client hangs up.
 """
+
+_ANY_METHOD = "one.system.version"
+"""Stands for a long multicall while its first session is checked."""
 
 _POLL_SECONDS = 0.02
 _REPORT_SECONDS = 1.0
@@ -116,18 +119,20 @@ class Dispatcher:
         name = UNKNOWN_METHOD
         try:
             parsed = parse_start(start)
-            method = self._registry.get(parsed.name)
-            name = method.name
+            is_multicall = parsed.name == MULTICALL
+            method = self._registry.get(_ANY_METHOD if is_multicall else parsed.name)
+            name = parsed.name
             self._recognize(parsed, work)
             await self._catch_up_for_login(work)
             await self._ask_directory(parsed, work)
             self._authenticate(method, parsed, work)
         except Fault as fault:
             answer, outcome = write_fault(fault), "fault"
-        except Failure as failure:
+        except (Failure, StorageError) as error:
+            failure = error if isinstance(error, Failure) else internal_error(failures.NO_DATABASE)
             answer, outcome = self._failed(method, failure)
-        except StorageError:
-            answer, outcome = self._failed(method, internal_error(failures.NO_DATABASE))
+            if is_multicall:  # Its client expects an array of results.
+                answer = write_fault(Fault(FaultCode.REFUSED, failure.text))
         else:
             return None
         self._services.metrics.call(name, outcome, 0.0)
@@ -135,13 +140,22 @@ class Dispatcher:
 
     async def answer(self, envelope: Envelope) -> bytes | LongAnswer:
         """Answer one call. Errors become responses too."""
+        answer = await self.receive(envelope)
+        if isinstance(answer, MethodCall):
+            return write_fault(Fault(FaultCode.REFUSED, f"Recursive {MULTICALL} is forbidden"))
+        return answer
+
+    async def receive(self, envelope: Envelope) -> bytes | LongAnswer | MethodCall:
+        """Like ``answer``, but return a multicall for ``oned.api.multicall`` to run."""
         started = self._now()
         name, outcome = UNKNOWN_METHOD, "fault"
-        answer: bytes | LongAnswer
+        answer: bytes | LongAnswer | MethodCall
         try:
             body = envelope.body
             parsed = parse_call(body) if len(body) <= PIECE else await _parse_long(body)
-            if parsed.name in INTROSPECTION:
+            if parsed.name == MULTICALL:
+                name, answer, outcome = MULTICALL, parsed, "success"
+            elif parsed.name in INTROSPECTION:
                 name = parsed.name
                 answer = write_answer(self._registry.introspect(name, parsed.parameters))
                 outcome = "success"

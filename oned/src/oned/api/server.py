@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import resource
-from collections.abc import Awaitable, Callable, Sequence
-from contextlib import suppress
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from contextlib import closing, suppress
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import structlog
 from aiohttp import HttpVersion11, web
 
-from oned.api import backups, tunnels, uploads
+from oned.api import backups, multicall, tunnels, uploads
 from oned.api.answers import LongAnswer
 from oned.api.bodies import SMALL, Bodies, Refused
 from oned.api.dispatcher import Dispatcher, Envelope
@@ -31,7 +32,7 @@ from oned.api.onegate import routes
 from oned.api.onegate.server import OneGate
 from oned.api.services import Services
 from oned.api.short_response import ShortResponse
-from oned.api.xmlrpc import write_fault
+from oned.api.xmlrpc import MethodCall, write_fault
 from oned.config import Config
 from oned.errors import StorageError
 from oned.model.calls.registry import Registry
@@ -78,6 +79,7 @@ _GRACE_SECONDS = 0.5
 _NOT_RUN = {NOT_RUN_HEADER: "1"}
 
 _Route = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
+_Sender = Callable[[Iterable[bytes]], Awaitable[None]]
 
 _CONTENT_TYPE = "text/xml"
 _log = structlog.get_logger()
@@ -316,17 +318,25 @@ class ApiServer:
         assert listener is not None
         listener.is_at_work(protocol, at_work=True)
         try:
-            answer = await self._dispatcher.answer(
-                Envelope(
-                    body,
-                    work,
-                    hops=_hops(headers.get(HOPS_HEADER)),
-                    linearizable=consistency == LINEARIZABLE,
-                    stale=consistency == STALE,
-                )
+            envelope = Envelope(
+                body,
+                work,
+                hops=_hops(headers.get(HOPS_HEADER)),
+                linearizable=consistency == LINEARIZABLE,
+                stale=consistency == STALE,
             )
+            answer = await self._dispatcher.receive(envelope)
             if isinstance(answer, LongAnswer):
-                return await self._send(request, answer)
+                with closing(answer):
+                    return await self._send(request, lambda send: send(answer.pieces))
+            if isinstance(answer, MethodCall):
+                series = partial(
+                    multicall.run,
+                    *(self._dispatcher, envelope, answer.calls),
+                    anonymous=self._turns.account(request.remote),
+                    is_stopping=lambda: self._stopping,
+                )
+                return await self._send(request, lambda send: series(send=send))
             if isinstance(answer, Warned):
                 notes = [(warnings.HEADER, it) for it in warnings.to_headers(answer.warnings)]
                 return web.Response(body=bytes(answer), content_type=_CONTENT_TYPE, headers=notes)
@@ -348,17 +358,24 @@ class ApiServer:
         finally:
             self._listener.is_at_work(request.protocol, at_work=False)
 
-    async def _send(self, request: web.BaseRequest, answer: LongAnswer) -> web.StreamResponse:
+    async def _send(
+        self, request: web.BaseRequest, produce: Callable[[_Sender], Awaitable[None]]
+    ) -> web.StreamResponse:
         """Stream a long answer, generating it only as fast as the client reads."""
         response = web.StreamResponse()
         response.content_type = _CONTENT_TYPE
-        try:
+
+        async def send(pieces: Iterable[bytes]) -> None:
             async with asyncio.timeout(ANSWER_SECONDS):
-                await response.prepare(request)
-                for piece in answer.pieces:
+                for piece in pieces:
                     async with asyncio.timeout(STALL_SECONDS):
                         await response.write(piece)
                     await pause()
+
+        try:
+            await response.prepare(request)
+            await produce(send)
+            async with asyncio.timeout(STALL_SECONDS):
                 await response.write_eof()
         except (OSError, TimeoutError, StorageError) as error:
             # The headers are already sent, so aborting is the only way to report the error.
@@ -367,8 +384,6 @@ class ApiServer:
             response.force_close()
             if request.transport is not None:
                 request.transport.abort()
-        finally:
-            answer.close()
         return response
 
     async def _refuse_long(self, start: bytes, work: Work) -> web.Response | None:

@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 from lxml import etree
 
 from oned.api import plain_calls
+from oned.model.calls.registry import MULTICALL
 from oned.model.calls.values import Answer, Fault, FaultCode, Int64, Unsupported, Value
 from oned.template.markup import has_more_tags
 
@@ -31,6 +32,7 @@ class Limits:
         name: characters of a method's name.
         tags: number of XML tags, which bounds the tree. A call with the most parameters and one
             full array needs half as many.
+        calls: in one ``system.multicall``.
     """
 
     parameters: int = 64
@@ -38,16 +40,18 @@ class Limits:
     string: int = 8 * 2**20
     name: int = 128
     tags: int = 10_000
+    calls: int = 256
 
 
 LIMITS = Limits()
 
 
 class MethodCall(NamedTuple):
-    """A parsed call."""
+    """A parsed call. A multicall has ``calls``: each as a request of its own, or its fault."""
 
     name: str
     parameters: tuple[Value, ...]
+    calls: tuple[bytes | Fault, ...] = ()
 
 
 PIECE = 128 * 1024
@@ -78,7 +82,8 @@ def parse_call(body: bytes, limits: Limits = LIMITS) -> MethodCall:
         Fault: PARSE, TYPE or LIMIT; nothing else.
     """
     if limits is LIMITS and (plain := plain_calls.read(body, limits.parameters)):
-        return MethodCall(*plain)
+        if plain[0] != MULTICALL:
+            return MethodCall(*plain)
     _check(body, limits)
     try:
         root = etree.fromstring(body, _PARSER)
@@ -108,6 +113,8 @@ def parse_in_pieces(body: bytes, limits: Limits = LIMITS) -> Generator[None, Non
 def parse_start(start: bytes, limits: Limits = LIMITS) -> MethodCall:
     """Parse the method name and the session from the first bytes of a call.
 
+    The session of a multicall is that of its first call.
+
     Raises:
         Fault: the bytes are not a call, or the session is incomplete.
     """
@@ -116,6 +123,9 @@ def parse_start(start: bytes, limits: Limits = LIMITS) -> MethodCall:
     for element in _first_elements(start):
         if element.tag == "methodName":
             name = _text(element).strip(_BLANK)[: limits.name]
+        elif element.tag == "value":
+            if name == MULTICALL and element.getparent().tag == "data":
+                return MethodCall(name, (_value(element, limits),))
         elif name is not None and len(element) == 1:
             return MethodCall(name, (_value(element[0], limits),))
         else:
@@ -127,11 +137,11 @@ def parse_start(start: bytes, limits: Limits = LIMITS) -> MethodCall:
 
 
 def _first_elements(start: bytes) -> Iterator[Any]:
-    """Yield the method's name and the parameters, parsing no further than the caller reads.
+    """Yield the method's name, values and parameters, parsing no further than the caller reads.
 
     A pull parser is a reference cycle: it keeps what it was fed until the next garbage collection.
     """
-    parser = etree.XMLPullParser(("end",), tag=("methodName", "param"), **_OPTIONS)
+    parser = etree.XMLPullParser(("end",), tag=("methodName", "param", "value"), **_OPTIONS)
     for at in range(0, len(start), _START_PIECE):
         try:
             parser.feed(start[at : at + _START_PIECE])
@@ -172,11 +182,36 @@ def _call(root: etree._Element, limits: Limits) -> MethodCall:
     name = _text(children[0]).strip(_BLANK)
     if len(name) > limits.name:
         raise Fault(FaultCode.LIMIT, f"A method's name has {limits.name} characters at most")
-    if len(children) == 1:
+    if len(children) == 1 and name != MULTICALL:
         return MethodCall(name, ())
-    if len(children) > 2 or children[1].tag != "params":  # noqa: PLR2004  # name, params
+    if [each.tag for each in children[1:]] != ["params"]:
         raise Fault(FaultCode.PARSE, "methodCall holds methodName and params, nothing else")
+    if name == MULTICALL:
+        return MethodCall(name, (), _calls(children[1], limits))
     return MethodCall(name, _parameters(children[1], limits))
+
+
+def _calls(parameters: etree._Element, limits: Limits) -> tuple[bytes | Fault, ...]:
+    data = parameters.find("param/value/array/data")
+    if data is None or len(parameters) != 1:
+        raise Fault(FaultCode.TYPE, f"{MULTICALL} takes one array of calls")
+    if len(data) > limits.calls:
+        raise Fault(FaultCode.LIMIT, f"{MULTICALL} takes {limits.calls} calls at most")
+    return tuple(map(_single_call, data))
+
+
+def _single_call(item: etree._Element) -> bytes | Fault:
+    members = {it.findtext("name"): it.find("value") for it in item.iterfind("struct/member")}
+    method, parameters = members.get("methodName"), members.get("params")
+    data = None if parameters is None else parameters.find("array/data")
+    if method is None or data is None:
+        return Fault(FaultCode.TYPE, "A call is a struct with methodName and the array params")
+    name = method.findtext("string", method.text or "")
+    values = (etree.tostring(it, encoding="utf-8", with_tail=False) for it in data)
+    return b"<methodCall><methodName>%b</methodName><params>%b</params></methodCall>" % (
+        _escape(name).encode(),
+        b"".join([b"<param>%b</param>" % it for it in values]),
+    )
 
 
 def _parameters(element: etree._Element, limits: Limits) -> tuple[Value, ...]:
@@ -261,6 +296,9 @@ _ARRAY_END = "</data></array></value>"
 _SUCCESS = f"{_PARAM}{_ARRAY}<value><boolean>1</boolean></value>"
 _SUCCESS_END = f"<value><i4>0</i4></value>{_ARRAY_END}{_PARAM_END}"
 
+RESULTS_START, RESULTS_END = f"{_PARAM}{_ARRAY}".encode(), f"{_ARRAY_END}{_PARAM_END}".encode()
+"""Around the results of a multicall."""
+
 
 def _escape(text: str) -> str:
     """Escape text for XML, preserving carriage returns."""
@@ -314,3 +352,25 @@ def write_fault(fault: Fault) -> bytes:
         f"<member><name>faultString</name><value><string>{_escape(fault.text)}</string></value>"
         "</member></struct></value></fault></methodResponse>\r\n"
     ).encode()
+
+
+def result(response: bytes) -> Iterator[bytes]:
+    """Turn a whole response into the pieces of its result in a multicall."""
+    if response.startswith(fault := f"{_HEAD}<fault>".encode()):
+        return iter([response[len(fault) : response.rindex(b"</fault>")]])
+    return long_result(_pieces(response))
+
+
+def _pieces(response: bytes) -> Iterator[bytes]:
+    end = len(response) - len(_PARAM_END)
+    yield from (response[at : min(at + PIECE, end)] for at in range(0, end, PIECE))
+    yield response[end:]
+
+
+def long_result(pieces: Iterator[bytes]) -> Iterator[bytes]:
+    """The same for a success whose first and last pieces have the response's outer tags."""
+    last = _ARRAY.encode() + next(pieces).removeprefix(_PARAM.encode())
+    for piece in pieces:
+        yield last
+        last = piece
+    yield last.removesuffix(_PARAM_END.encode()) + _ARRAY_END.encode()

@@ -317,13 +317,18 @@ class Registry:
         target = values[0]
         if name == "system.methodHelp":
             return INTROSPECTION.get(target) or self.get(target).help or target
+        if target == MULTICALL:
+            return [["array", "array"]]
         if target in INTROSPECTION:
             listing = target == "system.listMethods"
             return [["array"]] if listing else [["array", "string"]]
         return self.get(target).signatures
 
 
+MULTICALL = "system.multicall"
+
 INTROSPECTION = {
+    MULTICALL: "Run several calls in order, each with its own session and result",
     "system.listMethods": "Names of all methods",
     "system.methodHelp": "What a method does, in a sentence",
     "system.methodSignature": "Types of a method's result and parameters",
