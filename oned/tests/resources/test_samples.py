@@ -38,7 +38,7 @@ def file(tmp_path):
 
 @pytest.fixture
 def cloud(known, file):
-    known.observed.samples.saved = file.series
+    known.observed.samples.saved, known.observed.samples.last_saved = file.series, file.newest
     cloud = Cloud(known)
     cloud.start()
     return cloud
@@ -94,6 +94,21 @@ def test_methods_show_saved_and_current_samples(cloud, file):
     assert listed(cloud, "ID", "vmpool.monitoring", -2, -1, caller=ALICE) == []
     cloud.known.config = parse_config("VM_MONITORING_EXPIRATION_TIME=50")
     assert listed(cloud, "CPU", "vm.monitoring", 0) == ["150.0"]
+
+
+def test_the_newest_sample_is_listed_until_it_expires(cloud, file):
+    """OneFlow's autoscaler ends for good if the list is empty."""
+    earlier, later = report(cloud, 10), report(cloud, 60)
+    for samples in (later, earlier):  # Missed samples are copied from a peer afterwards.
+        file.save(samples, keep=range(2**31), complete_until=0)
+    cloud.known.now += 3600
+    cloud.known.observed.samples.expire(cloud.known.now)
+    assert listed(cloud, "CPU", "vmpool.monitoring", -2, 0) == ["50.0"]
+    assert listed(cloud, "TIMESTAMP", "hostpool.monitoring", 0) == [str(later[0].time)]
+    cloud.known.config = parse_config("VM_MONITORING_EXPIRATION_TIME=3000")
+    assert listed(cloud, "CPU", "vmpool.monitoring", -2, 0) == []
+    file.save([], keep=range(cloud.known.now, 2**31), complete_until=0)
+    assert listed(cloud, "ID", "hostpool.monitoring", 0) == []
 
 
 def test_only_its_home_reports_on_a_vm(cloud):

@@ -68,7 +68,7 @@ class SampleRelay:
         self._channel = channel
         self._file = file
         self._samples = services.observed.samples
-        self._samples.saved = file.series
+        self._samples.saved, self._samples.last_saved = file.series, file.newest
         self._interval = services.config.monitoring_interval_host_seconds
         self._history = Followed(services.database, "db_versioning", zone_history.read)
         self._opened_history: str | None = None

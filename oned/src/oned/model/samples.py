@@ -91,6 +91,7 @@ class Samples:
         hosts: the current sample of each host, by id; ``vms`` has those of VMs.
         unsent: samples that this server took as the leader, and has yet to send and save.
         saved: reads the saved samples of a kind and id after a time, in short runs, oldest first.
+        last_saved: reads the last of them.
     """
 
     def __init__(self) -> None:
@@ -98,6 +99,7 @@ class Samples:
         self.vms: dict[int, VmSample] = {}
         self.unsent: deque[Sample] = deque(maxlen=QUEUE_MAX)
         self.saved: Callable[[int, int, int], Iterable[list[Sample]]] = lambda *_: ()
+        self.last_saved: Callable[[int, int, int], Sample | None] = lambda *_: None
 
     def publish(self, samples: list[Sample]) -> None:
         """Add samples that this server has taken."""
@@ -118,6 +120,10 @@ class Samples:
 
     def current(self, kind: int, oid: int) -> Sample | None:
         return self.vms.get(oid) if kind == VM else self.hosts.get(oid)
+
+    def newest(self, kind: int, oid: int, after: int) -> Sample | None:
+        """Return the current sample, or else the last one that was saved after a time."""
+        return self.current(kind, oid) or self.last_saved(kind, oid, after)
 
     def series(self, kind: int, oid: int, after: int) -> Iterator[list[Sample]]:
         """Like ``saved``, followed by the current sample if that is not saved yet."""

@@ -70,15 +70,14 @@ def _of_pool(kind: int, call: Call, flag: int, seconds: int) -> Stream:
 
 def _render(call: Call, kind: int, oids: Iterable[int], seconds: int) -> Parts:
     known, kept = call.reader.observed.samples, call.config.usage.expiration_seconds[kind]
-    after = call.now - (kept if seconds == _ALL else min(seconds, kept))
+    after = call.now - (kept if seconds in (_ALL, _NEWEST) else min(seconds, kept))
     texts, cost = list[str](), 0
     for oid in oids if kept else ():
-        runs = (
-            [[known.current(kind, oid)]] if seconds == _NEWEST else known.series(kind, oid, after)
-        )
+        is_newest = seconds == _NEWEST
+        runs = [[known.newest(kind, oid, after)]] if is_newest else known.series(kind, oid, after)
         for run in runs:
             texts += [each.to_xml() for each in run if each]
-            cost += len(run) + (0 if seconds == _NEWEST else _READ_COST)
+            cost += len(run) + (0 if is_newest and known.current(kind, oid) else _READ_COST)
             if cost >= _PART_COST:
                 yield "".join(texts)
                 texts, cost = [], 0

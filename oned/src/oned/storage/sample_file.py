@@ -38,6 +38,9 @@ CREATE TABLE IF NOT EXISTS samples (
     period INTEGER, kind INTEGER, oid INTEGER, time INTEGER, data BLOB,
     PRIMARY KEY (period, kind, oid, time)
 ) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS newest (
+    kind INTEGER, oid INTEGER, time INTEGER, data BLOB, PRIMARY KEY (kind, oid)
+) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS progress (history TEXT PRIMARY KEY, complete_until REAL);
 """
 _PERIODS = "SELECT (SELECT min(period) FROM samples), (SELECT max(period) FROM samples)"
@@ -45,6 +48,9 @@ _SIZE = """SELECT (page_count - freelist_count) * page_size
 FROM pragma_page_count, pragma_freelist_count, pragma_page_size"""
 _SERIES = """SELECT data FROM samples WHERE period IN (SELECT value FROM json_each(?))
 AND kind = ? AND oid = ? AND time > ? ORDER BY period, kind, oid, time"""
+_KEEP_NEWEST = """INSERT INTO newest VALUES (?, ?, ?, ?) ON CONFLICT (kind, oid)
+DO UPDATE SET time = excluded.time, data = excluded.data WHERE excluded.time > time"""
+_NEWEST = "SELECT data FROM newest WHERE kind = ? AND oid = ? AND time > ?"
 _PAGE = """SELECT data FROM samples WHERE (period, kind, oid, time) > (?, ?, ?, ?)
 ORDER BY period, kind, oid, time LIMIT ?"""
 _DECODER: msgspec.msgpack.Decoder[Sample] = msgspec.msgpack.Decoder(Sample)
@@ -63,8 +69,8 @@ def position_before(time: float) -> Position:
 class SampleFile:
     """The file is created by the first ``save``, and deleted if it turns out to be damaged.
 
-    ``series`` and ``close`` belong to the event loop. The other methods block, run in one other
-    thread at a time, and raise ``StorageError``.
+    ``series``, ``newest`` and ``close`` belong to the event loop. The other methods block, run in
+    one other thread at a time, and raise ``StorageError``.
     """
 
     def __init__(self, path: Path, bytes_max: int = BYTES_MAX) -> None:
@@ -97,6 +103,10 @@ class SampleFile:
         rows = [(*position(each), msgspec.msgpack.encode(each)) for each in samples]
         with self._transaction() as database:
             database.executemany("INSERT OR IGNORE INTO samples VALUES (?, ?, ?, ?, ?)", rows)
+            database.execute(
+                "DELETE FROM newest WHERE time NOT BETWEEN ? AND ?", (keep.start, keep.stop)
+            )
+            database.executemany(_KEEP_NEWEST, (row[1:] for row in rows))
             database.execute("REPLACE INTO progress VALUES (?, ?)", (self._history, complete_until))
             database.execute("DELETE FROM samples WHERE period > ?", (keep.stop // PERIOD_SECONDS,))
             disk = shutil.disk_usage(self._path)
@@ -123,6 +133,13 @@ class SampleFile:
                 run = json.dumps(list(periods[at : at + _PERIODS_PER_READ]))
                 found = self._reading().execute(_SERIES, (run, kind, oid, after))
                 yield [_DECODER.decode(data) for (data,) in found]
+
+    def newest(self, kind: int, oid: int, after: int) -> Sample | None:
+        """Return an object's last sample, if that is later than a time."""
+        with suppress(*_ERRORS):
+            for (data,) in self._reading().execute(_NEWEST, (kind, oid, after)).fetchall():
+                return _DECODER.decode(data)
+        return None
 
     def close(self) -> None:
         self._close_reader()
