@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import re
 
-from oned.agent import files, iso, vm_files
+from oned.agent import context_paths, files, iso, vm_files
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
 from oned.agent.facets.transfers import TRANSFERS
-from oned.agent.protocol import CONTEXT_SCRIPT, TOKEN_FILE, Machine
+from oned.agent.protocol import CONTEXT_SCRIPT, TOKEN_FILE, Machine, Result
 
 _LABEL = "CONTEXT"
 _SIGNATURE, _SIGNATURE_AT = b"CD001", 0x8001
@@ -17,7 +17,7 @@ _SIGNATURE, _SIGNATURE_AT = b"CD001", 0x8001
 
 async def write_cd(
     attempt: Attempt, machine: Machine, path: str, variables: dict[str, str]
-) -> None:
+) -> Result:
     """Replace a VM's CD atomically. ``vm_files.provide`` must have fetched its files."""
     variables = dict(variables)
     token = variables.pop(TOKEN_FILE, "")
@@ -29,17 +29,32 @@ async def write_cd(
     if token:
         sizes[TOKEN_FILE] = len(line := f"{token}\n".encode())
         parts += [line, iso.padding(len(line))]
-    for file in machine.get("files", ()):
-        if name := file["name_on_cd"]:
-            if name in sizes:
-                raise Failed(f"the context CD has its own {name}: rename the file in FILES_DS")
-            sizes[name] = await transfers.size(copy := f"{machine['directory']}/{file['name']}")
-            parts += [copy, iso.padding(sizes[name])]
+    copies = {
+        file["name_on_cd"]: f"{machine['directory']}/{file['name']}"
+        for file in machine.get("files", ())
+        if file["name_on_cd"]
+    }
+    result = Result(outcome="done")
+    if sources := machine.get("context_paths"):
+        await vm_files.remove_unused(attempt, machine)  # what an interrupted attempt has left
+        fetched = context_paths.Copies(attempt, machine, path)
+        for source in sources:
+            await fetched.add(source, (CONTEXT_SCRIPT, TOKEN_FILE, *copies))
+        # As in OpenNebula, the server's files and those of FILES_DS win.
+        copies = {name: it for name, it in fetched.files.items() if name not in sizes} | copies
+        if fetched.warnings:
+            result["warning"] = ". ".join(fetched.warnings)
+    for name, copy in copies.items():
+        if name in sizes:
+            raise Failed(f"the context CD has its own {name}: rename the file in FILES_DS")
+        sizes[name] = await transfers.size(copy) if copy else 0
+        parts += [copy or b"", iso.padding(sizes[name])]
     temporary = f"{path}.new"
     await transfers.concatenate(temporary, [iso.header(_LABEL, sizes), *parts, iso.TRAILER])
     await system.sync(temporary)
     await files.rename(system, temporary, path)
     await vm_files.remove_unused(attempt, machine)
+    return result
 
 
 def build_cd(variables: dict[str, str]) -> bytes:

@@ -10,6 +10,7 @@ from oned.agent import disks, formats, progress, snapshot_files
 from oned.agent.attempt import Attempt
 from oned.agent.errors import AgentError, Failed, Stalled, Uncertain
 from oned.agent.mounts import Mounts
+from oned.agent.path_rules import PRIVATE_DIRECTORIES, is_within
 from oned.agent.protocol import (
     LOOPBACK,
     STAT_SECONDS,
@@ -22,7 +23,6 @@ from oned.agent.protocol import (
 )
 from oned.agent.system import ImageInfo
 
-PRIVATE_DIRECTORIES = ("/etc/one", "/var/lib/one", "/proc", "/sys")
 _UPLOAD_RETRIES = 2
 
 
@@ -166,5 +166,4 @@ async def _resolve(mounts: Mounts, directories: list[str]) -> list[str]:
 
 
 async def _is_within(mounts: Mounts, path: str, directories: list[str]) -> bool:
-    roots = await _resolve(mounts, directories)
-    return any(f"{path}/".startswith(f"{root.rstrip('/')}/") for root in roots)
+    return is_within(path, await _resolve(mounts, directories))

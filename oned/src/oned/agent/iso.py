@@ -1,4 +1,4 @@
-"""A CD image without subdirectories: ISO 9660, with Rock Ridge for Unix and Joliet for Windows.
+"""A CD image: ISO 9660, with Rock Ridge for Unix and Joliet for Windows.
 
 Written here so that hosts need no mkisofs. The same input gives the same bytes.
 """
@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 import struct
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 _SECTOR = 2048
@@ -18,22 +18,38 @@ TRAILER = bytes(32 * _SECTOR)
 """Ends an image. Some readers read ahead, and fail at the end of the disc."""
 NAME_BYTES_MAX = 100
 """Of a file's name in UTF-8. A directory record has at most 255 bytes, and Joliet uses UTF-16."""
+DEPTH_MAX = 7
+"""Of the names in a path."""
+
+_FIRST_FREE = 19
+"""Sectors 0 to 15 are unused, and 16 to 18 have the volume descriptors."""
+_DIRECTORY = 2
+_RECORD = struct.Struct("<BxI4xI11xB6xB")
+_ENTRIES_READ_MAX = 16384
 
 
-class _Tree(NamedTuple):
-    """A volume descriptor's type, and the sectors of its two path tables and its root directory."""
+class Extent(NamedTuple):
+    """The place of a file, directory or path table in an image, in bytes."""
 
-    kind: int
-    encoding: str
-    escapes: bytes
-    path_tables: int
-    root: int
-    length: int = _SECTOR
+    offset: int = 0
+    size: int = 0
+
+    @property
+    def sector(self) -> int:
+        return self.offset // _SECTOR
+
+    @property
+    def end(self) -> int:
+        """The start of the next sector."""
+        return self.offset + _sectors(self.size) * _SECTOR
 
 
-# Sectors 0 to 15 are unused, and 16 to 18 have the volume descriptors.
-_PRIMARY = _Tree(1, "ascii", b"", path_tables=19, root=23)
-_JOLIET = _Tree(2, "utf-16-be", b"%/E", path_tables=21, root=24)
+def fits(path: str) -> bool:
+    """Whether an image can have a file with this relative path."""
+    names = path.split("/")
+    return len(names) <= DEPTH_MAX and all(
+        it not in ("", ".", "..") and len(it.encode()) <= NAME_BYTES_MAX for it in names
+    )
 
 
 def build(label: str, name: str, content: bytes) -> bytes:
@@ -42,20 +58,30 @@ def build(label: str, name: str, content: bytes) -> bytes:
 
 
 def header(label: str, sizes: Mapping[str, int]) -> bytes:
-    """Return the start of an image. The files follow in order, each with its ``padding``."""
-    # The length of a directory does not depend on the sector numbers in it.
-    primary, joliet = (
-        tree._replace(length=len(_directory(tree, sizes, 0))) for tree in (_PRIMARY, _JOLIET)
-    )
-    joliet = joliet._replace(root=primary.root + _sectors(primary.length))
-    first = joliet.root + _sectors(joliet.length)
-    total = first + sum(map(_sectors, sizes.values())) + _sectors(len(TRAILER))
+    """Return the start of an image. The files follow in order, each with its ``padding``.
+
+    A path that ends in a slash is a directory. Every directory of a file must be listed.
+    """
+    trees = [_Tree(sizes, is_primary=True), _Tree(sizes, is_primary=False)]
+    # The length of a table or directory does not depend on the sector numbers in it.
+    end = _FIRST_FREE * _SECTOR
+    for tree in trees:
+        tree.table = Extent(end, len(tree.path_table("<")))
+        end = Extent(tree.table.end, tree.table.size).end
+    for tree in trees:
+        for path in tree.directories:
+            tree.places[path] = place = Extent(end, len(tree.directory(path)))
+            end = place.end
+    for path, size in sizes.items():
+        if not path.endswith("/"):
+            trees[0].places[path] = trees[1].places[path] = place = Extent(end, size)
+            end = place.end
     parts = [
         bytes(16 * _SECTOR),
-        *(_descriptor(tree, label, total) for tree in (primary, joliet)),
+        *(_descriptor(tree, label, _sectors(end + len(TRAILER))) for tree in trees),
         b"\xffCD001\x01",
-        *(_path_table(tree, order) for tree in (primary, joliet) for order in "<>"),
-        *(_directory(tree, sizes, first) for tree in (primary, joliet)),
+        *(tree.path_table(order) for tree in trees for order in "<>"),
+        *(tree.directory(path) for tree in trees for path in tree.directories),
     ]
     return b"".join(map(_whole_sectors, parts))
 
@@ -64,28 +90,101 @@ def padding(size: int) -> bytes:
     return bytes(-size % _SECTOR)
 
 
-def _directory(tree: _Tree, sizes: Mapping[str, int], sector: int) -> bytes:
-    """Return the root directory of files whose content begins at ``sector``."""
-    is_primary, records = tree.kind == _PRIMARY.kind, {}
-    for number, (name, size) in enumerate(sizes.items()):
-        key = _short_name(name, number) if is_primary else name.encode(tree.encoding)
-        unix = _mode(0o100555) + _field(b"NM", b"\0" + name.encode()) if is_primary else b""
-        records[key] = _record(key, sector, size, extensions=unix)
-        sector += _sectors(size)
-    rock_ridge = _field(b"SP", b"\xbe\xef\0") + _field(b"ER", b"\x0a\0\0\x01RRIP_1991A")
-    mode = _mode(0o040555) if is_primary else b""
-    data = _root(tree, b"\0", rock_ridge + mode if is_primary else b"") + _root(tree, b"\1", mode)
-    for _, record in sorted(records.items()):
-        if len(data) % _SECTOR + len(record) > _SECTOR:  # No record may span two sectors.
-            data = _whole_sectors(data)
-        data += record
-    return _whole_sectors(data)
+class _Tree:
+    """The directories of the primary volume, with Rock Ridge, or those of Joliet."""
+
+    def __init__(self, paths: Iterable[str], *, is_primary: bool) -> None:
+        self.is_primary, self.encoding = is_primary, "ascii" if is_primary else "utf-16-be"
+        self._keys = {
+            path: _short_name(path, number) if is_primary else _name(path).encode(self.encoding)
+            for number, path in enumerate(paths)
+        }
+        self._children: dict[str, list[str]] = {}
+        for path in sorted(self._keys, key=self._keys.__getitem__):
+            self._children.setdefault(_parent(path), []).append(path)
+        self.directories = [""]
+        for path in self.directories:  # breadth first, as path tables need it
+            self.directories += [it for it in self._children.get(path, ()) if it.endswith("/")]
+        self.table, self.places = Extent(), dict.fromkeys(["", *self._keys], Extent())
+
+    def path_table(self, byte_order: str) -> bytes:
+        numbers, table = {path: number for number, path in enumerate(self.directories, 1)}, b""
+        for path in self.directories:
+            key, parent = self._keys.get(path, b"\0"), numbers[_parent(path)]
+            table += struct.pack(f"{byte_order}BxIH", len(key), self.places[path].sector, parent)
+            table += _padded(key, 2)
+        return table
+
+    def directory(self, path: str) -> bytes:
+        """Its first two records are ``.`` (named 0) and ``..`` (named 1)."""
+        rock_ridge = _field(b"SP", b"\xbe\xef\0") + _field(b"ER", b"\x0a\0\0\x01RRIP_1991A")
+        data = self._record(b"\0", path, b"" if path else rock_ridge)
+        data += self._record(b"\1", _parent(path))
+        for child in self._children.get(path, ()):
+            name = _field(b"NM", b"\0" + _name(child).encode())
+            record = self._record(self._keys[child], child, after=name)
+            if len(data) % _SECTOR + len(record) > _SECTOR:  # No record may span two sectors.
+                data = _whole_sectors(data)
+            data += record
+        return _whole_sectors(data)
+
+    def _record(self, key: bytes, path: str, before: bytes = b"", after: bytes = b"") -> bytes:
+        is_directory = not path or path.endswith("/")
+        unix = before + _mode(0o040555 if is_directory else 0o100555) + after
+        flags = _DIRECTORY if is_directory else 0
+        return _record(key, self.places[path], flags, unix if self.is_primary else b"")
 
 
-def _short_name(name: str, number: int) -> bytes:
+def _name(path: str) -> str:
+    return path.rstrip("/").rpartition("/")[2]
+
+
+def _parent(path: str) -> str:
+    return "".join(path.rstrip("/").rpartition("/")[:2])
+
+
+def _short_name(path: str, number: int) -> bytes:
     """Return a unique 8.3 name, for readers without Rock Ridge and Joliet."""
-    fits = re.fullmatch(r"[a-z0-9_]{1,8}\.[a-z0-9_]{1,3}", name)
-    return f"{name.upper() if fits else f'FILE{number}.'};1".encode()
+    if path.endswith("/"):
+        return f"DIR{number}".encode()
+    is_short = re.fullmatch(r"[a-z0-9_]{1,8}\.[a-z0-9_]{1,3}", name := _name(path))
+    return f"{name.upper() if is_short else f'FILE{number}.'};1".encode()
+
+
+async def contents(read: Callable[[int, int], Awaitable[bytes]]) -> dict[str, Extent]:
+    """List an image by its Rock Ridge names, as ``header`` takes them. Links are left out.
+
+    ``read`` takes an offset and a size. What is no such image has no contents.
+    """
+    volume, found = await read(16 * _SECTOR, _SECTOR), dict[str, Extent]()
+    if len(volume) < _SECTOR or not volume.startswith(b"\x01CD001"):
+        return found
+    _, sector, size, *_ = _RECORD.unpack_from(volume, 156)
+    pending = [("", Extent(sector * _SECTOR, size))]
+    while pending and len(found) < _ENTRIES_READ_MAX:
+        parent, place = pending.pop()
+        data = await read(place.offset, min(place.size, _ENTRIES_READ_MAX * 256))
+        for name, flags, extent in _records(data):
+            if "/" not in name and fits(path := parent + name):
+                if flags & _DIRECTORY:
+                    pending.append((path := f"{path}/", extent))
+                found[path] = extent
+    return found
+
+
+def _records(data: bytes) -> Iterator[tuple[str, int, Extent]]:
+    for start in range(0, len(data), _SECTOR):
+        rest = data[start : start + _SECTOR]
+        while len(rest) >= _RECORD.size and rest[0]:
+            length, sector, size, flags, key_length = _RECORD.unpack_from(rest)
+            extensions, rest = rest[_RECORD.size + (key_length | 1) : length], rest[length:]
+            fields = {}
+            while extensions[2:3] > b"\3":
+                fields[extensions[:2]] = extensions[4 : extensions[2]]
+                extensions = extensions[extensions[2] :]
+            if b"NM" in fields and b"SL" not in fields:
+                name = fields[b"NM"][1:].decode(errors="replace")
+                yield name, flags, Extent(sector * _SECTOR, size)
 
 
 def _sectors(size: int) -> int:
@@ -97,18 +196,18 @@ def _descriptor(tree: _Tree, label: str, total_sectors: int) -> bytes:
         return value.ljust(size).encode(tree.encoding)[:size]
 
     fields = [
-        bytes([tree.kind]) + b"CD001\x01\0",
+        bytes([1 if tree.is_primary else 2]) + b"CD001\x01\0",
         text("", 32),  # system
         text(label, 32),
         bytes(8),
         _both("I", total_sectors),
-        tree.escapes.ljust(32, b"\0"),
+        (b"" if tree.is_primary else b"%/E").ljust(32, b"\0"),
         _both("H", 1) * 2,  # volume 1 of 1
         _both("H", _SECTOR),
-        _both("I", len(_path_table(tree, "<"))),
-        struct.pack("<II", tree.path_tables, 0),
-        struct.pack(">II", tree.path_tables + 1, 0),
-        _root(tree, b"\0"),
+        _both("I", tree.table.size),
+        struct.pack("<II", tree.table.sector, 0),
+        struct.pack(">II", _sectors(tree.table.end), 0),
+        _record(b"\0", tree.places[""], _DIRECTORY),
         text("", 128) * 4,  # volume set, publisher, preparer, application
         text("", 37) * 3,  # copyright, abstract, bibliography
         _NO_DATE * 4,
@@ -117,20 +216,9 @@ def _descriptor(tree: _Tree, label: str, total_sectors: int) -> bytes:
     return b"".join(fields)
 
 
-def _path_table(tree: _Tree, byte_order: str) -> bytes:
-    return struct.pack(f"{byte_order}BxIH2x", 1, tree.root, 1)
-
-
-def _root(tree: _Tree, name: bytes, extensions: bytes = b"") -> bytes:
-    """The root directory as ``.`` (named 0) or as ``..`` (named 1)."""
-    return _record(name, tree.root, tree.length, flags=2, extensions=extensions)
-
-
-def _record(
-    name: bytes, sector: int, size: int, *, flags: int = 0, extensions: bytes = b""
-) -> bytes:
-    body = _both("I", sector) + _both("I", size) + _DATE + bytes([flags, 0, 0]) + _both("H", 1)
-    body += _padded(bytes([len(name)]) + name, 2) + _padded(extensions, 2)
+def _record(name: bytes, place: Extent, flags: int, extensions: bytes = b"") -> bytes:
+    body = _both("I", place.sector) + _both("I", place.size) + _DATE + bytes([flags, 0, 0])
+    body += _both("H", 1) + _padded(bytes([len(name)]) + name, 2) + _padded(extensions, 2)
     return bytes([len(body) + 2, 0]) + body
 
 

@@ -7,6 +7,7 @@ from functools import partial
 from posixpath import join
 
 from oned.agent import (
+    allocation,
     context,
     disks,
     halts,
@@ -39,8 +40,10 @@ _POWER_BUTTON_SECONDS = 3
 
 
 async def is_running(system: System, machine: Machine) -> bool:
-    """By UUID: a domain with the same name may be another VM, from before a restore."""
-    return not machine.get("is_stored") and machine["uuid"] in (await system.domains()).values()
+    """By name and UUID: a restored zone repeats names, and users can choose UUIDs."""
+    if machine.get("is_stored"):
+        return False
+    return (await system.domains()).get(machine["domain"]) == machine["uuid"]
 
 
 async def prepare(attempt: Attempt, work: Prepare) -> Result:
@@ -49,13 +52,14 @@ async def prepare(attempt: Attempt, work: Prepare) -> Result:
     await vm_files.provide(attempt, work["machine"])
     for disk in work["disks"]:
         await store.create(disk)
+        await allocation.apply(attempt, work["machine"], disk)
     return {"outcome": "done"}
 
 
 async def boot(attempt: Attempt, work: Boot) -> Result:
     system, machine = attempt.system, work["machine"]
     domains, nics = await system.domains(), _nics(work)
-    if machine["uuid"] in domains.values():
+    if domains.get(machine["domain"]) == machine["uuid"]:
         await network.after(attempt, nics)
         return {"outcome": "done", "running": True}
     await storage.of(attempt, machine).activate()
@@ -73,9 +77,10 @@ async def boot(attempt: Attempt, work: Boot) -> Result:
     await vm_files.provide(attempt, machine)
     await vm_files.provide_uefi_variables(attempt, work["xml"])
     await network.before(attempt, nics)
+    result = Result(outcome="done")
     if work["context_disk"]:
         path = join(machine["directory"], work["context_disk"])
-        await context.write_cd(attempt, machine, path, work["context"])
+        result = await context.write_cd(attempt, machine, path, work["context"])
     try:
         async with tpm.started(attempt, machine):
             await note_issued(attempt)
@@ -86,7 +91,8 @@ async def boot(attempt: Attempt, work: Boot) -> Result:
         await network.clean(attempt, nics)
         raise
     await network.after(attempt, nics)
-    return {"outcome": "done", "running": True}
+    result["running"] = True
+    return result
 
 
 async def _check_pci_devices(attempt: Attempt, work: Boot) -> None:

@@ -118,7 +118,24 @@ class VmFile(TypedDict):
     source: Location
 
 
+class ContextPath(Location):
+    """A file or directory of CONTEXT/FILES, with the limits of its datastore.
+
+    Attributes:
+        name: on the context CD.
+        refusal: why it must not be read, if the leader already knows.
+        is_optional: the VM boots without it.
+    """
+
+    name: str
+    safe_dirs: list[str]
+    restricted_dirs: list[str]
+    refusal: str
+    is_optional: bool
+
+
 class _MachineOptions(TypedDict, total=False):
+    context_paths: list[ContextPath]
     files: list[VmFile]
     links: list[str]
     storage: str
@@ -150,6 +167,7 @@ class _DiskOptions(TypedDict, total=False):
     kind: Literal["copy", "thin", "link"]
     volume: Location
     is_cdrom: bool
+    is_thick: bool
     snapshots: list[int]
 
 
@@ -160,6 +178,7 @@ class Disk(_DiskOptions):
     A ``thin`` disk holds only the changes to its source, and a ``link`` is the source itself.
     With ``volume``, the disk is that RBD image and has no file.
     ``snapshots`` are those of a persistent source, which are copied with it.
+    With ``is_thick``, the file's whole size is allocated when it is created or grown.
     """
 
     name: str

@@ -34,6 +34,10 @@ class _DiskFiles:
     async def resize(self, path: str, disk_format: str, size_mb: int, lock: Lock) -> None:  # noqa: ARG002
         await self._edit(path, lambda disk: replace(disk, size_mb=size_mb), lock)
 
+    async def allocate(self, path: str, disk_format: str, lock: Lock, *, is_open: bool) -> None:  # noqa: ARG002
+        """Simulated files take no space."""
+        await self.system.step(f"allocate {path}")
+
     async def delete_internal(self, path: str, name: str, lock: Lock) -> None:
         await self._edit(path, lambda disk: without(disk, name), lock)
 

@@ -117,13 +117,14 @@ async def change_context(attempt: Attempt, work: ChangeContext) -> Result:
     await vm_files.provide(attempt, machine)
     # QEMU keeps the old file open, so a full datastore leaves the guest with its old CD.
     await attempt.check()
-    await context.write_cd(attempt, machine, store.path(work["context_disk"]), work["context"])
+    path = store.path(work["context_disk"])
+    result = await context.write_cd(attempt, machine, path, work["context"])
     empty = _parse(work["device"])
     empty[:] = [child for child in empty if child.tag not in ("source", "backingStore")]
     await attempt.check()
     await devices.change_media(machine["uuid"], _text(empty), attempt.lock)
     await devices.change_media(machine["uuid"], work["device"], attempt.lock)
-    return {"outcome": "done"}
+    return result
 
 
 async def _devices(attempt: Attempt, machine: Machine) -> list[ET.Element] | None:

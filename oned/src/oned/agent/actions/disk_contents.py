@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict, get_args
 
-from oned.agent import disks, machines, storage
+from oned.agent import allocation, disks, machines, storage
 from oned.agent.action import Action
 from oned.agent.attempt import Attempt
 from oned.agent.errors import Failed
@@ -56,6 +56,10 @@ async def change_disk(attempt: Attempt, work: ChangeDisk) -> Result:
     action, content = work["action"], await _open(attempt, work)
     if action == "resize-disk":
         await content.grow(work["disk"]["size_mb"])
+        try:
+            await allocation.apply(attempt, work["machine"], work["disk"])
+        except Failed as error:  # The disk has grown nevertheless.
+            return {"outcome": "done", "warning": str(error)}
     elif action == "create-disk-snapshot":
         await content.create_snapshot(work["snapshot"])
     elif action == "revert-disk-snapshot":

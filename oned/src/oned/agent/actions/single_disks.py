@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Literal, TypedDict
 
-from oned.agent import internal_snapshots, machines, storage
+from oned.agent import allocation, internal_snapshots, machines, storage
 from oned.agent.action import Action
 from oned.agent.attempt import Attempt
 from oned.agent.protocol import Disk, Machine, Result
@@ -26,6 +26,7 @@ async def create(attempt: Attempt, work: DiskWork) -> Result:
         await volume.set_aside()
         await attempt.note("vacated", True)
     await volume.create()
+    await allocation.apply(attempt, work["machine"], work["disk"])
     return {"outcome": "done"}
 
 

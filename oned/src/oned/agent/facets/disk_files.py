@@ -36,6 +36,9 @@ class DiskFiles(Protocol):
     async def resize(self, path: str, disk_format: str, size_mb: int, lock: Lock) -> None:
         """Grow a file that no guest has open."""
 
+    async def allocate(self, path: str, disk_format: str, lock: Lock, *, is_open: bool) -> None:
+        """Reserve the space that a guest can fill, without changing data. May be cancelled."""
+
     async def delete_internal(self, path: str, name: str, lock: Lock) -> None:
         """Delete an internal snapshot of a qcow2 file that no guest has open."""
 

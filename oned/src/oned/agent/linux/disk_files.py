@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import json
+import os
 from typing import Any
 
 from oned.agent import formats
+from oned.agent.errors import Failed
 from oned.agent.facets.disk_files import DiskFiles, FileInfo
-from oned.agent.linux import programs
+from oned.agent.linux import files, programs
 from oned.agent.system import Lock
 
 
@@ -35,6 +37,17 @@ class _DiskFiles:
 
     async def resize(self, path: str, disk_format: str, size_mb: int, lock: Lock) -> None:
         await edit(lock, "resize", "-f", disk_format, path, f"{size_mb}M")
+
+    async def allocate(self, path: str, disk_format: str, lock: Lock, *, is_open: bool) -> None:
+        size = str((await image_info(path, disk_format))["virtual-size"])
+        options = ("--output=json", "-O", disk_format, "--size", size)
+        full = json.loads(await programs.run("qemu-img", "measure", *options))["fully-allocated"]
+        # Where the file system has no fallocate(2), --posix writes zeros: a race with a guest.
+        mode = () if is_open else ("--posix",)
+        await programs.run("fallocate", *mode, "--length", str(full), path, lock=lock)
+        # Some versions of fallocate(1) do not report the errors of --posix.
+        if (await files.in_thread(os.stat, path)).st_size < full:
+            raise Failed(f"Cannot allocate {formats.megabytes(full)} MB for {path}")
 
     async def delete_internal(self, path: str, name: str, lock: Lock) -> None:
         file = f"driver=qcow2,file.filename={path.replace(',', ',,')}"

@@ -10,7 +10,14 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, internal_error
 from oned.model.common import checks, sealing
 from oned.resources.networks import Network
-from oned.resources.vms import attributes, file_images, gate_tokens, hardware, routers
+from oned.resources.vms import (
+    attributes,
+    context_paths,
+    file_images,
+    gate_tokens,
+    hardware,
+    routers,
+)
 from oned.resources.vms.dedicated import pci
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
@@ -66,7 +73,10 @@ def resolve(
         network = _network_items(draft, vm) if checks.is_yes(switch, "NETWORK") else {}
         network |= routers.context_items(vm)
         variables.override_context(checks.given(network))
-        return Vector({key: variables.context_item(key) for key in given | network})
+        resolved = Vector({key: variables.context_item(key) for key in given | network})
+        if (paths := resolved.get("FILES", "")) != hardware.section(vm, "CONTEXT").get("FILES"):
+            context_paths.check(draft.call, vm, paths)
+        return resolved
 
 
 def update(draft: Draft, vm: Vm, wanted: Mapping[str, str]) -> None:

@@ -8,9 +8,10 @@ from lxml import etree
 
 from oned.agent.protocol import Disk, Location, Machine
 from oned.model.calls.call import Call
-from oned.model.calls.draft import Draft
+from oned.model.calls.draft import WRITTEN, Draft
 from oned.model.calls.failures import action_error, not_supported
 from oned.model.common import checks
+from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.resources import images
 from oned.resources.datastores import Datastore
@@ -18,7 +19,7 @@ from oned.resources.datastores.attributes import COMPATIBLE, IDS
 from oned.resources.datastores.backends import BY_TM_MAD
 from oned.resources.images import Image
 from oned.resources.vms import rbd, storing
-from oned.resources.vms.disks import file_name, is_cdrom, total_mb
+from oned.resources.vms.disks import file_name, is_cdrom, is_read_only, total_mb
 from oned.resources.vms.model import Vm
 from oned.resources.vms.rbd import is_pooled as is_pooled  # noqa: PLC0414
 from oned.template import Vector
@@ -58,6 +59,8 @@ def bind_disk(draft: Draft, vm: Vm, disk: MutableMapping[str, str], datastore: D
     if reason := incompatibility([disk], datastore):
         raise action_error(reason)
     describe(draft.call, vm, disk, datastore)
+    if "IMAGE_ID" not in disk and draft.call.has(Level.SAFEGUARDS):
+        disk.update(datastore.disk_defaults | checks.given(disk))
     size_mb = system_mb([disk])
     if size_mb if is_pooled(disk) else datastore.backend.is_shared:
         draft.edit(Datastore, datastore.oid).debit(size_mb)
@@ -81,6 +84,26 @@ def describe(call: Call, vm: Vm, disk: MutableMapping[str, str], datastore: Data
         is_standalone = checks.is_yes(home.template, "QCOW2_STANDALONE")
         if image.format in backend.thin_formats and not (is_in_place(disk) or is_standalone):
             disk["VOLUME_TYPE"] = "THIN"
+
+
+@WRITTEN.of(Vm)
+def _name_datastore(draft: Draft, vm: Vm) -> None:
+    """Show on each volatile disk which system datastore has it, also after a migration."""
+    if vm.record is None or not draft.call.has(Level.SAFEGUARDS):
+        return
+    disks, oid = vm.spec.vectors("DISK"), vm.record.ds_id
+    outdated = [
+        disk
+        for disk in disks
+        if "IMAGE_ID" not in disk
+        and ("TM_MAD" not in disk or (disk.get("DATASTORE_ID") != str(oid) and not is_pooled(disk)))
+    ]
+    if outdated and (datastore := Datastore.load(draft.call.reader, oid)):
+        named = {"DATASTORE": datastore.name, "DATASTORE_ID": str(oid), "TM_MAD": datastore.tm_mad}
+        named["CLUSTER_ID"] = ",".join(map(str, sorted(datastore.clusters)))
+        vm.spec.remove("DISK")
+        for disk in disks:
+            vm.spec.add("DISK", Vector({**disk, **named}) if disk in outdated else disk)
 
 
 def refusal(vm: Vm, datastore: Datastore) -> str:
@@ -108,7 +131,10 @@ def lack_of_space(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> s
 
 def is_native(vm: Vm, datastore: Datastore) -> bool:
     """Whether each disk prefers this backend: by its TM_MAD_SYSTEM, or its image's TM_MAD."""
-    drivers = (disk.get(_MODE) or disk.get("TM_MAD", "") for disk in vm.spec.vectors("DISK"))
+    drivers = (
+        disk.get(_MODE) or (disk.get("TM_MAD", "") if "IMAGE_ID" in disk else "")
+        for disk in vm.spec.vectors("DISK")
+    )
     return all(_suits(driver, datastore) for driver in drivers)
 
 
@@ -141,6 +167,12 @@ def _suits(driver: str, datastore: Datastore) -> bool:
 def is_in_place(disk: Mapping[str, str]) -> bool:
     """Whether the guest uses the image itself."""
     return disk.get("LN_TARGET") == "NONE" and disk.get("CLONE") == "NO"
+
+
+def is_thick(disk: Mapping[str, str]) -> bool:
+    """Whether a disk's file is allocated in full. Ceph ignores SPARSE, as in OpenNebula."""
+    is_sparse = checks.is_yes(disk, "SPARSE", default=True)
+    return not (is_sparse or is_pooled(disk) or is_cdrom(disk) or is_read_only(disk))
 
 
 def is_cloned_in_pool(disk: Mapping[str, str]) -> bool:
@@ -196,6 +228,8 @@ def reference(call: Call, disk: Mapping[str, str]) -> Disk:
         size_mb=int(disk["SIZE"]),
         filesystem="" if image else filesystem,
     )
+    if is_thick(disk) and call.has(Level.SAFEGUARDS):
+        volume["is_thick"] = True
     if is_pooled(disk):
         volume["volume"], volume["is_cdrom"] = rbd.location(call, disk), is_cdrom(disk)
         volume["kind"] = "link" if is_in_place(disk) else "thin" if image else "copy"

@@ -11,7 +11,16 @@ from oned.model.tables.levels import Level
 from oned.resources import images
 from oned.resources.datastores import Datastore
 from oned.resources.networks import bandwidth, filtering
-from oned.resources.vms import disks, domain, file_images, firmware, hardware, nic_links, volumes
+from oned.resources.vms import (
+    context_paths,
+    disks,
+    domain,
+    file_images,
+    firmware,
+    hardware,
+    nic_links,
+    volumes,
+)
 from oned.resources.vms.dedicated import pci
 from oned.resources.vms.device_xml import Drive
 from oned.resources.vms.model import Vm
@@ -35,6 +44,8 @@ def machine(call: Call, vm: Vm) -> Machine:
         found["state_files"] = state_files
     if files := file_images.for_host(call, vm):
         found["files"] = files
+    if paths := context_paths.for_host(call, vm):
+        found["context_paths"] = paths
     return found
 
 

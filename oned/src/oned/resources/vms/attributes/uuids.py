@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import re
-from uuid import UUID
 
 from oned.resources.vm_settings.fields import OrOff
 from oned.resources.vms.attributes.topic import Topic
 from oned.template.types import BadValue, Type, bare
 
 
-class _Uuid(Type[UUID]):
-    def parse(self, text: str) -> UUID:
+class _Uuid(Type[str]):
+    def parse(self, text: str) -> str:
         if not re.fullmatch(r"(?:-?[0-9a-fA-F]{2}){16}", bare(text)):
             raise BadValue("32 hexadecimal digits, such as 4dea22b3-1d52-48f3-9516-782e98ab3fa0")
-        return UUID(bare(text))
+        digits = bare(text).replace("-", "").lower()
+        return "-".join((digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:]))
 
 
 TOPIC = Topic(sections={"OS": {"UUID": OrOff(_Uuid())}})

@@ -1,0 +1,34 @@
+"""Primitives that read the files of CONTEXT/FILES, on a storage host or on a VM's former CD."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple, Protocol
+
+from oned.agent.protocol import Location
+from oned.agent.system import Facet
+
+
+class Entry(NamedTuple):
+    """``name`` is relative, and empty for the root. ``kind`` is f, d, or another of find(1)."""
+
+    kind: str
+    size: int
+    name: str
+
+
+class ContextSources(Protocol):
+    async def real_paths(self, paths: Sequence[str], host: str) -> list[str]:
+        """Resolve symbolic links and ``..``. The paths need not exist."""
+
+    async def walk(self, root: Location, most: int) -> list[Entry]:
+        """List a file, or a directory and what is below it, without following links."""
+
+    async def fetch(self, source: Location, target: str, most: int) -> None:
+        """Copy up to ``most`` bytes. Fails unless the opened file has exactly this real path."""
+
+    async def extract(self, path: str, offset: int, size: int, target: str) -> None:
+        """Copy a part of a file."""
+
+
+CONTEXT_SOURCES = Facet[ContextSources]("context_sources")
