@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import pytest
+from lxml import etree
 
 from oned.console import bundle, journal, problems
-from oned.console.views import graphs, zone
+from oned.console.views import graphs, summaries, zone
 from oned.model.tables import series
 from oned.model.tables.row_changes import RowChange
 from oned.transactions.feed import Feed
@@ -72,6 +73,15 @@ def test_an_election_is_dated_by_the_server_that_saw_it_first():
     restarted = report(1, elections=seen(5, is_exact=False))
     found = zone.assemble(restarted, {2: report(2, elections=seen(60, is_exact=True))}, NOW)
     assert found["elections"] == [{"term": 2, "leader": "s0", "time": NOW - 60, "is_exact": True}]
+
+
+def test_a_vm_has_the_addresses_of_both_families_of_aliases_and_of_pci_nics():
+    vm = etree.fromstring("""<VM><ID>1</ID><UID>0</UID><STATE>2</STATE><LCM_STATE>0</LCM_STATE>
+        <TEMPLATE><NIC><IP>a</IP><IP6_GLOBAL>b</IP6_GLOBAL><IP6_LINK>x</IP6_LINK></NIC>
+        <NIC_ALIAS><IP6>d</IP6></NIC_ALIAS><PCI><TYPE>NIC</TYPE><IP>c</IP></PCI><PCI/>
+        </TEMPLATE></VM>""")
+    assert summaries.vm_row(vm)["addresses"] == ["a", "b", "c", "d"]
+    assert [it.tag for it in summaries.nics(vm)] == ["NIC", "PCI", "NIC_ALIAS"]
 
 
 def test_graphs_show_rates_without_the_drop_of_a_restart():

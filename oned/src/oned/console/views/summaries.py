@@ -42,8 +42,19 @@ def vm_state(vm: etree._Element) -> State:
     return State((int(vm.findtext("STATE", "")), int(vm.findtext("LCM_STATE", ""))))
 
 
+def addresses(nic: etree._Element) -> list[str]:
+    """The IP addresses of a NIC, lease or range, without the link-local one."""
+    return list(filter(None, map(nic.findtext, ("IP", "IP6", "IP6_GLOBAL", "IP6_ULA"))))
+
+
 def address(nic: etree._Element) -> str:
-    return next(filter(None, map(nic.findtext, ("IP", "IP6", "IP6_GLOBAL", "IP6_ULA"))), "")
+    return next(iter(addresses(nic)), "")
+
+
+def nics(vm: etree._Element) -> list[etree._Element]:
+    """A VM's NICs, PCI NICs and aliases. The short form has each as a NIC."""
+    passed = (it for it in vm.iterfind("TEMPLATE/PCI") if it.findtext("TYPE", "").upper() == "NIC")
+    return [*vm.iterfind("TEMPLATE/NIC"), *passed, *vm.iterfind("TEMPLATE/NIC_ALIAS")]
 
 
 def vm_row(vm: etree._Element) -> Json:
@@ -56,7 +67,7 @@ def vm_row(vm: etree._Element) -> Json:
     return row | {
         "state": state.name,
         "group": VM_GROUP_OF_CODES[state.value],
-        "addresses": list(filter(None, map(address, vm.iterfind("TEMPLATE/NIC")))),
+        "addresses": [it for nic in nics(vm) for it in addresses(nic)],
         "is_leaving": vm.findtext("RESCHED") == "1",
         **texts(vm, error="USER_TEMPLATE/ERROR", reason="USER_TEMPLATE/SCHED_MESSAGE"),
     }

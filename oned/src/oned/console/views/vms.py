@@ -79,9 +79,9 @@ class VmView(_OfVm):
             ],
             "nics": [
                 numbers(nic, id="NIC_ID", network_id="NETWORK_ID")
-                | texts(nic, network="NETWORK", mac="MAC")
-                | {"address": summaries.address(nic)}
-                for nic in vm.iterfind("TEMPLATE/NIC")
+                | texts(nic, network="NETWORK", mac="MAC", parent="PARENT")
+                | {"addresses": summaries.addresses(nic), "is_pci": nic.tag == "PCI"}
+                for nic in summaries.nics(vm)
             ],
             "snapshots": [
                 numbers(snapshot, id="SNAPSHOT_ID", time="TIME") | texts(snapshot, name="NAME")

@@ -106,8 +106,9 @@ function disks(rows) {
 }
 
 function nics(rows) {
-  const network = (it) => it.network && link(`networks/${it.network_id}`, it.network);
-  const columns = { Network: network, Address: (it) => mono(it.address), MAC: (it) => mono(it.mac) };
+  const kind = (it) => (it.parent ? `Alias of ${it.parent}` : it.is_pci && "PCI");
+  const network = (it) => it.network && named(link(`networks/${it.network_id}`, it.network), kind(it));
+  const columns = { Network: network, Addresses: (it) => it.addresses.map((address) => h("div", mono(address))), MAC: (it) => mono(it.mac) };
   return rows.length ? table(columns, rows) : h("p.muted", "No network interfaces.");
 }
 
