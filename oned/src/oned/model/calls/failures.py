@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from datetime import UTC, datetime
 from enum import IntEnum
 
@@ -97,6 +99,17 @@ def not_found(word: str, oid: int) -> Failure:
     """The object, or for the id -1 any object of its kind, does not exist."""
     where = "Pool" if oid == -1 else f"[{oid}]"
     return Failure(Code.NO_EXISTS, f"Error getting {word} {where}.", oid)
+
+
+@contextmanager
+def referenced() -> Iterator[None]:
+    """Look up objects that a template names. NO_EXISTS would say that the call's own is gone."""
+    try:
+        yield
+    except Failure as failure:
+        if failure.code is Code.NO_EXISTS:
+            raise internal_error(failure.text) from None
+        raise
 
 
 def unauthorized(uid: int, message: str = "", *, word: str = "-") -> Failure:

@@ -150,7 +150,9 @@ def _accounting(call: Call, flag: int, start: int, end: int) -> Stream:
 
 def _render(call: Call, row: Account, vm: Vm) -> str:
     record = vm.current_history
-    body = sealing.shown(call, Vm, ledger.summarize(vm, None).body())
+    summary = ledger.summarize(vm, None)
+    summary.spec.set("TM_MAD_SYSTEM", record.tm_mad)  # OpenNebula's schema requires it
+    body = sealing.shown(call, Vm, summary.body())
     if traffic := row.traffic or ("" if row.etime else ledger.traffic(call, record)):
         body = body.replace("<MONITORING/>", f"<MONITORING>{traffic}</MONITORING>", 1)
     return f"{record.to_xml().removesuffix('</HISTORY>')}{body}</HISTORY>"

@@ -106,7 +106,7 @@ def _persistent(call: Call, oid: int, persistent: bool) -> int:
         raise internal_error(f"{refused}: it is a BACKUP.")
     if image.vms or image.copies:
         raise internal_error(f"{refused}: Image cannot be in state {image.state_name}.")
-    if persistent and not image.may_persist:
+    if persistent and image.is_file:
         raise internal_error(f"{refused}: a {Type(image.type).name} is read-only.")
     if image.snapshots.ids and not persistent:
         raise internal_error(f"{refused}: Image has snapshots.")
@@ -124,9 +124,7 @@ def _change_type(call: Call, oid: int, name: str) -> int:
         )
     if was_file and image.vms and image.type != former:
         raise internal_error(f"Cannot change the type of a file that {len(image.vms)} VMs use.")
-    if image.persistent and image.type == Type.CDROM:
-        raise internal_error(
-            f"A CDROM cannot be persistent. First run: oneimage nonpersistent {oid}"
-        )
+    if image.type == Type.CDROM and image.persistent and (image.vms or image.snapshots.ids):
+        raise internal_error("A persistent image with a VM or snapshots cannot become a CDROM.")
     save(call, image)
     return oid

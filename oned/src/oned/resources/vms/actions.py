@@ -6,7 +6,7 @@ from oned.model.access.permissions import Right
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import action_error, referenced
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import acting, ownership, sealing, verbs
@@ -158,7 +158,8 @@ def _deploy(call: Call, oid: int, host_id: int, enforce: bool, ds_id: int, extra
             needs(lifecycle.right(call, "deploy"), vm, Vm.KIND),
             needs(Right.MANAGE, host, Host.KIND),
         )
-        networks.complete(draft, vm, host.cluster_id, networks.read_connections(extra))
+        with referenced():
+            networks.complete(draft, vm, host.cluster_id, networks.read_connections(extra))
         if ds_id < 0:
             datastore = deployment.default_datastore(call, vm, host)
         else:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from oned.model.calls.access import create
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import internal_error
+from oned.model.calls.failures import internal_error, referenced
 from oned.model.common import checks, usage
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools import names
@@ -42,7 +42,8 @@ def allocate(draft: Draft, template: Template, *, hold: bool, origin: Origin | N
     hold = hold or call.config.vm_submit_on_hold or checks.is_yes(template, "SUBMIT_ON_HOLD")
     for name in ("NAME", "TEMPLATE_NAME", "SUBMIT_ON_HOLD"):
         vm.template.remove(name)
-    spec.resolve(draft, vm, origin)
+    with referenced():
+        spec.resolve(draft, vm, origin)
     if hold:
         vm.spec.set("SUBMIT_ON_HOLD", "YES")
     submit(draft, vm, readiness(call, vm), cause=f"created by {call.author.uname}")

@@ -19,9 +19,10 @@ from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.secgroups import vm_rules
 from oned.resources.vms import written
+from oned.resources.vms.dedicated import pci
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules import model as schedules
-from oned.template import Template, Vector
+from oned.template import Attribute, Template, Vector
 from oned.template.xml import element
 
 
@@ -48,16 +49,21 @@ _HEAD_TAGS = (
     *("RESCHED", "STIME", "ETIME", "DEPLOY_ID", "LOCK"),
 )
 _HEAD = [each for each in Vm.KIND.elements if each.tag in _HEAD_TAGS]
+_CAPACITY = ("CPU", "MEMORY", "VCPU")
+_OF_NIC = (
+    *("IP", "EXTERNAL_IP", "IP6", "IP6_ULA", "IP6_LINK", "IP6_GLOBAL", "MAC"),
+    *("NETWORK", "NETWORK_ID", "NIC_ID", "SECURITY_GROUPS"),
+    *("NETWORK_MODE", "SCHED_RANK", "SCHED_REQUIREMENTS"),
+)
+_NICS = ("NIC", "PCI", "NIC_ALIAS")
+"""The short form shows each of them as a NIC."""
 _SPEC = {
-    **dict.fromkeys(("CPU", "MEMORY", "VCPU"), ()),
+    **dict.fromkeys(_CAPACITY, ()),
     "DISK": (
         *("DISK_ID", "DATASTORE", "DATASTORE_ID", "IMAGE", "IMAGE_ID", "SIZE", "TYPE", "CLONE"),
         *("CLONE_TARGET", "LN_TARGET", "DISK_SNAPSHOT_TOTAL_SIZE"),
     ),
-    "NIC": (
-        *("IP", "EXTERNAL_IP", "IP6", "IP6_ULA", "IP6_LINK", "IP6_GLOBAL", "MAC"),
-        *("NETWORK", "NETWORK_ID", "NIC_ID", "SECURITY_GROUPS"),
-    ),
+    "NIC": _OF_NIC,
     "GRAPHICS": (),
 }
 """In the order of OpenNebula's schema, which is not alphabetical here."""
@@ -73,7 +79,10 @@ _TEMPLATE = dict.fromkeys(
     ),
     (),
 )
-_END_OF_TEMPLATE = "</TEMPLATE><USER_TEMPLATE>"
+_TEXT, _TAG = r"<!\[CDATA\[[^\]]*(?:\](?!\]>)[^\]]*)*\]\]>", r"[^<>/!]+"
+_ATTRIBUTE = re.compile(
+    rf"<({_TAG})(?:/>|>(?:{_TEXT}|<{_TAG}/>|<{_TAG}>(?:{_TEXT})*</{_TAG}>)*</\1>)"
+)
 _RECORD = ("oid", "seq", "hostname", "hid", "cid", "ds_id", "vm_mad", "tm_mad", "action")
 
 
@@ -90,14 +99,17 @@ def full(call: Call, oid: int, body: str) -> str:
 
 def joined(call: Call, oid: int, body: str) -> str:
     """Add a VM's security group rules and scheduled actions to the TEMPLATE in its body."""
-    rows = vm_rules.to_xml(call.reader, oid) + schedules.to_xml(call.reader, oid, body)
-    if not rows:
+    rules = vm_rules.to_xml(call.reader, oid)
+    actions = schedules.to_xml(call.reader, oid, body)
+    if not (rules or actions):
         return body
-    at = body.index(_END_OF_TEMPLATE)
-    if at != body.rindex(_END_OF_TEMPLATE):  # A user's text looks like it.
-        found = re.finditer(rf"<!\[CDATA\[.*?\]\]>|({_END_OF_TEMPLATE})", body, re.DOTALL)
-        at = next(each.start() for each in found if each[1])
-    return body[:at] + rows + body[at:]
+    # OpenNebula's schema has the rules in their alphabetical place, and the actions last.
+    at = end = body.index("<TEMPLATE>") + len("<TEMPLATE>")
+    while found := _ATTRIBUTE.match(body, end):
+        end = found.end()
+        if found[1] < "SECURITY_GROUP_RULE":
+            at = end
+    return "".join((body[:at], rules, body[at:end], actions, body[end:]))
 
 
 def short(vm: Vm) -> str:
@@ -107,7 +119,7 @@ def short(vm: Vm) -> str:
     if vm.record:
         record = xml.record("HISTORY", {name: getattr(vm.record, name) for name in _RECORD})
     return (
-        f"<VM>{head}<TEMPLATE>{_part(_shown_spec(vm), _SPEC)}</TEMPLATE><MONITORING/>"
+        f"<VM>{head}<TEMPLATE>{_part(_listed_spec(vm), _SPEC)}</TEMPLATE><MONITORING/>"
         f"<USER_TEMPLATE>{_part(vm.template, _TEMPLATE)}</USER_TEMPLATE>"
         f"<HISTORY_RECORDS>{record}</HISTORY_RECORDS></VM>"
     )
@@ -115,7 +127,7 @@ def short(vm: Vm) -> str:
 
 def short_has_any(paths: Iterable[str]) -> bool:
     """Whether the short form includes one of these paths, ``NAME`` or ``VECTOR/ITEM``."""
-    listed = _SPEC | _TEMPLATE
+    listed = _SPEC | dict.fromkeys(_NICS, _OF_NIC) | _TEMPLATE
     return any(
         name in listed and (not listed[name] or item in listed[name])
         for name, _, item in (path.partition("/") for path in paths)
@@ -132,6 +144,19 @@ def _part(template: Template, wanted: Mapping[str, tuple[str, ...]]) -> str:
         for value in template.values(name)
     ]
     return "".join(parts)
+
+
+def _listed_spec(vm: Vm) -> Template:
+    spec = _shown_spec(vm)
+    nics = [it for name in _NICS for it in spec.vectors(name) if name != "PCI" or pci.is_nic(it)]
+    return Template.stored(
+        [
+            *(Attribute(name, spec.get(name)) for name in _CAPACITY),
+            *spec.attributes("DISK"),
+            *(Attribute("NIC", it) for it in nics),
+            *spec.attributes("GRAPHICS"),
+        ]
+    )
 
 
 def _shown_spec(vm: Vm) -> Template:
@@ -164,3 +189,5 @@ def _derive_rows(draft: Draft, oid: int) -> None:
 derive(Vm, SHORT_FORMS, lambda _call, vm: ShortForm(vm.oid, short(vm)))
 derive(Vm, SPELLINGS, _spelling)
 MIGRATION = Migration("vm-short-forms", Level.OPERATIONS, Vm.KIND.rows, _derive_rows)
+# The short forms gain aliases and PCI NICs, and volatile disks their datastore.
+Migration("vm-devices", Level.SAFEGUARDS, Vm.KIND.rows, _derive_rows)

@@ -59,7 +59,9 @@ _ATTRIBUTES: dict[str, Option | Flag] = {
     "PERSISTENT": Flag("", "--persistent", "Keep the changes that a VM makes", "YES"),
     "DEV_PREFIX": Option("", "--prefix", "prefix", "Bus in the guest: vd, sd or hd"),
     "TARGET": Option("", "--target", "target", "Device in the guest, such as vdb"),
-    "DISK_TYPE": Option("", "--disk_type", "type", "How it is attached", convert=str.upper),
+    "DISK_TYPE": Option(
+        "", "--disk_type", "type", "That of its datastore: FILE or RBD", convert=str.upper
+    ),
 }
 
 

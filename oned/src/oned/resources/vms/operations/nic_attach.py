@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from oned.agent.protocol import Result, Work
+from oned.model.calls.failures import referenced
 from oned.model.vm_states import State
 from oned.resources.vms import context
 from oned.resources.vms.hotplug import devices, orders
@@ -31,7 +32,8 @@ class AttachNic(Operation):
     nic_id: int = -1
 
     def begin(self, run: Run) -> Next:
-        self.nic_id = devices.add_nic(run.draft, run.vm, self.name, Vector(self.given))
+        with referenced():
+            self.nic_id = devices.add_nic(run.draft, run.vm, self.name, Vector(self.given))
         self.given = {}  # It may have secrets, and the operation is stored.
         devices.mark(run.vm, self.name, self.nic_id)
         run.split_record(_HISTORY_ACTIONS[self.name])
