@@ -161,17 +161,29 @@ def test_a_vm_is_published_without_what_belongs_to_this_zone(one, typed):
     assert [disk.get("IMAGE_ID") for disk in made["DISK"]] == [None, printed[2]]
     assert (made["DISK"][1]["TARGET"], made["NIC"]["NETWORK_MODE"]) == ("vdc", "auto")
     assert "NETWORK_ID" not in made["NIC"]
-    assert dict(made["CONTEXT"]) == {"A": "b"}
+    assert dict(made["CONTEXT"]) == {"A": "b", "TARGET": "hda"}
 
 
-def test_a_tenants_app_gets_no_restricted_attribute_through_an_administrator(one, typed):
+def test_a_tenant_exports_an_administrators_app_with_its_guards(one, typed):
     market = one.market.allocate(f"NAME=tenants {WEB}")
-    content = encoded("CPU=1 MEMORY=64 CONTEXT=[FILES=/etc/hostname]")
-    app = one.marketapp.allocate(
-        f'NAME=t TYPE=VMTEMPLATE ORIGIN_ID=-1 APPTEMPLATE64="{content}"', market
-    )
-    one.marketapp.chown(app, one.user.allocate("erin", "secret", "core", []), 1)
-    assert "restricted attribute CONTEXT/FILES" in typed("onemarketapp export t t -d 1", status=1)
+    one.user.allocate("erin", "secret", "core", [])
+    network = one.vn.allocate("NAME=slow VN_MAD=bridge AR=[TYPE=ETHER, SIZE=4]", -1)
+    private = one.secgroup.allocate("NAME=private")
+    nics = f'NIC=[NETWORK_ID={network}, SECURITY_GROUPS="0,{private}", FILTER_IP_SPOOFING=YES]'
+    nics += f" NIC=[NETWORK_ID={network}, INBOUND_AVG_BW=9]"
+    disk = f"DISK=[IMAGE_ID={one.image.allocate('NAME=limited SIZE=3', 1)}, TOTAL_IOPS_SEC=50]"
+    one.template.allocate(f"NAME=priced CPU=1 MEMORY=64 CPU_COST=5 {disk} {nics}")
+    settle(lambda: [it for it in one.imagepool.info(*ALL).IMAGE if it.STATE == 4])
+    typed(f"onemarketapp vm-template import priced --market {market} --vmname priced")
+    settle(lambda: [app for app in apps(one, market).values() if app.STATE != 1])
+    printed = typed("onemarketapp export priced mine -d 1", session="erin:secret")
+    assert f"Left out security group {private}" in printed
+    made = next(it for it in one.templatepool.info(*ALL).VMTEMPLATE if it.NAME == "mine").TEMPLATE
+    assert (made["CPU_COST"], made["DISK"]["TOTAL_IOPS_SEC"]) == ("5", "50")
+    assert [dict(nic) for nic in made["NIC"]] == [
+        {"FILTER_IP_SPOOFING": "YES", "NETWORK_MODE": "auto", "SECURITY_GROUPS": "0"},
+        {"INBOUND_AVG_BW": "9", "NETWORK_ID": str(network)},
+    ]
 
 
 def test_a_list_is_taken_once_although_the_leader_dies(zone, one, site):

@@ -19,7 +19,8 @@ MORE = f"""
 """
 OF_OPENNEBULA = """<VM><ID>0</ID><UID>7</UID><TEMPLATE>
   <AUTOMATIC_REQUIREMENTS><![CDATA[!(PIN_POLICY = PINNED)]]></AUTOMATIC_REQUIREMENTS>
-  <CONTEXT><DISK_ID>1</DISK_ID><ETH0_IP>10.0.0.12</ETH0_IP><PASSWORD>sealed</PASSWORD></CONTEXT>
+  <CONTEXT><DISK_ID>1</DISK_ID><ETH0_IP>10.0.0.12</ETH0_IP><NETWORK>YES</NETWORK>
+    <PASSWORD>sealed</PASSWORD></CONTEXT>
   <CPU>1</CPU><CPU_COST>3</CPU_COST><MEMORY>128</MEMORY>
   <DISK><ALLOW_ORPHANS>FORMAT</ALLOW_ORPHANS><DISK_ID>0</DISK_ID><DRIVER>qcow2</DRIVER>
     <IMAGE_ID>77</IMAGE_ID><ORIGINAL_SIZE>9</ORIGINAL_SIZE><SIZE>20</SIZE><TYPE>FILE</TYPE></DISK>
@@ -112,7 +113,7 @@ def test_one_disk_of_an_increment_is_restored_without_a_template(zone):
     assert zone.shown("CLONES/ID", "image", BACKUP) == []
 
 
-def test_a_backup_of_opennebula_is_restored_without_rights_or_secrets_of_others(zone):
+def test_a_backup_of_opennebula_is_restored_with_its_price_but_no_secrets_of_others(zone):
     with zone.draft() as draft:
         draft.edit(Image, BACKUP).template.set("BACKUP_JOB_ID", "5")
     zone(ALICE, "one.image.update", BACKUP, text("BACKUP_JOB_ID=6"), 0)
@@ -120,8 +121,8 @@ def test_a_backup_of_opennebula_is_restored_without_rights_or_secrets_of_others(
     assert zone(ALICE, "one.image.restore", BACKUP, 1, text("")) == "0 4"
     assert zone.order().order["work"]["repository"]["path"].endswith(f"/{VAULT}/job_5")
     shown = zone(ONEADMIN, "one.template.info", 0, False, True)
-    assert "can restore CPU_COST" in shown
-    assert not [it for it in ("sealed", "shadow", "ETH0", "<MAC>", "<CPU_COST>") if it in shown]
+    assert "<CPU_COST>" in shown
+    assert not [it for it in ("sealed", "shadow", "ETH0", "<MAC>") if it in shown]
     zone.finish()
     zone(ALICE, "one.template.instantiate", 0, "", True, text(""), False)
     assert zone.shown("TEMPLATE/NIC/IP|TEMPLATE/DISK/SIZE", "vm", 1) == ["20", "10.0.0.12"]

@@ -52,7 +52,6 @@ def test_users_get_restricted_attributes_only_from_oneadmins_templates(inventory
         lambda: instantiate(inventory, oid, "CPU_COST=0"),
         lambda: instantiate(inventory, oid, "CPU_COST=[]"),
         lambda: create(inventory, "CPU_COST=0"),
-        lambda: inventory(ALICE, "one.template.clone", oid, "mine", False),
         lambda: inventory(
             ALICE, "one.template.update", own, TemplateArgument.parse("CPU_COST=0"), 1
         ),

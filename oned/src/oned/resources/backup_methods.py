@@ -9,19 +9,18 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, sealing, verbs
+from oned.model.common import checks, verbs
 from oned.model.tables.levels import Level
-from oned.resources import datastores, templates
+from oned.resources import datastores, vm_copies
 from oned.resources.datastores import Datastore
 from oned.resources.images import Image, backups, creation, files
 from oned.resources.images import Type as ImageType
 from oned.resources.vms import backup_queue, lifecycle
 from oned.resources.vms.backups import blueprint, contents
-from oned.resources.vms.backups.blueprint import Saved
 from oned.resources.vms.backups.rows import BACKUPS
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations.backup import BackUp
-from oned.template import Template, Vector, types
+from oned.template import Vector, types
 from oned.template.schema import Schema
 
 _ID = types.Integer(-1)
@@ -97,6 +96,8 @@ def _restore(call: Call, oid: int, datastore_id: int, given: TemplateArgument) -
         for disk in saved.spec.vectors("DISK"):
             if (number := int(disk["DISK_ID"])) in disk_ids and only in (-1, number):
                 image = _new_image(f"{name}-disk-{number}", disk, backup, datastore)
+                if blueprint.is_system(call, saved.vm, disk):
+                    image.type = ImageType.OS
                 creation.insert_copy(draft, image, draft.edit(Image, oid), datastore_id)
                 work = RestoreImage(
                     action="restore-image",
@@ -111,7 +112,9 @@ def _restore(call: Call, oid: int, datastore_id: int, given: TemplateArgument) -
                 made[number] = image.oid
         template_id = -1
         if only < 0:
-            template_id = templates.insert(draft, name, _template(call, saved, made, options)).oid
+            has_nics, has_ips = (not checks.is_yes(options, it) for it in ("NO_NIC", "NO_IP"))
+            built = blueprint.build(draft, saved.vm, made, has_nics=has_nics, has_ips=has_ips)
+            template_id = vm_copies.insert(draft, saved.vm, name, built)
     return " ".join(map(str, (template_id, *made.values())))
 
 
@@ -128,7 +131,7 @@ def _new_image(name: str, disk: Vector, backup: Image, datastore: Datastore) -> 
     is_raw = datastore.backend.has_pool or disk.get("FORMAT", disk.get("DRIVER")) == "raw"
     image = Image(
         name=name,
-        type=ImageType.OS if disk["DISK_ID"] == "0" else ImageType.DATABLOCK,
+        type=ImageType.DATABLOCK,
         format="raw" if is_raw else "qcow2",
         size=int(disk["SIZE"]),
     )
@@ -136,24 +139,3 @@ def _new_image(name: str, disk: Vector, backup: Image, datastore: Datastore) -> 
     if prefix := disk.get("DEV_PREFIX"):
         image.template.set("DEV_PREFIX", prefix)
     return image
-
-
-def _template(call: Call, saved: Saved, images: dict[int, int], options: Template) -> Template:
-    """Leave out what the caller could not write, and the secrets of another user's VM."""
-    has_nics, has_ips = (not checks.is_yes(options, name) for name in ("NO_NIC", "NO_IP"))
-    built = blueprint.build(saved, images, has_nics=has_nics, has_ips=has_ips)
-    if not call.caller.is_admin and call.caller.uid != saved.uid:
-        built = sealing.redacted(call, Vm.KIND, built)
-    paths, kept, dropped = set(verbs.restricted(call, Vm.KIND)), Template(), set()
-    for name, value, _ in built:
-        if not paths.isdisjoint((name, f"{name}/*")):
-            dropped.add(name)
-        elif isinstance(value, Vector):
-            keys = [key for key in value if f"{name}/{key}" in paths]
-            dropped.update(f"{name}/{key}" for key in keys)
-            kept.add(name, Vector(checks.given(value, without=keys)))
-        else:
-            kept.add(name, value)
-    if dropped:
-        checks.warn(kept, f"Only oneadmin's group can restore {', '.join(sorted(dropped))}.")
-    return kept

@@ -82,6 +82,7 @@ def _allocate(call: Call, given: TemplateArgument, kind: int) -> int:
     checks.validate(Schema({"NAME": Repeated(types.TEXT)}), template)
     name = template.get("NAME")
     template.remove("NAME")
+    verbs.check_restricted(call, RESOURCE, template)
     return _insert(call, name, kind, template)
 
 
@@ -93,7 +94,6 @@ def _clone(call: Call, oid: int, name: str) -> int:
 
 def _insert(call: Call, name: str, kind: int, template: Template) -> int:
     caller = call.caller
-    verbs.check_restricted(call, RESOURCE, template)
     check_quota = RESOURCE.quota(call, caller.uid, NO_OID)
     with Draft(call) as draft:
         sealing.seal(draft, Document.KIND, template, old=Template())

@@ -6,7 +6,6 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from oned.model.access.acl import ObjectType
-from oned.model.access.callers import ONEADMIN
 from oned.model.access.permissions import Right
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
@@ -14,7 +13,8 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error, unauthorized
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import acting, checks, ownership, sealing, verbs
+from oned.model.common import acting, authorship, checks, ownership, sealing, verbs
+from oned.model.common.authorship import Authorship
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
@@ -67,11 +67,14 @@ def _clusters(of: Template) -> list[int]:
     return sorted(set(checks.optional(of, "CLUSTER_IDS", _CLUSTER_IDS, [clusters.DEFAULT])))
 
 
+_AUTHORSHIP: Authorship[NetworkTemplate] = Authorship(
+    lambda _call, found: authorship.owners(found.template)
+)
 RESOURCE: Resource[NetworkTemplate] = Resource(
     noun="vntemplate",
     model=NetworkTemplate,
     schema=attributes.NETWORK,
-    before_update=lambda call, found, new: verbs.keep_restricted(call, KIND, new, found.template),
+    authorship=_AUTHORSHIP,
     after_update=_check,
     quota=at_most(2 * SIZE_MAX),
 )
@@ -117,32 +120,34 @@ def register(registry: Registry) -> None:
 def _allocate(call: Call, given: TemplateArgument) -> int:
     new = given.accept()
     call.authorize(create(KIND))
-    return _insert(call, new.get("NAME"), new)
+    verbs.check_restricted(call, RESOURCE, new)
+    return _insert(call, new.get("NAME"), new, Template(), is_trusted=call.caller.is_admin)
 
 
 def _clone(call: Call, oid: int, name: str) -> int:
     source = call.load(NetworkTemplate, oid)
     call.authorize(needs(Right.USE, source, KIND), create(KIND))
-    return _insert(call, name, source.template.copy())
+    is_trusted = _AUTHORSHIP.is_trusted(call, source)
+    return _insert(call, name, source.template.copy(), source.template, is_trusted=is_trusted)
 
 
-def _insert(call: Call, name: str, new: Template) -> int:
-    verbs.check_restricted(call, RESOURCE, new)
+def _insert(call: Call, name: str, new: Template, original: Template, *, is_trusted: bool) -> int:
     verbs.check_free_name(call, RESOURCE, name)
     new.remove("NAME")
     checks.accept(attributes.NETWORK, new)
     created = call.own(NetworkTemplate(name=name, template=new, regtime=call.now))
-    _check(call, created, Template())
+    _check(call, created, original)
     with Draft(call) as draft:
         sealing.seal(draft, KIND, new, old=Template())
         RESOURCE.quota(call, created.uid, NO_OID)(created)
-        return draft.insert(created).oid
+        _AUTHORSHIP.record(draft, draft.insert(created), is_trusted=is_trusted)
+    return created.oid
 
 
 def _instantiate(call: Call, oid: int, name: str, given: TemplateArgument) -> int:
     source = call.load_authorized(NetworkTemplate, oid, Right.USE)
     extra = given.accept()
-    acting.check_stored(call, source, extra, is_trusted=source.uid == ONEADMIN)
+    acting.check_stored(call, source, extra, is_trusted=_AUTHORSHIP.is_trusted(call, source))
     new = _merged(call, source.template, extra)
     with acting.as_owner(call, acting.take_owner(call, new)), Draft(call) as draft:
         call.authorize(needs(Right.USE, source, KIND))

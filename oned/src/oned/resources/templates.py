@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import ClassVar
 
@@ -17,15 +17,27 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Code, Failure, action_error, internal_error, unauthorized
 from oned.model.calls.registry import Parameter, Registry, Type, Where, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import acting, checks, footprint, ownership, sealing, verbs
+from oned.model.common import (
+    acting,
+    authorship,
+    checks,
+    footprint,
+    ownership,
+    restrictions,
+    sealing,
+    verbs,
+)
+from oned.model.common.authorship import Authorship
 from oned.model.common.lists import Stream
 from oned.model.common.resource import Resource
 from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.model.tables.levels import Level
-from oned.resources import images
+from oned.resources import images, template_details
 from oned.resources.images import Image
-from oned.resources.vms import allocation, attributes, disks, file_images, leniency, spec
+from oned.resources.markets import app_texts
+from oned.resources.markets.model import App, Marketplace
+from oned.resources.vms import allocation, attributes, client_saves, disks, leniency, spec
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.scheduler import explanation
@@ -71,33 +83,35 @@ def _check_user_inputs(call: Call, new: Template, old: Template) -> None:
 
     Clients send the answers with the rights of whoever instantiates, who may be an administrator.
     """
-    if call.caller.is_admin:
-        return
-    privileged = {"AS_UID", "AS_GID", *verbs.restricted(call, KIND)}
-    stored = {item for vector in old.vectors("USER_INPUTS") for item in vector.items()}
-    for vector in new.vectors("USER_INPUTS"):
-        for name, definition in vector.items():
-            if name in privileged and (name, definition) not in stored:
-                raise unauthorized(
-                    call.caller.uid, f"USER_INPUTS includes a restricted attribute {name}"
-                )
+    added = authorship.user_inputs(call, new) - authorship.user_inputs(call, old)
+    if added and not call.caller.is_admin:
+        name = authorship.first(added).partition("/")[2]
+        raise unauthorized(call.caller.uid, f"USER_INPUTS includes a restricted attribute {name}")
 
 
 def _updated(call: Call, found: VmTemplate, old: Template) -> None:
     _check_limits(found.template)
     _check_user_inputs(call, found.template, old)
     leniency.check_template(found.template, old)
-    if found.uid == ONEADMIN:  # Others may have the right to change it.
-        file_images.check_host_paths(call, found.template, old)
     sealing.check_own(call, KIND, found.template, old=old)
 
 
+def _is_trusted_owner(found: VmTemplate) -> bool:
+    """Release 0.3 ran host paths only for the user oneadmin, and the rest also for its group."""
+    has_paths = authorship.host_paths(found.template)
+    return found.uid == ONEADMIN or (found.gid == ONEADMIN and not has_paths)
+
+
+AUTHORSHIP: Authorship[VmTemplate] = Authorship(
+    lambda call, found: authorship.of_vm_template(call, found.template), _is_trusted_owner
+)
 RESOURCE: Resource[VmTemplate] = Resource(
     noun="template",
     model=VmTemplate,
-    before_update=lambda call, found, new: verbs.keep_restricted(call, KIND, new, found.template),
+    before_update=lambda call, found, new: client_saves.tidy(call, new, found.template),
     after_update=_updated,
     quota=partial(footprint.limit, KIND),
+    authorship=AUTHORSHIP,
 )
 
 
@@ -113,8 +127,9 @@ def register(registry: Registry) -> None:
         "one.template.allocate",
         _allocate,
         template("template", secret=True),
+        Parameter("app_id", Type.INT, default=NO_OID),
         rights=verbs.needed(Right.CREATE, KIND),
-        summary="Create a VM template",
+        summary="Create a VM template; app_id is the app that its text is from (not in OpenNebula)",
     )
     registry.write(
         "one.template.instantiate",
@@ -158,7 +173,7 @@ def register(registry: Registry) -> None:
         _info,
         *(integer("id"), _flag("extended"), verbs.DECRYPT),
         rights=use,
-        summary="One VM template as XML; if extended, disks have the size of their images",
+        summary="One VM template as XML; if extended, with the details of its images and networks",
     )
     verbs.register_filtered_pool_info(registry, RESOURCE)
     verbs.register_update(registry, RESOURCE)
@@ -167,21 +182,45 @@ def register(registry: Registry) -> None:
     ownership.register_lock(registry, RESOURCE)
 
 
-def _allocate(call: Call, given: TemplateArgument) -> int:
+def _allocate(call: Call, given: TemplateArgument, app_id: int = NO_OID) -> int:
     new = given.accept()
-    _check_user_inputs(call, new, Template())
+    call.authorize(create(KIND))
+    vouched = Template() if app_id == NO_OID else _vouched_by_app(call, app_id, new)
+    _check_user_inputs(call, new, vouched)
     sealing.check_own(call, KIND, new, old=Template())
+    for path in restrictions.added(call, verbs.restricted(call, KIND), new, vouched):
+        raise unauthorized(call.caller.uid, f"VM Template includes a restricted attribute {path}")
+    is_copied = authorship.of_vm_template(call, new) <= authorship.of_vm_template(call, vouched)
     with Draft(call) as draft:
-        made = insert(draft, new.get("NAME"), new)
+        made = insert(draft, new.get("NAME"), new, is_trusted=call.caller.is_admin or is_copied)
         leniency.check_template(given.accept(), Template())  # as given: ``new`` is encrypted now
     return made.oid
 
 
-def insert(draft: Draft, name: str, new: Template) -> VmTemplate:
-    """Create a template of the caller."""
+def _vouched_by_app(call: Call, oid: int, new: Template) -> Template:
+    """Return an app's template if an administrator wrote it. Refuse a user's privileged values."""
+    app = call.load_authorized(App, oid, Right.USE)
+    text = app_texts.vm_template(app)
+    if app_texts.AUTHORSHIP.is_trusted(call, app):
+        # The apps of a public marketplace are an administrator's only once one exports them.
+        market = Marketplace.load(call.reader, app.market_id)
+        return text if market and market.is_writable else Template()
+    if suspect := app_texts.privileged(call, text) & app_texts.privileged(call, new):
+        raise unauthorized(
+            call.caller.uid,
+            f"App {oid} sets the restricted attribute {authorship.first(suspect)}, which no"
+            " administrator wrote. If you trust it, create the template with onetemplate create",
+        )
+    return Template()
+
+
+def insert(draft: Draft, name: str, new: Template, *, is_trusted: bool) -> VmTemplate:
+    """Create a template of the caller, from text whose restricted attributes are checked.
+
+    ``is_trusted`` says that an administrator wrote its other privileged values.
+    """
     call = draft.call
     call.authorize(create(KIND))
-    verbs.check_restricted(call, RESOURCE, new, called="VM Template")
     verbs.check_free_name(call, RESOURCE, name)
     check_quota = RESOURCE.quota(call, call.caller.uid, NO_OID)
     new.remove("NAME")
@@ -189,6 +228,7 @@ def insert(draft: Draft, name: str, new: Template) -> VmTemplate:
     sealing.seal(draft, KIND, new, old=Template())
     made = draft.insert(call.own(VmTemplate(name=name, regtime=call.now, template=new)))
     check_quota(made)
+    AUTHORSHIP.record(draft, made, is_trusted=is_trusted)
     return made
 
 
@@ -196,7 +236,7 @@ def _clone(call: Call, oid: int, name: str, recursive: bool) -> int:
     source = call.load(VmTemplate, oid)
     call.authorize(needs(Right.USE, source, KIND), create(KIND))
     with Draft(call) as draft:
-        made = insert(draft, name, source.template)
+        made = insert(draft, name, source.template, is_trusted=AUTHORSHIP.is_trusted(call, source))
         if recursive:
             _clone_images(draft, made, source.uid, persistent=False)
     return made.oid
@@ -243,7 +283,10 @@ def _create_vm(
         origin.warnings.append("VROUTER of the template is ignored: only YES marks a router")
     with for_owner(call, source), Draft(call) as draft:
         if persistent:
-            source = insert(draft, name or f"{source.name}-copy", source.template)
+            stored = replace(source, template=origin.template)
+            is_trusted = AUTHORSHIP.after_edit(call, stored, source)
+            called = name or f"{source.name}-copy"
+            source = insert(draft, called, source.template, is_trusted=is_trusted)
             _clone_images(draft, source, call.caller.uid, persistent=True)
         return create_vm(draft, source, name, origin, hold=hold)
 
@@ -255,13 +298,26 @@ def is_for_routers(source: VmTemplate) -> bool:
 def merge(call: Call, source: VmTemplate, given: TemplateArgument) -> Origin:
     """Check extra attributes, and add them to a loaded template that will not be stored."""
     new, extra = source.template, given.accept()
-    origin = Origin(Template.stored(new), is_trusted=source.uid == ONEADMIN)
+    origin = Origin(Template.stored(new), is_trusted=AUTHORSHIP.is_trusted(call, source))
     acting.check_stored(call, source, extra, is_trusted=origin.is_trusted)
+    if not origin.is_trusted and authorship.is_of_administrators(source):
+        _check_answers(call, new, extra)
+    template_details.drop_original_sizes(call, extra, source.uid)
     verbs.check_restricted_over(call, KIND, extra, new)
     _check_user_inputs(call, extra, new)
     sealing.check_own(call, KIND, extra, old=new)
     new.merge(extra)
     return origin
+
+
+def _check_answers(call: Call, stored: Template, extra: Template) -> None:
+    """Clients trust the user inputs of a template by its owner, who may not have written them."""
+    for path, _ in authorship.user_inputs(call, stored):
+        if (name := path.partition("/")[2]) in extra:
+            raise unauthorized(
+                call.caller.uid,
+                f"A user wrote {path} of this template, which would set {name} with your rights",
+            )
 
 
 @contextmanager
@@ -318,26 +374,5 @@ def _chmod(call: Call, oid: int, *arguments: int) -> int:
 def _info(call: Call, oid: int, extended: bool, decrypt: bool) -> str:
     found = call.load_authorized(VmTemplate, oid, Right.USE, lock=False)
     if extended:
-        given = found.template.vectors("DISK")
-        found.template.remove("DISK")
-        for disk in given:
-            found.template.add("DISK", _extended(call, disk, found.uid))
+        template_details.extend(call, found.template, found.uid)
     return sealing.shown(call, VmTemplate, found.body(), clear=decrypt)
-
-
-def _extended(call: Call, disk: Vector, uid: int) -> Vector:
-    try:
-        image = images.find(call, disk, uid)
-        call.authorize(needs(Right.USE, image, Image.KIND, lock=False))
-    except Failure:
-        return disk
-    of_image = {
-        "IMAGE": image.name,
-        "IMAGE_ID": str(image.oid),
-        "IMAGE_STATE": str(image.state),
-        "DATASTORE": image.datastore,
-        "DATASTORE_ID": str(image.datastore_id),
-        "PERSISTENT": "YES" if image.persistent else "NO",
-        "SIZE": disk.get("SIZE") or str(image.size),
-    }
-    return Vector({**disk, **of_image})

@@ -181,6 +181,7 @@ REPLICATED: dict[str, tuple[str, ...]] = {
     "vrouter_ports": ("network_id", "router_id", "nic_id", "vm"),
     "backup_requesters": ("vm", "uid", "egid"),
     "backupjob_moves": ("vm", "job"),
+    "text_authors": ("object_type", "oid", "is_admin"),
     "vm_uuids": ("oid", "uuid"),
     "pool_control": ("tablename", "last_oid"),
     "db_versioning": ("oid", "version", "timestamp", "comment"),
@@ -254,6 +255,7 @@ LEVELS: dict[str, int] = {
     "vrouter_ports": 4,
     "backup_requesters": 5,
     "backupjob_moves": 5,
+    "text_authors": 5,
     "vm_uuids": 5,
 }
 """From which level on a zone has a table, if that is not the first one."""
@@ -281,6 +283,7 @@ KEY_WIDTHS: dict[str, int] = {
     "vlan_claims": 2,
     "vmgroup_members": 2,
     "vrouter_ports": 4,
+    "text_authors": 2,
 }
 """The number of leading columns in each primary key that has more than one."""
 
@@ -837,6 +840,13 @@ CREATE: tuple[str, ...] = (
     ON template_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
     """CREATE INDEX IF NOT EXISTS template_pool_size
     ON template_pool (uid, length(CAST(body AS BLOB)))""",
+    """CREATE TABLE IF NOT EXISTS text_authors (
+    object_type INTEGER NOT NULL,
+    oid INTEGER NOT NULL,
+    is_admin INTEGER NOT NULL,
+    PRIMARY KEY (object_type, oid)
+)
+ WITHOUT ROWID""",
     """CREATE TABLE IF NOT EXISTS user_logouts (
     uid INTEGER NOT NULL,
     horizon TEXT NOT NULL,
@@ -1676,6 +1686,12 @@ MYSQL: tuple[str, ...] = (
     vm BIGINT NOT NULL,
     job BIGINT NOT NULL,
     PRIMARY KEY (vm)
+)""",
+    """CREATE TABLE IF NOT EXISTS text_authors (
+    object_type BIGINT NOT NULL,
+    oid BIGINT NOT NULL,
+    is_admin BIGINT NOT NULL,
+    PRIMARY KEY (object_type, oid)
 )""",
     """CREATE TABLE IF NOT EXISTS vm_uuids (
     oid BIGINT NOT NULL,

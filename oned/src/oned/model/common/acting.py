@@ -52,13 +52,13 @@ def check_stored(call: Call, source: PoolObject, extra: Template, *, is_trusted:
 
     Its author would get an object that was created with the rights of the caller's groups.
     """
-    if is_trusted or source.uid == call.caller.uid:
+    if is_trusted or (source.uid == call.caller.uid and not call.caller.is_admin):
         return
     for name, own in zip(NAMES, (call.caller.uid, call.caller.gid), strict=True):
         if name not in extra and _ID.read(source.template.get(name), 0) not in (0, own):
             raise unauthorized(
                 call.caller.uid,
-                f"{name} is in a template of user {source.uid}. To confirm it, give it as an extra"
+                f"{name} is in a template that a user wrote. To confirm it, give it as an extra"
                 f" attribute; {name}=0 overrides it",
             )
 

@@ -86,6 +86,7 @@ def set_owner(draft: Draft, resource: Resource[T], oid: int, uid: int, gid: int)
         wanted.append(needs(Right.USE, group, Group.KIND))
     call.authorize(*wanted)
     kind, old = resource.kind, (found.uid, found.gid)
+    is_trusted = bool(resource.authorship and resource.authorship.is_trusted(call, found))
     if user:
         taken = objects.named(call.reader, kind, found.name, uid) if kind.per_owner else None
         if taken not in (None, oid):
@@ -99,6 +100,8 @@ def set_owner(draft: Draft, resource: Resource[T], oid: int, uid: int, gid: int)
     if group:
         found.gid, found.gname = gid, group.name
     usage.move(draft, resource.usage(found), old=old, new=(found.uid, found.gid))
+    if resource.authorship:
+        resource.authorship.record(draft, found, is_trusted=is_trusted)
     draft.update(found)
     if old != (found.uid, found.gid):
         CHOWNED.run(draft, found)

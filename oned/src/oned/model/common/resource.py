@@ -12,6 +12,7 @@ from oned.model.accounts.quotas import Usage
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
+from oned.model.common.authorship import Authorship
 from oned.model.pools import names
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.tables import levels
@@ -125,6 +126,7 @@ class Resource(Generic[T]):
         usage: the object's usage in the quotas of its user and group; ``chown`` moves it.
         show: renders the part of a stored body that the caller may read.
         show_all: does the same for the ids and bodies of a list, if that saves queries.
+        authorship: its privileged values, whose author ``update`` and ``chown`` keep.
         side_table: data from other tables that is shown with the object.
     """
 
@@ -146,6 +148,7 @@ class Resource(Generic[T]):
     usage: Callable[[T], Usage] = _no_usage
     show: Callable[[Call, int, str], str] = _as_stored
     show_all: Callable[[Call, list[int], list[str]], list[str]] | None = None
+    authorship: Authorship[T] | None = None
     side_table: SideTable | None = None
 
     @property

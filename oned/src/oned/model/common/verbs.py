@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
+from itertools import chain
 from typing import TypeVar
 
-from oned.config.restricted import IMPLIED
 from oned.model.access import rules as access_rules
 from oned.model.access.acl import IN_CLUSTERS
 from oned.model.access.permissions import Right
@@ -29,7 +29,7 @@ from oned.model.calls.failures import (
 )
 from oned.model.calls.registry import Parameter, Registry, Type, Where, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, joins, lists, sealing
+from oned.model.common import authorship, checks, joins, lists, restrictions, sealing
 from oned.model.common.lists import Listing
 from oned.model.common.resource import Resource
 from oned.model.pools import names, objects
@@ -173,6 +173,7 @@ def register_update(
             added, new = new, Template.stored(found.template)
             new.merge(added)
         resource.schema.tidy(new, found.template)
+        keep_restricted(call, resource.kind, new, found.template)
         resource.before_update(call, found, new)
         path = _changed_restricted(call, resource, found.template, new)
         if path:
@@ -189,6 +190,9 @@ def register_update(
         with Draft(call) as draft:
             sealing.seal(draft, resource.kind, new, old=old)
             check_quota(found)
+            if authors := resource.authorship:
+                former = call.load(resource.model, oid)
+                authors.record(draft, found, is_trusted=authors.after_edit(call, former, found))
             UPDATED.run(draft, draft.update(found))
         call.warn_of(found.template)
         return oid
@@ -222,29 +226,26 @@ def _changed_restricted(
     call: Call, resource: Resource[T], old: Template, new: Template
 ) -> str | None:
     """Return the first restricted attribute that differs between the templates, if any."""
-    for path in restricted(call, resource.kind):
-        name, _, item = path.partition("/")
-        if _part(new, name, item) != _part(old, name, item):
-            return path
-    return None
+    paths = restricted(call, resource.kind)
+    changed = (it for it in paths if restrictions.values(new, it) != restrictions.values(old, it))
+    return next(chain(changed, restrictions.added(call, paths, new, old)), None)
 
 
 def restricted(call: Call, kind: Kind) -> tuple[str, ...]:
     """The attributes that the caller may not set."""
-    if call.caller.is_admin:
-        return ()
-    names = call.config.restricted_attributes.get(kind.setting_prefix, ())
-    return (*names, *[implied for name, implied in IMPLIED.items() if name in names])
+    return () if call.caller.is_admin else restrictions.paths(call, kind.setting_prefix)
 
 
 def check_restricted_over(call: Call, kind: Kind, extra: Template, base: Template) -> None:
     """Refuse restricted attributes in ``extra``, unless ``base`` has the same values."""
-    for path in restricted(call, kind):
-        name, _, item = path.partition("/")
-        if _part(extra, name, item) not in ([], _part(base, name, item)):
-            raise unauthorized(
-                call.caller.uid, f"User Template includes a restricted attribute {path}"
-            )
+    paths = restricted(call, kind)
+    changed = (
+        it
+        for it in paths
+        if restrictions.values(extra, it) not in ([], restrictions.values(base, it))
+    )
+    for path in chain(changed, restrictions.added(call, paths, extra, base)):
+        raise unauthorized(call.caller.uid, f"User Template includes a restricted attribute {path}")
 
 
 def keep_restricted(call: Call, kind: Kind, new: Template, old: Template) -> None:
@@ -253,15 +254,6 @@ def keep_restricted(call: Call, kind: Kind, new: Template, old: Template) -> Non
         if name not in new:
             for value in old.values(name):
                 new.add(name, value)
-
-
-def _part(template: Template, name: str, item: str) -> list[object]:
-    """The values that a restricted path names: an attribute, or items of its vectors."""
-    if not item:
-        return list(template.values(name))
-    if item == "*":
-        return list(template.vectors(name))
-    return [vector[item] for vector in template.vectors(name) if item in vector]
 
 
 def register_rename(
@@ -328,6 +320,8 @@ def remove(draft: Draft, resource: Resource[T], found: T) -> None:
             draft.delete(access_rules.ROWS, rule.oid)
     if resource.side_table:
         resource.side_table.cascade(draft, found.oid)
+    if resource.authorship:
+        authorship.forget(draft, found)
     resource.cascade(draft, found)
     DELETED.run(draft, found)
     draft.remove(found)

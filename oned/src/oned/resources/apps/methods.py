@@ -6,17 +6,19 @@ from oned.model.access.permissions import Right
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft, save
-from oned.model.calls.failures import action_error, internal_error
+from oned.model.calls.failures import action_error, internal_error, unauthorized
 from oned.model.calls.registry import Registry, boolean, integer, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, ownership, sealing, verbs
+from oned.model.common import authorship, checks, ownership, sealing, verbs
 from oned.model.tables.levels import Level
+from oned.resources import templates
 from oned.resources.apps import files
-from oned.resources.markets import attributes
+from oned.resources.markets import app_texts, attributes
 from oned.resources.markets.model import APPS_MAX, App, AppState, AppType, Marketplace
 from oned.resources.markets.records import APPS
 from oned.template import Template, types
 
+FROM_TEMPLATE = "FROM_TEMPLATE"
 _TYPE = types.Choice("IMAGE", "VMTEMPLATE", "SERVICE_TEMPLATE")
 _MANAGE = verbs.needed(Right.MANAGE, App.KIND)
 
@@ -69,12 +71,32 @@ def _allocate(call: Call, given: TemplateArgument, market_id: int) -> int:
         raise action_error(f"Marketplace {market_id} is disabled")
     with verbs.creating(App.KIND):
         app = _from_template(call, given.accept(), market)
+    _check_author(call, app)
     with Draft(call) as draft:
         sealing.seal(draft, App.KIND, app.template, old=Template())
         draft.update(market).marketplaceapps.add(draft.insert(call.own(app)).oid)
+        app_texts.AUTHORSHIP.record(draft, app, is_trusted=True)
         if app.type == AppType.IMAGE:
             files.publish(draft, app, market)
     return app.oid
+
+
+def _check_author(call: Call, app: App) -> None:
+    """Only an administrator's privileged values get into an app, perhaps from a VM template."""
+    source, suspect = Template(), authorship.Values()
+    if (oid := checks.optional(app.template, FROM_TEMPLATE, types.Integer(), None)) is not None:
+        original = call.load_authorized(templates.VmTemplate, oid, Right.USE, lock=False)
+        source = original.template
+        if not templates.AUTHORSHIP.is_trusted(call, original):
+            suspect = templates.AUTHORSHIP.find(call, original)
+        app.template.remove(FROM_TEMPLATE)
+    if suspect and (found := suspect & app_texts.AUTHORSHIP.find(call, app)):
+        raise unauthorized(
+            call.caller.uid,
+            f"{authorship.first(found)} of template {oid} cannot be published: no administrator"
+            " wrote it",
+        )
+    app_texts.check_author(call, app, source)
 
 
 def _from_template(call: Call, new: Template, market: Marketplace) -> App:

@@ -63,7 +63,7 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
         **checks.given(attributes.OF_DISKS.canonical(inherited)),
         "READONLY": types.BOOLEAN.format(checks.is_yes(inherited, "READONLY")),
         **{name: value for name, value in disk.items() if value and name not in _FLAGS},
-        **_image_keys(image),
+        **image_keys(image),
         **_datastore_keys(datastore),
         "SIZE": str(size),
     }
@@ -107,7 +107,7 @@ def _check_size(image: Image, size: int) -> None:
         )
 
 
-def _image_keys(image: Image) -> dict[str, str]:
+def image_keys(image: Image) -> dict[str, str]:
     keys = {
         "IMAGE": image.name,
         "IMAGE_ID": str(image.oid),

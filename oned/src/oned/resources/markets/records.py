@@ -6,7 +6,7 @@ from oned.model.calls.draft import Draft
 from oned.model.common import verbs
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools import objects
-from oned.resources.markets import attributes
+from oned.resources.markets import app_texts, attributes
 from oned.resources.markets.model import APP_CHARACTERS_MAX, App, Marketplace
 
 PUBLISH, CANCEL, REMOVE = "publish", "cancel", "remove"
@@ -17,7 +17,9 @@ APPS: Resource[App] = Resource(
     model=App,
     schema=attributes.APP,
     normalize_template=App.follow_template,
+    after_update=app_texts.check_update,
     quota=at_most(APP_CHARACTERS_MAX),
+    authorship=app_texts.AUTHORSHIP,
 )
 
 

@@ -20,7 +20,7 @@ from oned.template.types import BOOLEAN, bare
 ATTACHED = "ATTACH_SEQ"
 """The history record that an attach ended. It tells a disk from earlier ones with its DISK_ID."""
 
-_DERIVED = (
+DERIVED = (
     *("DISK_ID", "ORDER", "SOURCE", "CLONE", "SAVE", "PERSISTENT", "CLONING", "IMAGE_STATE"),
     *("RBD_NAME", ATTACHED, *ceph.SETTINGS),
     *("DATASTORE", "DATASTORE_ID", "CLUSTER_ID", "TM_MAD", "DISK_TYPE", "ATTACH", "VOLUME_TYPE"),
@@ -39,7 +39,7 @@ def resolve(
     written = [disk for disk in vm.template.vectors("DISK") if attributes.items("DISK", disk)]
     for number, given in enumerate(attributes.take(vm, "DISK")):
         with checks.within(f"DISK {number}"):
-            disks.append(_disk(draft, vm, number, checks.given(given, without=_DERIVED)))
+            disks.append(_disk(draft, vm, number, checks.given(given, without=DERIVED)))
     system = [disk for disk in disks if _is_system(draft, disk)][:1]
     cdroms = [disk for disk in disks if is_cdrom(disk)]
     others = [disk for disk in disks if disk not in system and disk not in cdroms]
@@ -60,7 +60,7 @@ def resolve_another(
     """Resolve a validated DISK for an existing VM, and take its image."""
     present = [dict(disk) for disk in with_context(vm)]
     number = max((int(disk["DISK_ID"]) for disk in present), default=-1) + 1
-    given = checks.given(attributes.items("DISK", written), without=_DERIVED)
+    given = checks.given(attributes.items("DISK", written), without=DERIVED)
     disk = _disk(draft, vm, number, given)
     if "CLONING" in disk:
         raise internal_error(f"Cannot acquire image {disk['IMAGE_ID']}, it is locked")

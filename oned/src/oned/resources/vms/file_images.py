@@ -15,6 +15,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error, unauthorized
 from oned.model.common import checks
+from oned.model.common.authorship import host_paths
 from oned.model.vm_states import State
 from oned.resources import images
 from oned.resources.datastores import Datastore
@@ -23,7 +24,7 @@ from oned.resources.vms.hardware import section
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.template import Template, Vector
-from oned.template.types import bare, is_off
+from oned.template.types import is_off
 
 VECTOR = "FILE_IMAGE"
 FILES_MAX = 32
@@ -68,22 +69,20 @@ def resolve_boot(draft: Draft, vm: Vm, origin: Origin) -> None:
         _check_size(vm)
     check_host_paths(draft.call, vm.spec, origin.template)
     if not origin.is_trusted:
-        for use, _ in sorted(_host_paths(vm.spec) & _host_paths(origin.template)):
-            raise internal_error(f"OS/{use} needs a template that oneadmin owns. Use {use}_DS")
+        for path, _ in sorted(host_paths(vm.spec) & host_paths(origin.template)):
+            raise internal_error(
+                f"{path} needs a template in which an administrator has set it. Use {path[3:]}_DS"
+            )
 
 
 def check_host_paths(call: Call, new: Template, old: Template) -> None:
     """Restrict OS/KERNEL and OS/INITRD whatever oned.conf says: they show a guest any file."""
     if not call.author.is_admin:
-        for use, _ in sorted(_host_paths(new) - _host_paths(old)):
+        for path, _ in sorted(host_paths(new) - host_paths(old)):
             raise unauthorized(
-                call.caller.uid, f"Template includes a restricted attribute OS/{use}. Use {use}_DS"
+                call.caller.uid,
+                f"Template includes a restricted attribute {path}. Use {path[3:]}_DS",
             )
-
-
-def _host_paths(template: Template) -> set[tuple[str, str]]:
-    found = ((use, it.get(use, "")) for it in template.vectors("OS") for use in _BOOT_TYPES)
-    return {(use, bare(path)) for use, path in found if not is_off(path)}
 
 
 def resolve_context(draft: Draft, vm: Vm, text: str) -> str:

@@ -14,17 +14,25 @@ from oned.model.calls.failures import action_error, internal_error, not_supporte
 from oned.model.common import checks, references
 from oned.resources.networks import bandwidth, definitions, leases, ranges
 from oned.resources.networks.model import Network
-from oned.resources.vms import attributes, hardware, nic_links, requirements, routers, security
+from oned.resources.vms import (
+    attributes,
+    hardware,
+    nic_links,
+    requirements,
+    routers,
+    security,
+    transitions,
+)
 from oned.resources.vms.dedicated import pci
 from oned.resources.vms.model import Vm
 from oned.template import Vector, types
 
 _NAMING = ("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME")
-_DERIVED = (
+DERIVED = (
     *(*nic_links.DERIVED, *ranges.PORTS, "SHARED", "PCI_ID"),
     *("ORDER", "PARENT_NETWORK_ID", "ATTACH", "ALIAS_IDS", "ALIAS_ID", "PARENT_ID"),
 )
-_INHERITED = ("MTU", "METRIC", "METHOD", "GATEWAY", "DNS", "IP6_METRIC", "IP6_METHOD")
+INHERITED = ("MTU", "METRIC", "METHOD", "GATEWAY", "DNS", "IP6_METRIC", "IP6_METHOD")
 
 _Nics: TypeAlias = Sequence[Mapping[str, str]]
 
@@ -115,24 +123,26 @@ def _pci(
         return device
     nic = _nic(draft, vm, _next_id([*nics, *devices], "NIC_ID"), device, pci_id=device["PCI_ID"])
     # NIC_DEFAULT and the network's bridge and filters apply only to virtual NICs.
-    kept = {*device, *_INHERITED, "NAME", "NIC_ID", "AR_ID", "CLUSTER_ID", "MAC", "VLAN_ID"}
+    kept = {*device, *INHERITED, "NAME", "NIC_ID", "AR_ID", "CLUSTER_ID", "MAC", "VLAN_ID"}
     return {key: it for key, it in nic.items() if key in kept or key.startswith(("IP", "NETWORK"))}
 
 
 def _alias(  # noqa: PLR0917
     draft: Draft, vm: Vm, given: dict[str, str], nics: _Nics, aliases: _Nics, devices: _Nics
 ) -> dict[str, str]:
-    parent = next((nic["NIC_ID"] for nic in nics if nic["NAME"] == given.get("PARENT")), None)
-    if parent is None:
+    carrier = next((nic for nic in nics if nic["NAME"] == given.get("PARENT")), None)
+    if carrier is None:
         raise internal_error(
             f"NIC named {given.get('PARENT', '')} not found for alias. Set PARENT to the NAME of a"
             " NIC, such as NIC0"
         )
+    parent = carrier["NIC_ID"]
     number, name = _next_id([*nics, *aliases, *devices], "NIC_ID"), given.get("NAME", "")
     siblings = [alias for alias in aliases if alias["PARENT_ID"] == parent]
     if re.fullmatch(r"NIC[0-9]+_ALIAS[0-9]+", name):
         name = f"_{name}"
     alias = _nic(draft, vm, number, given | {"NAME": name or f"NIC{parent}_ALIAS{number}"})
+    transitions.warn(draft, vm, *security.alias_warnings(alias, carrier, given))
     return alias | {"PARENT_ID": parent, "ALIAS_ID": str(_next_id(siblings, "ALIAS_ID"))}
 
 
@@ -145,7 +155,7 @@ def _first(draft: Draft, vm: Vm, number: int, given: dict[str, str]) -> dict[str
         bandwidth.check(nic)
         requirements.check_nic(nic)
     choice = {key: nic.get(key, "") for key in ("NETWORK_MODE", "SCHED_REQUIREMENTS", "SCHED_RANK")}
-    own = checks.given(given | choice, without=_DERIVED)
+    own = checks.given(given | choice, without=DERIVED)
     return own | {"NIC_ID": str(number), "NAME": _name(nic, number)}
 
 
@@ -157,7 +167,7 @@ def _name(nic: Mapping[str, str], number: int) -> str:
 def _nic(
     draft: Draft, vm: Vm, number: int, given: dict[str, str], *, pci_id: str = ""
 ) -> dict[str, str]:
-    nic = checks.given({**hardware.section(vm, "NIC_DEFAULT"), **given}, without=_DERIVED)
+    nic = checks.given({**hardware.section(vm, "NIC_DEFAULT"), **given}, without=DERIVED)
     if pci_id:
         nic["PCI_ID"] = pci_id
     with checks.within(f"NIC {number}"):
@@ -204,7 +214,7 @@ def _address(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dic
 
 def _leased(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dict[str, str]:
     address = routers.connect(draft, vm, nic) or _address(draft, network, vm, nic)
-    inherited = {key: network.attribute(int(address["AR_ID"]), key) for key in _INHERITED}
+    inherited = {key: network.attribute(int(address["AR_ID"]), key) for key in INHERITED}
     if network.is_reservation:
         inherited["PARENT_NETWORK_ID"] = str(network.parent_id)
     if "IP6" in address:  # Terraform reads these back. They are not leased, and have no effect.

@@ -16,7 +16,7 @@ class Origin:
     Attributes:
         template: the VM template, without extra attributes. Empty for ``vm.allocate``.
         warnings: about values that are accepted but do not apply as written.
-        is_trusted: oneadmin owns the VM template.
+        is_trusted: an administrator wrote the privileged values of the VM template.
         fixed: attributes of TEMPLATE that only the server sets, such as VROUTER_ID.
     """
 

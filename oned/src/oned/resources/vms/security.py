@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from ipaddress import IPv6Address
 
 from oned.agent.rulesets import Port
@@ -12,12 +12,14 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
 from oned.model.common import checks
 from oned.model.pools import objects
+from oned.model.tables.levels import Level
 from oned.resources.networks import filtering
 from oned.resources.networks.filtering import FILTERS, GROUPS, GROUPS_MAX, IP_FILTER, MAC_FILTER
 from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import SLAAC
 from oned.resources.secgroups.enforcement import IP_KEYS
 from oned.resources.secgroups.model import DEFAULT, MEMBERS, SecurityGroup
+from oned.resources.vms.attributes.security import INHERITED, NONE
 from oned.resources.vms.model import Vm
 from oned.template import types
 
@@ -38,12 +40,44 @@ def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[st
             found[key] = "YES"
     named = filtering.group_ids(network.template)
     named |= filtering.group_ids(leased.attributes if leased else {})
-    # A network keeps the ID of a group that was deleted.
-    groups = {oid for oid in named if objects.exists(call.reader, SecurityGroup.KIND, oid)}
-    groups |= filtering.group_ids(nic)
+    offered = existing(call, named)  # A network keeps the ID of a group that was deleted.
+    instead = found.pop(INHERITED, "")
+    groups = existing(call, filtering.group_ids({GROUPS: instead})) if instead else set(offered)
+    groups |= filtering.group_ids(given if INHERITED in given else nic)
     for oid in sorted(groups):
         call.load_authorized(SecurityGroup, oid, Right.USE)
-    return found | {GROUPS: filtering.listed(groups)}
+    return found | group_items(call, groups, is_narrowed=not offered <= groups)
+
+
+def existing(call: Call, ids: Iterable[int]) -> set[int]:
+    return {oid for oid in ids if objects.exists(call.reader, SecurityGroup.KIND, oid)}
+
+
+def group_items(call: Call, groups: set[int], *, is_narrowed: bool) -> dict[str, str]:
+    """Return the items for the groups of a connected NIC, which may lack some of its network's.
+
+    OpenNebula's ``onevm save`` copies a NIC without SECURITY_GROUPS, so they are listed twice.
+    """
+    items = {GROUPS: filtering.listed(groups)}
+    if is_narrowed and call.has(Level.SAFEGUARDS):
+        items[INHERITED] = items[GROUPS] or NONE
+    return items
+
+
+def alias_warnings(alias: Items, parent: Items, given: Items) -> Iterator[str]:
+    """Name what an alias or its network asks for in vain: only its parent's port is filtered."""
+    unused = filtering.group_ids(given) | filtering.group_ids(alias) - {DEFAULT}
+    if unused := unused - filtering.group_ids(parent):
+        yield (
+            f"SECURITY_GROUPS {filtering.listed(unused)} of alias {alias['NIC_ID']} do not apply:"
+            f" an alias has the groups of its parent. Attach them to NIC {parent['NIC_ID']}"
+        )
+    for key in FILTERS:
+        if key in alias and checks.is_yes(alias, key) != checks.is_yes(parent, key):
+            yield (
+                f"{key} of alias {alias['NIC_ID']} does not apply: an alias has the filters of its"
+                f" parent, NIC {parent['NIC_ID']}"
+            )
 
 
 def group_ids(vm: Vm) -> set[int]:

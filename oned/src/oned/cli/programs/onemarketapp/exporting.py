@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from oned.cli.declare.values import number
 from oned.cli.programs.onemarketapp import STATE, TYPE, decoded
 from oned.cli.programs.onemarketapp.created import Created
+from oned.cli.terminal import echo
 from oned.cli.toolkit.resource import CommandError, Resource
 from oned.errors import TemplateError
 from oned.template import Template, Vector
@@ -16,15 +17,15 @@ if TYPE_CHECKING:
 
     from oned.cli.toolkit.session import Session
 
-DISK_OPTIONS = ("SIZE", "DEV_PREFIX", "TARGET", "READONLY", "CACHE", "IO", "DISCARD")
-"""The items that the DISK of an app passes on."""
+NAMING_IMAGE = ("IMAGE", "IMAGE_ID", "IMAGE_UID", "IMAGE_UNAME")
 POSITION = "POSITION"
 """In the DISK of an app: its place among all disks, which include volatile ones."""
 
 _OF_OS = {"KERNEL": "KERNEL_DS", "RAMDISK": "INITRD_DS"}
 _FILE_TYPES = (*_OF_OS, "CONTEXT")
 _FILE_DATASTORE = 2
-_ONEADMIN = "0"
+_GROUPS = "SECURITY_GROUPS"
+_OF_APP = ("NAME", "APP", POSITION, *NAMING_IMAGE)
 
 
 class Export:
@@ -52,18 +53,18 @@ class Export:
         self, app: _Element, name: str, vm_name: str, base: int, *, only_image: bool
     ) -> None:
         has_own = not only_image and base < 0 and bool(app.findtext("TEMPLATE/VMTEMPLATE64"))
-        template = self._vm_template(app, "TEMPLATE/VMTEMPLATE64") if has_own else Template()
+        template = _parsed(app, "TEMPLATE/VMTEMPLATE64") if has_own else Template()
         image = self._create_image(app, name)
         if has_own or (base >= 0 and not only_image):
             _attach(template, image, {POSITION: "0"})
             if has_own:
-                self._create_template(template, vm_name)
+                self._create_template(app, template, vm_name)
             else:
                 oid = self.created.call("one.template.clone", base, vm_name, False)
                 self._session.call("one.template.update", oid, template.to_text(), 1)
 
     def _export_template(self, app: _Element, name: str, vm_name: str) -> None:
-        template = self._vm_template(app, "APPTEMPLATE64")
+        template = _parsed(app, "APPTEMPLATE64")
         disks = [
             {str(it.tag): it.text or "" for it in each} for each in app.iterfind("TEMPLATE/DISK")
         ]
@@ -75,7 +76,7 @@ class Export:
         }
         for disk in disks:
             _attach(template, images[disk["APP"]], disk)
-        self._create_template(template, vm_name)
+        self._create_template(app, template, vm_name)
 
     def _create_image(self, app: _Element, name: str) -> tuple[int, str]:
         """Return its ID and its type."""
@@ -94,25 +95,23 @@ class Export:
                 return number(each, "ID")
         raise CommandError("The app has a file, and there is no file datastore for it.")
 
-    def _create_template(self, template: Template, name: str) -> None:
+    def _create_template(self, app: _Element, template: Template, name: str) -> None:
+        """The server checks restricted attributes by the app's author, not by who exports it."""
         template.set("NAME", name)
-        self.created.call("one.template.allocate", template.to_text())
+        nics = template.vectors("NIC")
+        template.remove("NIC")
+        for nic in nics:
+            template.add("NIC", self._with_usable_groups(nic))
+        self.created.call("one.template.allocate", template.to_text(), number(app, "ID"))
 
-    def _vm_template(self, app: _Element, path: str) -> Template:
-        """A tenant's app must not get restricted attributes through an administrator's export."""
-        template = _parsed(app, path)
-        if _ONEADMIN in {app.findtext("UID"), app.findtext("GID")}:
-            return template
-        restricted = self._session.document("one.system.config").iterfind("VM_RESTRICTED_ATTR")
-        for wanted in ("AS_UID", "AS_GID", *((each.text or "").upper() for each in restricted)):
-            name, _, item = wanted.partition("/")
-            vectors = template.vectors(name)
-            if any(item == "*" or item in it for it in vectors) if item else name in template:
-                raise CommandError(
-                    f"This app of {app.findtext('UNAME')} sets the restricted attribute {wanted}."
-                    " If you trust it, first give it to oneadmin: onemarketapp chown"
-                )
-        return template
+    def _with_usable_groups(self, nic: Vector) -> Vector:
+        """A NIC passes less without a group, but would not start with one that is out of reach."""
+        if not (named := nic.get(_GROUPS, "").replace(",", " ").split()):
+            return nic
+        usable = {each.findtext("ID") for each in self._session.pool(Resource("secgroup"))}
+        for oid in (it for it in named if it not in usable):
+            echo(f"Left out security group {oid}, which you cannot use.", err=True)
+        return Vector({**nic, _GROUPS: ",".join(it for it in named if it in usable)})
 
 
 def _parsed(app: _Element, path: str) -> Template:
@@ -146,7 +145,7 @@ def _attach(template: Template, image: tuple[int, str], disk: dict[str, str]) ->
         template.set("CONTEXT", Vector(context))
     else:
         disks, position = template.vectors("DISK"), disk.get(POSITION, "")
-        items = {key: disk[key] for key in DISK_OPTIONS if key in disk} | {"IMAGE_ID": str(oid)}
+        items = {key: it for key, it in disk.items() if key not in _OF_APP} | {"IMAGE_ID": str(oid)}
         disks.insert(int(position[:4]) if position.isdecimal() else len(disks), Vector(items))
         template.remove("DISK")
         for each in disks:

@@ -9,9 +9,13 @@ from typing import TYPE_CHECKING
 from oned.cli.declare.parameters import template_text
 from oned.cli.declare.values import number, numbered
 from oned.cli.programs.onemarketapp.created import Created
-from oned.cli.programs.onemarketapp.exporting import DISK_OPTIONS, POSITION
+from oned.cli.programs.onemarketapp.exporting import NAMING_IMAGE, POSITION
+from oned.cli.programs.onemarketapp.redacting import without_secrets
 from oned.cli.terminal import echo
 from oned.cli.toolkit.resource import CommandError, Resource
+from oned.config.restricted import BANDWIDTH_LIMITS, FILTERS
+from oned.template import warnings
+from oned.template.types import BOOLEAN
 
 if TYPE_CHECKING:
     from lxml.etree import _Element
@@ -19,10 +23,9 @@ if TYPE_CHECKING:
     from oned.cli.toolkit.session import Session
 
 _IMAGE_TYPE = numbered("TYPE", "OS CDROM DATABLOCK")
-_OF_THIS_ZONE = (
-    *("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME", "SECURITY_GROUPS"),
-    *("IP", "IP6", "MAC"),
-)
+_NAMING_NETWORK = ("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME")
+_ADDRESSES = ("IP", "IP6", "IP6_GLOBAL", "IP6_ULA", "IP6_LINK", "MAC")
+_LEFT_OUT = ("SAVED_TEMPLATE_ID", warnings.ATTRIBUTE)
 
 _Attribute = tuple[str, "str | dict[str, str]"]
 
@@ -50,21 +53,20 @@ def publish(session: Session, oid: int, market: int, name: str, *, with_images: 
     own: list[_Attribute] = []
     disks: list[_Attribute] = []
     with created:
-        for element in template.iterfind("TEMPLATE/*"):
-            tag, items = str(element.tag), {str(it.tag): it.text or "" for it in element}
+        for tag, value in without_secrets(session, template):
+            items = value if isinstance(value, dict) else {}
             if tag == "DISK" and with_images and (items.get("IMAGE_ID") or items.get("IMAGE")):
                 position = len(disks) + sum(each == "DISK" for each, _ in own)
                 disk = _publish_image(created, _image(session, template, items), market, position)
-                disks.append(
-                    (tag, {key: items[key] for key in DISK_OPTIONS if key in items} | disk)
-                )
+                disks.append((tag, _without(items, NAMING_IMAGE) | disk))
             elif tag == "NIC_ALIAS":
                 echo("Left out a NIC_ALIAS, which needs a network of this zone.", err=True)
-            else:
-                own.append((tag, _portable(tag, items) if items else element.text or ""))
+            elif tag not in _LEFT_OUT:
+                own.append((tag, _portable(items) if tag == "NIC" and items else value))
         text = template_text(
             ("NAME", name or _unique(template)),
             *(("TYPE", "VMTEMPLATE"), ("ORIGIN_ID", "-1"), ("APPTEMPLATE64", _encoded(*own))),
+            ("FROM_TEMPLATE", str(oid)),
             *disks,
         )
         created.call("one.marketapp.allocate", text, market)
@@ -72,13 +74,18 @@ def publish(session: Session, oid: int, market: int, name: str, *, with_images: 
         echo(f"ID: {app}")
 
 
-def _portable(tag: str, items: dict[str, str]) -> dict[str, str]:
-    if tag == "NIC":
-        kept = {key: value for key, value in items.items() if key not in _OF_THIS_ZONE}
-        return kept | {"NETWORK_MODE": "auto"}
-    if tag == "CONTEXT" and items.pop("PASSWORD", ""):
-        echo("Left out CONTEXT/PASSWORD: everybody can read an app.", err=True)
-    return items
+def _portable(nic: dict[str, str]) -> dict[str, str]:
+    """Let the scheduler choose the network, unless an administrator set the NIC up for this one."""
+    items = _without(nic, _ADDRESSES)
+    exempt = (key for key in FILTERS if key in nic and not BOOLEAN.read(nic[key], False))
+    if key := next(exempt, None) or next((it for it in BANDWIDTH_LIMITS if it in nic), None):
+        echo(f"A NIC keeps its network, for which its {key} was set.", err=True)
+        return items
+    return _without(items, _NAMING_NETWORK) | {"NETWORK_MODE": "auto"}
+
+
+def _without(items: dict[str, str], keys: tuple[str, ...]) -> dict[str, str]:
+    return {key: value for key, value in items.items() if key not in keys}
 
 
 def _image(session: Session, template: _Element, disk: dict[str, str]) -> _Element:

@@ -1,8 +1,7 @@
-"""Saves a VM as a template with new images. As in OpenNebula, the client does this."""
+"""Saves a VM as a template with new images: the server builds it, and this copies the disks."""
 
 from __future__ import annotations
 
-import re
 import time
 from collections.abc import Iterable
 from functools import partial
@@ -22,28 +21,14 @@ if TYPE_CHECKING:
     from oned.cli.toolkit.session import Session
 
 _IMAGE_LOCKED, _IMAGE_ERROR = (4, 9, 10), 5
-_DEVICES = ("DISK", "NIC", "NIC_ALIAS")
-_CAPACITY = ("CPU", "VCPU", "MEMORY")
-_OF_DISKS = ("DEV_PREFIX", "TARGET", "READONLY", "CACHE", "IO", "DISCARD")
-_OF_VOLATILE_DISKS = ("TYPE", "SIZE", "FORMAT", "FS")
-_OF_NICS = ("NETWORK_ID", "MODEL", "NAME", "PARENT")
-_GENERATED_NAME = re.compile(r"NIC[0-9]+(_ALIAS[0-9]+)?")
-_OF_ORIGINALS = (
-    *("IMAGE", "IMAGE_ID", "IMAGE_UID", "IMAGE_UNAME", "SIZE", "TYPE", "FORMAT", "DRIVER"),
-    *("NETWORK", "NETWORK_UID", "NETWORK_UNAME", "IP", "MAC", "NAME"),
-    *("IP6", "IP6_GLOBAL", "IP6_ULA", "IP6_LINK"),
-)
-"""These identify the old image, network and lease, so a new device does not inherit them."""
 
 
 def save(session: Session, oid: int, name: str, *, persistent: bool) -> int:
     """Return the new template's ID. After an error, delete what was created."""
     vm = session.document("one.vm.info", oid)
-    if not (template_id := vm.findtext("TEMPLATE/TEMPLATE_ID")):
-        raise CommandError("VM has no associated template")
     if number(vm, "STATE") != State.POWEROFF.value[0]:
         raise CommandError(f"VM must be POWEROFF. Run: onevm poweroff {oid}")
-    new = int(session.call("one.template.clone", int(template_id), name, False))
+    new = int(session.call("one.vm.save", oid, name))
     images: dict[str, int] = {}
     try:
         for disk in vm.iterfind("TEMPLATE/DISK[IMAGE_ID]"):
@@ -54,8 +39,9 @@ def save(session: Session, oid: int, name: str, *, persistent: bool) -> int:
                 _wait_until_saved(session, image)
                 if persistent:
                     session.call("one.image.persistent", image, True)
-        original = session.document("one.template.info", new)
-        session.call("one.template.update", new, _template(original, vm, images), 0)
+        if images:
+            template = session.document("one.template.info", new)
+            session.call("one.template.update", new, _disks(template, vm, images), 1)
     except (ClientError, CommandError, KeyboardInterrupt):
         _delete(session, "template", [new])
         _delete(session, "image", images.values())
@@ -79,44 +65,16 @@ def _delete(session: Session, noun: str, oids: Iterable[int]) -> None:
             echo(f"The new {noun} {oid} is left over: {error}", err=True)
 
 
-def _template(original: _Element, vm: _Element, images: dict[str, int]) -> str:
-    """Build the original template with the VM's present capacity and devices."""
-    own = {tag: text for tag in _CAPACITY if (text := vm.findtext(f"TEMPLATE/{tag}"))}
-    own["SAVED_TEMPLATE_ID"] = vm.findtext("TEMPLATE/TEMPLATE_ID", "")
-    kept = [
-        (str(it.tag), _items(it) or it.text or "")
-        for it in original.iterfind("TEMPLATE/*")
-        if it.tag not in (*own, *_DEVICES)
-    ]
-    devices = []
-    for tag in _DEVICES:
-        # The server's own items are left out: many of them are restricted to administrators.
-        written = {str(it.tag) for it in original.iterfind(f"TEMPLATE/{tag}/*")}
-        inherited = written.difference(_OF_ORIGINALS)
-        for device in map(_items, vm.iterfind(f"TEMPLATE/{tag}")):
-            wanted = _disk(device, images) if tag == "DISK" else _nic(device)
-            devices.append((tag, _pick(device, inherited) | wanted))
-    return template_text(*kept, *own.items(), *devices)
-
-
-def _disk(disk: dict[str, str], images: dict[str, int]) -> dict[str, str]:
-    if "IMAGE_ID" not in disk:
-        return _pick(disk, (*_OF_DISKS, *_OF_VOLATILE_DISKS))
-    return _pick(disk, _OF_DISKS) | {"IMAGE_ID": str(images.get(disk["DISK_ID"], disk["IMAGE_ID"]))}
-
-
-def _nic(nic: dict[str, str]) -> dict[str, str]:
-    """A generated name has the old ID. It is dropped, or escaped if aliases refer to it."""
-    items = _pick(nic, _OF_NICS)
-    for key in ("NAME", "PARENT"):
-        if _GENERATED_NAME.fullmatch(name := items.get(key, "")):
-            items[key] = f"_{name}" if key == "PARENT" or "ALIAS_IDS" in nic else ""
-    return _pick(items, _OF_NICS)
-
-
-def _items(vector: _Element) -> dict[str, str]:
-    return {str(it.tag): it.text or "" for it in vector}
-
-
-def _pick(items: dict[str, str], keys: Iterable[str]) -> dict[str, str]:
-    return {key: items[key] for key in keys if items.get(key)}
+def _disks(template: _Element, vm: _Element, images: dict[str, int]) -> str:
+    """Give the template's disks, which are in the order of the VM's, their new images."""
+    found, originals = template.findall("TEMPLATE/DISK"), vm.findall("TEMPLATE/DISK")
+    if [it.findtext("IMAGE_ID") for it in found] != [it.findtext("IMAGE_ID") for it in originals]:
+        raise CommandError("The VM's disks have changed meanwhile. Try again.")
+    disks = []
+    for disk, original in zip(found, originals, strict=True):
+        items = {str(it.tag): it.text or "" for it in disk}
+        if (image := images.get(original.findtext("DISK_ID", ""))) is not None:
+            items.pop("SIZE", None)
+            items["IMAGE_ID"] = str(image)
+        disks.append(("DISK", items))
+    return template_text(*disks)

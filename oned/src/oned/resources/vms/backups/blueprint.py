@@ -1,39 +1,51 @@
-"""Derives a VM template from the VM in a backup, which this zone or OpenNebula has written."""
+"""Turns a VM into a template that starts the same VM, for ``save`` and for a backup's restore.
+
+It leaves out what the server generates, and keeps everything else. The VM may be one that
+OpenNebula has written into a backup.
+"""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from dataclasses import replace
 from typing import NamedTuple
 
 from lxml import etree
 
 from oned.errors import TemplateError
-from oned.model.calls.failures import action_error
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Failure, action_error
 from oned.model.common import checks
 from oned.model.pools.xml import Body
-from oned.resources.vms import attributes, file_images, hardware
-from oned.resources.vms.dedicated import pci
-from oned.template import Template, Vector
+from oned.resources import backup_settings, images
+from oned.resources.backup_settings import NO_BACKUPS, Backups
+from oned.resources.networks import filtering
+from oned.resources.vms import attributes, context, disks, file_images, hardware, nic_requests
+from oned.resources.vms.attributes.security import INHERITED
+from oned.resources.vms.dedicated import numa, pci
+from oned.resources.vms.model import Vm
+from oned.template import Template, Vector, warnings
 
 _OF_SERVER = re.compile(
     r"VMID|TEMPLATE_ID|CLONING_TEMPLATE_ID|AUTOMATIC_\w+|SECURITY_GROUP_RULE|SNAPSHOT|FILE_IMAGE"
     r"|TM_MAD_SYSTEM|SCHED_ACTION|SCHED_MESSAGE|VROUTER_\w+|QEMU_GA_EXEC|CREATED_BY|ERROR|NAME"
-    r"|SUBMIT_ON_HOLD|USER_INPUTS|AS_[UG]ID|BACKUP_CONFIG"
+    r"|SUBMIT_ON_HOLD|USER_INPUTS|AS_[UG]ID|BACKUP_CONFIG|DEPLOY_ID|IMPORTED"
+    rf"|SERVICE_ID|ROLE_NAME|READY|{warnings.ATTRIBUTE}"
 )
 _ITEMS_OF_SERVER = {
     "OS": re.compile("|".join((*hardware.INTERNAL_ITEMS, "AS_WRITTEN", r"\w+_DS_\w+"))),
     "GRAPHICS": re.compile("PORT"),
-    "CONTEXT": re.compile(r"DISK_ID|TARGET|VMID|ONEGATE_ENDPOINT|VROUTER_\w+|(ETH|PCI)\d+_\w+"),
+    "CONTEXT": re.compile(r"DISK_ID|VMID|ONEGATE_ENDPOINT|VROUTER_\w+|PCI\d+_\w+"),
     "VMGROUP": re.compile("VMGROUP_NAME"),
 }
-_OF_VOLUME = ("TYPE", "SIZE", "FORMAT", "FS")
-_OF_IMAGE = ("IMAGE", "IMAGE_UNAME", "IMAGE_UID", "DRIVER", "TM_MAD_SYSTEM", *_OF_VOLUME)
-_OF_NIC = (
-    *("NETWORK", "NETWORK_ID", "NAME", "PARENT", "MODEL", "VIRTIO_QUEUES", "SECURITY_GROUPS"),
-    *("TYPE", "EXTERNAL", "RDP", "SSH"),
-)
-_NICS = ("NIC", "NIC_ALIAS")
+_OF_DISK = (*disks.DERIVED, "ORIGINAL_NEXT_SNAPSHOT", "ALLOW_ORPHANS", "COMPATIBLE_SYS_DS")
+_OF_IMAGE = ("IMAGE", "IMAGE_UNAME", "IMAGE_UID", "DRIVER", "TM_MAD_SYSTEM", "TYPE", "FORMAT", "FS")
+_DEVICES = ("DISK", "NIC", "NIC_ALIAS", "PCI", "NUMA_NODE")
+_GENERATED_NAME = re.compile(r"NIC[0-9]+(_ALIAS[0-9]+)?")
+_OF_INTERFACE = re.compile(r"ETH([0-9]+)_(\w+)")
 
 
 class Saved(NamedTuple):
@@ -42,6 +54,7 @@ class Saved(NamedTuple):
     uid: int
     spec: Template
     template: Template
+    backups: Backups = NO_BACKUPS
 
     @staticmethod
     def parse(text: str) -> Saved:
@@ -52,73 +65,174 @@ class Saved(NamedTuple):
                 Template.parse(etree.tostring(next(iter(body.elements(name))), encoding="unicode"))
                 for name in ("TEMPLATE", "USER_TEMPLATE")
             )
-            return Saved(body.integer("UID"), spec, template)
+            return Saved(body.integer("UID"), spec, template, backup_settings.ELEMENT.read(body))
         except (ValueError, StopIteration, RuntimeError, TemplateError):
             raise action_error("The backup's vm.xml is damaged") from None
 
+    @property
+    def vm(self) -> Vm:
+        return Vm(name="", stime=0, **self._asdict())
 
-def build(saved: Saved, images: Mapping[int, int], *, has_nics: bool, has_ips: bool) -> Template:
-    """Build the template. ``images`` has the new image of each restored disk."""
-    template, spec = Template(), saved.spec
-    for name, value, _ in spec:
-        if _OF_SERVER.fullmatch(name):
-            continue
-        if not isinstance(value, Vector):
+
+def build(
+    draft: Draft, vm: Vm, new_images: Mapping[int, int], *, has_nics: bool, has_ips: bool
+) -> Template:
+    """Build the template. ``new_images`` has the image that replaces a disk's, by DISK_ID."""
+    if not has_nics:
+        vm = _without_nics(vm)
+    template, notes = Template(), list[str]()
+    for name, value, _ in vm.spec:
+        if isinstance(value, str) and not _OF_SERVER.fullmatch(name):
             template.add(name, value)
-        elif name == "DISK":
-            template.add(name, Vector(_disk(value, images.get(int(value["DISK_ID"])))))
-        elif name in _NICS or (name == "PCI" and pci.is_nic(value)):
-            if has_nics:
-                template.add(name, Vector(_selectors(value) | _nic(value, has_ips=has_ips)))
-        elif items := _items(spec, name, value, has_nics=has_nics):
-            template.add(name, Vector(items))
+    for name in dict.fromkeys((*vm.spec.names(), *attributes.SECTIONS)):
+        if name not in _DEVICES and not _OF_SERVER.fullmatch(name):
+            for items in _vectors(draft, vm, name, notes):
+                template.add(name, Vector(items))
+    for disk in vm.spec.vectors("DISK"):
+        template.add("DISK", Vector(_disk(disk, new_images.get(int(disk["DISK_ID"])))))
+    for name, items in _interfaces(draft, vm, notes, has_ips=has_ips):
+        template.add(name, Vector(checks.given(items)))
+    for node in vm.spec.vectors("NUMA_NODE") if numa.is_pinned(vm) else ():
+        memory_mb = str(int(node["MEMORY"]) // 1024)  # A VM has it in kB.
+        template.add("NUMA_NODE", Vector({"TOTAL_CPUS": node["TOTAL_CPUS"], "MEMORY": memory_mb}))
+    if config := _backup_config(vm):
+        template.add("BACKUP_CONFIG", Vector(config))
     # An owner can put anything into the user template, where hardware has no effect.
     reserved = {*attributes.VECTORS, *attributes.SINGLES, *template.names()}
-    for name, value, _ in saved.template:
+    for name, value, _ in vm.template:
         if name not in reserved and not _OF_SERVER.fullmatch(name):
             template.add(name, value)
+    checks.warn(template, *notes)
     return template
 
 
-def _disk(disk: Vector, image_id: int | None) -> dict[str, str]:
-    kept = {key: it for key, it in disk.items() if key in attributes.DISK.fields}
-    if image_id is None and "IMAGE_ID" not in disk:
-        return kept | checks.given({key: disk.get(key, "") for key in _OF_VOLUME})
-    named = disk["IMAGE_ID"] if image_id is None else str(image_id)
-    return checks.given(kept, without=_OF_IMAGE) | {"IMAGE_ID": named}
+def _without_nics(vm: Vm) -> Vm:
+    kept = (
+        each
+        for each in vm.spec
+        if each.name not in ("NIC", "NIC_ALIAS")
+        and not (each.name == "PCI" and isinstance(each.value, Vector) and pci.is_nic(each.value))
+    )
+    return replace(vm, spec=Template.stored(kept))
 
 
-def _nic(nic: Vector, *, has_ips: bool) -> dict[str, str]:
-    """One address asks for the same lease, and the network derives the others."""
-    address = [key for key in ("IP", "IP6", "MAC") if nic.get(key)][:1] if has_ips else []
-    return {key: nic[key] for key in (*_OF_NIC, *address) if key in nic}
+def _positions(vm: Vm, kind: str) -> dict[str, int]:
+    """The new number of each DISK or NIC, by its ID: a new VM numbers them without gaps."""
+    return {it[f"{kind}_ID"]: at for at, it in enumerate(vm.spec.vectors(kind))}
 
 
-def _selectors(device: Vector) -> dict[str, str]:
-    keys = device.get(pci.SELECTED_BY, "VENDOR,DEVICE,CLASS").split(",")
-    return {key: device[key] for key in keys if key in device}
-
-
-def _items(spec: Template, name: str, vector: Vector, *, has_nics: bool) -> dict[str, str]:
-    if name == "PCI":
-        return _selectors(vector)
-    if name == "NUMA_NODE":  # A VM has its nodes' memory in kB.
-        memory_mb = str(int(vector.get("MEMORY", 0)) // 1024)
-        return checks.given({"TOTAL_CPUS": vector.get("TOTAL_CPUS", ""), "MEMORY": memory_mb})
+def _vectors(draft: Draft, vm: Vm, name: str, notes: list[str]) -> Iterator[dict[str, str]]:
+    pinned = hardware.pinned_defaults(vm, name)  # The installed guest depends on them.
     own = _ITEMS_OF_SERVER.get(name)
-    items = {key: it for key, it in vector.items() if not (own and own.fullmatch(key))}
-    if name == "OS":
-        items["BOOT"] = ",".join(_boot(spec, items.get("BOOT", ""), has_nics=has_nics))
-        items |= {key: "" for key in ("KERNEL", "INITRD") if items.get(f"{key}_DS")}
-    elif name == "CONTEXT" and "FILES_DS" in items:
-        files = (it for it in spec.vectors(file_images.VECTOR) if it.get("USE") == name)
+    for vector in vm.spec.vectors(name) or [Vector()]:
+        items = pinned | {key: it for key, it in vector.items() if not (own and own.fullmatch(key))}
+        if name == "OS":
+            items["BOOT"] = ",".join(_boot(vm))
+            for key in ("KERNEL", "INITRD"):
+                if oid := vector.get(f"{key}_DS_ID"):
+                    items |= {key: "", f"{key}_DS": f"$FILE[IMAGE_ID={oid}]"}
+        elif name == "GRAPHICS" and checks.is_yes(items, "RANDOM_PASSWD"):
+            items["PASSWD"] = ""
+        elif name == "CONTEXT" and items:
+            items = _context(draft, vm, items, notes)
+        if items := checks.given(items):
+            yield items
+
+
+def _boot(vm: Vm) -> list[str]:
+    """ORDER stays with its device, whereas a number in OS/BOOT may now be another's."""
+    ordered = sorted(
+        (int(device["ORDER"]), f"{kind.lower()}{at}")
+        for kind in ("DISK", "NIC")
+        for at, device in enumerate(vm.spec.vectors(kind))
+        if "ORDER" in device
+    )
+    if ordered or hardware.BOOT_DISKS not in hardware.section(vm, "OS"):
+        return [name for _, name in ordered]
+    # A disk that was attached later must not come first now.
+    former, found = hardware.section(vm, "OS")[hardware.BOOT_DISKS].split(), vm.spec.vectors("DISK")
+    ranked = sorted(range(len(found)), key=lambda at: found[at]["DISK_ID"] not in former)
+    fixed = [
+        at for at in ranked if found[at]["DISK_ID"] in former and not disks.is_cdrom(found[at])
+    ]
+    cdroms = [at for at in ranked if disks.is_cdrom(found[at])]
+    return [f"disk{at}" for at in (fixed[0], *cdroms[:1])] if fixed else []
+
+
+def is_system(call: Call, vm: Vm, disk: Mapping[str, str]) -> bool:
+    """Whether a disk is of an image of type OS. Once that is deleted, the first disk counts."""
+    if "IMAGE_ID" not in disk:
+        return False
+    if image := images.Image.load(call.reader, int(disk["IMAGE_ID"])):
+        return image.type == images.Type.OS
+    fixed = (it for it in vm.spec.vectors("DISK") if "IMAGE_ID" in it and not disks.is_cdrom(it))
+    return disk == min(fixed, key=lambda it: it.get("TARGET", "")[2:], default=None)
+
+
+def _context(draft: Draft, vm: Vm, items: dict[str, str], notes: list[str]) -> dict[str, str]:
+    if items.get("FILES_DS"):
+        files = (it for it in vm.spec.vectors(file_images.VECTOR) if it.get("USE") == "CONTEXT")
         items["FILES_DS"] = " ".join(f"$FILE[IMAGE_ID={it['IMAGE_ID']}]" for it in files)
-    return checks.given(items)
+        if not items["FILES_DS"] and "/" in hardware.section(vm, "CONTEXT")["FILES_DS"]:
+            notes.append("CONTEXT/FILES_DS is left out: the backup does not name its images.")
+    if not context.describes_nics(vm):
+        return items
+    own = {key: it for key, it in items.items() if not _OF_INTERFACE.fullmatch(key)}
+    with suppress(Failure, KeyError):  # Without its network, a NIC's settings cannot be told apart.
+        generated = context._network_items(draft, vm)  # noqa: SLF001
+        positions = _positions(vm, "NIC")
+        for key, value in items.items():
+            found = _OF_INTERFACE.fullmatch(key)
+            if found and found[1] in positions and not generated.get(key) and _is_setting(found[2]):
+                own[f"ETH{positions[found[1]]}_{found[2]}"] = value
+    return own
 
 
-def _boot(spec: Template, order: str, *, has_nics: bool) -> Iterator[str]:
-    """The devices of a new VM are numbered without gaps."""
-    for kind, number in re.findall(r"(DISK|NIC)(\d+)", order.upper()):
-        ids = [each.get(f"{kind}_ID") for each in spec.vectors(kind)]
-        if number in ids and (has_nics or kind == "DISK"):
-            yield f"{kind.lower()}{ids.index(number)}"
+def _is_setting(key: str) -> bool:
+    return key not in ("IP", "IP6", "MAC") and not key.startswith(("ALIAS", "VROUTER"))
+
+
+def _disk(disk: Vector, image_id: int | None) -> dict[str, str]:
+    items = checks.given(disk, without=_OF_DISK)
+    if image_id is None and "IMAGE_ID" not in disk:
+        return checks.given(items, without=("DRIVER", "TM_MAD_SYSTEM"))
+    if image_id is not None or disk.get("SIZE") == disk.get("ORIGINAL_SIZE"):
+        items.pop("SIZE", None)
+    named = disk["IMAGE_ID"] if image_id is None else str(image_id)
+    return checks.given(items, without=_OF_IMAGE) | {"IMAGE_ID": named}
+
+
+def _interfaces(
+    draft: Draft, vm: Vm, notes: list[str], *, has_ips: bool
+) -> Iterator[tuple[str, dict[str, str]]]:
+    """Yield the NICs, their aliases and the PCI devices."""
+
+    def request(nic: Vector) -> dict[str, str]:
+        items = nic_requests.build(draft.call, vm, nic, has_ip=has_ips)
+        return items | {"NAME": ""} if _GENERATED_NAME.fullmatch(items.get("NAME", "")) else items
+
+    names = {}
+    for at, nic in enumerate(vm.spec.vectors("NIC")):
+        items = hardware.pinned_defaults(vm, "NIC") | request(nic)
+        names[nic["NIC_ID"]] = items.get("NAME") or f"NIC{at}"
+        if "NETWORK_ID" in nic:
+            groups, deleted = nic_requests.groups(draft.call, nic)
+            items |= groups
+            notes += [f"NIC {at} lacks security group {it}: it was deleted." for it in deleted]
+        yield "NIC", items
+    for alias in vm.spec.vectors("NIC_ALIAS"):
+        items = checks.given(request(alias), without=(*filtering.FIELDS, INHERITED))
+        yield "NIC_ALIAS", items | {"PARENT": names.get(alias.get("PARENT_ID", ""), "")}
+    for device in vm.spec.vectors("PCI"):
+        keys = device.get(pci.SELECTED_BY, "VENDOR,DEVICE,CLASS").split(",")
+        items = {key: device[key] for key in keys if key in device}
+        if pci.is_nic(device):
+            items |= checks.given(request(device), without=(*pci.OF_DEVICE, *filtering.FIELDS))
+        yield "PCI", items
+
+
+def _backup_config(vm: Vm) -> dict[str, str]:
+    config = {key: it for key, it in vm.backups.config.items() if key in backup_settings.FIELDS}
+    positions = _positions(vm, "DISK")
+    chosen = (positions[str(it)] for it in vm.backups.disk_ids if str(it) in positions)
+    return checks.given(config | {"DISK_IDS": ",".join(map(str, chosen))})

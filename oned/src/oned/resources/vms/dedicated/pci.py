@@ -23,6 +23,8 @@ _ASSIGNED = (
     *("DOMAIN", "BUS", "SLOT", "FUNCTION", "ADDRESS", "NUMA_NODE", "SRIOV"),
     *("VM_DOMAIN", "VM_BUS", "VM_SLOT", "VM_FUNCTION", "VM_ADDRESS"),
 )
+OF_DEVICE = (*_ASSIGNED, *_SELECTORS, SELECTED_BY)
+"""The items of a PCI NIC that are not about its network."""
 
 
 class Selector(NamedTuple):

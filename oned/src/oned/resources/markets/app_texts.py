@@ -1,0 +1,77 @@
+"""The VM template in an app, which an export stores with the rights of whoever runs it."""
+
+from __future__ import annotations
+
+from base64 import b64decode
+from contextlib import suppress
+
+from oned.errors import TemplateError
+from oned.model.calls.call import Call
+from oned.model.calls.failures import Failure, unauthorized
+from oned.model.common import authorship, restrictions
+from oned.model.common.authorship import Authorship, Values
+from oned.resources.markets.model import App, AppType
+from oned.template import Template, Value
+
+
+def vm_template(app: App) -> Template:
+    """With the disks that name other apps. A text that no export could read counts as empty."""
+    if app.type != AppType.VMTEMPLATE:
+        return _decoded(app.template.get("VMTEMPLATE64"))
+    template = _decoded(app.apptemplate64)
+    for disk in app.template.vectors("DISK"):
+        template.add("DISK", disk)
+    return template
+
+
+def _decoded(text: str) -> Template:
+    with suppress(ValueError, TemplateError):
+        return Template.parse(b64decode(text).decode(errors="replace"))
+    return Template()
+
+
+def privileged(call: Call, template: Template) -> Values:
+    """All values of a VM template that a user could not put into effect."""
+    return authorship.of_vm_template(call, template) | _restricted(call, "VM", template)
+
+
+def _restricted(call: Call, prefix: str, template: Template) -> Values:
+    paths = restrictions.paths(call, prefix)
+    return {(path, value) for path in paths for value in restrictions.values(template, path)}
+
+
+def _find(call: Call, app: App) -> Values:
+    image = _decoded(app.apptemplate64) if app.type == AppType.IMAGE else Template()
+    return privileged(call, vm_template(app)) | _restricted(call, "IMAGE", image)
+
+
+AUTHORSHIP: Authorship[App] = Authorship(_find)
+
+
+def check_author(call: Call, app: App, source: Template) -> None:
+    """Refuse a user's privileged values, unless the text that they are copied from has them.
+
+    OpenNebula's clients do not say which app they export, so that would be too late.
+    """
+    if call.caller.is_admin:
+        return
+    for path, _ in sorted(_find(call, app) - privileged(call, source), key=str):
+        raise _refusal(call, path)
+    for path in restrictions.added(call, restrictions.paths(call, "VM"), vm_template(app), source):
+        raise _refusal(call, path)
+
+
+def check_update(call: Call, app: App, _old: Template) -> None:
+    former = call.load(App, app.oid)
+    if _texts(app) != _texts(former):
+        check_author(call, app, vm_template(former))
+
+
+def _texts(app: App) -> list[list[Value]]:
+    return [app.template.values(name) for name in ("APPTEMPLATE64", "VMTEMPLATE64", "DISK")]
+
+
+def _refusal(call: Call, path: str) -> Failure:
+    return unauthorized(
+        call.caller.uid, f"The app's template includes a restricted attribute {path}"
+    )
