@@ -3,6 +3,7 @@
 from contextlib import closing
 
 import pytest
+from decisions import ALICE
 from inventory import Inventory
 from storage_zone import configure
 
@@ -38,3 +39,4 @@ def test_a_disk_inherits_it_unless_it_has_its_own(inventory, datastore, expected
 def test_no_order_has_it_while_agents_may_not_know_it():
     with closing(Inventory(level=Level.OPERATIONS)) as zone:
         assert thick(zone, "DISK=[IMAGE=linux, SPARSE=NO]") == [False]
+        assert "SPARSE = NO has no effect" in zone(ALICE, "one.vm.log", 0)

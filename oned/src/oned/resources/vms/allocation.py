@@ -9,9 +9,10 @@ from oned.model.calls.failures import internal_error, referenced
 from oned.model.common import checks, usage
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools import names
+from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.images import Image
-from oned.resources.vms import callers, file_images, holdings, spec, transitions
+from oned.resources.vms import callers, file_images, holdings, spec, transitions, volumes
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.template import Template
@@ -44,6 +45,8 @@ def allocate(draft: Draft, template: Template, *, hold: bool, origin: Origin | N
         vm.template.remove(name)
     with referenced():
         spec.resolve(draft, vm, origin)
+    if not call.has(Level.SAFEGUARDS) and any(map(volumes.is_thick, vm.spec.vectors("DISK"))):
+        origin.warnings.append("SPARSE = NO has no effect until all servers of the zone know it")
     if hold:
         vm.spec.set("SUBMIT_ON_HOLD", "YES")
     submit(draft, vm, readiness(call, vm), cause=f"created by {call.author.uname}")

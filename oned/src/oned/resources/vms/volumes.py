@@ -61,6 +61,7 @@ def bind_disk(draft: Draft, vm: Vm, disk: MutableMapping[str, str], datastore: D
     describe(draft.call, vm, disk, datastore)
     if "IMAGE_ID" not in disk and draft.call.has(Level.SAFEGUARDS):
         disk.update(datastore.disk_defaults | checks.given(disk))
+        disk.pop("TM_MAD", None)  # that of a recreated VM's former datastore
     size_mb = system_mb([disk])
     if size_mb if is_pooled(disk) else datastore.backend.is_shared:
         draft.edit(Datastore, datastore.oid).debit(size_mb)
@@ -91,19 +92,22 @@ def _name_datastore(draft: Draft, vm: Vm) -> None:
     """Show on each volatile disk which system datastore has it, also after a migration."""
     if vm.record is None or not draft.call.has(Level.SAFEGUARDS):
         return
-    disks, oid = vm.spec.vectors("DISK"), vm.record.ds_id
-    outdated = [
-        disk
-        for disk in disks
-        if "IMAGE_ID" not in disk
-        and ("TM_MAD" not in disk or (disk.get("DATASTORE_ID") != str(oid) and not is_pooled(disk)))
-    ]
-    if outdated and (datastore := Datastore.load(draft.call.reader, oid)):
-        named = {"DATASTORE": datastore.name, "DATASTORE_ID": str(oid), "TM_MAD": datastore.tm_mad}
-        named["CLUSTER_ID"] = ",".join(map(str, sorted(datastore.clusters)))
+    disks = vm.spec.vectors("DISK")
+    named = [it if "IMAGE_ID" in it else _located(draft.call, it, vm.record.ds_id) for it in disks]
+    if named != disks:
         vm.spec.remove("DISK")
-        for disk in disks:
-            vm.spec.add("DISK", Vector({**disk, **named}) if disk in outdated else disk)
+        for disk in named:
+            vm.spec.add("DISK", disk)
+
+
+def _located(call: Call, disk: Vector, system_id: int) -> Vector:
+    """An RBD image stays in the datastore that it was created in."""
+    oid = disk["DATASTORE_ID"] if is_pooled(disk) and "DATASTORE_ID" in disk else str(system_id)
+    is_current = "TM_MAD" in disk and disk.get("DATASTORE_ID") == oid
+    if is_current or not (found := Datastore.load(call.reader, int(oid))):
+        return disk
+    items = {"DATASTORE": found.name, "DATASTORE_ID": oid, "TM_MAD": found.tm_mad}
+    return Vector({**disk, **items, "CLUSTER_ID": ",".join(map(str, sorted(found.clusters)))})
 
 
 def refusal(vm: Vm, datastore: Datastore) -> str:
