@@ -117,6 +117,7 @@ VALUES: dict[str, Sequence[object]] = {
     "login_id": ("170000000{n}-000000000000000{n}",),
     "action": _ACTIONS.split(),
     "increment_id": (-1, -1, 0),
+    "app_id": (-1,),
     "priority": (10, 60),
     "vm.backup datastore_id": (VAULT,),
     "append": (1, 1, 1, 1, 0),

@@ -222,6 +222,13 @@ def test_a_tenant_cannot_put_privileged_values_into_an_app(zone, more):
             zone(ALICE, "one.marketapp.update", app, text(change), 1)
 
 
+def test_a_tenant_hides_nothing_in_the_template_of_an_image_app(zone):
+    plain, kernel = (f'VMTEMPLATE64="{encoded(it)}"' for it in ("", KERNEL))
+    for texts in (kernel, f"{plain} {kernel}"):
+        with pytest.raises(Failure, match=r"OS/KERNEL|VMTEMPLATE64"):
+            zone(ALICE, "one.marketapp.allocate", text(f"NAME=a ORIGIN_ID=0 {texts}"), zone.shop)
+
+
 @pytest.mark.parametrize("more", PRIVILEGED)
 def test_a_tenants_app_of_an_earlier_release_is_not_exported_even_after_chown(zone, more):
     app = zone.publish("", ALICE)

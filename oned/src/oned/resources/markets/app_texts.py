@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from oned.errors import TemplateError
 from oned.model.calls.call import Call
-from oned.model.calls.failures import Failure, unauthorized
+from oned.model.calls.failures import Failure, internal_error, unauthorized
 from oned.model.common import authorship, restrictions
 from oned.model.common.authorship import Authorship, Values
 from oned.resources.markets.model import App, AppType
@@ -55,6 +55,9 @@ def check_author(call: Call, app: App, source: Template) -> None:
     """
     if call.caller.is_admin:
         return
+    texts = app.template.values("VMTEMPLATE64")
+    if texts not in ([], [app.template.get("VMTEMPLATE64")]):  # Those clients would join them.
+        raise internal_error("VMTEMPLATE64 must be a single text")
     for path, _ in sorted(_find(call, app) - privileged(call, source), key=str):
         raise _refusal(call, path)
     for path in restrictions.added(call, restrictions.paths(call, "VM"), vm_template(app), source):
