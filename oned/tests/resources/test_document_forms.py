@@ -3,9 +3,11 @@
 from contextlib import closing
 
 import pytest
+import storage_zone
 from decisions import ALICE, ONEADMIN
 from inventory import CAPACITY, Inventory
 from lxml import etree
+from method_effects import APP
 from test_method_effects import zone  # noqa: F401
 
 from oned.model.calls.failures import Code, Failure
@@ -102,8 +104,12 @@ def test_a_dangling_reference_does_not_read_as_a_missing_template(inventory, tex
         "vm.attach 0 DISK=[IMAGE_ID=41]",
         "vm.attachnic 0 NIC=[NETWORK_ID=41]",
         "vm.attachnic 0 NIC=[NETWORK_ID=0,SECURITY_GROUPS=41]",
+        "vm.action poweroff 0; vm.attachpci 0 PCI=[TYPE=NIC,VENDOR=8086,NETWORK_ID=41]",
         "vrouter.attachnic 0 NIC=[NETWORK_ID=41]",
         "template.allocate 'NAME=x DISK=[IMAGE_ID=41]'; template.clone 1 y yes",
+        "vntemplate.allocate 'NAME=x VN_MAD=bridge CLUSTER_IDS=41'; vntemplate.instantiate 0 a",
+        "image.allocate 'NAME=x FROM_APP=41' 1",
+        APP.replace("ORIGIN_ID=1", "ORIGIN_ID=41"),
         f"{AUTOMATIC}; vm.deploy 4 1 no 0 NIC=[NIC_ID=0,NETWORK_ID=41]",
     ],
 )
@@ -119,3 +125,5 @@ def test_a_persistent_cd_is_read_only_and_has_one_vm(inventory):
     assert (disk["READONLY"], disk["SAVE"]) == ("YES", "NO")
     with pytest.raises(Failure, match="persistent and already in use"):
         inventory.vm("DISK=[IMAGE=cd]")
+    storage_zone.release(inventory, 1, 0, damaged=True)
+    assert storage_zone.state(inventory, 1) == "READY"

@@ -110,7 +110,7 @@ def test_a_group_administrator_creates_vms_for_members(inventory):
 
 def test_a_tenants_template_cannot_borrow_an_administrators_rights(inventory):
     trap = template(inventory, "AS_UID=3 DISK=[IMAGE_ID=0]", BOB)
-    with pytest.raises(Failure, match="AS_UID is in a template of user 3"):
+    with pytest.raises(Failure, match="AS_UID is in a template that a user wrote"):
         instantiate(inventory, trap)
     assert instantiate(inventory, trap, "AS_UID=0").uid == 0
 

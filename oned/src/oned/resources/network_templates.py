@@ -10,7 +10,7 @@ from oned.model.access.permissions import Right
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import internal_error, unauthorized
+from oned.model.calls.failures import internal_error, referenced, unauthorized
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import acting, authorship, checks, ownership, sealing, verbs
@@ -153,7 +153,8 @@ def _instantiate(call: Call, oid: int, name: str, given: TemplateArgument) -> in
         call.authorize(needs(Right.USE, source, KIND))
         network = draft.insert(call.own(Network(name=name, template=new, template_id=oid)))
         network.name = name or f"{source.name}-{network.oid}"
-        methods.set_up(draft, network, _clusters(new), source.template)
+        with referenced():
+            methods.set_up(draft, network, _clusters(new), source.template)
     return network.oid
 
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from oned.model.accounts.users import User
 from oned.model.calls.call import Call
-from oned.model.calls.failures import internal_error, not_found
+from oned.model.calls.failures import internal_error
 from oned.model.pools import objects
 from oned.model.pools.names import NAME_LENGTH_MAX
 from oned.model.pools.objects import Kind
@@ -20,16 +20,10 @@ _NAMING = {
 
 
 def find_id(call: Call, kind: Kind, device: Mapping[str, str], uid: int) -> int:
-    """Resolve a device's reference. A name's default owner is ``uid``. No right is checked.
-
-    Raises:
-        Failure: INTERNAL. Clients take NO_EXISTS to mean that the object of their call is gone.
-    """
+    """Resolve a device's reference. A name's default owner is ``uid``. No right is checked."""
     key, called, vector = _NAMING[kind.root]
     if device.get(f"{key}_ID"):
-        if not objects.exists(call.reader, kind, given := _id(device, f"{key}_ID")):
-            raise internal_error(not_found(kind.word, given).text)
-        return given
+        return _id(device, f"{key}_ID")
     if device.get(f"{key}_UID"):
         uid = _id(device, f"{key}_UID")
     elif device.get(f"{key}_UNAME"):

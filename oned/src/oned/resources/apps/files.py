@@ -15,7 +15,7 @@ from oned.model.calls import ordering
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action_error, dated
+from oned.model.calls.failures import action_error, dated, referenced
 from oned.model.pools import objects
 from oned.model.tables import orders, rows
 from oned.model.tables.orders import DUMMY, SSH, OpenOrder, Target
@@ -40,7 +40,8 @@ def publish(draft: Draft, app: App, market: Marketplace) -> None:
     call = draft.call
     if app.origin_id < 0:
         raise action_error("An app of TYPE IMAGE needs the id of an image in ORIGIN_ID")
-    image = draft.edit(Image, app.origin_id)
+    with referenced():
+        image = draft.edit(Image, app.origin_id)
     call.authorize(needs(Right.USE, image, Image.KIND))
     if image.state not in _READABLE:
         raise action_error(f"Cannot publish image {image.oid} in state {image.state_name}")

@@ -9,7 +9,7 @@ from oned.model.access.permissions import Right
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import internal_error
+from oned.model.calls.failures import internal_error, referenced
 from oned.model.common import checks, references
 from oned.model.pools.objects import PoolObject
 from oned.model.tables import orders
@@ -25,11 +25,13 @@ _FLAGS = ("PERSISTENT", "SHAREABLE", "CLONING", "ORIGINAL_NEXT_SNAPSHOT")
 """Keys that only some disks get: what a user wrote there must not stay."""
 
 
+@referenced()
 def find(call: Call, disk: Mapping[str, str], uid: int) -> Image:
     """The image that a DISK names, by default among those of user ``uid``. No right is checked."""
     return call.load(Image, references.find_id(call, Image.KIND, disk, uid))
 
 
+@referenced()
 def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, str]:
     """Take the image of a DISK for a VM; the DISK with the keys of its image and datastore.
 
@@ -69,6 +71,7 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
     }
 
 
+@referenced()
 def acquire_file(draft: Draft, vm: PoolObject, reference: Mapping[str, str], kind: Type) -> Image:
     """Take a kernel, initrd or context file for a VM. ``reference`` names it as a DISK would."""
     call = draft.call
@@ -150,7 +153,7 @@ def release(draft: Draft, image_id: int, vm_id: int, *, damaged: bool = False) -
     image = draft.edit(Image, image_id)
     image.vms.discard(vm_id)
     if image.state == State.USED_PERS and not image.vms:
-        if damaged:
+        if damaged and image.may_persist:
             image.fail(
                 f"The changes of VM {vm_id} may not have been saved. To use the image as it is:"
                 f" oneimage enable {image_id}",

@@ -10,7 +10,7 @@ from oned.agent.protocol import Origin, Reading
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action_error, internal_error
+from oned.model.calls.failures import action_error, internal_error, referenced
 from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.resources.markets import attributes, keys
@@ -68,7 +68,8 @@ def begin(draft: Draft, template: Template) -> Export | None:
     if oid is None:
         return None
     call.require(Level.OPERATIONS, FROM_APP)
-    app = call.load_authorized(App, oid, Right.USE)
+    with referenced():
+        app = call.load_authorized(App, oid, Right.USE)
     if app.type != AppType.IMAGE:
         raise action_error(f"App {oid} is no image. Run: onemarketapp export {oid} NAME")
     if app.state != AppState.READY:

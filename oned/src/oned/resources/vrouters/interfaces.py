@@ -13,7 +13,7 @@ from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.calls.access import needs
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import internal_error
+from oned.model.calls.failures import internal_error, referenced
 from oned.model.common import checks, references, usage
 from oned.model.pools import objects
 from oned.resources.networks import holders, leases
@@ -45,7 +45,8 @@ def add(draft: Draft, router: VirtualRouter, given: Items) -> Vector:
     # As in OpenNebula, a bare name means the caller's network if there is one.
     own = objects.named(call.reader, Network.KIND, nic.get("NETWORK", ""), call.caller.uid)
     uid = router.uid if own is None else call.caller.uid
-    network = draft.edit(Network, references.find_id(call, Network.KIND, nic, uid))
+    with referenced():
+        network = draft.edit(Network, references.find_id(call, Network.KIND, nic, uid))
     call.authorize(needs(Right.USE, network, Network.KIND))
     number = max((int(it["NIC_ID"]) for it in router.nics), default=-1) + 1
     nic |= {"NIC_ID": str(number), "NETWORK": network.name, "NETWORK_ID": str(network.oid)}

@@ -17,7 +17,7 @@ from typing import BinaryIO
 
 import asyncssh
 
-from oned.agent.images import PRIVATE_DIRECTORIES
+from oned.agent.path_rules import PRIVATE_DIRECTORIES
 from oned.agent.protocol import Origin
 
 _LOOPBACK = "127.0.0.1"

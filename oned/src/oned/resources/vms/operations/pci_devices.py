@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from oned.model.calls.call import Call
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import action_error, referenced
 from oned.model.calls.registry import Registry, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.vm_states import State
@@ -24,7 +24,8 @@ class AttachPci(Operation):
     given: dict[str, str]
 
     def begin(self, run: Run) -> Next:
-        devices.add_pci(run.draft, run.vm, Vector(self.given))
+        with referenced():
+            devices.add_pci(run.draft, run.vm, Vector(self.given))
         run.refit_home()
         run.split_record(_ATTACH)
         return COMMIT
