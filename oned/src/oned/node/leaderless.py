@@ -58,7 +58,7 @@ class Leaderless:
     def note(self, now: float) -> None:
         """Log a missing leader, or its return. Called in each step."""
         core = self._replica.core
-        if core.leader_id != NO_SERVER:
+        if core.is_leading or core.leader_id != NO_SERVER:
             if self._told and self._since is not None:
                 seconds = round(now - self._since, 1)
                 _log.info("there is a leader again", leader=core.leader_id, after_seconds=seconds)
