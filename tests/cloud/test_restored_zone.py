@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import math
+import shutil
+import sqlite3
 import subprocess
 import sys
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from datetime import UTC, datetime
 from pathlib import Path
 from xml.etree import ElementTree as ET
@@ -15,21 +20,26 @@ from lab.cloudlab import gates
 from lab.cloudlab.cloud import DATASTORES, NAME, RECOVER, Cloud, settle, vm_template
 from lab.cloudlab.gates import Moment
 from lab.cloudlab.guest import Guest
-from lab.cloudlab.servers import Servers
+from lab.cloudlab.servers import Fault, Servers
 from lab.hostlab import guests
 from oned.cli.client import ClientError
+from oned.cli.server import local_commands
+from oned.cli.server.local_server import ssh_directory
+from oned.cli.server.local_zone import LocalZone
+from oned.model.activation import Copy
 from oned.model.vm_states import State
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(580)]
 
 ONEDB = Path(sys.executable).with_name("onedb")
 CONSOLE = "GRAPHICS = [TYPE = vnc]"
+COPY = "server-0"
 
 
-def onedb(zone: Servers, name: str, *arguments: object) -> str:
-    server = zone.local.servers[name]
+def onedb(zone: LocalZone, name: str, *arguments: object) -> str:
+    server = zone.servers[name]
     environment = server.environment(
-        auth_file=zone.local.auth_file, zone_endpoint=server.endpoint, bootstrap=""
+        auth_file=zone.auth_file, zone_endpoint=server.endpoint, bootstrap=""
     )
     command = [ONEDB, *map(str, arguments), "--config", server.config.path]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
@@ -44,7 +54,7 @@ def restore(cloud: Cloud, zone: Servers, *source: object) -> str:
         for file in directory.glob("one.db*"):
             file.unlink()
     first, *others = zone.local.servers
-    said = onedb(zone, first, "restore", *source, "--first-server")
+    said = onedb(zone.local, first, "restore", *source, "--first-server")
     for name in (first, *others):
         zone.local.start(name)
     for name in others:
@@ -136,7 +146,7 @@ def test_a_guest_that_only_its_host_knows_keeps_its_address_and_port(
     cloud: Cloud, zone: Servers, tmp_path: Path
 ) -> None:
     tiny = vm_template(cloud.import_image("tiny", guests.tiny()))
-    onedb(zone, zone.leader()[0], "backup", tmp_path / "zone.bck")
+    onedb(zone.local, zone.leader()[0], "backup", tmp_path / "zone.bck")
     later = Guest.boot(cloud, zone, f"{tiny} {CONSOLE}")
     address, port = cloud.address(later.vm), console_port(cloud, later.vm)
     cloud.wait_for_boot(later.vm)
@@ -148,9 +158,81 @@ def test_a_guest_that_only_its_host_knows_keeps_its_address_and_port(
     )
     assert_reserved(cloud, tiny, later.vm, address, port)
     assert cloud.boots(later.vm) == [1]
-    assert "Total errors found: 0" in onedb(zone, "server-0", "fsck")
+    assert "Total errors found: 0" in onedb(zone.local, "server-0", "fsck")
 
     cloud.lab.hosts[1].virsh("destroy", f"one-{later.vm}")
     new = cloud.call("vm.allocate", f"{tiny} GRAPHICS = [TYPE = vnc, PORT = {port}]", True)
     settle(lambda: cloud.call("vm.deploy", new, cloud.host_id(cloud.lab.hosts[1]), False, 0) != new)
     cloud.wait_for_boot(new)
+
+
+@contextmanager
+def copied(backup: Path, directory: Path) -> Iterator[LocalZone]:
+    """Restore a zone of one server that cannot reach the original's servers. Do not start it."""
+    with local_commands.opened(directory) as copy:
+        copy.prepare(1, base_port=None, election_timeout_ms=None)
+    onedb(copy, COPY, "restore", backup, "--first-server")
+    with closing(sqlite3.connect(directory / COPY / "var/one.db")) as database, database:
+        database.execute("UPDATE system_attributes SET body=?2 WHERE name=?1", Copy().row())
+    try:
+        yield copy
+    finally:
+        copy.save()
+        local_commands.down(directory)
+
+
+def give_keys(zone: Servers, copy: LocalZone) -> None:
+    keys = ssh_directory(zone.local.directory)
+    shutil.copytree(keys, ssh_directory(copy.directory), dirs_exist_ok=True)
+
+
+def wait_for_phase(copy: LocalZone, phase: str) -> str:
+    settle(lambda: copy.wait_for_leader()[1]["activation"] != phase)
+    return str(copy.wait_for_leader()[1]["activation_advice"])
+
+
+def obeyed(cloud: Cloud) -> set[str]:
+    tokens = (host.run("cat", "journal/token.json") for host in cloud.lab.hosts)
+    return {json.loads(each)["history"] for each in tokens}
+
+
+@pytest.mark.parametrize("has_keys", [True, False])
+def test_connected_hosts_keep_a_copy_inactive(
+    cloud: Cloud, zone: Servers, tmp_path: Path, has_keys: bool
+) -> None:
+    """Also if they accept the copy's key only after it has become active."""
+    tiny = vm_template(cloud.import_image("tiny", guests.tiny()))
+    onedb(zone.local, zone.leader()[0], "backup", tmp_path / "zone.bck")
+    before = obeyed(cloud)
+    with copied(tmp_path / "zone.bck", tmp_path / "copy") as copy:
+        if has_keys:
+            give_keys(zone, copy)
+        copy.start(COPY)
+        if not has_keys:
+            wait_for_phase(copy, "active")
+            give_keys(zone, copy)
+        assert "is connected to a leader" in wait_for_phase(copy, "inactive")
+        Guest.boot(cloud, zone, tiny).act("terminate-hard", State.DONE)
+        assert obeyed(cloud) == before
+
+
+def test_a_zone_that_fell_silent_is_replaced_without_a_command(
+    cloud: Cloud, zone: Servers, tmp_path: Path
+) -> None:
+    """As after a power cut, its agents still run and their connections are open."""
+    guest = Guest.boot(cloud, zone, vm_template(cloud.import_image("tiny", guests.tiny())))
+    cloud.wait_for_boot(guest.vm)
+    onedb(zone.local, zone.leader()[0], "backup", tmp_path / "zone.bck")
+    before = obeyed(cloud)
+    with copied(tmp_path / "zone.bck", tmp_path / "copy") as copy:
+        give_keys(zone, copy)
+        for name in zone.local.servers:
+            zone.inject(Fault.PAUSE, name)
+        copy.start(COPY)
+        wait_for_phase(copy, "active")
+        taken = Cloud(copy.client(copy.servers[COPY].endpoint), cloud.lab)
+        taken.call("vm.action", "poweroff-hard", guest.vm)
+        taken.wait_for_vm(guest.vm, State.POWEROFF)
+        settle(lambda: obeyed(cloud) & before)
+        onedb(copy, COPY, "backup", tmp_path / "copy.bck")
+    restore(cloud, zone, tmp_path / "copy.bck")

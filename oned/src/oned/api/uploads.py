@@ -19,6 +19,7 @@ from oned.api.freshness import Tables
 from oned.api.http_access import Refusal, authenticate, session_of
 from oned.api.services import Services
 from oned.errors import StorageError
+from oned.model import activation
 from oned.model.calls import failures
 from oned.model.calls.failures import Code, Failure
 from oned.model.tables.orders import OpenOrder, Target
@@ -63,6 +64,7 @@ class Uploads:
                 raise Refusal(503, failures.ZONE_DISABLED)
             call = services.call(PATH, caller, Current(services))
             uploads.require_level(call)
+            activation.require_active(call.reader)
             if (request.method, request.path) == ("GET", PATH):
                 return {"idle_seconds": uploads.IDLE_SECONDS}
             row = uploads.authorize(call, _number(request.path.removeprefix(f"{PATH}/")))

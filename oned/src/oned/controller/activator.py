@@ -1,23 +1,30 @@
-"""The leader's part in activating an imported zone: see ``oned.resources.activation``."""
+"""The leader's part in activating a zone.
+
+See ``oned.resources.activation`` for an import, and ``oned.resources.restores.copies`` for a copy.
+"""
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import TypeAlias, cast
+from typing import Any, TypeAlias, cast
 
 import structlog
 
-from oned.agent.protocol import Query, Result
-from oned.controller.drivers.interface import Unreachable
+from oned.agent.protocol import Query, Result, Token
+from oned.controller.drivers.interface import Connection, Driver, Unreachable
 from oned.errors import OnedError
+from oned.model import activation
 from oned.model.activation import Phase
 from oned.resources.activation import batches
-from oned.resources.activation.survey import Survey
+from oned.resources.restores import copies, original
 from oned.transactions.changes import Changes
 
 Shell: TypeAlias = Callable[[str, str], Awaitable[str]]
 """Runs a script on a machine, and returns its output or raises ``Unreachable``."""
+
+Probe: TypeAlias = Callable[[str], Awaitable[original.Answer | None]]
+"""Asks the server at an XML-RPC URL for its history; None if there is none."""
 
 SURVEY_SECONDS = 25
 """Shorter than the timeout of the command line."""
@@ -29,8 +36,14 @@ async def no_shell(host: str, _script: str) -> str:
     raise Unreachable(f"this server has no SSH driver to reach {host}")
 
 
-async def survey(shell: Shell, query: Query) -> Result:
-    """Run the scripts of a ``Survey`` on all machines at once."""
+async def no_probe(_endpoint: str) -> None:
+    return None
+
+
+async def survey(shell: Shell, query: Query, probe: Probe = no_probe) -> Result:
+    """Run a survey's ``scripts`` on all machines at once, and probe its ``endpoints``."""
+    asked = cast("dict[str, Any]", query)
+    endpoints = asked.get("endpoints", ())
     outputs: dict[str, str] = {}
     errors: dict[str, str] = {}
 
@@ -41,8 +54,49 @@ async def survey(shell: Shell, query: Query) -> Result:
         except (Unreachable, TimeoutError) as error:
             errors[host] = str(error) or f"{host} does not answer, or one of its mounts hangs."
 
-    await asyncio.gather(*(ask(*each) for each in cast("Survey", query)["scripts"].items()))
-    return Result(outcome="done", details={"outputs": outputs, "errors": errors})
+    answers, _ = await asyncio.gather(
+        asyncio.gather(*map(probe, endpoints)),
+        asyncio.gather(*(ask(*each) for each in asked["scripts"].items())),
+    )
+    servers = {url: it for url, it in zip(endpoints, answers, strict=True) if it}
+    return Result(
+        outcome="done", details={"outputs": outputs, "errors": errors, "servers": servers}
+    )
+
+
+async def settle_copy(changes: Changes) -> None:
+    """Decide whether a copy becomes active, and log why it does not."""
+    if changes.services.phase is Phase.ASKING:
+        await changes.decide(copies.settle)
+    if advice := activation.advice(changes.services.database.reader):
+        _log.warning("the zone is inactive", advice=advice)
+
+
+class AskingFirst:
+    """A ``Driver`` that takes no host from the original just because it answered late."""
+
+    def __init__(self, driver: Driver, shell: Shell, changes: Changes) -> None:
+        self._driver, self._shell, self._changes = driver, shell, changes
+
+    async def prepare(self) -> None:
+        await self._driver.prepare()
+
+    async def connect(self, host: str, token: Token) -> Connection:
+        if self._changes.read(copies.is_unasked, host):
+            await self._ask(host)
+        return await self._driver.connect(host, token)
+
+    async def _ask(self, host: str) -> None:
+        try:
+            async with asyncio.timeout(SURVEY_SECONDS):
+                signs = original.signs_of_host(host, await self._shell(host, original.SCRIPT))
+        except TimeoutError:
+            signs = None
+        if signs is None:
+            raise Unreachable(f"{host} does not say whether another leader is connected to it")
+        await self._changes.decide(copies.note_answer, host, signs)
+        if signs:
+            raise Unreachable(signs[0])
 
 
 async def run(changes: Changes) -> None:

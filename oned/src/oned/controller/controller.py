@@ -27,7 +27,7 @@ from oned.model.calls.migrations import PROGRESS
 from oned.model.tables import attributes, levels, orders, rows, zone_history
 from oned.model.tables.entry import Value
 from oned.model.tables.levels import Level
-from oned.model.tables.orders import OpenOrder, Target
+from oned.model.tables.orders import SSH, OpenOrder, Target
 from oned.model.tables.row_changes import RowChange
 from oned.raft.types import Term
 from oned.resources.backupjob_runs import schedules as job_schedules
@@ -205,11 +205,15 @@ class Controller:
         drivers: Mapping[str, Driver],
         execute: Execute = no_commands,
         shell: activator.Shell = activator.no_shell,
+        probe: activator.Probe = activator.no_probe,
     ) -> None:
-        self._shell = shell
+        self._shell, self._probe = shell, probe
         self._changes = changes
         self._services = changes.services
-        self._drivers = drivers
+        self._drivers = {
+            name: activator.AskingFirst(driver, shell, changes) if name == SSH else driver
+            for name, driver in drivers.items()
+        }
         self._execute = execute
         self._tasks = Tasks(changes.services.sources.now)
         self._term: Term | None = None
@@ -221,6 +225,7 @@ class Controller:
         """This server leads, and has applied all entries of former terms."""
         self._end()
         self._term = term
+        self._tasks.start("copy", partial(activator.settle_copy, self._changes))
         self._tasks.start("begin", self._begin)
 
     def following(self, _term: Term) -> None:
@@ -229,7 +234,10 @@ class Controller:
 
     def changed(self, changes: Sequence[RowChange]) -> None:
         """Entries were applied that changed these rows."""
-        if self._leadership is not None:
+        if self._leadership is not None and self._services.phase is not Phase.ACTIVE:
+            assert self._term is not None
+            self.leading(self._term)  # a copy has found its original after all
+        elif self._leadership is not None:
             for change in changes:
                 if change.table != attributes.TABLE:
                     self._leadership.changed(change)
@@ -288,7 +296,7 @@ class Controller:
 
     async def _ask(self, target: Target, query: Query, uid: int) -> Result:
         if query["query"] == SURVEY:
-            return await activator.survey(self._shell, query)
+            return await activator.survey(self._shell, query, self._probe)
         if self._leadership is None:
             raise NotLeader("this server does not lead")
         return await self._leadership.links.ask(target, query, uid)

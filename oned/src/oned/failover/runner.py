@@ -140,6 +140,7 @@ class HookRunner:
             if hook is not None:
                 self._hooks[side] = hook
         self._latest: Occasion | None = None
+        self._is_held = False
         self._newer = asyncio.Event()
         self._closing = asyncio.Event()
         self._worker: asyncio.Task[None] | None = None
@@ -152,6 +153,16 @@ class HookRunner:
         """This server does not lead (any more)."""
         if self._latest is None or self._latest.side is Side.LEADER:
             self._order(Side.FOLLOWER, term)
+
+    def hold(self, *, is_held: bool) -> None:
+        """Run no hook while the zone is inactive, and afterwards that of the present role.
+
+        The exception is ``kubernetes``, which only writes the route of this zone's own Service.
+        """
+        if is_held != self._is_held:
+            self._is_held = is_held
+            if self._latest is not None and not self._closing.is_set():
+                self._newer.set()
 
     async def close(self) -> None:
         """Run the follower's hook if this server led, and leave nothing running.
@@ -215,6 +226,8 @@ class HookRunner:
             self._newer.clear()
             assert self._latest is not None
             occasion, hook = self._latest, self._hooks.get(self._latest.side)
+            if self._is_held and not _is_own_route(hook):
+                hook = None
             async with self._keeping(occasion, hook):
                 if hook is not None:
                     await self._serve(hook, occasion)
@@ -275,6 +288,10 @@ class HookRunner:
         else:
             log.error("hook failed by a fault of its own", exc_info=error)
         return "failed"
+
+
+def _is_own_route(hook: _Runnable | None) -> bool:
+    return isinstance(hook, _ResidentHook) and isinstance(hook.resident, KubernetesHook)
 
 
 async def _ended(run: asyncio.Task[None]) -> None:

@@ -1,7 +1,7 @@
-"""Whether a zone that was imported from OpenNebula may act on its hosts yet.
+"""Whether a zone that was imported, restored or copied may act on its hosts yet.
 
-Until an administrator activates it, the hosts belong to the old daemon. The leader then runs none
-of its loops, no hook is triggered, and calls that need a host are refused.
+Until it is active, the hosts belong to the old daemon or to the original zone. The leader then runs
+none of its loops, no hook is triggered, and calls that need a host are refused.
 """
 
 from __future__ import annotations
@@ -17,11 +17,16 @@ from oned.model.tables.entry import Reader
 NAME = "ONED_IMPORT"
 """Its row in ``system_attributes``. A zone that was not imported has none."""
 
+COPY = "ONED_COPY"
+"""The same for a zone that was restored or copied."""
+
 SURVEY = "survey"
 """The one query that an inactive zone sends. It only reads, and needs no agent on the host."""
 
 
 class Phase(StrEnum):
+    ASKING = "asking"
+    """A copy is finding out whether its original is alive."""
     INACTIVE = "inactive"
     """Nothing outside the zone's database has been changed."""
     ACTIVATING = "activating"
@@ -48,20 +53,67 @@ class Import(msgspec.Struct, frozen=True, kw_only=True):
         return attributes.Attribute(NAME, msgspec.json.encode(self).decode())
 
 
+class Copy(msgspec.Struct, frozen=True, kw_only=True):
+    """How far a copy of a zone is: see ``oned.resources.restores.copies``.
+
+    Attributes:
+        endpoints: the XML-RPC URLs of the original.
+        reason: why it is inactive.
+    """
+
+    phase: Phase = Phase.ASKING
+    endpoints: tuple[str, ...] = ()
+    reason: str = ""
+
+    def row(self) -> attributes.Attribute:
+        return attributes.Attribute(COPY, msgspec.json.encode(self).decode())
+
+
 def read(reader: Reader) -> Import | None:
     """Return None for a zone that was not imported."""
     body = attributes.read(reader, NAME)
     return None if body is None else msgspec.json.decode(body, type=Import)
 
 
-def phase(reader: Reader) -> Phase:
+def is_inactive_import(reader: Reader) -> bool:
     found = read(reader)
+    return found is not None and found.phase is Phase.INACTIVE
+
+
+def read_copy(reader: Reader) -> Copy | None:
+    """Return None for a zone that was never restored or copied."""
+    body = attributes.read(reader, COPY)
+    return None if body is None else msgspec.json.decode(body, type=Copy)
+
+
+def inactive_copy(reader: Reader) -> Copy | None:
+    """Return None unless the zone is a copy that is not active yet."""
+    found = read_copy(reader)
+    return found if found and found.phase is not Phase.ACTIVE else None
+
+
+def phase(reader: Reader) -> Phase:
+    found = inactive_copy(reader) or read(reader)
     return found.phase if found else Phase.ACTIVE
 
 
-def refusal(current: Phase) -> Failure:
+def advice(reader: Reader) -> str:
+    """Say why a copy is not active, and what activates it; empty in any other zone."""
+    if (copy := inactive_copy(reader)) is None:
+        return ""
+    if copy.phase is Phase.ASKING:
+        return "This copy of a zone is asking whether its original is alive"
+    return (
+        f"This copy of a zone is inactive, and changes no host: {copy.reason}. Once the original"
+        " is stopped, run 'onezone activate 0'"
+    )
+
+
+def refusal(reader: Reader) -> Failure:
     """Build the failure of a call that needs a host or another site too early."""
-    if current is Phase.ACTIVATING:
+    if text := advice(reader):
+        return action_error(f"Nothing was changed. {text}")
+    if phase(reader) is Phase.ACTIVATING:
         return action_error("Nothing was changed: the zone is being activated, try again")
     return action_error(
         "Nothing was changed: this zone was imported and is not activated, so it contacts no host"
@@ -71,5 +123,5 @@ def refusal(current: Phase) -> Failure:
 
 def require_active(reader: Reader) -> None:
     """Raise ``Failure`` unless the zone may contact hosts and other sites."""
-    if (current := phase(reader)) is not Phase.ACTIVE:
-        raise refusal(current)
+    if phase(reader) is not Phase.ACTIVE:
+        raise refusal(reader)

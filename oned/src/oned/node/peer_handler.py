@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Callable, Mapping
+from contextlib import suppress
 
 from oned.errors import PeerError, StorageError
+from oned.model import activation
 from oned.model.tables import levels
 from oned.node.admission import Admission, not_a_member
 from oned.node.adoption import Adoption
@@ -32,6 +34,7 @@ from oned.node.transport.codec import (
     SampleData,
 )
 from oned.node.transport.links import Link
+from oned.node.transport.peers import Untold
 from oned.raft.types import Configuration, ServerId
 
 _NOBODY = (None, ())
@@ -104,8 +107,16 @@ class PeerHandler:
         return self._admission.is_listed(name)
 
     def link_opened(self, link: Link) -> None:
+        if not self._admission.admits(link) and self._is_inactive_copy():
+            # The original's servers would stop if they saw this history.
+            raise Untold("this server is an inactive copy of the zone")
         self._admission.check(link)
         self._meet(link)
+
+    def _is_inactive_copy(self) -> bool:
+        with suppress(StorageError):  # the store has reported it
+            return activation.inactive_copy(self._replica.store) is not None
+        return True
 
     def _meet(self, link: Link) -> None:
         if self._status.trouble is not None:

@@ -121,5 +121,6 @@ class Report:
             "snapshots": self._snapshots.report(now),
             "level": self._levels.report(serves=serves),
             "activation": activation.phase(self._replica.store).value if serves else None,
+            "activation_advice": activation.advice(self._replica.store) if serves else "",
             "members": self._membership.report(now),
         }

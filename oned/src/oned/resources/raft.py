@@ -63,11 +63,15 @@ def _status(call: Call) -> str:
         call.load_authorized(Zone, call.zone_id, Right.ADMIN)
     elif not call.caller.is_admin:
         raise unauthorized(call.caller.uid, word=Zone.KIND.word)
-    return status_xml(call.servers.status(), call.servers.troubles(), activation.phase(call.reader))
+    phase, advice = activation.phase(call.reader), activation.advice(call.reader)
+    return status_xml(call.servers.status(), call.servers.troubles(), phase, advice)
 
 
 def status_xml(
-    status: RaftStatus, troubles: list[str], phase: activation.Phase = activation.Phase.ACTIVE
+    status: RaftStatus,
+    troubles: list[str],
+    phase: activation.Phase = activation.Phase.ACTIVE,
+    advice: str = "",
 ) -> str:
     """The answer of ``raftstatus``; a solo server has no id, and no log to speak of."""
     solo = status.role is Role.SOLO
@@ -86,4 +90,6 @@ def status_xml(
         inner += f"<TROUBLE>{xml.escape('; '.join(troubles))}</TROUBLE>"
     if phase is not activation.Phase.ACTIVE:
         inner += f"<ACTIVATION>{phase}</ACTIVATION>"
+    if advice:
+        inner += f"<ACTIVATION_ADVICE>{xml.escape(advice)}</ACTIVATION_ADVICE>"
     return f"<RAFT>{inner}</RAFT>"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from dataclasses import dataclass
+from functools import partial
 
 from oned import controller
 from oned.api.metrics import Metrics as ApiMetrics
@@ -22,12 +23,14 @@ from oned.failover.kubernetes import KubernetesHook
 from oned.failover.metrics import Metrics as HookMetrics
 from oned.failover.runner import HookRunner
 from oned.failover.vip import Vip
+from oned.model.activation import Phase
+from oned.model.tables import attributes
 from oned.net import tls
 from oned.node import Metrics, Node, Observers, Settings
 from oned.node.transport.peers import Peers
 from oned.raft.timing import Options
 from oned.raft.types import ServerId, Term
-from oned.server import database, service_files
+from oned.server import database, originals, service_files, stored_settings
 from oned.server.archiver import Archiver
 from oned.server.archiver import Metrics as ArchiveMetrics
 from oned.storage.sample_file import SampleFile
@@ -113,6 +116,13 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
         report=HookMetrics(metrics.registry).run,
     )
 
+    def follow_activation(_changes: object = None) -> None:
+        hooks.hold(is_held=api.changes.services.phase is not Phase.ACTIVE)
+
+    def installed() -> None:
+        follow_activation()
+        node.spawn(asyncio.to_thread(service_files.provide, environment.var, node.store))
+
     def leading(term: Term) -> None:
         hooks.became_leader(term)
         cloud.leading(term)
@@ -126,9 +136,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
         following=following,
         troubles=floating.troubles,
         membership=lambda: node.spawn(api.follow_membership()),
-        installed=lambda: node.spawn(
-            asyncio.to_thread(service_files.provide, environment.var, node.store)
-        ),
+        installed=installed,
     )
     node = Node(
         store,
@@ -182,8 +190,10 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
         config,
         metrics=ApiMetrics(metrics.registry),
         certificates=api_certificates,
-        keys=(environment.key_file, config.peer.directory / environment.key_file.name),
+        keys=stored_settings.key_files(config, environment),
     )
+    api.add_route(originals.PATH, partial(originals.answer, node))
+    follow_activation()
     own_files = (
         environment.var,
         environment.auth_file,
@@ -195,13 +205,18 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
     api.changes.services.streams = ssh = SshDriver(environment.ssh_directory)
     commands = HookExecutor(environment.var / "remotes" / "hooks", api.changes.services.streams)
     cloud = Controller(
-        api.changes, drivers(environment.ssh_directory, own_files), commands.execute, ssh.run_script
+        api.changes,
+        drivers(environment.ssh_directory, own_files),
+        commands.execute,
+        ssh.run_script,
+        originals.ask,
     )
     controller.Metrics(
         metrics.registry, cloud.ages, cloud.fencing, api.changes.outbox.backlog.values
     )
     feed = Feed(lambda tables: setattr(store, "followed", tables))
     feed.subscribe(cloud.changed, controller.FOLLOWED)
+    feed.subscribe(follow_activation, [attributes.TABLE])
     observers.changed = feed.applied
     sample_file = SampleFile(environment.var / "monitoring.db")
     samples = SampleRelay(api.changes.services, node.samples, sample_file)

@@ -22,7 +22,7 @@ from oned.failover.floating import FloatingAddresses
 from oned.net import pki
 from oned.net.listener import raise_descriptor_limit
 from oned.node import Metrics, Node
-from oned.server import assembly, database, identity, stopping
+from oned.server import assembly, database, identity, stopping, stored_settings
 from oned.server.fence_file import Fence, fenced_report
 from oned.server.stopping import Ends
 from oned.storage.store import Store
@@ -83,6 +83,7 @@ def init(config: Config, environment: Environment) -> int:
     Raises:
         OnedError: there is one already, or credentials are missing.
     """
+    stored_settings.check_zone_id(config)
     private.begin()
     private.mend(environment.var)
     store = Store(environment.var / "one.db")
@@ -123,6 +124,8 @@ async def _take_part(config: Config, environment: Environment, ends: Ends) -> in
     with contextlib.suppress(DatabaseFailed):  # it is tried again when it is opened
         loop = asyncio.get_running_loop()
         await loop.run_in_executor(None, identity.check, config, environment)
+    for warning in await asyncio.to_thread(identity.warnings, config, environment):
+        _log.warning("the settings do not fit the database", warning=warning)
     parts = assembly.build(config, environment, await database.wait_until_open(config, environment))
     try:
         await parts.start()

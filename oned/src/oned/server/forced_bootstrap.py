@@ -28,6 +28,7 @@ from oned.model.tables.entry import Change
 from oned.net import pki
 from oned.net.endpoint import located
 from oned.raft.types import Configuration, Member, ServerId
+from oned.resources.restores import copies
 from oned.server import restoring
 from oned.server.restoring import Outcome
 from oned.storage import backup, locations
@@ -53,6 +54,7 @@ class Request(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         source: where the backup is that it begins with; None: with its own database.
         drop: reserved; databases are never dropped, they are put aside.
         time: with this, ``index`` or ``latest``, the source is an archive: see ``Target``.
+        inactive: the zone stays inactive even if its original is gone.
     """
 
     id: str
@@ -63,6 +65,7 @@ class Request(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     index: Annotated[int, msgspec.Meta(ge=1, le=NUMBER_MAX)] | None = None
     latest: bool = False
     history: str | None = None
+    inactive: bool = False
 
     def target(self) -> Target | None:
         """The point in the archive. Raises ``ConfigError`` if it is not clear."""
@@ -152,7 +155,7 @@ def prepare(
     _clear(environment.var)
     match task:
         case Task.BEGIN_WITH_OWN:
-            _begin_with_own(database, config, environment)
+            _begin_with_own(database, request, config, environment)
         case Task.BEGIN_WITH_BACKUP:
             restored(_begin_with_backup(database, request, config, environment))
         case Task.MAKE_WAY:
@@ -188,11 +191,13 @@ def rebuild(
     *,
     oneadmin: tuple[str, str] | None = None,
     also: Change = Change(),  # noqa: B008  # immutable
+    inactive: bool = False,
 ) -> None:
     """Make the content of ``store`` a zone whose only server is this one.
 
     All of its log counts: what a majority may have acknowledged is in the longest log of any
-    majority. So entries that are not known to be committed are applied first.
+    majority. So entries that are not known to be committed are applied first. The zone is a copy
+    until it is activated: see ``oned.resources.restores.copies``.
 
     Args:
         store: the database; nothing else uses it.
@@ -200,8 +205,10 @@ def rebuild(
         environment: who this server is.
         oneadmin: name and password of the administrator from now on; as they are if None.
         also: is made in the same transaction.
+        inactive: the zone stays inactive even if its original is gone.
     """
     store.apply_all()
+    also += Change(copies.marked(store, inactive=inactive))
     now = int(time.time())
     if config.federation.solo:
         store.force_bootstrap(
@@ -265,7 +272,9 @@ def read_credentials(path: Path) -> tuple[str, str]:
     return name, password
 
 
-def _begin_with_own(database: Path, config: Config, environment: Environment) -> None:
+def _begin_with_own(
+    database: Path, request: Request, config: Config, environment: Environment
+) -> None:
     if held(database) is None:
         raise StorageError(
             f"there is no zone in {database} to begin with: name another server, or a backup"
@@ -273,7 +282,7 @@ def _begin_with_own(database: Path, config: Config, environment: Environment) ->
     oneadmin = read_credentials(environment.auth_file)
     store = Store(database)
     try:
-        rebuild(store, config, environment, oneadmin=oneadmin)
+        rebuild(store, config, environment, oneadmin=oneadmin, inactive=request.inactive)
         store.sync()
     finally:
         store.close()
@@ -297,12 +306,13 @@ def _begin_with_backup(
             source,
             database,
             rebuild=lambda store, also: rebuild(
-                store, config, environment, oneadmin=oneadmin, also=also
+                store, config, environment, oneadmin=oneadmin, also=also, inactive=request.inactive
             ),
             config=config,
             former=aside if aside.exists() else database,
             replace=True,
             name=request.id,
+            environment=environment,
         )
 
 

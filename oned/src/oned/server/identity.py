@@ -22,9 +22,9 @@ from oned.errors import (
 from oned.model.zones import LOCAL_ZONE, Zone
 from oned.net import pki, tls
 from oned.raft.types import Configuration, ServerId
-from oned.server import forced_bootstrap
+from oned.server import forced_bootstrap, stored_settings
 from oned.storage import backends, durability_note, server_state
-from oned.storage.inspection import has_table, read_only
+from oned.storage.inspection import frozen, has_table, read_only
 from oned.storage.server_state import ServerState
 from oned.storage.store import Store
 
@@ -129,6 +129,7 @@ def check(config: Config, environment: Environment) -> None:
     Raises:
         OnedError: the first reason.
     """
+    stored_settings.check_zone_id(config)
     solo = config.federation.solo
     zone_uuid = None
     if config.api_tls is not None:
@@ -155,6 +156,16 @@ def check(config: Config, environment: Environment) -> None:
         refuse_to_lose(path, solo=solo)
     elif solo or environment.may_bootstrap:
         forced_bootstrap.read_credentials(environment.auth_file)
+
+
+def warnings(config: Config, environment: Environment) -> list[str]:
+    """What contradicts the database, but does not keep the server from starting."""
+    path = environment.var / "one.db"
+    with contextlib.suppress(StorageError):  # ``check`` tells, or the server heals it
+        if read(path) is not None:
+            with frozen(path) as tables:
+                return list(stored_settings.warnings(tables, config, environment))
+    return []
 
 
 def refuse_to_lose(path: Path, *, solo: bool) -> None:

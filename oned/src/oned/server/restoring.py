@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TypeAlias, cast
 
 from oned.agent.protocol import Query, Result
-from oned.config import Config
+from oned.config import Config, Environment
 from oned.errors import StorageError
 from oned.model.access.callers import SERVER
 from oned.model.access.rules import Rules
@@ -23,6 +23,7 @@ from oned.model.tables.entry import Change
 from oned.resources.restores import precautions
 from oned.resources.restores.future import Future
 from oned.resources.restores.precautions import Findings
+from oned.server import stored_settings
 from oned.storage import backup
 from oned.storage.archive import local_log, replay, targets
 from oned.storage.archive.catalog import History, Name
@@ -45,7 +46,7 @@ class Outcome:
     Attributes:
         header: of the backup, or of the base snapshot.
         time_us: of the last change that was replayed; 0 if none was.
-        warnings: later copies of the zone that could not be read.
+        warnings: later copies of the zone that could not be read, and a wrong ``one_key``.
     """
 
     header: Header | None = None
@@ -98,6 +99,7 @@ def restore(
     former: Path,
     replace: bool,
     name: str = "",
+    environment: Environment | None = None,
 ) -> Outcome:
     """Create ``database``: see ``backup.restore``.
 
@@ -109,6 +111,7 @@ def restore(
         former: the database that the zone had here until now; it need not exist.
         replace: put a database that is in the way aside.
         name: for that database.
+        environment: of the server whose ``one_key`` is checked.
     """
     outcome, scratch = Outcome(), source.snapshot.parent
 
@@ -118,6 +121,8 @@ def restore(
             reached = replay.replay(source.archive, source.route, source.target, store, scratch)
             outcome.time_us = reached.time_us
         outcome.index = store.state.applied
+        if environment is not None:
+            outcome.warnings += stored_settings.key_warnings(store, config, environment)
         if rebuild is not None:
             call = _call(store, config)
             future = _future(source, store, former, outcome.warnings)

@@ -50,6 +50,7 @@ class Store(Purging, Replacing):
 
     Attributes:
         replaces: a database was here before that held a zone, or part of one.
+        was_here: this database was opened in this place before.
         followed: tables of which ``write`` reports each changed row.
     """
 
@@ -114,6 +115,7 @@ class Store(Purging, Replacing):
         """Make sure that the log is whole, and that nothing is missing at its end."""
         state = self.state
         self.replaces = previous is not None and previous.disk != state.disk
+        self.was_here = previous is not None and not self.replaces
         if previous is not None and previous.disk == state.disk and previous.writes > state.writes:
             raise DatabaseDamaged(
                 f"the database {self.path} has lost what was written to it: it ends at write"

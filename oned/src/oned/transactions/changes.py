@@ -45,6 +45,11 @@ T = TypeVar("T")
 ROUNDS_MAX = 100
 """How often a call is decided before it is refused as busy."""
 
+ASKING_SECONDS = 25.0
+"""How long a call waits for a restored zone to find out whether it is active."""
+
+_POLL_SECONDS = 0.05
+
 
 class Decision(Struct, frozen=True):
     """The result of running a method's handler.
@@ -124,6 +129,9 @@ class Changes:
         Raises:
             Failure, TemplateError, ProposalError: nothing was changed, unless they say otherwise.
         """
+        if self.services.phase is activation.Phase.ASKING and caller is not SERVER:
+            await self._wait_while_asking(method)
+            caller = authenticate()
         request = None
         if self.outbox.wants(method.name):
             request = Request(method, tuple(arguments), arguments)
@@ -142,6 +150,15 @@ class Changes:
             await self.report(decision.event, caller)
         response = decision.answer if answer is None else self.services.encode(answer)
         return with_warnings(response, decision.call.warnings)
+
+    async def _wait_while_asking(self, method: Method) -> None:
+        """Keep the first calls after a restore from being refused, or from missing their hooks."""
+        if method.name.startswith("one.zone."):  # servers may be added meanwhile
+            return
+        with suppress(TimeoutError):
+            async with asyncio.timeout(ASKING_SECONDS):
+                while self.services.phase is activation.Phase.ASKING:  # noqa: ASYNC110
+                    await asyncio.sleep(_POLL_SECONDS)
 
     async def report(self, event: CallEvent, caller: Caller) -> None:
         """Publish a call that changed nothing. The leader queues its hooks in a separate entry."""
@@ -256,7 +273,7 @@ class Changes:
                 or needed.query["query"] == activation.SURVEY
             ):
                 return needed
-            return Decision(call.again(), term, error=activation.refusal(services.phase))
+            return Decision(call.again(), term, error=activation.refusal(services.database.reader))
         except Bulky as bulky:
             return bulky.with_traceback(None)  # the traceback would keep the object alive
         except (Failure, TemplateError, ProposalError) as error:
@@ -291,7 +308,7 @@ def _check_orders(call: Call, phase: activation.Phase) -> None:
     """Refuse a change that has work for a host, in a zone that is not activated."""
     is_early = phase is not activation.Phase.ACTIVE and call.caller is not SERVER
     if is_early and any(Key(orders.TABLE) in rows.written(each) for each in call.changes):
-        raise activation.refusal(phase)
+        raise activation.refusal(call.reader)
 
 
 def _kind(method: Method, arguments: list[Any], caller: Caller) -> Hashable:

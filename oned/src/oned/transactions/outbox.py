@@ -47,7 +47,7 @@ class Outbox:
 
     @property
     def triggers(self) -> Collection[str]:
-        """The events that run a hook: none until an imported zone is activated."""
+        """The events that run a hook: none while the zone is not active."""
         hooks = self.hooks.value
         return hooks if not hooks or self._services.phase is Phase.ACTIVE else ()
 

@@ -103,7 +103,7 @@ class TransactionServices:
 
     @property
     def phase(self) -> activation.Phase:
-        """ACTIVE, unless the zone was imported and may not contact its hosts yet."""
+        """ACTIVE, unless the zone was imported or copied, and may not contact its hosts yet."""
         return self._phase.value
 
     def check_level(self, method: Method) -> None:

@@ -95,6 +95,8 @@ def check(config_path: Path, *, config_only: bool) -> None:
 
     environment = identity.named(config, load_environment(config))
     identity.check(config, environment)
+    for warning in identity.warnings(config, environment):
+        echo(f"Warning: {warning}", err=True)
     if config.uses_ldap():
         from oned.config import ldap  # noqa: PLC0415 - only LDAP needs the YAML parser
 

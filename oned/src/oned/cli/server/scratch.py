@@ -116,7 +116,7 @@ def _restore(path: Path, home: Path) -> Examined:
             raise BackupUnusable("there is no administrator in the backup")
         oneadmin = (administrator.name, secrets.token_urlsafe(24))
         environment.auth_file.write_text(":".join(oneadmin) + "\n", encoding="utf-8")
-        forced_bootstrap.rebuild(store, config, environment, oneadmin=oneadmin)
+        forced_bootstrap.rebuild(store, config, environment, oneadmin=oneadmin, inactive=True)
         users.append(len(store.rows("SELECT oid FROM user_pool")))
 
     header = backup.restore(path, environment.var / "one.db", finish=finish)

@@ -41,6 +41,7 @@ class ZoneView(ServerView):
         zone = assemble(own, reports, services.now()) | {
             "hosts": self._hosts.counts(),
             "activation": services.phase.value,
+            "activation_advice": own["activation_advice"],
             "is_disabled": services.zone_disabled,
         }
         return zone | {"problems": [it._asdict() for it in problems.find(zone, services.now())]}

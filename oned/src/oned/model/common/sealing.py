@@ -15,6 +15,7 @@ from oned.model.pools import encryption
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.pools.objects import MODELS, Kind, PoolObject
 from oned.model.tables import attributes, rows
+from oned.model.tables.entry import Reader
 from oned.template import Attribute, Template, Vector
 
 T = TypeVar("T", bound=PoolObject)
@@ -135,9 +136,15 @@ def unseal(call: Call, kind: Kind, template: Template) -> None:
         cipher = call.reader.cipher
         if cipher is None or not _fits(cipher, attributes.read(call.reader, _MARK)):
             raise internal_error(
-                "The leader lacks the zone's file one_key: run 'onezone serversync' there"
+                "The leader lacks the zone's file one_key. 'oned check' there says how to get it"
             )
         encryption.unseal(template, paths, cipher)
+
+
+def is_zones_key(reader: Reader, cipher: AttributeCipher | None) -> bool:
+    """Whether a key, or none, is enough for all that the zone has encrypted."""
+    mark = attributes.read(reader, _MARK)
+    return mark is None or (cipher is not None and _fits(cipher, mark))
 
 
 def _fits(cipher: AttributeCipher, mark: str | None) -> bool:

@@ -11,13 +11,15 @@ import zlib
 from collections.abc import Callable
 
 from oned.constants import OPENNEBULA_VERSION
+from oned.model.tables import rows
 from oned.model.tables.entry import Reader, Statement
 
 _REBUILT = "Founded anew by oned"
 _INSERT = "INSERT INTO db_versioning (oid, version, timestamp, comment) VALUES (?, ?, ?, ?)"
-_BEGINNINGS = (
+_BEGINNINGS = rows.loose(
+    "db_versioning",
     f"SELECT timestamp, comment FROM db_versioning WHERE oid=0 OR comment LIKE '{_REBUILT}%'"  # noqa: S608
-    " ORDER BY oid"
+    " ORDER BY oid",
 )
 
 
@@ -25,7 +27,7 @@ def read(reader: Reader) -> str:
     """The history of the content: a name for each beginning, joined by dots; empty without any."""
     return ".".join(
         f"{zlib.crc32(f'{timestamp} {comment}'.encode()):08x}"
-        for timestamp, comment in reader.rows(_BEGINNINGS)
+        for timestamp, comment in reader.rows(*_BEGINNINGS())
     )
 
 

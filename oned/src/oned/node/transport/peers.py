@@ -48,6 +48,10 @@ REFUSED_AGAIN_SECONDS = 600.0
 _log = structlog.get_logger()
 
 
+class Untold(PeerError):
+    """A refusal from which the peer must not conclude that its zone was rebuilt."""
+
+
 class PeerEvents(snapshot_streams.SnapshotEvents, Protocol):
     """What happens at the port; all are called on the event loop."""
 
@@ -293,7 +297,7 @@ class Peers:
         except PeerError as error:
             refusal = str(error)
             self._say(link.name, refusal)
-            if link.hello is not None and link.hello.history:
+            if link.hello is not None and link.hello.history and not isinstance(error, Untold):
                 # A former member may learn from it what became of the zone. A former release would
                 # come back at once, since it was greeted.
                 farewell = self._events.hello(link.name)

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from oned.config.kinds import is_host
 from oned.model import activation
 from oned.model.access.permissions import Right
-from oned.model.activation import Import, Phase
+from oned.model.activation import Copy, Import, Phase
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, unauthorized
@@ -22,6 +22,7 @@ from oned.model.zones import Zone
 from oned.resources.activation import survey
 from oned.resources.activation.survey import Verdict
 from oned.resources.images import Image, adoption
+from oned.resources.restores import copies
 from oned.resources.vms.lifecycle import engine, store
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations import adopt
@@ -49,7 +50,8 @@ class _Machine(types.Type[str]):
 
 
 _NAMES = types.ListOf(_Machine(), " ", most=1024)
-_OPTIONS = Schema({"FRONT_ENDS": _NAMES, "SKIP": _NAMES}, closed=True)
+_FLAG = types.Boolean()
+_OPTIONS = Schema({"FRONT_ENDS": _NAMES, "SKIP": _NAMES, "FORCE": _FLAG}, closed=True)
 
 
 class _Status(NamedTuple):
@@ -63,15 +65,14 @@ class _Status(NamedTuple):
 
 def register(registry: Registry) -> None:
     """Declare the method."""
-    with registry.since(Level.OPERATIONS):
-        registry.write(
-            "one.zone.activate",
-            _activate,
-            *(integer("id"), boolean("check_only"), Parameter("options", Type.STRING, default="")),
-            when_disabled=True,
-            rights=verbs.needed(Right.ADMIN, Zone.KIND),
-            summary="Let an imported zone take over its hosts, or only check; answers with XML",
-        )
+    registry.write(
+        "one.zone.activate",
+        _activate,
+        *(integer("id"), boolean("check_only"), Parameter("options", Type.STRING, default="")),
+        when_disabled=True,
+        rights=verbs.needed(Right.ADMIN, Zone.KIND),
+        summary="Let an imported or restored zone take its hosts, or only check; answers with XML",
+    )
 
 
 def _activate(call: Call, oid: int, check_only: bool, options: str) -> str:
@@ -80,7 +81,11 @@ def _activate(call: Call, oid: int, check_only: bool, options: str) -> str:
         raise action_error("A zone has to be activated through its own endpoints")
     given = Template.parse(options)
     checks.validate(_OPTIONS, given)
+    if copy := activation.inactive_copy(call.reader):
+        return _take_hosts(call, copy, given, check_only=check_only)
     state = activation.read(call.reader)
+    if not call.has(Level.OPERATIONS):  # too old to be an import
+        return _answer(Phase.ACTIVE, Verdict())
     if state and state.phase is Phase.INACTIVE:
         return _begin(call, state, given, check_only=check_only)
     status = _status(call)
@@ -91,9 +96,25 @@ def _activate(call: Call, oid: int, check_only: bool, options: str) -> str:
     return _answer(activation.phase(call.reader), Verdict(problems), status)
 
 
-def _begin(call: Call, state: Import, given: Template, *, check_only: bool) -> str:
+def _require_admin(call: Call) -> None:
     if not call.caller.is_admin:  # It names machines that the zone's key logs in to.
         raise unauthorized(call.caller.uid, "Only the group oneadmin may activate a zone")
+
+
+def _take_hosts(call: Call, copy: Copy, given: Template, *, check_only: bool) -> str:
+    _require_admin(call)
+    if given.get("FRONT_ENDS") or given.get("SKIP"):
+        raise action_error("--front-end and --skip are for an imported zone, and this is a copy")
+    force = _FLAG.read(given.get("FORCE"), default=False)
+    found = copies.activate(call, copy, check_only=check_only, force=force)
+    notes = [f"{it} does not answer, and is asked again before it is used" for it in found.unasked]
+    return _answer(Phase.INACTIVE if check_only else Phase.ACTIVE, Verdict(found.signs, notes))
+
+
+def _begin(call: Call, state: Import, given: Template, *, check_only: bool) -> str:
+    _require_admin(call)
+    if _FLAG.read(given.get("FORCE"), default=False):
+        raise action_error("--force is for a copy of a zone, and this is an import: see --skip")
     named, skipped = (_NAMES.read(given.get(it), ()) for it in ("FRONT_ENDS", "SKIP"))
     front_ends = tuple(dict.fromkeys((*named, *state.front_ends)))
     verdict = survey.run(call, front_ends, skipped)

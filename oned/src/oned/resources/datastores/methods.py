@@ -87,9 +87,7 @@ def _updated(call: Call, datastore: Datastore, former: Template) -> None:
         kept = "POOL_NAME, TYPE" if old.backend.has_pool else "TYPE"
         raise internal_error(f"Cannot update template. {kept} and drivers must stay: {reason}")
     # Activation brings the images of an imported datastore to its storage host.
-    is_fetched = datastore.backend == old.backend and (
-        activation.phase(call.reader) is activation.Phase.INACTIVE
-    )
+    is_fetched = datastore.backend == old.backend and (activation.is_inactive_import(call.reader))
     if is_moved and datastore.images and not is_fetched:
         _check_no_dependents(call, old)
         _check_move(call, datastore, is_confirmed=is_confirmed)

@@ -64,7 +64,8 @@ def take(draft: Draft, future: Future) -> Findings:
     reader, found = draft.call.reader, Findings()
     last_ids = dict(future.counters)
     # An imported zone has done nothing on its hosts yet.
-    if draft.call.has(Level.VMS) and activation.phase(reader) is activation.Phase.ACTIVE:
+    imported = activation.read(reader)
+    if draft.call.has(Level.VMS) and (not imported or imported.phase is activation.Phase.ACTIVE):
         _compare_vms(draft, future, found)
         _lock_images(draft, found)
         _hold_orders(draft, future, found)

@@ -14,7 +14,9 @@ from typing import Any
 import structlog
 
 from oned.config.archive import ArchiveSettings
-from oned.errors import ProposalError
+from oned.errors import ProposalError, StorageError
+from oned.model import activation
+from oned.model.tables import attributes
 from oned.model.tables.entry import Stamp
 from oned.node import Node
 from oned.server.archiver import process
@@ -22,6 +24,7 @@ from oned.server.archiver.process import Worker
 from oned.storage.archive import moments
 from oned.storage.archive.appending import Progress
 from oned.storage.archive.worker import Append, KeepUp, Reply
+from oned.transactions.services import Followed
 
 TICK_SECONDS = 0.5
 ROUND_SECONDS = 300.0
@@ -41,10 +44,11 @@ _log = structlog.get_logger()
 
 
 class Archiver:
-    """Does nothing without ``settings``."""
+    """Does nothing without ``settings``, or in an inactive copy, which has its original's."""
 
     def __init__(self, node: Node, settings: ArchiveSettings | None) -> None:
         self._node = node
+        self._copy = Followed(node, attributes.TABLE, activation.inactive_copy)
         self._is_on = settings is not None
         self._settings = settings or ArchiveSettings()
         self._appender = Worker(node.store.path, self._settings)
@@ -72,7 +76,7 @@ class Archiver:
     def note_leadership(self) -> None:
         """Call this before a stop hands over, so that the archive reaches up to this moment."""
         now = moments.now()
-        self._last_confirmed_us = now if self._node.leads(is_confirmed=True) else None
+        self._last_confirmed_us = now if self._leads(is_confirmed=True) else None
 
     async def close(self) -> None:
         """Upload what is left, for FLUSH_SECONDS at most."""
@@ -105,6 +109,14 @@ class Archiver:
             "errors": {job: error for job, error in self._errors.items() if error},
         }
 
+    def _is_allowed(self) -> bool:
+        with suppress(StorageError):  # the store has reported it
+            return self._node.database == "ok" and self._copy.value is None
+        return False
+
+    def _leads(self, *, is_confirmed: bool = False) -> bool:
+        return self._node.leads(is_confirmed=is_confirmed) and self._is_allowed()
+
     def _role(self) -> tuple[int, int]:
         return self._node.term, self._node.core.leader_id
 
@@ -121,7 +133,7 @@ class Archiver:
     async def _run(self) -> None:
         role, due = None, 0.0
         while not self._is_ending.is_set():
-            leads, now = self._node.leads(), time.monotonic()
+            leads, now = self._leads(), time.monotonic()
             if role != (role := (self._role(), leads)):
                 await self._rest()
                 self._leading_since_us = moments.now() if leads else 0
@@ -138,7 +150,7 @@ class Archiver:
             await self._append(self._last_confirmed_us)
 
     def _owes(self) -> bool:
-        is_usable = self._node.database == "ok" and self._node.store.state.initialised
+        is_usable = self._node.store.state.initialised and self._is_allowed()
         return is_usable and self._served != self._role()
 
     async def _round(self, *, leads: bool) -> bool:

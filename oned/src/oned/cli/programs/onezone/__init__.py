@@ -67,6 +67,12 @@ PROGRAM = Program(
             optional=True,
         ),
         Section(
+            "",
+            rows="ACTIVATION_ADVICE",
+            columns=(Column("RESTORED ZONE", "", 13, text("."), left=True, adjusts=True),),
+            optional=True,
+        ),
+        Section(
             "ZONE SERVERS",
             rows=_SERVERS,
             columns=(

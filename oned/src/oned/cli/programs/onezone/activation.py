@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     "--front-end", "front_ends", metavar="host", multiple=True, help="A front-end of OpenNebula"
 )
 @click.option("--skip", metavar="host", multiple=True, help="A front-end or host that is off")
+@click.option("--force", is_flag=True, help="In a copy: take the hosts even from a live original")
 @click.option(
     "--wait",
     metavar="seconds",
@@ -41,17 +42,21 @@ def activate(
     check: bool,
     front_ends: tuple[str, ...],
     skip: tuple[str, ...],
+    force: bool,
     wait: int,
 ) -> None:
-    """Let a zone that was imported from OpenNebula take over its hosts, VMs and images.
+    """Let an imported or restored zone take over its hosts, VMs and images.
 
-    It first checks over SSH that OpenNebula is stopped on its front-ends and hosts. After that
-    there is no way back. In an active zone, it repeats the adoptions that have failed.
+    An imported zone first checks over SSH that OpenNebula is stopped on its front-ends and hosts. A
+    restored one checks that its original is. After that there is no way back. In an active zone,
+    it repeats the adoptions that have failed.
     """
     zone, options = session.identify(ZONE, zoneid), Template()
     for name, values in (("FRONT_ENDS", front_ends), ("SKIP", skip)):
         if values:
             options.set(name, " ".join(values))
+    if force:
+        options.set("FORCE", "YES")
 
     def ask(*, check_only: bool) -> _Element:
         return outages.through_outages(

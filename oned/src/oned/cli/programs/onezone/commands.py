@@ -70,7 +70,10 @@ def _say_of_servers(session: Session, zones: Sequence[_Element]) -> None:
     """Put into a zone what each of its servers says of itself."""
     for zone in zones:
         add_status(session.client, zone.findall("SERVER_POOL/SERVER"))
-        if phase := raft_status(session.client, session.client.endpoint).get("ACTIVATION"):
+        status = raft_status(session.client, session.client.endpoint)
+        if advice := status.get("ACTIVATION_ADVICE"):
+            _add(zone, "ACTIVATION_ADVICE", advice)
+        elif phase := status.get("ACTIVATION"):
             _add(zone, "ACTIVATION", phase)
 
 

@@ -31,7 +31,7 @@ from oned.cli.terminal import echo
 from oned.config import Config, Environment
 from oned.errors import ConfigError, StorageError
 from oned.model.tables.entry import Change
-from oned.server import forced_bootstrap, restoring
+from oned.server import forced_bootstrap, restoring, whereabouts
 from oned.server.forced_bootstrap import Task
 from oned.storage import backup
 from oned.storage.archive import targets
@@ -40,6 +40,12 @@ from oned.storage.store import Store
 
 REPORT = "restore-report.txt"
 """On Kubernetes, the output of ``prepare`` is lost with its pod."""
+
+_ASKS = (
+    "The zone first looks for its original. If that is alive, it stays inactive: see"
+    " 'onezone show 0'."
+)
+_STAYS_INACTIVE = "The zone stays inactive until you run 'onezone activate 0'."
 
 
 @onedb.command("prepare")
@@ -58,7 +64,9 @@ def prepare(config_path: Path, *, preview: bool, **target: Any) -> None:
 
     The source is an archive of the log if the JSON has "time", "index" or "latest": true, and
     perhaps "history". The options of the same names replace them. What a restore prints about VMs
-    is also kept in restore-report.txt, beside the database.
+    and one_key is also kept in restore-report.txt, beside the database.
+
+    With "inactive": true, the zone stays inactive as with "onedb restore --inactive".
     """
     config, environment = settings(config_path)
     asked = forced_bootstrap.parse(forced_bootstrap.requested(os.environ))
@@ -85,6 +93,8 @@ def prepare(config_path: Path, *, preview: bool, **target: Any) -> None:
         Task.MAKE_WAY: "This server starts with an empty database.",
     }
     echo(said[done])
+    if asked and done in (Task.BEGIN_WITH_OWN, Task.BEGIN_WITH_BACKUP):
+        echo(_STAYS_INACTIVE if asked.inactive else _ASKS)
 
 
 def _report(path: Path, outcome: restoring.Outcome) -> None:
@@ -108,6 +118,11 @@ def _report(path: Path, outcome: restoring.Outcome) -> None:
     is_flag=True,
     help="Rebuild the zone from the backup, with this server as its only member",
 )
+@click.option(
+    "--inactive",
+    is_flag=True,
+    help="With --first-server: leave the hosts alone, even if the original zone is gone",
+)
 @target_options
 @click.option(
     "--dry-run", is_flag=True, help="Restore into a temporary database, and say what it would lack"
@@ -119,6 +134,7 @@ def restore_backup(
     *,
     force: bool,
     first_server: bool,
+    inactive: bool,
     dry_run: bool,
     **point: Any,
 ) -> None:
@@ -130,7 +146,9 @@ def restore_backup(
 
     With --first-server all other servers of the zone must be stopped first, and start with empty
     databases when they are added again. Users and passwords are those of the backup; only oneadmin
-    has the password of one_auth, if that file is there.
+    has the password of one_auth, if that file is there. The zone takes its hosts unless a server
+    of the original answers, or a host is still connected to a leader. Then, or with --inactive, it
+    waits for "onezone activate".
 
     With --time, --index or --latest, LOCATION is an archive of the log: see "onedb archive-list".
     That needs --first-server, or --sqlite for a copy to look at. The restore lists the VMs on the
@@ -142,10 +160,15 @@ def restore_backup(
             "A restore from an archive rebuilds the zone: stop all servers and give --first-server,"
             " or give --sqlite FILE for a copy to look at"
         )
-    config, rebuild = Config(), _nothing if dry_run else None
+    if inactive and not first_server:
+        raise click.UsageError("--inactive needs --first-server")
+    rebuild: restoring.Rebuild | None = _nothing if dry_run else None
+    environment: Environment | None
     if first_server and not dry_run:
         config, environment = settings(config_path)
-        rebuild = partial(_rebuild, config, environment)
+        rebuild = partial(_rebuild, config, environment, inactive=inactive)
+    else:
+        config, environment = _settings_if_any(config_path)
     with (
         ends_in_order(),
         tempfile.TemporaryDirectory(prefix=".restore-", dir=_parent(place)) as made,
@@ -161,40 +184,55 @@ def restore_backup(
         new = Path(made) / "dry-run" / place.name if dry_run else place
         try:
             outcome = restoring.restore(
-                source, new, rebuild=rebuild, config=config, former=place, replace=force
+                source,
+                new,
+                rebuild=rebuild,
+                config=config,
+                former=place,
+                replace=force,
+                environment=environment,
             )
+            if rebuild is None and place.name == "one.db":
+                whereabouts.note_restored(place)
         finally:
             private.give_back(new)
     for line in describe(outcome):
         echo(line)
     echo(f"{place} {'would be ' * dry_run}restored up to entry {outcome.index}.")
-    if dry_run:
-        return
-    if first_server:
+    if first_server and not dry_run:
         echo("Start oned; add the other servers with 'onezone server-add'.")
-    elif target is None:
+        echo(_STAYS_INACTIVE if inactive else _ASKS)
+    elif target is None and not dry_run:
         assert outcome.header is not None
-        echo(_what_next(outcome.header, config_path))
+        # Read again, because the restored database may know this server's name.
+        echo(_what_next(outcome.header, *_settings_if_any(config_path)))
 
 
-def _rebuild(config: Config, environment: Environment, store: Store, also: Change) -> None:
+def _rebuild(
+    config: Config, environment: Environment, store: Store, also: Change, *, inactive: bool
+) -> None:
     known = environment.auth_file.exists()
     oneadmin = forced_bootstrap.read_credentials(environment.auth_file) if known else None
-    forced_bootstrap.rebuild(store, config, environment, oneadmin=oneadmin, also=also)
+    forced_bootstrap.rebuild(
+        store, config, environment, oneadmin=oneadmin, also=also, inactive=inactive
+    )
+
+
+def _settings_if_any(config_path: Path) -> tuple[Config, Environment | None]:
+    try:
+        return settings(config_path)
+    except ConfigError:
+        return Config(), None
 
 
 def _nothing(_store: Store, _also: Change) -> None:
     """Take the place of the rebuild in a dry run."""
 
 
-def _what_next(header: Header, config_path: Path) -> str:
+def _what_next(header: Header, config: Config, environment: Environment | None) -> str:
     """What is left to do on the machine of a restored database."""
     members = header.configuration.members
-    try:
-        config, environment = settings(config_path)
-    except ConfigError:
-        config = None
-    if config is not None and not config.federation.solo:
+    if environment is not None and not config.federation.solo:
         for member in members:
             if member.name == environment.server_name:
                 return (

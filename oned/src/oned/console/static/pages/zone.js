@@ -16,7 +16,7 @@ export const zone = {
     const health = problems.some((it) => it.is_critical) ? ["bad", "Needs attention"] : problems.length ? ["warn", "Degraded"] : ["good", "Healthy"];
     return [
       heading("Zone", { beside: badge(...health) }),
-      activation(main.activation),
+      activation(main.activation, main.activation_advice),
       main.is_disabled && callout("warn", "This zone is disabled", h("p", "It refuses changes until you enable it:"), command("onezone enable 0")),
       problems.length > 0 && h("ul.problems", problems.map(problem)),
       h("div.tiles",
@@ -31,7 +31,9 @@ export const zone = {
   },
 };
 
-function activation(phase) {
+function activation(phase, advice) {
+  if (phase === "asking") return callout("info", advice);
+  if (advice) return callout("warn", "This restored zone is not activated", h("p", advice), command("onezone activate 0"));
   if (phase === "activating") return callout("info", "This imported zone is being activated");
   return phase === "inactive" &&
     callout("warn", "This zone was imported, and is not activated yet",

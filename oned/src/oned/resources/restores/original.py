@@ -1,0 +1,114 @@
+"""Looks for signs that the original of a copied zone is alive, and changes nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import TypedDict, cast
+
+from oned.agent.protocol import Query
+from oned.model.activation import SURVEY
+from oned.model.calls.call import Call
+from oned.model.pools import xml
+from oned.model.tables import rows, zone_history
+from oned.model.tables.orders import SSH, Target
+from oned.resources.datastores import Datastore
+from oned.resources.hosts.model import Host
+
+_HOSTS = rows.loose("host_pool", "SELECT body FROM host_pool ORDER BY oid")
+_DATASTORES = rows.loose("datastore_pool", "SELECT body FROM datastore_pool ORDER BY oid")
+
+# An agent is a `python3 -ES` in its version's directory. It outlives its leader by a minute, or by
+# the rest of its orders. But a leader of any release pings every three seconds, so the kernel knows
+# whether it is there. If ss cannot tell, the agent counts as connected.
+SCRIPT = r"""
+export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin"
+agents=$(readlink -f ~/.oned/agents) || agents=none
+leaders() {
+    for process in $(find /proc/[0-9]*/cwd -maxdepth 0 -lname "$agents/*" -printf '%h\n'); do
+        grep -qzx -- -ES "$process/cmdline" || continue
+        grep -qF oned.agent.streams "$process/cmdline" && continue
+        set -- $(tr '\0' '\n' <"$process/environ" | sed -n 's/^SSH_CONNECTION=//p')
+        [ $# = 4 ] || continue
+        socket=$(ss -Htni state established "dst [$1]:$2 and sport = :$4") || socket=unknown
+        silent_ms=$(echo "$socket" | sed -n 's/.* lastrcv:\([0-9]*\).*/\1/p')
+        [ -n "$socket" ] && [ "${silent_ms:-0}" -lt 7000 ] && echo "leader $1"
+    done
+}
+[ -z "$(leaders)" ] || { sleep 7; leaders; }
+echo end
+"""
+
+
+class Answer(TypedDict):
+    """What a server says of itself to anybody.
+
+    Attributes:
+        history: empty without usable data, and in an inactive copy such as the one that asks. None
+            if its release does not tell.
+    """
+
+    history: str | None
+    has_leader: bool
+
+
+@dataclass
+class Findings:
+    """``signs`` show that the original is alive; the ``unasked`` hosts gave no answer."""
+
+    signs: list[str] = field(default_factory=list)
+    unasked: list[str] = field(default_factory=list)
+
+
+def hosts(call: Call) -> list[str]:
+    """Return the hypervisors and storage hosts that the zone logs in to."""
+    targets = (Host.parse(str(body)).target for (body,) in call.reader.rows(*_HOSTS()))
+    stores = (Datastore.parse(str(body)) for (body,) in call.reader.rows(*_DATASTORES()))
+    names = {it.host for it in targets if it and it.driver == SSH}
+    return sorted(names.union(*(it.bridges for it in stores if not it.is_dummy)))
+
+
+def search(call: Call, endpoints: Sequence[str]) -> Findings:
+    """Ask the original's servers and all hosts at once."""
+    scripts = dict.fromkeys(hosts(call), SCRIPT)
+    query = {"query": SURVEY, "scripts": scripts, "endpoints": list(endpoints)}
+    details = call.reader.ask(Target(SSH, ""), cast("Query", query))["details"]
+    found = Findings(_signs_of_servers(call, endpoints, details["servers"]))
+    for host in scripts:
+        signs = signs_of_host(host, details["outputs"].get(host, ""))
+        if signs is None:
+            found.unasked.append(host)
+        else:
+            found.signs += signs
+    return found
+
+
+def signs_of_host(host: str, output: str) -> list[str] | None:
+    """Read the output of ``SCRIPT``; None if it has not run to its end."""
+    if not output.endswith("end\n"):
+        return None
+    lines = (line.partition(" ") for line in output.splitlines())
+    leaders = sorted({address[:64] for word, _, address in lines if word == "leader"})
+    return [xml.printable(f"host {host} is connected to a leader at {it}") for it in leaders[:1]]
+
+
+def _signs_of_servers(
+    call: Call, endpoints: Sequence[str], answers: dict[str, Answer]
+) -> list[str]:
+    own, status = zone_history.read(call.reader), call.servers.status()
+    members = status.configuration.members
+    others = {it.endpoint for it in members if it.server_id != status.server_id}
+    is_in_place = any(it.endpoint in endpoints for it in members)
+
+    def is_original(url: str, history: str | None, has_leader: bool) -> bool:
+        if history is None:
+            return url not in others
+        is_related = history.partition(".")[0] == own.partition(".")[0]
+        # In place, a server without a leader is what is left of the lost majority.
+        return is_related and (has_leader or not is_in_place)
+
+    return [
+        xml.printable(f"a server of the original answers at {url}")
+        for url, answer in answers.items()
+        if is_original(url, **answer)
+    ]

@@ -1,0 +1,81 @@
+"""Both ends of the question that a copied zone asks at its original's endpoints.
+
+It carries no credentials, because anybody may have those addresses by now.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import xmlrpc.client
+from contextlib import suppress
+
+import aiohttp
+import msgspec
+from aiohttp import web
+from yarl import URL
+
+from oned.errors import StorageError
+from oned.model import activation
+from oned.node import Node
+from oned.raft.types import NO_SERVER
+from oned.resources.restores.original import Answer
+
+PATH = "/history"
+
+ANSWER_SECONDS = 5.0
+ELECTION_SECONDS = 5.0
+"""How long a server without a leader is given to find one."""
+
+_AGAIN_SECONDS = 0.5
+_BYTES_MAX = 64 * 1024
+_ANONYMOUS_CALL = xmlrpc.client.dumps(("",), "one.zone.raftstatus")
+_NO_SUCH_USER = b"be authenticated, aborting call"
+
+
+async def answer(node: Node, _request: web.BaseRequest) -> web.Response:
+    """Serve ``PATH`` on the API port."""
+    is_usable = node.database != "foreign" and not node.is_removed
+    with suppress(StorageError):
+        is_usable = is_usable and activation.inactive_copy(node.store) is None
+    has_leader = node.core.is_leading or node.core.leader_id != NO_SERVER
+    history = node.lineage.history if is_usable else ""
+    return web.json_response(Answer(history=history, has_leader=has_leader))
+
+
+async def ask(endpoint: str) -> Answer | None:
+    """Return what the server at an XML-RPC URL says; None if there is none."""
+    found = await _ask_once(endpoint)
+    with suppress(TimeoutError):
+        async with asyncio.timeout(ELECTION_SECONDS):
+            while found and found["history"] and not found["has_leader"]:
+                await asyncio.sleep(_AGAIN_SECONDS)
+                found = await _ask_once(endpoint)
+    return found
+
+
+async def _ask_once(endpoint: str) -> Answer | None:
+    with suppress(aiohttp.ClientError, OSError, ValueError):
+        # A copy need not have the original's CA, and a false answer only keeps it inactive.
+        connector = aiohttp.TCPConnector(ssl=False)
+        async with (
+            asyncio.timeout(ANSWER_SECONDS),
+            aiohttp.ClientSession(connector=connector) as session,
+        ):
+            url = URL(endpoint).with_user(None)
+            with suppress(msgspec.MsgspecError):
+                body = await _body(session, "GET", url.with_path(PATH))
+                return msgspec.json.decode(body, type=Answer)
+            # Before 0.4, a server shows that it has a zone by looking for the caller in it.
+            if _NO_SUCH_USER in await _body(session, "POST", url, _ANONYMOUS_CALL):
+                return Answer(history=None, has_leader=True)
+    return None
+
+
+async def _body(
+    session: aiohttp.ClientSession, method: str, url: URL, data: str | None = None
+) -> bytes:
+    async with session.request(method, url, data=data, allow_redirects=False) as response:
+        try:
+            return await response.content.readexactly(_BYTES_MAX)
+        except asyncio.IncompleteReadError as whole:
+            return whole.partial

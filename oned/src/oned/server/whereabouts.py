@@ -1,0 +1,80 @@
+"""Notices a database that was put here without a rebuild: a copied file, or a dump from MySQL.
+
+A note beside the database says which file on which machine last ran. It only matters for a server
+that leads by itself: the members of a larger zone refuse each other's copies.
+"""
+
+from __future__ import annotations
+
+import time
+from contextlib import suppress
+from pathlib import Path
+
+import structlog
+
+from oned.errors import StorageError
+from oned.model import activation
+from oned.model.activation import Phase
+from oned.model.tables import zone_history
+from oned.model.tables.entry import Change
+from oned.resources.restores import copies
+from oned.sources import SYSTEM
+from oned.storage import backup
+from oned.storage.store import Store
+
+_MACHINE = Path("/etc/machine-id")
+
+_log = structlog.get_logger()
+
+
+def note_restored(database: Path) -> None:
+    """Record that a restored database has not run anywhere yet."""
+    backup.write_whole(_note(database), b"")
+
+
+def settle(store: Store, *, solo: bool) -> None:
+    """Make a copy of a database that last ran elsewhere, and note that it runs here.
+
+    Call this before a new zone is created in an empty database.
+    """
+    here = f"{_read(_MACHINE)} {store.path.stat().st_ino} {store.state.disk}"
+    before = _read(_note(store.path))
+    if before == here:
+        return
+    # Releases before 0.4 wrote no such note, but left another one beside their own database.
+    has_moved = before is not None or not store.was_here
+    is_waiting = activation.phase(store) in (Phase.ASKING, Phase.INACTIVE)
+    if has_moved and _leads_alone(store, solo=solo) and not is_waiting:
+        _log.warning("the database is a copy, or has moved: the zone looks for its original")
+        _mark(store, solo=solo)
+    with suppress(StorageError):  # on a full disk, the next start does this again
+        backup.write_whole(_note(store.path), here.encode())
+
+
+def _leads_alone(store: Store, *, solo: bool) -> bool:
+    members = [it.server_id for it in store.configurations()[-1][1].members]
+    return store.state.initialised and (solo or members == [store.state.server_id])
+
+
+def _mark(store: Store, *, solo: bool) -> None:
+    store.apply_all()
+    # A member keeps its history: a new one would stop the servers that have joined its zone since.
+    history = [zone_history.rebuilt(store, int(time.time()), SYSTEM.token)] if solo else []
+    store.force_bootstrap(
+        Change((*history, *copies.marked(store))),
+        zone_uuid=store.state.zone_uuid,
+        server_id=store.state.server_id,
+        configuration=store.configurations()[-1][1],
+    )
+    store.sync()
+
+
+def _note(database: Path) -> Path:
+    return database.with_name(f"{database.name}.home")
+
+
+def _read(path: Path) -> str | None:
+    try:
+        return path.read_text(errors="replace").strip()
+    except OSError:
+        return None
