@@ -1824,6 +1824,12 @@ spec:
                                     maxLength: 253
                                     minLength: 1
                                     type: string
+                      inactive:
+                        default: false
+                        description: Leave the hosts alone even if the original zone is gone, as a copy
+                          for inspection should. The condition Activated has the command that activates
+                          the zone.
+                        type: boolean
                   import:
                     description: The OpenNebula to start from. The operator stops after a dry run, with
                       the result in status.import, until the annotation onezone.dev/approve-import has

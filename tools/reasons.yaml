@@ -44,15 +44,15 @@ conditions:
     means: '`spec.hibernated` is set, and no server runs.'
   Activated:
     healthy: 'True'
-    means: An imported zone manages its hosts. Other zones do not have this condition.
+    means: An imported or restored zone manages its hosts. Other zones do not have this condition.
 
 # Reason of a condition, of waiting, or of a task -> what it means, and what to do.
 reasons:
   Activating:
-    means: The imported zone is adopting its hosts and VMs.
+    means: The imported zone is adopting its hosts and VMs, or the restored zone is asking whether its original is alive.
     do: Wait.
   Active:
-    means: The imported zone has been activated.
+    means: The imported or restored zone is active.
     do: Nothing.
   AllReady:
     means: All servers are ready.
@@ -187,8 +187,8 @@ reasons:
     means: The backup has no storage.
     do: Set `spec.storage` of the backup, or `spec.backup.storage` of the zone.
   NotActivated:
-    means: The imported zone contacts no host, and runs no hook or scheduled action.
-    do: 'Stop OpenNebula, then run `onezone activate 0`: see [Import on Kubernetes](../how-to/import-on-kubernetes.md).'
+    means: The imported or restored zone contacts no host, and runs no hook or scheduled action.
+    do: 'Stop OpenNebula or the original zone, then run `onezone activate 0` in a pod: see [Import on Kubernetes](../how-to/import-on-kubernetes.md) and [Copies of a zone](../explanation/recovery.md#copies-of-a-zone).'
   NotAllowed:
     means: The spec names something that the chart's value `allowed` does not list.
     do: 'Let an administrator add the entry in the message, or remove it from the spec: [Install](../how-to/install.md#what-a-onezone-may-name).'

@@ -298,7 +298,7 @@ def _check_status(world: World) -> None:
         assert status.condition("Degraded").reason == "ServersFenced"
         assert (conditions["Quorate"], status.leader) == ("True", world.leader)
         return
-    assert conditions.pop("Activated", None) == ("True" if status.import_ else None)
+    assert conditions.pop("Activated", None) == ("True" if zone.spec.bootstrap else None)
     assert conditions == {
         "Ready": "True",
         "Quorate": "True",

@@ -205,6 +205,13 @@ async def test_restore_prints_a_new_zone(run, server):
     assert server.written == []
 
 
+async def test_a_new_zone_can_stay_inactive(run):
+    words = ("restore", "zone", "--backup", "nightly", "--inactive")
+    assert (await run(*words, works=False)).exit_code == 2
+    answer = await run(*words, "--as", "copy", works=False)
+    assert yaml.safe_load(answer.stdout)["spec"]["bootstrap"]["restore"]["inactive"] is True
+
+
 async def test_a_restored_copy_takes_nothing_from_its_zone(run, server):
     server.world.declare(
         endpoint={"type": "NodePort", "nodePort": 32633},

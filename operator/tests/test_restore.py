@@ -6,7 +6,7 @@ import json
 from dataclasses import replace
 
 import pytest
-from operator_facts import NOW, UUID, build_observed, build_zone
+from operator_facts import NOW, UUID, build_observed, build_reports, build_zone
 from test_backup_plan import S3, VOLUME, build_backup, build_taken
 
 from oned.server import forced_bootstrap
@@ -17,11 +17,12 @@ from onezone_operator.models.observed import (
     ObservedZone,
 )
 from onezone_operator.models.onezonetask import OneZoneTask
-from onezone_operator.reconcile import plan
+from onezone_operator.reconcile import build_status, plan
 from onezone_operator.reconcile.forced_bootstrap import ForcedBootstrap
 from onezone_operator.reconcile.restore import forced_bootstrap_text, restore_storage
 from onezone_operator.reconcile.sources import source_of_task
 from onezone_operator.reconcile.steps import ApplyObjects, CreateAuthority, Wait
+from onezone_operator.resources.children import Shape, build_children
 
 LOCATION = "file:///backups/front/zone/one.bck"
 NEW = {"bootstrapped": False, "zoneUUID": None}
@@ -66,6 +67,37 @@ def test_the_first_server_begins_with_the_backup_and_makes_no_empty_zone():
     mount = {"name": "backups", "mountPath": "/backups", "readOnly": True}
     assert mount in first["volumeMounts"]
     assert mount not in spec["containers"][0]["volumeMounts"]
+
+
+@pytest.mark.parametrize("inactive", [False, True])
+def test_the_server_learns_whether_the_zone_stays_inactive(inactive):
+    zone = build_new(location=LOCATION, storage=VOLUME, inactive=inactive)
+    text = forced_bootstrap_text(zone, build_begun(zone))
+    assert forced_bootstrap.parse(text).inactive is inactive
+    assert ("inactive" in text) is inactive, "servers of 0.3 refuse the key"
+
+
+@pytest.mark.parametrize("text", ["", ForcedBootstrap("task", "", LOCATION).text()])
+def test_only_a_rebuilt_zone_may_ask_the_servers_of_others(text):
+    zone = build_zone(networkPolicy={"enabled": True})
+    children = build_children(zone, Shape(UUID, 3, 3, "", forced_bootstrap=text))
+    policy = next(each for each in children if each["kind"] == "NetworkPolicy")
+    anywhere = {"ports": [{"port": 2633, "protocol": "TCP"}]}
+    assert (anywhere in policy["spec"]["egress"]) is bool(text)
+
+
+def test_the_status_has_the_reason_and_the_command():
+    zone, said = build_zone(), "It is inactive: why. Run 'onezone activate 0'"
+    reports = {
+        name: replace(it, activation="inactive", activation_advice=said)
+        for name, it in build_reports().items()
+    }
+    observed = build_observed(zone, reports=reports)
+    status = build_status(zone, observed, plan(zone, observed, NOW), NOW)
+    found = status.condition("Activated")
+    assert (found.status, found.reason) == ("False", "NotActivated")
+    assert found.message.endswith(f"why. Run 'kubectl exec {status.leader} -- onezone activate 0'")
+    assert found.message in status.plan.message
 
 
 def test_keys_of_a_bucket_are_given_to_the_preparation_alone():

@@ -25,6 +25,7 @@ sys.path[:0] = [str(HERE), str(ROOT / "tools")]
 import clusters  # noqa: E402 - the tools and the helpers beside this file are no packages
 import kube  # noqa: E402
 import onezones  # noqa: E402
+import policing  # noqa: E402
 import sharing  # noqa: E402
 import timeouts  # noqa: E402
 from writer import Writer  # noqa: E402
@@ -145,6 +146,14 @@ def metallb(nodes: None) -> None:
 
 
 # --- zones ---------------------------------------------------------------------
+
+
+@pytest.fixture(scope="module")
+def policed(nodes: None) -> Iterator[None]:
+    """Nodes that enforce NetworkPolicies, for one file's tests alone."""
+    policing.enforce(wanted=True)
+    yield
+    policing.enforce(wanted=False)
 
 
 @pytest.fixture

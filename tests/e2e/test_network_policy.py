@@ -5,7 +5,6 @@ further than its API, or not even there.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
 from typing import Any
 
 import clusters
@@ -26,14 +25,6 @@ OPEN, CUT_OFF = "open", "cut off"
 CLIENT = {"role": "front-end"}
 NODES = "kubernetes.default.svc"
 """Where the API server is, which the leader's hook calls."""
-
-
-@pytest.fixture(scope="module")
-def policed(nodes: None) -> Iterator[None]:
-    """Nodes that enforce policies, for these tests alone."""
-    policing.enforce(wanted=True)
-    yield
-    policing.enforce(wanted=False)
 
 
 @pytest.fixture

@@ -168,3 +168,7 @@ class RestoreSource(Model):
 
     storage: BackupStorage | None = None
     """Where the location or the archive is; a backupRef brings its own."""
+
+    inactive: bool = False
+    """Leave the hosts alone even if the original zone is gone, as a copy for inspection should.
+    The condition Activated has the command that activates the zone."""

@@ -121,7 +121,9 @@ class ServerReport:
     archive: ReportedArchive | None = None
     """Only of a leader with spec.archive."""
     activation: str = "active"
-    """inactive or activating in an imported zone; empty while the server does not know."""
+    """Or asking, inactive or activating; empty while the server does not know."""
+    activation_advice: str = ""
+    """Why a restored zone is not active, and what activates it."""
 
 
 @dataclass(frozen=True, slots=True)

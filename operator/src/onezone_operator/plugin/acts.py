@@ -180,10 +180,13 @@ def backup(
     metavar="NAME",
     help="Print the manifest of a new zone that starts from the backup, and change nothing.",
 )
+@click.option(
+    "--inactive", is_flag=True, help="With --as: the new zone leaves the hosts alone in any case."
+)
 @_task_options
 def restore(
     zone: str, *, backup: str | None, location: str | None, server: str | None, confirm: bool,
-    new_name: str | None, wait: bool, seconds: float, output: str, **options: Any,
+    new_name: str | None, inactive: bool, wait: bool, seconds: float, output: str, **options: Any,
 ) -> None:  # fmt: skip
     """Restore a zone from a backup or to a point in time, in place or as a new zone (--as).
 
@@ -195,6 +198,8 @@ def restore(
         raise click.UsageError(
             "give --backup or --location, one of them; or one of --time, --index and --latest"
         )
+    if inactive and new_name is None:
+        raise click.UsageError("--inactive needs --as")
     login = login_from(options)
     source: dict[str, Any] = {"location": location} if location else {"backupRef": {"name": backup}}
     if point:
@@ -205,7 +210,10 @@ def restore(
             raw = await gather.read_one(kube, namespace, zone)
             if new_name is not None:
                 form = "yaml" if output == "table" else output
-                click.echo(rendered(_restored_zone(raw, new_name, source), form))
+                manifest = _restored_zone(raw, new_name, source)
+                if inactive:
+                    manifest["spec"]["bootstrap"]["restore"]["inactive"] = True
+                click.echo(rendered(manifest, form))
                 return 0
             return await preview_first(
                 kube, raw, "Restore", {**source, "server": _server(zone, server)},

@@ -1,10 +1,10 @@
-"""Whether an imported zone has been activated. That is its administrator's decision alone."""
+"""Whether an imported or restored zone is active. The operator only reports that."""
 
 from __future__ import annotations
 
 from onezone_operator.reconcile.quorum import Diagnosis
 
-__all__ = ["ADVICE", "is_inactive"]
+__all__ = ["ADVICE", "advice", "is_inactive"]
 
 ADVICE = "not activated yet: stop OpenNebula, then run 'onezone activate 0'"
 
@@ -12,3 +12,11 @@ ADVICE = "not activated yet: stop OpenNebula, then run 'onezone activate 0'"
 def is_inactive(diagnosis: Diagnosis) -> bool:
     """Whether the leader says that the zone keeps away from its hosts."""
     return diagnosis.leader is not None and diagnosis.leader.activation == "inactive"
+
+
+def advice(diagnosis: Diagnosis) -> str:
+    """Say why the leader's zone is inactive, and what activates it."""
+    leader = diagnosis.leader
+    if leader is None or not leader.activation_advice:
+        return f"The imported zone is {ADVICE}"
+    return leader.activation_advice.replace("'onezone ", f"'kubectl exec {leader.name} -- onezone ")

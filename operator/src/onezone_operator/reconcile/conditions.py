@@ -8,7 +8,7 @@ from typing import Literal
 
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.reconcile.activation import ADVICE
+from onezone_operator.reconcile.activation import advice
 from onezone_operator.reconcile.backup_status import judge_backups
 from onezone_operator.reconcile.certificates import certificate_trouble
 from onezone_operator.reconcile.configuration import choose_config
@@ -16,6 +16,7 @@ from onezone_operator.reconcile.diagnosis import explain
 from onezone_operator.reconcile.fencing import fenced_servers
 from onezone_operator.reconcile.hibernation import is_asleep
 from onezone_operator.reconcile.quorum import Diagnosis, Health
+from onezone_operator.reconcile.restore import is_restored
 from onezone_operator.reconcile.rollout import outdated_pods
 from onezone_operator.reconcile.routing import route_difference
 from onezone_operator.reconcile.seed import is_bootstrapped
@@ -94,21 +95,23 @@ def judge(
 
 
 def _activated(zone: OneZone, diagnosis: Diagnosis) -> dict[str, Verdict]:
-    """Only zones that were ever seen inactive, or are imported, have this condition."""
+    """Only zones that were ever seen inactive, or have spec.bootstrap, have this condition."""
     known = zone.status.condition("Activated")
     phase = diagnosis.leader.activation if diagnosis.leader is not None else ""
     if phase == "inactive":
-        verdict = Verdict("False", "NotActivated", f"The imported zone is {ADVICE}")
+        verdict = Verdict("False", "NotActivated", advice(diagnosis))
+    elif phase == "asking":
+        verdict = Verdict("False", "Activating", "The zone is asking whether its original is alive")
     elif phase == "activating":
         verdict = Verdict("False", "Activating", "The zone is adopting its hosts and VMs")
-    elif known is None and zone.pending_import is None:
+    elif known is None and not is_restored(zone):
         return {}
     elif phase == "active":
         verdict = Verdict("True", "Active", "The zone manages its hosts")
     elif known is not None:
         verdict = Verdict(known.status, known.reason, known.message)
     else:
-        verdict = Verdict("False", "NotActivated", "The zone has not been imported yet")
+        verdict = Verdict("False", "NotActivated", "The zone has not been imported or restored yet")
     return {"Activated": verdict}
 
 

@@ -49,18 +49,22 @@ class ForcedBootstrap:
         server: who founds the zone; empty when that is done, and all others still begin empty.
         source: URL of a backup, None for the server's own database.
         target: with one, the source is an archive. It is written only while there is a server.
+        inactive: the zone stays inactive whatever it finds. Likewise.
     """
 
     id: str
     server: str
     source: str | None
     target: RecoveryTarget | None = None
+    inactive: bool = False
 
     def text(self) -> str:
         """The value in the ConfigMap."""
-        fields = {"id": self.id, "server": self.server, "source": self.source}
+        fields: dict[str, object] = {"id": self.id, "server": self.server, "source": self.source}
         if self.target is not None and self.server:
             fields |= self.target.model_dump(exclude_defaults=True, exclude={"zone_name"})
+        if self.inactive and self.server:
+            fields["inactive"] = True
         return json.dumps(fields, separators=(",", ":"))
 
 

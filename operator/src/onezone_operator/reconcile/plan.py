@@ -13,7 +13,7 @@ from datetime import datetime
 from onezone_operator import naming
 from onezone_operator.models.observed import Manifest, ObservedZone
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.reconcile.activation import ADVICE, is_inactive
+from onezone_operator.reconcile.activation import advice, is_inactive
 from onezone_operator.reconcile.allowance import plan_not_allowed
 from onezone_operator.reconcile.backups import plan_backups, plan_waiting_backup
 from onezone_operator.reconcile.certificates import (
@@ -348,5 +348,5 @@ def _plan_steady(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) ->
     if fences is not None:
         return fences
     servers = len(diagnosis.members)
-    note = f"; {ADVICE}" if is_inactive(diagnosis) else ""
+    note = f". {advice(diagnosis)}" if is_inactive(diagnosis) else ""
     return Nothing("AsDesired", f"{servers} of {zone.spec.replicas} servers, all healthy{note}")

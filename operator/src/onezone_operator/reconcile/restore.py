@@ -68,7 +68,11 @@ def forced_bootstrap_text(zone: OneZone, observed: ObservedZone) -> str:
     if source is None:
         return text
     first = naming.server_name(zone.name, 0)
-    return ForcedBootstrap(zone.metadata.uid, first, source.location, source.target).text()
+    restore = zone.spec.bootstrap.restore if zone.spec.bootstrap is not None else None
+    inactive = restore is not None and restore.inactive
+    return ForcedBootstrap(
+        zone.metadata.uid, first, source.location, source.target, inactive
+    ).text()
 
 
 def restore_storage(zone: OneZone, observed: ObservedZone) -> BackupStorage | None:

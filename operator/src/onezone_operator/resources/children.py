@@ -76,6 +76,7 @@ def build_children(zone: OneZone, shape: Shape) -> tuple[Manifest, ...]:
             zone,
             backup_storages=shape.backup_storages,
             restore_storage=shape.restore_storage,
+            is_rebuilt=bool(shape.forced_bootstrap),
         ),
     )
     return (*(with_digest(each) for each in children), build_sized_stateful_set(zone, shape))

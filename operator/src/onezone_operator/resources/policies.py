@@ -46,6 +46,7 @@ def build_policies(
     *,
     backup_storages: Sequence[BackupStorage] = (),
     restore_storage: BackupStorage | None = None,
+    is_rebuilt: bool = False,
 ) -> tuple[Manifest, ...]:
     """Both policies; none when they are switched off.
 
@@ -53,6 +54,7 @@ def build_policies(
         zone: the zone.
         backup_storages: where backups of the zone are stored, or are to be.
         restore_storage: what a server reads before it starts.
+        is_rebuilt: the zone was restored or recovered, or is about to be.
     """
     if not zone.spec.network_policy.enabled:
         return ()
@@ -71,6 +73,9 @@ def build_policies(
             # Hosts are registered in the zone: the operator does not know their addresses.
             _rule((_SSH_PORT,)),
             *_to_stores(restored_from),
+            # A copy asks its original's servers, and again when it is activated. Only the backup
+            # knows their addresses.
+            *([_rule((naming.API_PORT,))] if is_rebuilt or restore_storage else []),
             *_to_stores([zone.spec.archive.storage] if zone.spec.archive else []),
             *_to_import(zone),
             *_from_hooks(zone),

@@ -82,6 +82,7 @@ def parse_report(data: Any) -> ServerReport:
             level=_parse_level(data["level"]) if data.get("level") else None,
             archive=_parse_archive(data["archive"]) if data.get("archive") else None,
             activation=_typed(data.get("activation", "active") or "", str),
+            activation_advice=_typed(data.get("activation_advice", ""), str),
         )
     except (KeyError, TypeError, AttributeError, ValueError) as error:
         raise ZoneError(f"/status is not as agreed: {error}") from error
