@@ -316,6 +316,12 @@ ALIASES = {
     "oned.storage.schema:vm_log": "oned.former_names:vm_log",
     "oned.storage.server_state:Facts": "oned.storage.server_state:ServerState",
     "oned.storage.store:ATTRIBUTES": "oned.storage.writing:ATTRIBUTES",
+    "oned.resources.images.attributes:check_read_only": (
+        "oned.resources.images.attributes:stays_writable"
+    ),
+    "oned.resources.vms.context:network_switch": "oned.former_names:network_switch",
+    "oned.resources.vms.leniency": "oned.resources.vms.spec",
+    "oned.resources.vms.leniency:Review": "oned.template.schema:Schema",
     "oned.storage.store:LARGE_RECORD": "oned.storage.log_outline:LARGE_RECORD",
     "oned.storage.store:LARGE_RECORDS": "oned.storage.log_outline:LARGE_RECORDS",
     "oned.storage.store:PAGE": "oned.storage.writing:PAGE",

@@ -1,4 +1,4 @@
-"""Constants and helpers of release 0.2 that have no successor. Only ``oned.aliases`` names them."""
+"""Names of earlier releases that have no successor. Only ``oned.aliases`` uses them."""
 
 from __future__ import annotations
 
@@ -106,3 +106,8 @@ def delete_order(kind: str, oid: int) -> Statement:
 
 def delete_rules(found: Iterable[Rule]) -> tuple[Statement, ...]:
     return tuple(rows.delete(rules.TABLE, by="oid")(rule.oid) for rule in found)
+
+
+def network_switch(template: Template) -> dict[str, str]:
+    """The item NETWORK of a template's context, as written."""
+    return {"NETWORK": dict(template.vector("CONTEXT") or {}).get("NETWORK", "")}

@@ -117,7 +117,6 @@ def test_each_address_has_its_own_ports(inventory):
         (f"TYPE=IP4_6_STATIC, IP=10.1.0.1, {STATIC}", "Wrong SIZE"),
         (f"TYPE=IP6, SIZE={2**64}", "Wrong SIZE"),
         ("TYPE=IP6, SIZE=1, GLOBAL_PREFIX=fd00::/48", "a /64 prefix"),
-        (f"TYPE=IP6, SIZE=1, {STATIC}", "has no IP6"),
         ("TYPE=ETHER, SIZE=1, SHARED=YES", "Shared ARs can be only"),
         ("TYPE=IP4, IP=10.0.0.13, SIZE=1, SHARED=YES", "only one of them is SHARED"),
         ("TYPE=ETHER, SIZE=1, PORT_SIZE=9", "must be set together"),

@@ -290,8 +290,6 @@ def test_the_settings_are_shown_as_opennebula_does(empty):
     [
         (("vm.backup", 0, 1, False), "needs to be of type BACKUP"),
         (("vm.updateconf", 0, text("BACKUP_CONFIG=[DISK_IDS=7]"), 1), "disk 7 cannot be backed up"),
-        (("vm.updateconf", 0, text("BACKUP_CONFIG=[KEEPLAST=7]"), 1), "Did you mean KEEP_LAST"),
-        (("vm.update", 0, text("BACKUP_CONFIG=[KEEP_LAST=7]"), 1), "use onevm updateconf"),
         (("vm.restore", 0, FIRST, -1, -1), "must be in poweroff"),
         (("vm.allocate", text(f"CPU=1 MEMORY=1 DISK=[IMAGE_ID={FIRST}]"), True), "is a BACKUP"),
         (("image.restore", 0, 1, text("")), "Can only restore images of type BACKUP"),

@@ -121,8 +121,9 @@ def test_bad_input_is_refused(zone):
         with pytest.raises(Failure, match=error):
             zone.create(text)
     for text in ("ISOLCPUS=3-1", "PCI_FILTER=1:2:3:4", "PCI_SHORT_ADDRESS=2", "PIN_POLICY=CORE"):
-        with pytest.raises(Failure, match="must be"):
-            zone.set(text)
+        zone.set(text)
+        shown = zone.admin("host.info", 0, False)
+        assert f"{text.partition('=')[0]} is ignored: it must be" in shown
 
 
 def test_cpus_are_given_once(zone):

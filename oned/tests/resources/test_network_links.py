@@ -76,7 +76,6 @@ def test_a_template_is_accepted_and_repeating_it_changes_nothing(zone, text, exp
     [
         (VXLAN, "is mandatory for driver vxlan"),
         (f"{VLAN} VLAN_ID=4095", "from 1 to 4094"),
-        (f"{VXLAN} VLAN_ID=1 VXLAN_MC=192.0.2.1", "multicast"),
         ('VN_MAD=ovswitch OVS_BRIDGE_CONF="a=b -- c"', "name=value"),
         ("VN_MAD=fw INBOUND_PEAK_BW=5", "need INBOUND_AVG_BW"),
     ],

@@ -120,7 +120,7 @@ def test_an_emulated_guest_can_only_gain_vcpus(empty):
         (("updateconf", "MEMORY=256", REPLACE), Code.INTERNAL, "onevm resize"),
         (("updateconf", "OS=[BOOT=disk7]", APPEND), Code.INTERNAL, "DISK_ID 7"),
         (("updateconf", "OS=[MACHINE=q35]", APPEND), Code.INTERNAL, "Power it off"),
-        (("updateconf", "FEATURES=[ACPI=maybe]", APPEND), Code.INTERNAL, "ACPI"),
+        (("updateconf", "FEATURES=[HYPERV=maybe]", APPEND), Code.INTERNAL, "HYPERV"),
         (("updateconf", 'RAW=[DATA="<devices/>"]', APPEND), Code.AUTHORIZATION, "RAW/DATA"),
         (("updateconf", "CONTEXT=[ETH0_IP=1.1.1.1]", APPEND), Code.INTERNAL, "update ETH0_IP"),
         (("updatenic", 0, "NIC=[INBOUND_AVG_BW=1]", APPEND), Code.AUTHORIZATION, "AVG_BW"),

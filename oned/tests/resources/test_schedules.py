@@ -341,8 +341,10 @@ def test_bad_input_is_refused(zone, items, message):
 
 
 def test_an_update_of_the_vm_adds_no_action(zone):
-    with pytest.raises(Failure, match="schedadd"):
-        zone.admin("vm.update", 0, parse(f"SCHED_ACTION=[{HOURLY}]"), 1)
+    zone.admin("vm.update", 0, parse(f"SCHED_ACTION=[{HOURLY}]"), 1)
+    shown = zone.known(ALICE, "one.vm.info", 0, False)
+    assert "schedadd" in shown
+    assert "SCHED_ACTION" not in shown[shown.index("<TEMPLATE>") : shown.index("</TEMPLATE>")]
 
 
 def test_an_action_belongs_to_one_vm(zone):

@@ -152,8 +152,8 @@ def test_chown_and_chmod_include_the_vms_and_update_keeps_the_nics(zone):
 def test_floating_addresses_cannot_be_forged(zone):
     zone.start("NIC=[NETWORK_ID=0, VROUTER_IP=10.0.0.7]", "NIC_DEFAULT=[VROUTER_IP=10.0.0.7]")
     assert not zone.shown("vm", 0, "//VROUTER_IP")
-    for text, error in (("VROUTER_ID=0", "VROUTER_ID"), (FLOATING, "only for the NICs")):
-        with pytest.raises(Failure, match=error):
+    for text in (FLOATING, f"{FLOATING} VROUTER_ID=0"):
+        with pytest.raises(Failure, match="only for the NICs"):
             zone.create(text)
 
 

@@ -46,12 +46,11 @@ def test_unset_and_nested_variables(inventory, text, value):
 @pytest.mark.parametrize(
     ("items", "reason"),
     [
-        ('A="$CONTEXT[B]", B="$CONTEXT[A]"', "refers to itself"),
         (f'A="{"$x " * 1025}"', "1024 variables at most"),
         (f'A="${SECRET}"', "is encrypted"),
         (f'PASSWORD="$CONTEXT[A]", A="${SECRET}"', "is encrypted"),
     ],
-    ids=["cycle", "count", "secret", "secret by a detour"],
+    ids=["count", "secret", "secret by a detour"],
 )
 def test_refused_variables(inventory, items, reason):
     with pytest.raises(Failure, match=reason):

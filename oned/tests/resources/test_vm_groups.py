@@ -81,8 +81,8 @@ def test_a_running_vm_joins_and_leaves(zone):
     for vm, name, error in ((first, "a", "already"), (second, "a", "ANTI_"), (second, "x", "Role")):
         with pytest.raises(Failure, match=error):
             zone.call("vm.vmgroupadd", vm, 0, name)
-    with pytest.raises(Failure, match="vmgroup-add"):
-        zone.set("vm", second, role("a"))
+    zone.set("vm", second, role("a"))
+    assert "vmgroup-add" in zone.shown("vm", second, "//TEMPLATE_WARNING")[0]
     zone.call("vm.vmgroupdel", first)
     zone.call("vm.vmgroupadd", second, 0, "a")
     assert zone.shown("vmgroup", 0, "//VMS") == ["1"]

@@ -89,7 +89,7 @@ REFUSED = {
     "TPM=YES": "TPM must be a vector",
     "VIDEO=[TYPE=cirrus, RESOLUTION=800x600]": "RESOLUTION needs TYPE",
     'HYPERV_OPTIONS="</hyperv><devices/><hyperv>"': "well-formed",
-    'HYPERV_TIMERS="<timer><disk/></timer>"': "no <disk> in <clock>",
+    'HYPERV_OPTIONS="<vapic><disk/></vapic>"': "no <disk> in <hyperv>",
     f"DISK=[{VIRTIO}, IOTHREAD=1]": "needs as many FEATURES/IOTHREADS",
     f"DISK=[{VIRTIO}, TOTAL_IOPS_SEC=9, READ_IOPS_SEC=9]": "cannot be combined",
     f"DISK=[{VIRTIO}, TOTAL_IOPS_SEC_MAX=9]": "needs TOTAL_IOPS_SEC",

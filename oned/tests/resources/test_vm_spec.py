@@ -107,9 +107,9 @@ def test_a_wrong_template_is_refused(inventory, text, reason):
 @pytest.mark.parametrize(
     "text",
     [
-        *("PCI=[PROFILE=a]", "OS=[BOOTLOADER=/etc/shadow]"),
+        "PCI=[PROFILE=a]",
         *("NIC=[NETWORK_MODE=dummy]", "NIC=[BRIDGE=br0]", "NIC=[NETWORK_ID=0, SCRIPT=/bin/sh]"),
-        *("NUMA_NODE=[DISTANCE=1:20]", "DISK=[IMAGE_ID=0, SHAREABLE=YES]"),
+        "DISK=[IMAGE_ID=0, SHAREABLE=YES]",
     ],
 )
 def test_what_is_not_built_says_so(inventory, text):
@@ -134,8 +134,7 @@ def test_the_attributes_of_an_image_are_checked_too(inventory):
     image = Image.load(inventory, 0)
     image.template.set("TARGET", "../a")
     inventory.write([image.update()])
-    with pytest.raises(Failure, match="TARGET must be"):
-        inventory.vm("DISK=[IMAGE_ID=0]")
+    assert inventory.vm("DISK=[IMAGE_ID=0]").spec.vector("DISK")["TARGET"] == "sda"
 
 
 @pytest.mark.parametrize("noun", ["image", "vn"])

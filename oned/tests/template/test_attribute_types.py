@@ -63,8 +63,6 @@ SCHEMA = Schema(
     [
         ("LIMIT_MB=x", "LIMIT_MB must be a whole number of MB"),
         ("LIMIT_MB=[A=1]", "not a vector"),
-        ("LIMIT_MB=1 LIMIT_MB=2", "Only one LIMIT_MB"),
-        ('LIMIT_MB="" LIMIT_MB=2', "Only one LIMIT_MB"),
         ("LIMT_MB=1", "Did you mean LIMIT_MB"),
         ("PCI=[VENDOR=1]", "PCI is not supported yet"),
         ("DISK=x", "DISK must be a vector"),
@@ -76,6 +74,42 @@ def test_a_value_is_refused_unless_it_is_stored(text, reason):
     with pytest.raises(InvalidAttribute, match=reason):
         SCHEMA.check(Template.parse(text))
     SCHEMA.check(Template.parse(f"{text} NOTE=new"), Template.parse(text))
+
+
+def test_a_value_that_did_not_count_is_checked_when_it_comes_first():
+    stored = Template.parse("LIMIT_MB=1 LIMIT_MB=x")
+    SCHEMA.check(stored)
+    assert list(SCHEMA.warnings(stored)) == [
+        "LIMIT_MB is given more than once: the first one counts."
+    ]
+    assert not list(SCHEMA.warnings(Template.parse("LIMIT_MB=1G LIMIT_MB=1024")))
+    with pytest.raises(InvalidAttribute, match="LIMIT_MB must be"):
+        SCHEMA.check(Template.parse("LIMIT_MB=x"), stored)
+
+
+@pytest.mark.parametrize(
+    ("kind", "text", "value", "warning"),
+    [
+        (types.BOOLEAN.lenient(), "maybe", "", "A is ignored: it must be YES or NO."),
+        (types.BOOLEAN.lenient("NO"), "maybe", "NO", "A is read as NO: it must be YES or NO."),
+        (types.IP.tolerating(types.TEXT), "ns", "ns", "A is used as written, but should be an IP"),
+        (types.HINT, "7", "7", "A is not supported yet, and has no effect."),
+    ],
+)
+def test_a_declaration_says_what_becomes_of_a_bad_value(kind, text, value, warning):
+    schema, values = Schema({"A": kind}), {"A": text}
+    schema.check(values)
+    assert schema.canonical(values) == {"A": value}
+    assert [line[: len(warning)] for line in schema.warnings(values)] == [warning]
+    assert kind.read(text, None) is None
+
+
+def test_leniency_does_not_spread():
+    types.BOOLEAN.lenient()
+    narrow = Schema({"A": types.BOOLEAN, "B": types.Integer(0, 1).tolerating(types.Integer(0, 9))})
+    for values in ({"A": "maybe"}, {"B": "10"}):
+        with pytest.raises(InvalidAttribute):
+            narrow.check(values)
 
 
 def test_near_misses():

@@ -66,7 +66,6 @@ def test_configuration_files_keep_their_values():
 @pytest.mark.parametrize(
     ("text", "cause"),
     [
-        ("A='x\nB='y'", "quotes of A do not pair up at line 1"),
         ('A="x\u201d\nB="y"', "typographic quotes"),
         ('A="x\u201d', "typographic quotes"),
         ('A="C:\\"\nB="y"', "A backslash escapes the quote"),
@@ -75,8 +74,6 @@ def test_configuration_files_keep_their_values():
         ("A\uff1d1", "FULLWIDTH EQUALS SIGN"),
         ("URL=a#b", "# would cut off the value of URL"),
         ("V=[PASSWD=12#ab\n]", "# would cut off the value of PASSWD"),
-        ("V=[A=1, a=2]", "V has two different values for A"),
-        ("<T><V><A>1</A><a>2</a></V></T>", "V has two different values for A"),
         ("<NAME>x</NAME>", "NAME has text where elements are expected"),
         ("<T><V>x<A>1</A></V></T>", "V has text where elements are expected"),
         ("<T><V><A><B>1</B></A></V></T>", "A is in a vector"),
@@ -115,3 +112,17 @@ def test_xml_may_declare_its_encoding(encoding):
 def test_other_files_are_refused(content, cause):
     with pytest.raises(textfiles.NotText, match=cause):
         textfiles.read_stream(io.BytesIO(content), 40)
+
+
+@pytest.mark.parametrize(
+    ("text", "meant", "note"),
+    [
+        ("A='x\nB='y'", 'A="\'x" B=y', "The quote that begins A has no partner"),
+        ("V=[A=1, a=2]", "V=[A=1]", "V has two different values for A"),
+        ("<T><V><A>1</A><a>2</a></V></T>", "V=[A=1]", "V has two different values for A"),
+    ],
+)
+def test_ambiguous_text_is_read_as_in_opennebula_with_a_note(text, meant, note):
+    template = Template.parse(text)
+    assert template == Template.parse(meant)
+    assert [each[: len(note)] for each in template.notes] == [note]

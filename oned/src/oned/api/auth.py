@@ -338,7 +338,7 @@ class Authenticator:
             uname=user.name,
             gname=gname,
             groups=frozenset([accepted.egid]) if restricted else frozenset(user.groups),
-            umask=_umask(user, self._default_umask),
+            umask=preferences.umask(user.template, self._default_umask),
             list_order=preferences.list_order(user.template),
             restricted=restricted,
             token=accepted.token if restricted else "",
@@ -351,14 +351,6 @@ def _has_users(reader: Reader) -> bool:
 
 def _uses_directory(user: User) -> bool:
     return user.enabled and user.driver == users.LDAP_DRIVER
-
-
-def _umask(user: User, default: int) -> int:
-    text = user.template.get("UMASK")
-    try:
-        return int(text, 8) & 0o777 if text else default
-    except ValueError:
-        return default
 
 
 def _valid_token(user: User, secret: str, now: float) -> users.LoginToken | None:

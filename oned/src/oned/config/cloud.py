@@ -14,6 +14,9 @@ from oned.config.declarations import (
 from oned.template import types
 from oned.template.ranks import RANK
 
+_GATE_URL = types.Pattern(r"(https?://\S+)?", "a URL").tolerating(types.Pattern(r"\S+", "a word"))
+"""Only guests read it."""
+
 
 @dataclass(frozen=True, slots=True)
 class DocumentQuotaSettings:
@@ -145,7 +148,7 @@ class MigrationSettings:
     """The limit of a live migration, and how the scheduler migrates VMs."""
 
     timeout_seconds: int = lenient("MIGRATION_TIMEOUT", types.Integer(1), 3600)
-    live_rescheds: int = lenient("LIVE_RESCHEDS", types.Integer(0, 1), 1)
+    live_rescheds: int = lenient("LIVE_RESCHEDS", kinds.Switch(0, 1), 1)
     cold_mode: int = lenient("COLD_MIGRATE_MODE", types.Integer(0, 2), 0)
     max_per_host: int = lenient("MAX_ACTIONS_PER_HOST", types.Integer(1), 2)
 
@@ -191,7 +194,7 @@ class SchedulerSettings:
 class OneGateSettings:
     """The URL that guests call, and where this server listens for them."""
 
-    endpoint: str = lenient("ONEGATE_ENDPOINT", types.Pattern(r"(https?://\S+)?", "a URL"), "")
+    endpoint: str = lenient("ONEGATE_ENDPOINT", _GATE_URL, "")
     listen_address: str = single("ONEGATE_LISTEN_ADDRESS", kinds.OptionalHost(), "")
     port: int = single("ONEGATE_PORT", types.Integer(0, 65535), 5030)
 

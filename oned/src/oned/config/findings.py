@@ -1,7 +1,8 @@
 """Collects what is wrong with an oned.conf, by file and line.
 
 An error stops the server. A slip is a mistake that must not, because earlier releases started
-with it: the server logs it, and ``oned check`` fails. A note is only a warning.
+with it. It is a warning, unless it is a hazard: one that cuts a value or leaves a guard off, and
+fails ``oned check``. A note is about something that may be intended.
 """
 
 from __future__ import annotations
@@ -18,11 +19,14 @@ class Findings:
 
     path: Path
     slips: list[tuple[int, str]] = field(default_factory=list)
+    hazards: list[tuple[int, str]] = field(default_factory=list)
     notes: list[tuple[int, str]] = field(default_factory=list)
 
-    def slip(self, line: int, text: str) -> None:
+    def slip(self, line: int, text: str, *, is_hazard: bool = False) -> None:
         """Record a mistake."""
         self.slips.append((line, text))
+        if is_hazard:
+            self.hazards.append((line, text))
 
     def note(self, line: int, text: str) -> None:
         """Record something that may be intended."""

@@ -22,6 +22,10 @@ RESOURCES = (
 LIST_NAMES = tuple(
     resource + suffix for resource in RESOURCES for suffix in (RESTRICTED_SUFFIX, ENCRYPTED_SUFFIX)
 )
+_SETTINGS = re.compile(
+    r"(API_TLS|ARCHIVE|DB|PEER|ADMIN)\b|LISTEN_ADDRESS|DEFAULT_UMASK|ENABLE_OTHER_PERMISSIONS"
+    rf"|DEFAULT_VDC_|\w*({RESTRICTED_SUFFIX}|{ENCRYPTED_SUFFIX})"
+)
 OPERATIONS = (
     *("backup", "delete", "deploy", "disk-attach", "disk-resize", "disk-saveas", "disk-snapshot"),
     *("exec", "hold", "migrate", "nic-attach", "pci-attach", "poweroff", "reboot", "recover"),
@@ -37,6 +41,11 @@ _PATHS = {
     ENCRYPTED_SUFFIX: (r"[A-Z0-9_]+(/[A-Z0-9_]+)?", "NAME or VECTOR/NAME"),
 }
 _DEFAULT_STAYS = "the default list stays in force"
+
+
+def is_guard(label: str) -> bool:
+    """Whether the zone or its data may be less protected if this setting does not apply."""
+    return _SETTINGS.match(label) is not None
 
 
 def read_lists(
@@ -59,7 +68,8 @@ def read_lists(
         missing = [path for path in default if path not in lines]
         for path, line in lines.items():
             if path not in default and (problem := _problem(path, suffix, missing)):
-                findings.slip(line, f'{name} = "{path}": {problem}; {_DEFAULT_STAYS}')
+                text = f'{name} = "{path}": {problem}; {_DEFAULT_STAYS}'
+                findings.slip(line, text, is_hazard=True)
                 incomplete.add(name)
         lists[resource] = (*paths, *(missing if name in incomplete else ()))
         if "EMULATOR" in default and "EMULATOR" not in lists[resource]:

@@ -104,6 +104,14 @@ class PortRanges:
         return ", ".join(f"{it[0]}:{it[-1]}" if len(it) > 1 else str(it[0]) for it in value)
 
 
+class Switch(Integer):
+    """1 or 0, also in the other spellings of a boolean."""
+
+    def parse(self, text: str) -> int:
+        value = BOOLEAN.read(text, None)
+        return super().parse(text) if value is None else int(value)
+
+
 YES_NO_OR_EMPTY = YesNoOrEmpty()
 RIGHTS = Rights()
 MAC_PREFIX = Pattern("(?i)[0-9a-f][02468ace]:[0-9a-f]{2}", "two bytes, the first even: 02:00")

@@ -22,7 +22,7 @@ from oned.config.settings import (
 )
 from oned.errors import ConfigError, TemplateError
 from oned.template import Template, Vector
-from oned.template.types import bare
+from oned.template.types import Type, bare
 
 DEFAULT_PATH = Path("/etc/one/oned.conf")
 
@@ -91,9 +91,10 @@ def parse_config(
         raise ConfigError(f"{path}: {error}") from error
     findings = Findings(path)
     try:
-        Template.parse(text)
-    except TemplateError as error:  # The literal reading has cut or dropped something.
-        findings.slip(0, str(error).removeprefix("Parse error: "))
+        for note in Template.parse(text).notes:
+            findings.slip(0, note)
+    except TemplateError as error:  # The literal reading has cut something.
+        findings.slip(0, str(error).removeprefix("Parse error: "), is_hazard=True)
     reader = _Reader(text, attributes, findings)
     values = reader.read(Config)
     values["vm_operations"] = guards.read_operations(values["vm_operations"], attributes, findings)
@@ -107,6 +108,7 @@ def parse_config(
         encrypted_attributes=encrypted,
         attributes=attributes,
         slips=slips,
+        hazards=findings.messages(findings.hazards),
         warnings=slips + findings.messages(findings.notes),
         path=path,
     )
@@ -184,9 +186,13 @@ class _Reader:
         values[name] = section.settings(**inner)
 
     def _value(self, item: Field[Any], label: str, text: str, line: int) -> Any:
+        kind, meant = item.metadata[METADATA].kind, self._as_meant(item, label, text, line)
         try:
-            value = item.metadata[METADATA].kind.parse(self._as_meant(item, label, text, line))
+            value = kind.parse(meant)
         except ValueError as error:
+            if isinstance(kind, Type) and (fallback := kind.fallback(meant)):
+                self.findings.slip(line, f'{label} = "{text}": should be {error}')
+                return fallback
             self._refuse(item, line, label, text, str(error))
             return item.default
         if label in names.WITHOUT_EFFECT and value != item.default:
@@ -196,7 +202,8 @@ class _Reader:
     def _refuse(self, item: Field[Any], line: int, label: str, text: str, allowed: str) -> None:
         if not item.metadata[METADATA].lenient:
             raise self.findings.error(line, label, text, allowed) from None
-        self.findings.slip(line, f'{label} = "{text}": must be {allowed}; the default applies')
+        said = f'{label} = "{text}": must be {allowed}; the default applies'
+        self.findings.slip(line, said, is_hazard=guards.is_guard(label))
 
     def _as_meant(self, item: Field[Any], label: str, text: str, line: int) -> str:
         """Strip stray quotes and spaces, except where a working setup may depend on them."""
@@ -210,6 +217,7 @@ class _Reader:
                 line,
                 f"{label} has single or typographic quotes, which {outcome};"
                 ' use straight double quotes (")',
+                is_hazard=is_secret,
             )
             return text if is_secret or (kind == _NAME and not stripped) else stripped
         if kind == _FREE_TEXT:
@@ -241,7 +249,8 @@ class _Reader:
         if meant is None or label in names.UNUSED:
             self.findings.note(line, text)
         else:
-            self.findings.slip(line, f"{text}; did you mean {meant}?")
+            is_hazard = guards.is_guard(label) or guards.is_guard(meant)
+            self.findings.slip(line, f"{text}; did you mean {meant}?", is_hazard=is_hazard)
 
     def report_unknown_names(self) -> None:
         """Report the attributes that ``read`` did not ask for."""

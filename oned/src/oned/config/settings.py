@@ -303,7 +303,8 @@ class Config:
             ``NIC/*`` means every item of the vector.
         encrypted_attributes: by resource: what is stored encrypted.
         attributes: the file itself, with what this server does not know.
-        slips: mistakes that the server starts with, and that fail ``oned check``.
+        slips: mistakes that the server starts with.
+        hazards: the slips that fail ``oned check``.
         warnings: the slips, followed by notes on what has no effect; one sentence each.
         path: where the file was.
     """
@@ -375,6 +376,7 @@ class Config:
     )
     attributes: Template = field(default_factory=Template, compare=False)
     slips: tuple[str, ...] = field(default=(), compare=False)
+    hazards: tuple[str, ...] = field(default=(), compare=False)
     warnings: tuple[str, ...] = field(default=(), compare=False)
     path: Path = field(default=Path("oned.conf"), compare=False)
 

@@ -83,7 +83,7 @@ def _restore(call: Call, oid: int, datastore_id: int, given: TemplateArgument) -
     if not call.load_authorized(Image, oid, Right.USE).is_backup:
         raise action_error("Can only restore images of type BACKUP")
     datastore = call.load_authorized(Datastore, datastore_id, Right.USE)
-    checks.validate(_OPTIONS, options := given.accept())
+    checks.review(call, _OPTIONS, options := given.accept())
     increment, only = (_ID.read(options.get(name), -1) for name in ("INCREMENT_ID", "DISK_ID"))
     backup = backups.load_readable(call, oid, increment)
     _check(backup, datastore, only)

@@ -72,6 +72,9 @@ class Settings(NamedTuple):
         given = {name: host.get(name) or cluster.get(name) for name in FIELDS}
         if not any(given.values()):
             return cls()
+        lists = (("PCI_FILTER", _FILTERS), ("PCI_SHORT_ADDRESS", _ADDRESSES))
+        if any(bare(given[name]) and kind.read(given[name], None) is None for name, kind in lists):
+            given |= {name: "" for name, _ in lists}  # the other list alone would allow too much
         return cls(
             _CPUS.read(given["ISOLCPUS"], ()),
             VMS_THREAD.read(given["VMS_THREAD"], 1) or 1,

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import Any
 
 from oned.config.kinds import HA_POLICY
 from oned.model.calls.call import Call
@@ -33,7 +35,7 @@ class _Line(types.Text):
 
 _LINE = _Line(1024)
 
-POLICY: Fields = {"HA_POLICY": HA_POLICY, "HA_BLOCKLIST": types.BOOLEAN}
+POLICY: Mapping[str, types.Type[Any]] = {"HA_POLICY": HA_POLICY, "HA_BLOCKLIST": types.BOOLEAN}
 """For VMs and clusters."""
 
 DEVICE: Fields = {
@@ -47,24 +49,21 @@ DEVICE: Fields = {
 def check_level(call: Call, new: Template, old: Template) -> None:
     """Refuse settings that a leader of the previous release would ignore."""
     for name in (*POLICY, "FENCE_AGENT"):
-        if new.get(name) not in ("", old.get(name)):
+        is_label = name in POLICY and POLICY[name].read(new.get(name), None) is None
+        if not is_label and new.get(name) not in ("", old.get(name)):
             call.require(Level.OPERATIONS, name)
 
 
 def check_cluster(call: Call, new: Template, old: Template) -> None:
-    """Refuse a fence device on a cluster, since hosts do not inherit it."""
+    """Refuse a fence password on a cluster, which would store it in clear text."""
     check_level(call, new, old)
-    for name in ("FENCE_AGENT", "FENCE_PASSWORD"):
-        if new.get(name) not in ("", old.get(name)):
-            raise internal_error(f"{name} belongs to a host, not to a cluster")
+    if new.get("FENCE_PASSWORD") not in ("", old.get("FENCE_PASSWORD")):
+        raise internal_error("FENCE_PASSWORD belongs to a host, not to a cluster")
 
 
 def check_host(call: Call, new: Template, old: Template) -> None:
     """Apply the rules for a host's template that its schema cannot express."""
     check_level(call, new, old)
-    for name in POLICY:
-        if new.get(name) not in ("", old.get(name)):
-            raise internal_error(f"{name} belongs to a VM, a cluster or oned.conf, not to a host")
     if not new.get("FENCE_AGENT"):
         return
     encrypted = call.config.encrypted_attributes.get("HOST", ())

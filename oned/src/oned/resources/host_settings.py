@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from oned.resources import cluster_plans, dedication_settings, ha_settings
 from oned.template import types
-from oned.template.schema import Schema
+from oned.template.schema import Schema, lenient
 
 _MOST = 10**15
 _PERCENT = types.Number(-_MOST, 100)
@@ -46,6 +46,16 @@ class Reserved(types.Type[Reservation]):
         return int(amount * total / 100 if is_percent else amount)
 
 
+class _Amount(types.Type[str]):
+    """What ``part_of`` reads, although it is a fraction or more than the whole."""
+
+    def parse(self, text: str) -> str:
+        _STORED.parse(types.bare(text).removesuffix("%"))
+        return types.bare(text)
+
+
+_AMOUNT = _Amount()
+
 RESERVED = {
     "RESERVED_CPU": Reserved(types.Integer(-_MOST, _MOST), "an integer, in which 100 is one core"),
     "RESERVED_MEM": Reserved(types.Size(-_MOST, _MOST, "KB"), "a size in KB or with a unit (2G)"),
@@ -53,13 +63,15 @@ RESERVED = {
 
 CLUSTER = Schema(
     {
-        **RESERVED,
-        **ha_settings.POLICY,
-        **dedication_settings.FIELDS,
-        "ONE_DRS": cluster_plans.ONE_DRS,
+        **{name: kind.tolerating(_AMOUNT).lenient() for name, kind in RESERVED.items()},
+        **lenient({**ha_settings.POLICY, **dedication_settings.FIELDS}),
+        "ONE_DRS": cluster_plans.ONE_DRS.lenient(),
+        "FENCE_AGENT": types.Misplaced("a host"),
     },
-    guarded=(*RESERVED, *ha_settings.POLICY, "ISOLCPUS", "PCI_FILTER", "PCI_SHORT_ADDRESS"),
-    hinted=("ONE_DRS",),
+    hinted=(
+        *(*RESERVED, *ha_settings.POLICY, "ONE_DRS"),
+        *("ISOLCPUS", "PCI_FILTER", "PCI_SHORT_ADDRESS"),
+    ),
 )
 
-ONLY_FOR_CLUSTERS = {"ONE_DRS": types.UNSUPPORTED}
+ONLY_FOR_CLUSTERS = {"ONE_DRS": types.HINT}

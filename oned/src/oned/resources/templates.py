@@ -37,7 +37,7 @@ from oned.resources import images, template_details
 from oned.resources.images import Image
 from oned.resources.markets import app_texts
 from oned.resources.markets.model import App, Marketplace
-from oned.resources.vms import allocation, attributes, client_saves, disks, leniency, spec
+from oned.resources.vms import allocation, attributes, client_saves, disks, spec
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.scheduler import explanation
@@ -92,7 +92,7 @@ def _check_user_inputs(call: Call, new: Template, old: Template) -> None:
 def _updated(call: Call, found: VmTemplate, old: Template) -> None:
     _check_limits(found.template)
     _check_user_inputs(call, found.template, old)
-    leniency.check_template(found.template, old)
+    spec.check_template(found.template, old)
     sealing.check_own(call, KIND, found.template, old=old)
 
 
@@ -191,9 +191,9 @@ def _allocate(call: Call, given: TemplateArgument, app_id: int = NO_OID) -> int:
     for path in restrictions.added(call, verbs.restricted(call, KIND), new, vouched):
         raise unauthorized(call.caller.uid, f"VM Template includes a restricted attribute {path}")
     is_copied = authorship.of_vm_template(call, new) <= authorship.of_vm_template(call, vouched)
+    spec.check_template(new, vouched)
     with Draft(call) as draft:
         made = insert(draft, new.get("NAME"), new, is_trusted=call.caller.is_admin or is_copied)
-        leniency.check_template(given.accept(), Template())  # as given: ``new`` is encrypted now
     return made.oid
 
 

@@ -124,7 +124,7 @@ def _take_nics(call: Call, given: Template) -> list[dict[str, str]]:
     vm = Vm(name="", stime=call.now, template=Template.stored(given.attributes("NIC")))
     given.remove("NIC")
     verbs.check_restricted(call, allocation.RESOURCE, vm.template, called="NIC")
-    attributes.validate(vm, Template())
+    call.warn(*attributes.validate(vm, Template()))
     return attributes.take(vm, "NIC")
 
 
@@ -132,7 +132,7 @@ def _allocate(call: Call, given: TemplateArgument) -> int:
     new = given.accept()
     call.authorize(create(_KIND))
     verbs.check_free_name(call, RESOURCE, name := new.get("NAME"))
-    checks.validate(SCHEMA, new)
+    checks.accept(SCHEMA, new)
     new.remove("NAME")
     with Draft(call) as draft:
         router = draft.insert(call.own(VirtualRouter(name=name, template=new)))

@@ -46,7 +46,7 @@ def _check_servers(_call: Call, zone: Zone, new: Template) -> None:
 RESOURCE: Resource[Zone] = Resource(
     noun="zone",
     model=Zone,
-    schema=Schema({"ENDPOINT": types.Pattern(r"\S+", "a URL")}, ignored=ONLY_FOR_CLUSTERS),
+    schema=Schema({"ENDPOINT": types.Pattern(r"\S+", "a URL"), **ONLY_FOR_CLUSTERS}),
     before_update=_check_servers,
     after_update=defaults.check_delegated,
     delete_right=Right.ADMIN,
@@ -139,7 +139,7 @@ def _add_server(call: Call, oid: int, given: TemplateArgument) -> int:
     zone = _obtain(call, oid)
     try:
         text = given.read()
-        Schema({"SERVER": _SERVER}).check(text)
+        Schema({"SERVER": _SERVER}, once=("SERVER",)).check(text)
         vector = text.vector("SERVER")
     except TemplateError as error:
         raise action_error(str(error)) from None

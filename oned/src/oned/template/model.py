@@ -27,8 +27,12 @@ class Template:
     """An ordered multi-map of attributes. Two templates are equal when their contents are.
 
     A template keeps its XML until it is changed, and a stored one is parsed only when it is read.
+
+    Attributes:
+        notes: warnings about the text that it was parsed from. A copy has none.
     """
 
+    notes: Sequence[str] = ()
     _xml: str | None = None
     _searches_left = 0
 
@@ -44,8 +48,8 @@ class Template:
         Args:
             text: in either form.
             literal: read the text form as OpenNebula does, so that existing configuration files
-                keep their meaning. Single and typographic quotes are part of a value, ``#`` ends
-                any unquoted value, and the first of a vector's repeated items counts.
+                keep their meaning. Single and typographic quotes are part of a value, and ``#``
+                ends any unquoted value.
 
         Raises:
             TemplateError: with OpenNebula's text: what was found and expected, line and columns.
@@ -57,12 +61,13 @@ class Template:
 
     def read(self, text: str, *, literal: bool = False) -> Iterator[None]:
         """Add what ``parse`` finds, an attribute a step, so that others can go on in between."""
+        self.notes = notes = list[str]()
         if stripped(text).startswith("<"):
-            for name, value, line in parse_xml(text):
+            for name, value, line in parse_xml(text, notes):
                 self.add(name, value, line=line)
                 yield
             return
-        for attribute in parse_text(text, literal=literal):  # which has checked the values
+        for attribute in parse_text(text, literal=literal, notes=notes):  # it checks the values
             name = normal_name(attribute.name)
             self._append(attribute if name == attribute.name else attribute._replace(name=name))
             yield

@@ -1,17 +1,20 @@
-"""The declared attributes of a template or vector, and the check of input against them.
+"""The declared attributes of a template or vector, and what becomes of input.
 
-Only what a call adds or changes is checked, so objects that an older release stored can still be
-updated. Values are stored as they were sent, since clients compare them; ``Schema.tidy`` makes the
-few exceptions.
+An attribute is applied, kept with a warning, or refused. Only what a call adds or changes can be
+refused, so objects that an older release stored can still be updated. Values are stored as they
+were sent, since clients compare them; ``Schema.tidy`` makes the few exceptions. Readers therefore
+take the first value of an attribute, through ``Type.read`` or ``canonical``.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from enum import Flag, auto
 from functools import lru_cache
-from typing import Any, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
 from oned.errors import TemplateError
 from oned.template.attributes import Value, Vector
@@ -20,9 +23,7 @@ from oned.template.types import BadValue, NotSupported, Text, Type, Unsupported,
 
 Values: TypeAlias = Mapping[str, str] | Template
 Fields: TypeAlias = "Mapping[str, Type[Any] | Schema | Repeated]"
-
-_SPELLINGS_MAX = 4
-"""Of a single attribute that is given repeatedly: each one is parsed, to compare them."""
+_Stored: TypeAlias = dict[str, Counter[Value]]
 
 _OWN_NAME = re.compile(r"([0-9]|^GATEWAY_[A-Z]|^SI[DT]E|^[PW]?LAN_ID)$")
 """Members of a series (GATEWAY2, GATEWAY_B), and ordinary words that resemble a known name."""
@@ -46,10 +47,34 @@ def refusal(name: str, error: BadValue) -> InvalidAttribute:
 
 @dataclass(frozen=True)
 class Repeated:
-    """An attribute that may occur several times, with different values."""
+    """An attribute that may occur several times, with different values.
+
+    Without ``has_labels`` a value of the wrong shape is refused, since one would be missing.
+    """
 
     each: Type[Any] | Schema
     most: int | None = None
+    has_labels: bool = False
+
+
+class Fault(Flag):
+    """The kinds of refusals."""
+
+    VALUE = auto()
+    NAME = auto()
+    """A misspelt guard, or an unknown name in a closed schema."""
+
+    NONE = 0
+    ANY = VALUE | NAME
+
+
+class _Finding(NamedTuple):
+    """A fault, or without one a warning. ``is_stored`` if the call has not brought it."""
+
+    text: str
+    fault: Fault = Fault.NONE
+    is_stored: bool = False
+    error: type[InvalidAttribute] = InvalidAttribute
 
 
 @dataclass(frozen=True)
@@ -57,49 +82,67 @@ class Schema:
     """The attributes of a template. Inside another schema, the items of a vector.
 
     Attributes:
-        fields: the type of each name. Only a ``Repeated`` one may have several values.
+        fields: the type of each name. Of several values the first counts, unless it is
+            ``Repeated``. A value of the wrong shape, such as OS = linux, is the user's label.
         closed: refuse other names. By default they are the user's own, and are kept.
-        guarded: names whose misspellings are refused although the schema is open, because
-            ignoring one would silently drop a limit or a protection.
+        guarded: names whose misspellings and wrong shapes are refused, because ignoring one would
+            lose data or leave something unprotected.
+        hinted: names whose misspellings get a warning.
+        once: names that may not have different values, as in OpenNebula.
         rewritten: names that ``tidy`` makes canonical, because hosts or older releases read them.
-        hinted: names whose misspellings only get a warning.
-        ignored: unsupported attributes that are harmless, and get a warning. A schema stands for a
-            vector and refuses its unsafe items; a plain value of that name is the user's own.
+        is_idle: whether nothing applies a vector now. Its bad values are then ignored, with a
+            warning.
     """
 
     fields: Fields
     closed: bool = False
     guarded: tuple[str, ...] = ()
-    rewritten: tuple[str, ...] = ()
     hinted: tuple[str, ...] = ()
-    ignored: Mapping[str, Unsupported | Schema] = field(default_factory=dict)
+    once: tuple[str, ...] = ()
+    rewritten: tuple[str, ...] = ()
+    is_idle: Callable[[Values], bool] | None = None
 
-    def check(self, given: Values, *stored: Values) -> None:
-        """Check the values of ``given`` that none of ``stored`` has. Empty values always pass.
+    def check(
+        self, given: Values, *stored: Values, new: Fault = Fault.ANY, old: Fault = Fault.NONE
+    ) -> None:
+        """Refuse the faults of ``given``. Empty values always pass.
+
+        Args:
+            given: the input.
+            stored: what the object has already.
+            new: the faults that are refused unless one of ``stored`` has them.
+            old: those that are refused even then.
 
         Raises:
-            InvalidAttribute: for the first value that is refused.
+            InvalidAttribute: for the first one.
         """
         if self.fields or self.closed:
-            self._check(given, _by_name(stored))
+            for each in self._findings(given, self._by_name(stored), skips_stored=not old):
+                if each.fault & (old if each.is_stored else new):
+                    raise each.error(each.text)
 
     def concerns(self, name: str) -> bool:
-        """Whether ``check`` may refuse an attribute of this name."""
-        if self.closed or name in self.fields or name in self.ignored:
-            return True
-        return bool(self.guarded and _misspelt(name, self.guarded))
+        """Whether an attribute of this name may be refused, or get a warning."""
+        return self.closed or name in self.fields or bool(self._meant(name))
 
-    def warnings(self, template: Template) -> Iterator[str]:
-        """Describe the attributes that are accepted but have no effect."""
-        for name in sorted(template.names()):
-            if kind := self.ignored.get(name):
-                if any(_asks_for_feature(kind, value) for value in template.values(name)):
-                    yield f"{name} is not supported yet, and has no effect."
-            elif name not in self.fields and (meant := _misspelt(name, self.hinted)):
-                yield f"{name} has no effect. Did you mean {meant}?"
+    def warnings(self, given: Values, *stored: Values, also: Fault = Fault.NAME) -> Iterator[str]:
+        """Describe what does not apply as written, except for what one of ``stored`` has.
+
+        ``also`` are the faults to describe, since the caller does not refuse all of them.
+        """
+        for each in self._findings(given, self._by_name(stored), skips_stored=True):
+            if each.fault in also and not each.is_stored:
+                yield each.text if each.text.endswith((".", "?")) else f"{each.text}."
+
+    def lenient(self) -> Schema:
+        """A copy that refuses no value and no name. Its readers must use ``Type.read``."""
+        known = (*self.guarded, *self.hinted, *(self.fields if self.closed else ()))
+        return Schema(lenient(self.fields), hinted=known, rewritten=self.rewritten)
 
     def canonical(self, values: Mapping[str, str]) -> dict[str, str]:
         """Rewrite declared items with ``Type.canonical``; others stay as they are."""
+        if self.is_idle and self.is_idle(values):
+            values = {key: "" if self._refuses(key, it) else it for key, it in values.items()}
         return {
             name: kind.canonical(text) if isinstance(kind := self.fields.get(name), Type) else text
             for name, text in values.items()
@@ -119,58 +162,103 @@ class Schema:
         kind = self.fields.get(name)
         if not isinstance(kind, Type) or isinstance(kind, Text):
             return text
-        return kind.canonical(text) if name in self.rewritten else bare(text)
+        is_rewritten = name in self.rewritten and (
+            kind.is_empty(text) or kind.read(text, None) is not None
+        )
+        return kind.canonical(text) if is_rewritten else bare(text)
 
-    def _check(self, given: Values, stored: Mapping[str, _Occurrences]) -> None:
-        for name in given.names() if isinstance(given, Template) else given:
-            if not self.concerns(name):
-                continue
-            new: list[Value] = given.values(name) if isinstance(given, Template) else [given[name]]
+    def _refuses(self, name: str, text: str) -> bool:
+        kind = self.fields.get(name)
+        if not isinstance(kind, Type):
+            return False
+        return kind.read(text, None) is None and kind.fallback(text) is None
+
+    def _by_name(self, sources: Iterable[Values]) -> _Stored:
+        """The values that count. Another one was never checked, so it excuses nothing."""
+        found: _Stored = {}
+        for source in sources:
+            for name, values in _grouped(source):
+                field = self.fields.get(name)
+                counted = values if isinstance(field, Repeated) else _firsts(values)
+                found.setdefault(name, Counter()).update(counted)
+        return found
+
+    def _meant(self, name: str) -> str | None:
+        known = self.guarded + self.hinted
+        return _misspelt(name, known) if known else None
+
+    def _findings(
+        self, given: Values, stored: _Stored, *, skips_stored: bool
+    ) -> Iterator[_Finding]:
+        for name, values in _grouped(given):
             old = stored.get(name, _NOTHING)
-            if new == old.values:
+            if (field := self.fields.get(name)) is None:
+                if self.concerns(name) and not all(map(_is_empty, values)):
+                    yield self._unknown(name)._replace(is_stored=bool(old))
+            elif isinstance(field, Repeated):
+                yield from _of_repeated(name, field, values, old, skips_stored=skips_stored)
+            else:
+                yield from self._of_single(name, field, values, old, skips_stored=skips_stored)
+
+    def _unknown(self, name: str) -> _Finding:
+        meant = near_miss(name, self.fields) if self.closed else self._meant(name)
+        if not meant:
+            known = ", ".join(self.fields)
+            return _Finding(f"Unknown attribute {name}. Known are {known}", Fault.NAME)
+        if self.closed or meant in self.guarded:
+            return _Finding(f"Unknown attribute {name}. Did you mean {meant}?", Fault.NAME)
+        return _Finding(f"{name} has no effect. Did you mean {meant}?")
+
+    def _of_single(
+        self,
+        name: str,
+        kind: Type[Any] | Schema,
+        values: Sequence[Value],
+        old: Counter[Value],
+        *,
+        skips_stored: bool,
+    ) -> Iterator[_Finding]:
+        for value in _firsts(values):
+            if _is_empty(value) or (skips_stored and value in old):
                 continue
-            if name in self.fields:
-                _check_field(name, self.fields[name], new, old)
-            elif isinstance(items := self.ignored.get(name), Schema):
-                vectors = [value for value in new if isinstance(value, Vector)]
-                _check_field(name, Repeated(items), vectors, old)
-            elif not old.values and not all(map(_is_empty, new)):
-                self._check_unknown(name)
-
-    def _check_unknown(self, name: str) -> None:
-        if meant := near_miss(name, self.fields) if self.closed else _misspelt(name, self.guarded):
-            raise InvalidAttribute(f"Unknown attribute {name}. Did you mean {meant}?")
-        if self.closed:
-            raise InvalidAttribute(f"Unknown attribute {name}. Known are {', '.join(self.fields)}")
+            if shape := _wrong_shape(name, kind, value):
+                is_guard = name in self.guarded
+                yield _Finding(shape, Fault.NAME, value in old) if is_guard else _label(shape)
+            else:
+                yield from _of_value(name, kind, value, old, skips_stored=skips_stored)
+        if len(values) > 1 and not isinstance(kind, Unsupported) and _differ(name, kind, values):
+            if name in self.once:
+                yield _Finding(f"Only one {name} attribute can be defined.", Fault.VALUE)
+            else:
+                yield _Finding(f"{name} is given more than once: the first one counts")
 
 
-@dataclass(frozen=True)
-class _Occurrences:
-    """The values of one name, in order and as a set, which keeps the check linear."""
-
-    values: Sequence[Value]
-    distinct: frozenset[Value]
-
-
-_NOTHING = _Occurrences((), frozenset())
+def lenient(fields: Fields) -> Fields:
+    """Declare that the bad values of all these attributes are ignored, with a warning."""
+    return {
+        name: replace(it, each=it.each.lenient()) if isinstance(it, Repeated) else it.lenient()
+        for name, it in fields.items()
+    }
 
 
-def _by_name(sources: Iterable[Values]) -> dict[str, _Occurrences]:
-    found: dict[str, list[Value]] = {}
-    for source in sources:
-        for pair in source if isinstance(source, Template) else source.items():
-            found.setdefault(pair[0], []).append(pair[1])
-    return {name: _Occurrences(values, frozenset(values)) for name, values in found.items()}
+_NOTHING = Counter[Value]()
+
+
+def _grouped(source: Values) -> Iterator[tuple[str, Sequence[Value]]]:
+    if isinstance(source, Template):
+        return ((name, source.values(name)) for name in source.names())
+    return ((name, (text,)) for name, text in source.items())
+
+
+def _firsts(values: Sequence[Value]) -> Sequence[Value]:
+    """The first plain value and the first vector, which ``get`` and ``vector`` return."""
+    if len(values) == 1:
+        return values
+    return list({type(value): value for value in reversed(values)}.values())
 
 
 def _is_empty(value: Value) -> bool:
     return not bare(value) if isinstance(value, str) else not any(map(bare, value.values()))
-
-
-def _asks_for_feature(kind: Unsupported | Schema, value: Value) -> bool:
-    if _is_empty(value):
-        return False
-    return isinstance(value, Vector) or (isinstance(kind, Type) and kind.read(value, None) is None)
 
 
 @lru_cache(maxsize=2048)
@@ -179,61 +267,100 @@ def _misspelt(name: str, known: tuple[str, ...]) -> str | None:
     return None if _OWN_NAME.search(name) else near_miss(name, known)
 
 
-def _check_field(
-    name: str, field: Type[Any] | Schema | Repeated, values: Sequence[Value], old: _Occurrences
-) -> None:
-    kind = field.each if isinstance(field, Repeated) else field
-    old_items = None
-    if not isinstance(field, Repeated) and not isinstance(kind, Unsupported):
-        values = list(dict.fromkeys(values))
-        if len(values) > _SPELLINGS_MAX:
-            raise _ambiguous(name)
-    for number, value in enumerate(values):
-        if value in old.distinct or _is_empty(value):
-            continue
-        if isinstance(kind, Type):
-            _check_plain(name, kind, value)
-            continue
-        if isinstance(value, str):
-            raise InvalidAttribute(f"{name} must be a vector: {name} = [ KEY = value, ... ]")
-        if old_items is None:
-            old_items = _by_name(each for each in old.values if isinstance(each, Vector))
-        try:
-            kind._check(value, old_items)  # noqa: SLF001 - the other half of Schema's recursion
-        except InvalidAttribute as error:
-            place = f"{name} {number}" if isinstance(field, Repeated) else name
-            raise type(error)(f"{place}: {error}") from None
-    if isinstance(field, Repeated):
-        count = sum(not _is_empty(value) for value in values)
-        if field.most is not None and count > max(field.most, len(old.values)):
-            raise InvalidAttribute(f"Too many {name} attributes: {field.most} at most")
-    elif len(values) > 1 and not isinstance(kind, Unsupported):
-        _check_single(name, kind, values)
+def _wrong_shape(name: str, kind: Type[Any] | Schema, value: Value) -> str:
+    if isinstance(kind, Schema):
+        is_plain = isinstance(value, str)
+        return f"{name} must be a vector: {name} = [ KEY = value, ... ]" if is_plain else ""
+    if isinstance(value, str) or isinstance(kind, Unsupported):
+        return ""
+    return f"{name} must be a single value, not a vector"
 
 
-def _check_plain(name: str, kind: Type[Any], value: Value) -> None:
-    if isinstance(value, Vector):
-        if isinstance(kind, Unsupported):
-            raise refusal(name, NotSupported(kind.neutral))
-        raise InvalidAttribute(f"{name} must be a single value, not a vector")
+def _label(shape: str) -> _Finding:
+    return _Finding(f"{shape}. It has no effect")
+
+
+def _differ(name: str, kind: Type[Any] | Schema, values: Sequence[Value]) -> bool:
+    """Whether a later value says something other than the one that counts."""
+    shaped = list(dict.fromkeys(it for it in values if not _wrong_shape(name, kind, it)))
+    others = [value for value in shaped[1:] if not _is_empty(value)]
+    if len(others) == 1 and isinstance(kind, Type):  # 2G and 2048; more are not worth parsing
+        return kind.canonical(str(shaped[0])) != kind.canonical(str(others[0]))
+    return bool(others)
+
+
+def _of_repeated(
+    name: str,
+    field: Repeated,
+    values: Sequence[Value],
+    old: Counter[Value],
+    *,
+    skips_stored: bool,
+) -> Iterator[_Finding]:
+    given = [(number, value) for number, value in enumerate(values) if not _is_empty(value)]
+    if field.most is not None and len(given) > field.most:
+        text = f"Too many {name} attributes: {field.most} at most"
+        yield _Finding(text, Fault.VALUE, len(given) <= old.total())
+    items: _Stored = {}
+    for number, value in given:
+        if skips_stored and value in old:
+            continue
+        if shape := _wrong_shape(name, field.each, value):
+            yield _label(shape) if field.has_labels else _Finding(shape, Fault.VALUE, value in old)
+        elif isinstance(field.each, Schema) and isinstance(value, Vector):
+            items = items or _items(field.each, old)
+            yield from _of_vector(f"{name} {number}", field.each, value, items, skips_stored)
+        else:
+            yield from _of_value(name, field.each, value, old, skips_stored=skips_stored)
+
+
+def _items(schema: Schema, old: Iterable[Value]) -> _Stored:
+    return schema._by_name(it for it in old if isinstance(it, Vector))  # noqa: SLF001
+
+
+def _of_value(
+    name: str,
+    kind: Type[Any] | Schema,
+    value: Value,
+    old: Counter[Value],
+    *,
+    skips_stored: bool,
+) -> Iterator[_Finding]:
+    if isinstance(kind, Schema):
+        assert isinstance(value, Vector)
+        yield from _of_vector(name, kind, value, _items(kind, old), skips_stored)
+        return
+    text = value if isinstance(value, str) else "[]"  # a vector asks for an unsupported feature
     try:
-        kind.parse(value)
+        kind.parse(text)
     except BadValue as error:
-        raise refusal(name, error) from None
+        if (fallback := kind.fallback(text)) is None:
+            refused = refusal(name, error)
+            yield _Finding(str(refused), Fault.VALUE, value in old, type(refused))
+        else:
+            yield _Finding(_doubt(name, error, text, fallback))
 
 
-def _check_single(name: str, kind: Type[Any] | Schema, values: Sequence[Value]) -> None:
-    """Readers take the first value, so the others must be empty or mean the same."""
-    first, *others = (
-        kind.canonical(value) if isinstance(kind, Type) and isinstance(value, str) else value
-        for value in values
-    )
-    if any(other != first and not _is_empty(other) for other in others):
-        raise _ambiguous(name)
+def _of_vector(
+    place: str,
+    schema: Schema,
+    vector: Vector,
+    old: _Stored,
+    skips_stored: bool,
+) -> Iterator[_Finding]:
+    for each in schema._findings(vector, old, skips_stored=skips_stored):  # noqa: SLF001
+        if each.fault is Fault.VALUE and schema.is_idle and schema.is_idle(vector):
+            yield _Finding(f"{place}: {each.text}. It is ignored")
+        else:
+            yield each._replace(text=f"{place}: {each.text}")
 
 
-def _ambiguous(name: str) -> InvalidAttribute:
-    return InvalidAttribute(f"Only one {name} attribute can be defined.")
+def _doubt(name: str, error: BadValue, text: str, fallback: str) -> str:
+    if isinstance(error, NotSupported):
+        return f"{refusal(name, error)}, and has no effect"
+    if fallback.lower() in {text.lower(), bare(text).lower()}:
+        return f"{name} is used as written, but should be {error}"
+    return f"{name} is {f'read as {fallback}' if fallback else 'ignored'}: it must be {error}"
 
 
 def near_miss(name: str, known: Iterable[str]) -> str | None:

@@ -90,19 +90,21 @@ def stripped(text: str) -> str:
 
 
 def repeated_item(vector: str, name: str) -> str:
-    """The message for a vector that gives one item two values."""
-    return f"{vector.upper()} has two different values for {name}; remove one"
+    """The warning for a vector that gives one item two values."""
+    return f"{vector.upper()} has two different values for {name}: the first one counts."
 
 
-def parse_text(text: str, *, literal: bool = False) -> Iterator[Attribute]:
-    """Attributes in the order of the text.
+def parse_text(
+    text: str, *, literal: bool = False, notes: list[str] | None = None
+) -> Iterator[Attribute]:
+    """Attributes in the order of the text. Warnings about its spelling are added to ``notes``.
 
     Line ends are folded as XML readers fold them, so that a value does not depend on its form.
 
     Raises:
         TemplateError: with what was found and expected, line and columns.
     """
-    parser = _TextParser(_folded(text), literal=literal)
+    parser = _TextParser(_folded(text), literal=literal, notes=notes)
     return (attribute for attribute, _, _ in parser.attributes())
 
 
@@ -139,8 +141,9 @@ def _folded(text: str) -> str:
 class _TextParser:
     """Recursive descent over the text form; one instance reads one text."""
 
-    def __init__(self, text: str, *, literal: bool) -> None:
+    def __init__(self, text: str, *, literal: bool, notes: list[str] | None = None) -> None:
         self._text = text
+        self._notes = [] if notes is None else notes
         self._literal = literal
         self._last_value = slice(0, 0)
         self._at = 0
@@ -193,14 +196,14 @@ class _TextParser:
         return Vector(items, lines=lines)
 
     def _vector_item(self, vector: str, items: dict[str, str], lines: dict[str, int]) -> None:
-        start, line = self._at, self._line(self._at)
+        line = self._line(self._at)
         if simple := self._simple():
             name, value = normal_item_name(simple[0]), simple[1]
         else:
             name = normal_item_name(self._name("VARIABLE" if items else "VARIABLE or CBRACKET"))
             value = self._plain_value(name, "STRING", is_json=self._equal("EQUAL"))
-        if items.setdefault(name, value) != value and not self._literal:
-            raise self._error(repeated_item(vector, name), start, self._at)
+        if items.setdefault(name, value) != value:
+            self._notes.append(repeated_item(vector, name))
         lines.setdefault(name, line)
         self._skip_blanks()
 
@@ -210,7 +213,7 @@ class _TextParser:
         if first == '"':
             value = self._json_value() if is_json else self._quoted_value()
         elif first in _OTHER_QUOTES and not self._literal:
-            value = self._value_in_other_quotes(name)
+            value = self._value_in_other_quotes(name, expected)
         else:
             value = self._bare_value(name, expected)
         self._last_value = slice(start, self._at)
@@ -261,13 +264,13 @@ class _TextParser:
             raise self._error(":= needs a valid JSON string", error.pos, error.pos + 1) from None
         return str(value)
 
-    def _value_in_other_quotes(self, name: str) -> str:
+    def _value_in_other_quotes(self, name: str, expected: str) -> str:
         """Read a value in single or typographic quotes, which have no escapes."""
         start = self._at + 1
         close = _OTHER_QUOTES[self._text[self._at]].search(self._text, start)
         if not close or not _VALUE_END.match(self._text, close.end()):
-            message = f"the single or typographic quotes of {name} do not pair up"
-            raise self._error(message, self._at, start, _USE_QUOTES.capitalize())
+            self._notes.append(f"The quote that begins {name} has no partner: it is in the value.")
+            return self._bare_value(name, expected)
         self._at = close.end()
         return self._text[start : close.start()]
 

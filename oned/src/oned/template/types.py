@@ -1,6 +1,7 @@
 """Types of attribute values, shared by templates, quotas and oned.conf.
 
-A type reads text as its author obviously meant it, or refuses it. It never rounds, cuts or guesses.
+A type reads text as its author obviously meant it, or not at all. It never rounds, cuts or guesses.
+Other text is refused, unless the declaration says what becomes of it: see ``Type.lenient``.
 ``oned.template.schema`` applies types to whole templates.
 """
 
@@ -8,11 +9,12 @@ from __future__ import annotations
 
 import re
 from abc import ABC, abstractmethod
+from copy import copy
 from dataclasses import dataclass
 from decimal import Decimal
 from fractions import Fraction
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, ip_address
-from typing import Generic, Literal, TypeVar
+from typing import Any, Generic, Literal, Self, TypeVar
 
 T = TypeVar("T")
 D = TypeVar("D")
@@ -65,6 +67,9 @@ def is_off(text: str) -> bool:
 class Type(ABC, Generic[T]):
     """The type of a plain value."""
 
+    _instead: str | None = None
+    _wider: Type[Any] | None = None
+
     @abstractmethod
     def parse(self, text: str) -> T:
         """Read new input.
@@ -89,11 +94,33 @@ class Type(ABC, Generic[T]):
             return default
 
     def canonical(self, text: str) -> str:
-        """Rewrite the text with ``format``; a bad value stays as it is."""
+        """Rewrite the text with ``format``, or give its ``fallback``. A refused one stays."""
         try:
             return "" if self.is_empty(text) else self.format(self.parse(text))
         except BadValue:
-            return text
+            fallback = self.fallback(text)
+            return text if fallback is None else fallback
+
+    def lenient(self, instead: str = "") -> Self:
+        """A copy that accepts a bad value with a warning. It counts as ``instead``, or as unset."""
+        kind = copy(self)
+        object.__setattr__(kind, "_instead", instead)
+        return kind
+
+    def tolerating(self, wider: Type[Any]) -> Self:
+        """A copy that accepts the values of ``wider`` with a warning, and passes them on.
+
+        Every reader of ``canonical`` must be safe with them.
+        """
+        kind = copy(self)
+        object.__setattr__(kind, "_wider", wider)
+        return kind
+
+    def fallback(self, text: str) -> str | None:
+        """What a value that ``parse`` rejects counts as; None if it is refused."""
+        if self._wider is not None and self._wider.read(text, None) is not None:
+            return self._wider.canonical(text)
+        return self._instead
 
 
 @dataclass(frozen=True)
@@ -259,6 +286,19 @@ class Unsupported(Type[str]):
         raise NotSupported(self.neutral)
 
 
+@dataclass(frozen=True)
+class Misplaced(Type[str]):
+    """An attribute that only has an effect on other objects, which ``home`` names."""
+
+    home: str
+
+    def parse(self, text: str) -> str:  # noqa: ARG002
+        raise BadValue(f"set on {self.home}")
+
+    def fallback(self, text: str) -> str:  # noqa: ARG002
+        return ""
+
+
 class Never(Unsupported):
     """An unsupported feature that any value asks for, even the id 0."""
 
@@ -342,6 +382,8 @@ TEXT = Text()
 BOOLEAN = Boolean()
 UNSUPPORTED = Unsupported()
 NEVER = Never()
+HINT = UNSUPPORTED.tolerating(TEXT)
+"""A feature that this release lacks, and that an object does well without."""
 IP = Ip()
 IP4 = Ip(4)
 IP6 = Ip(6)

@@ -61,8 +61,9 @@ def _read_stored(content: str) -> tuple[Attribute, ...]:
 _read_cached = lru_cache(maxsize=64)(_read_stored)
 
 
-def parse_xml(text: str) -> Iterator[Attribute]:
+def parse_xml(text: str, notes: list[str] | None = None) -> Iterator[Attribute]:
     """Attributes of an XML template: children with text, or with one level of elements."""
+    notes = [] if notes is None else notes
     root = _document(text)
     _refuse_unread(root, has_value=False)
     names = 0
@@ -71,7 +72,8 @@ def parse_xml(text: str) -> Iterator[Attribute]:
         if names > NAMES_MAX:
             raise too_many_names()
         line: Any = child.sourceline
-        yield Attribute(_name(child), _vector(child) if len(child) else _text(child), line or 0)
+        value = _vector(child, notes) if len(child) else _text(child)
+        yield Attribute(_name(child), value, line or 0)
 
 
 def _document(text: str) -> etree._Element:
@@ -105,13 +107,13 @@ def _document(text: str) -> etree._Element:
     return root
 
 
-def _vector(parent: etree._Element) -> Vector:
+def _vector(parent: etree._Element, notes: list[str]) -> Vector:
     _refuse_unread(parent, has_value=False)
     items: dict[str, str] = {}
     for item in parent:
         name, value = normal_item_name(_name(item)), _text(item)
         if items.setdefault(name, value) != value:
-            raise _malformed_at(item, repeated_item(_name(parent), name))
+            notes.append(repeated_item(_name(parent), name))
     return Vector(items)
 
 

@@ -31,6 +31,11 @@ def parse_short(method: Method, arguments: list[Any]) -> list[int]:
     return long
 
 
+def notes(arguments: list[Any]) -> list[str]:
+    """The warnings about the text of the parsed templates."""
+    return [note for it in arguments if isinstance(it, TemplateArgument) for note in it.notes]
+
+
 async def parse_long(text: str) -> TemplateArgument:
     """Parse a template in several turns."""
     template = Template()

@@ -8,6 +8,7 @@ from dataclasses import replace
 import msgspec
 
 from oned.agent.inventory import Device, Inventory, Node
+from oned.config.restricted import IO_LIMITS
 from oned.importing import bodies
 from oned.importing.bodies import Element
 from oned.importing.findings import Severity
@@ -79,7 +80,9 @@ def _check_template(space: Workspace, holder: Host | Cluster, schema: Schema | N
             space.report(severity, holder, failure.text, f"Change it with '{command}'.")
         else:
             if name != warnings.ATTRIBUTE and (text := trial.template.get(warnings.ATTRIBUTE)):
-                space.note(holder, text, f"Change it with '{command}'.")
+                is_limit = name == "DISK" and any(it in text for it in IO_LIMITS)
+                severity = Severity.UNSUPPORTED if is_limit else Severity.NOTE
+                space.report(severity, holder, text, f"Change it with '{command}'.")
 
 
 def join_clusters(space: Workspace, member: Member) -> None:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from oned.config.guards import OPERATIONS
 from oned.config.settings import VM_OPERATIONS
 from oned.template import Template, types
-from oned.template.schema import Fields, Schema
+from oned.template.schema import Schema, lenient
 
 
 class _Operations(types.ListOf[str]):
@@ -16,27 +18,26 @@ class _Operations(types.ListOf[str]):
 
 
 _ORDER = types.Choice("ASC", "DESC")
-_DEFAULTS: Fields = {
-    "DEFAULT_IMAGE_PERSISTENT": types.BOOLEAN,
-    "DEFAULT_IMAGE_PERSISTENT_NEW": types.BOOLEAN,
-    "API_LIST_ORDER": _ORDER,
-}
-_OPERATIONS = _Operations(types.Choice(*OPERATIONS), ", ")
+_DEFAULTS = lenient(
+    {
+        "DEFAULT_IMAGE_PERSISTENT": types.BOOLEAN,
+        "DEFAULT_IMAGE_PERSISTENT_NEW": types.BOOLEAN,
+        "API_LIST_ORDER": _ORDER,
+    }
+)
+_OPERATIONS = _Operations(types.Choice(*OPERATIONS), ", ").tolerating(types.TEXT)
+_UMASK = types.Pattern("0*[0-7]{1,3}", "three octal digits, such as 177").lenient()
 
 GROUP = Schema(
     {
         **_DEFAULTS,
-        "OPENNEBULA": Schema(_DEFAULTS, guarded=tuple(_DEFAULTS)),
+        "OPENNEBULA": Schema(_DEFAULTS, hinted=tuple(_DEFAULTS)),
         **dict.fromkeys(VM_OPERATIONS, _OPERATIONS),
     },
-    guarded=(*_DEFAULTS, *VM_OPERATIONS),
+    hinted=(*_DEFAULTS, *VM_OPERATIONS),
     rewritten=VM_OPERATIONS,
 )
-USER = Schema(
-    {**GROUP.fields, "UMASK": types.Pattern("0?[0-7]{1,3}", "three octal digits, such as 177")},
-    guarded=GROUP.guarded,
-    rewritten=GROUP.rewritten,
-)
+USER = replace(GROUP, fields={**GROUP.fields, "UMASK": _UMASK})
 
 
 def setting(template: Template, name: str) -> str:
@@ -48,3 +49,8 @@ def setting(template: Template, name: str) -> str:
 def list_order(template: Template) -> str:
     """ASC or DESC; empty if the user has not chosen."""
     return _ORDER.read(setting(template, "API_LIST_ORDER"), "")
+
+
+def umask(template: Template, default: int) -> int:
+    text = _UMASK.read(template.get("UMASK"), "")
+    return int(text, 8) if text else default

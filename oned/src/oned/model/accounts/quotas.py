@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from decimal import Decimal
 from typing import Self, TypeAlias
 
@@ -43,9 +43,9 @@ class _Limit(types.Type[Decimal | int]):
         return _shown(value)
 
 
-_COUNT = _Limit(types.Integer(0, _MOST), "a whole number")
 _CPU = _Limit(types.Number(0, _MOST), "a number such as 2 or 0.5")
-_SIZE = _Limit(types.Size(0, _MOST), "a whole number of MB, a size such as 2G")
+_COUNT = _Limit(types.Integer(0, _MOST), "a whole number").tolerating(_CPU)
+_SIZE = _Limit(types.Size(0, _MOST), "a whole number of MB, a size such as 2G").tolerating(_CPU)
 
 Usage: TypeAlias = dict[tuple[str, str, str], Decimal | int]
 """Amounts by item, key and metric, such as ``{("NETWORK", "3", "LEASES"): 1}``.
@@ -76,18 +76,25 @@ class Section:
             raise InvalidAttribute(f"{self.key} must be {error}") from None
         return ",".join(map(str, sorted(set(ids))))
 
-    def limits_of(self, vector: Vector, stored: Mapping[str, str]) -> dict[str, str]:
-        """Read the limits that an item names; raises ``InvalidAttribute``."""
+    def limits_of(
+        self, vector: Vector, stored: Mapping[str, str]
+    ) -> tuple[dict[str, str], list[str]]:
+        """Read the limits that an item names, and its warnings; raises ``InvalidAttribute``."""
         # Clients send the usage back, and other releases' limits with a value that limits nothing.
         harmless = {
             name: text
             for name, text in vector.items()
             if name.endswith("_USED") or types.bare(text) == USE_DEFAULT
         }
-        schema = Schema({**self.limits, self.key: types.TEXT}, closed=True)
+        # A misspelt limit would be removed, since the item replaces the one before.
+        schema = Schema({**self.limits, self.key: types.TEXT}, guarded=(*self.limits, self.key))
         schema.check(vector, stored, harmless)
+        warnings = replace(schema, closed=True).warnings(vector, stored, harmless)
         limits = schema.canonical(vector)
-        return {name: limits[name] for name in self.limits if limits.get(name)}
+        return (
+            {name: limits[name] for name in self.limits if limits.get(name)},
+            [f"{self.item}: {text}" for text in warnings],
+        )
 
 
 _OF_VMS = {"CPU": _CPU, "MEMORY": _SIZE, "PCI_DEV": _COUNT, "PCI_NIC": _COUNT, "VMS": _COUNT}
@@ -101,7 +108,7 @@ SECTIONS = (
     ),
     Section("IMAGE_QUOTA", "IMAGE", {"RVMS": _COUNT}),
 )
-_TEMPLATE = Schema({section.item: Repeated(Schema({})) for section in SECTIONS}, closed=True)
+_TEMPLATE = Schema({it.item: Repeated(Schema({}), has_labels=True) for it in SECTIONS}, closed=True)
 
 
 class QuotaError(ValueError):
@@ -135,8 +142,10 @@ class Quotas:
             quotas.used[used["ITEM"], used["KEY"], used["METRIC"]] = Decimal(used["AMOUNT"])
         return quotas
 
-    def set(self, template: Template, *, default: bool, is_cluster: Callable[[int], bool]) -> None:
-        """Put each item of ``template`` in the place of the one before.
+    def set(
+        self, template: Template, *, default: bool, is_cluster: Callable[[int], bool]
+    ) -> list[str]:
+        """Put each item of ``template`` in the place of the one before, and return warnings.
 
         A limit that it does not name is the default's, or none where there is no default: for the
         defaults themselves, and in clusters. An item that limits nothing goes.
@@ -144,14 +153,9 @@ class Quotas:
         Raises:
             QuotaError: a limit is no number, too low, or has no place here.
         """
-        try:
-            _TEMPLATE.check(template)
-        except InvalidAttribute as error:
-            raise QuotaError(
-                f"Bad format in quota template, which has vectors such as VM = [ VMS = 5 ]: {error}"
-            ) from None
+        warnings = list(_TEMPLATE.warnings(template))
         for section in SECTIONS:
-            for key, named in self._read(section, template).items():
+            for key, named in self._read(section, template, warnings).items():
                 has_default = not default and not (section.key == _CLUSTERS and key)
                 unset = USE_DEFAULT if has_default else UNLIMITED
                 new = dict.fromkeys(section.limits, unset)
@@ -163,23 +167,34 @@ class Quotas:
                     items.pop(key, None)
                 else:
                     items[key] = new
+        return warnings
 
-    def _read(self, section: Section, template: Template) -> dict[str, dict[str, str]]:
-        """The limits that a template names, by key. Several vectors of one key are combined."""
+    def _read(
+        self, section: Section, template: Template, warnings: list[str]
+    ) -> dict[str, dict[str, str]]:
+        """The limits that a template names, by key. The last vector of a key counts.
+
+        OpenNebula's ``batchquota`` sends the present quotas, and then the new ones.
+        """
         found: dict[str, dict[str, str]] = {}
         for vector in template.vectors(section.item):
             try:
                 key = section.key_of(vector)
-                limits = section.limits_of(vector, self.limits.get(section.item, {}).get(key, {}))
+                stored = self.limits.get(section.item, {}).get(key, {})
+                limits, doubts = section.limits_of(vector, stored)
             except InvalidAttribute as error:
                 given = ",".join(f"{name}={vector[name]}" for name in sorted(vector))[:512]
                 raise QuotaError(
                     f"Negative limits or bad format in quota {section.item} = [ {given} ]: {error}"
                 ) from None
-            combined = found.setdefault(key, {})
-            for name, limit in limits.items():
-                if combined.setdefault(name, limit) != limit:
-                    raise QuotaError(f"Quota {section.item} has two different limits for {name}")
+            warnings += doubts
+            former = found.get(key, {})
+            if lost := [it for it in former if former[it] != USE_DEFAULT and it not in limits]:
+                warnings.append(
+                    f"The last {section.item} quota replaces an earlier one, and does not limit"
+                    f" {', '.join(lost)}."
+                )
+            found[key] = limits
         return found
 
     def add(self, usage: Usage) -> None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from oned.errors import TemplateError
 from oned.model.calls.failures import internal_error
 from oned.template import Template
@@ -25,6 +27,11 @@ class TemplateArgument:
             return cls(Template.parse(text))
         except TemplateError as error:
             return cls(error)
+
+    @property
+    def notes(self) -> Sequence[str]:
+        """Warnings about its text."""
+        return () if isinstance(self._found, TemplateError) else self._found.notes
 
     def read(self) -> Template:
         """The template, which the caller may change.

@@ -6,9 +6,10 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import TypeVar
 
+from oned.model.calls.call import Call
 from oned.model.calls.failures import Code, Failure, action_error, internal_error
 from oned.template import Template, types, warnings
-from oned.template.schema import InvalidAttribute, Schema, UnsupportedAttribute, refusal
+from oned.template.schema import Fault, InvalidAttribute, Schema, UnsupportedAttribute, refusal
 
 T = TypeVar("T")
 D = TypeVar("D")
@@ -16,12 +17,20 @@ D = TypeVar("D")
 Values = Mapping[str, str] | Template
 
 
-def validate(schema: Schema, values: Values, *stored: Values) -> None:
-    """Fail the call if the schema refuses a value that is not in ``stored`` already."""
+def validate(
+    schema: Schema, values: Values, *stored: Values, new: Fault = Fault.ANY, old: Fault = Fault.NONE
+) -> None:
+    """Fail the call if the schema refuses what is not in ``stored``: see ``Schema.check``."""
     try:
-        schema.check(values, *stored)
+        schema.check(values, *stored, new=new, old=old)
     except InvalidAttribute as error:
         raise _failure(error) from None
+
+
+def review(call: Call, schema: Schema, values: Values, *stored: Values) -> None:
+    """Validate input that is no object's template, and tell the caller its warnings."""
+    validate(schema, values, *stored)
+    call.warn(*warnings.joined((), schema.warnings(values, *stored)))
 
 
 def accept(schema: Schema, template: Template) -> None:

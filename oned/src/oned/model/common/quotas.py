@@ -127,6 +127,6 @@ def _take_over(call: Call, limits: Quotas, given: TemplateArgument, *, default: 
                 raise action_error("Only one default VM quota can be defined")
             if vectors and vectors[0].get("CLUSTER_IDS"):
                 raise action_error("CLUSTER_IDS attribute is not allowed for default VM quota")
-        limits.set(template, default=default, is_cluster=is_cluster)
+        call.warn(*limits.set(template, default=default, is_cluster=is_cluster))
     except (TemplateError, QuotaError) as error:
         raise action_error(str(error)) from None

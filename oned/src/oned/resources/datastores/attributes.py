@@ -77,24 +77,21 @@ _GUARDS = ("LIMIT_MB", "SAFE_DIRS", "RESTRICTED_DIRS", "BRIDGE_LIST")
 SCHEMA = Schema(
     {
         **dict.fromkeys(("TYPE", "DS_MAD", "TM_MAD", "BASE_PATH"), types.TEXT),
-        **dict.fromkeys(("DATASTORE_CAPACITY_CHECK", "NO_DECOMPRESS", MOVED), types.BOOLEAN),
+        "DATASTORE_CAPACITY_CHECK": types.BOOLEAN,
+        **dict.fromkeys(("SPARSE", "QCOW2_STANDALONE", MOVED), types.BOOLEAN.lenient()),
+        **dict.fromkeys(("QCOW2_OPTIONS", "NO_DECOMPRESS"), types.HINT),
         **dict.fromkeys(("SAFE_DIRS", "RESTRICTED_DIRS"), _Directories()),
         **dict.fromkeys(_LATER, types.UNSUPPORTED),
-        "SAFE_ADDRESSES": ADDRESSES,
+        "SAFE_ADDRESSES": ADDRESSES.lenient(),
         "BRIDGE_LIST": STORAGE_HOSTS,
         "LIMIT_MB": LIMIT,
-        "QCOW2_STANDALONE": types.BOOLEAN,
         "DRIVER": types.Choice("raw", "qcow2"),
         "DISK_TYPE": types.Unsupported("FILE", "RBD"),
-        COMPATIBLE: IDS,
+        COMPATIBLE: IDS.lenient(),
         "LIMIT_TRANSFER_BW": BANDWIDTH,
     },
-    guarded=(*_GUARDS, "SAFE_ADDRESSES", "DATASTORE_CAPACITY_CHECK", "LIMIT_TRANSFER_BW"),
+    hinted=(*_GUARDS, "SAFE_ADDRESSES", "DATASTORE_CAPACITY_CHECK", "LIMIT_TRANSFER_BW"),
     rewritten=(*_GUARDS, "DRIVER"),
-    ignored={
-        "SPARSE": types.Unsupported("YES"),
-        **dict.fromkeys(("QCOW2_OPTIONS", "NO_DECOMPRESS"), types.UNSUPPORTED),
-    },
 )
 
 
@@ -132,6 +129,9 @@ def initialize(
     datastore.permissions, datastore.template = MEMBERS_USE, template
     checks.accept(SCHEMA, template)
     template.remove(MOVED)
+    is_system = types.bare(template.get("TYPE")).upper() == Type.SYSTEM_DS.name
+    if is_system and template.get("DS_MAD") not in ("", NO_DRIVER):
+        raise internal_error("SYSTEM datastores cannot have DS_MAD defined.")
     apply_template(datastore, has_level)
 
 
@@ -149,7 +149,8 @@ def apply_template(datastore: Datastore, has_level: Callable[[int], bool]) -> No
         repositories.check(datastore)
     elif datastore.is_system:
         if template.get("DS_MAD") not in ("", NO_DRIVER):
-            raise internal_error("SYSTEM datastores cannot have DS_MAD defined.")
+            template.remove("DS_MAD")
+            checks.warn(template, "DS_MAD is dropped: a system datastore has none.")
         datastore.ds_mad = NO_DRIVER
         datastore.tm_mad = _driver(datastore, "TM_MAD", datastore.tm_mad, tuple(BY_TM_MAD))
         derived = datastore.backend.system_attributes()

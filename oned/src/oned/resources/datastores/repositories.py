@@ -62,6 +62,7 @@ _PLACES: dict[str, types.Type[Any]] = {
     **{f"{driver.upper()}_TMP_DIR": _DIRECTORY for driver in _ADDRESSES},
     **buckets.PLACES,
 }
+_THROTTLES = ("NICE", "IONICE", "MAX_RIOPS", "MAX_WIOPS", "CPU_QUOTA", "MAXPROC", "SPARSIFY")
 _SCHEMA = Schema(
     {
         **_PLACES,
@@ -69,13 +70,13 @@ _SCHEMA = Schema(
         **dict.fromkeys(("RESTIC_PASSWORD", *buckets.KEYS), types.Text(1024)),
         "TOTAL_MB": buckets.TOTAL_MB,
         "RSYNC_ARGS": _RSYNC_ARGS,
+        **{
+            f"{driver.upper()}_{name}": types.Unsupported("-1", "0", "NO").lenient()
+            for driver in _ADDRESSES
+            for name in _THROTTLES
+        },
     },
     guarded=(*_PLACES, "RESTIC_BWLIMIT"),
-    ignored={
-        f"{driver.upper()}_{name}": types.Unsupported("-1", "0", "NO")
-        for driver in _ADDRESSES
-        for name in ("NICE", "IONICE", "MAX_RIOPS", "MAX_WIOPS", "CPU_QUOTA", "MAXPROC", "SPARSIFY")
-    },
 )
 
 
@@ -87,8 +88,7 @@ def check(datastore: Datastore) -> None:
     for name in required:
         if not types.bare(template.get(name)):
             raise internal_error(f'Datastore template is missing the "{name}" attribute.')
-    for warning in _SCHEMA.warnings(template):
-        checks.warn(template, warning)
+    checks.warn(template, *_SCHEMA.warnings(template))
 
 
 def places(datastore: Datastore) -> dict[str, str]:

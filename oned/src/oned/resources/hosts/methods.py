@@ -25,10 +25,12 @@ _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,61}[A-Za-z0-9]")
 _DRIVER = types.Pattern(r"[\w.-]{1,128}", "the name of a driver, such as kvm")
 _SCHEMA = replace(
     host_settings.CLUSTER,
-    ignored=host_settings.ONLY_FOR_CLUSTERS,
-    guarded=(*host_settings.CLUSTER.guarded, "FENCE_AGENT", "FENCE_PASSWORD"),
+    guarded=("FENCE_PASSWORD",),  # it would be stored in clear text
+    hinted=(*host_settings.CLUSTER.hinted, "FENCE_AGENT"),
     fields={
         **host_settings.CLUSTER.fields,
+        **host_settings.ONLY_FOR_CLUSTERS,
+        **dict.fromkeys(ha_settings.POLICY, types.Misplaced("a VM, a cluster or in oned.conf")),
         **ha_settings.DEVICE,
         "IM_MAD": _DRIVER,
         "VM_MAD": _DRIVER,

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
@@ -34,7 +32,7 @@ OF_DISKS = Schema(
         "READONLY": types.BOOLEAN,
         "SERIAL": types.Pattern(r"[\w.+-]{1,36}", "up to 36 letters, digits and _.+-"),
     }
-)
+).lenient()
 """What a VM's disk inherits."""
 
 _LATER = ("FROM_BACKUP_DS", "LUKS_SECRET")
@@ -58,7 +56,8 @@ TEMPLATE = Schema(
         # How these are read depends on where the image comes from.
         **dict.fromkeys(("TYPE", "PATH", "SOURCE", "SIZE", "FORMAT", "DRIVER", "FS"), types.TEXT),
     },
-    guarded=("PERSISTENT", "READONLY", "DEV_PREFIX"),
+    guarded=("PERSISTENT", "READONLY"),
+    hinted=("DEV_PREFIX",),
 )
 
 
@@ -81,7 +80,7 @@ def is_immutable(values: checks.Values) -> bool:
 def stays_writable(values: checks.Values) -> bool:
     """Whether an image or DISK asks for read-only IDE in a spelling that release 0.2 read as NO.
 
-    Such a disk cannot be read-only. It still boots if it is stored, but no call can add one.
+    Such a disk cannot be read-only. It stays writable, with a warning.
     """
     device = types.bare(values.get("TARGET", "") or values.get("DEV_PREFIX", ""))
     return (
@@ -89,11 +88,3 @@ def stays_writable(values: checks.Values) -> bool:
         and checks.is_yes(values, "READONLY")
         and values.get("READONLY", "").upper() != "YES"
     )
-
-
-def check_read_only(new: Iterable[checks.Values], old: Iterable[checks.Values]) -> None:
-    """Refuse a change that adds a disk which ``stays_writable``."""
-    if sum(map(stays_writable, new)) > sum(map(stays_writable, old)):
-        raise internal_error(
-            "A read-only DISK needs DEV_PREFIX=vd. For a CD-ROM, write READONLY=YES"
-        )

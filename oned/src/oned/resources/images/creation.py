@@ -266,7 +266,6 @@ def _from_template(call: Call, template: Template, datastore: Datastore, *, is_a
         template.remove(name)
     if image.may_persist:
         template.set("DEV_PREFIX", template.get("DEV_PREFIX") or call.config.default_device_prefix)
-        attributes.check_read_only([template], [])
     RESOURCE.quota(call, call.caller.uid, image.oid)(image)
     return image
 

@@ -11,6 +11,7 @@ from oned.model.access.acl import ObjectType
 from oned.model.accounts.quotas import Usage
 from oned.model.calls.call import Call
 from oned.model.calls.failures import dated, internal_error, not_supported
+from oned.model.common import checks
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools.elements import (
     ID,
@@ -248,32 +249,30 @@ def check_count(template: Template, stored: int = 0) -> None:
 
 
 def _updated(call: Call, image: Image, former: Template) -> None:
-    """Refuse values that look like a change of the image, which an update cannot make."""
+    """Warn of values that look like a change of the image, which an update cannot make."""
     check_count(image.template, former.count())
     for name in _OF_BACKUPS if image.is_backup else ():
         image.template.remove(name)
         if name in former:
             image.template.set(name, former.get(name))
     attributes.check_level(call, image.template, former)
-    if image.type != Type.CDROM:
-        attributes.check_read_only([image.template], [former])
 
     def differs(name: str, kind: types.Type[V], present: V) -> bool:
         text = image.template.get(name)
         return text != former.get(name) and kind.read(text, present) != present
 
     if image.may_persist and differs("PERSISTENT", types.BOOLEAN, image.persistent):
-        verb = "nonpersistent" if image.persistent else "persistent"
-        raise internal_error(
-            f"An update cannot change PERSISTENT. Run: oneimage {verb} {image.oid}"
-        )
+        text = "An update cannot change PERSISTENT. Run: oneimage"
+        if not image.persistent:  # VMs would lose what they write to it
+            raise internal_error(f"{text} persistent {image.oid}")
+        checks.warn(image.template, f"{text} nonpersistent {image.oid}")
     if differs("TYPE", types.Choice(*Type.__members__), Type(image.type).name):
-        raise internal_error(f"An update cannot change TYPE. Run: oneimage chtype {image.oid} TYPE")
+        text = f"An update cannot change TYPE. Run: oneimage chtype {image.oid} TYPE"
+        checks.warn(image.template, text)
     # An import takes both from its file, whatever its template has said.
     if not image.path and differs("SIZE", attributes.SIZE, image.size):
-        raise internal_error(
-            "An update cannot change SIZE. For a larger disk, set SIZE in the VM's DISK"
-        )
+        text = "An update cannot change SIZE. For a larger disk, set SIZE in the VM's DISK"
+        checks.warn(image.template, text)
     if not image.path and differs("FORMAT", attributes.FORMAT, image.format):
         # Not refused: Terraform sends the format of a new image only in an update.
         image.template.set(

@@ -70,18 +70,15 @@ RANGE_TYPE = types.Choice(*ranges.TYPES)
 PORT_MAX = 65535
 
 _INTERFACE = types.Pattern(r"\w[\w.-]{0,14}", "an interface name of up to 15 characters")
-_GUARDED = (
-    *("FILTER_IP_SPOOFING", "FILTER_MAC_SPOOFING", *restricted.BANDWIDTH_LIMITS),
-    *("SECURITY_GROUPS", "VLAN_ID", "PHYDEV"),
-)
-_HINTED = ("NETWORK_MASK", "GATEWAY")
+_GUARDED = ("FILTER_IP_SPOOFING", "FILTER_MAC_SPOOFING", "SECURITY_GROUPS")
+_HINTED = (*restricted.BANDWIDTH_LIMITS, "VLAN_ID", "PHYDEV", "NETWORK_MASK", "GATEWAY")
 _LATER = (
     *("VLAN_ID", "AUTOMATIC_VLAN_ID", "OUTER_VLAN_ID", "AUTOMATIC_OUTER_VLAN_ID"),
     *("VLAN_TAGGED_ID", "CVLANS", *restricted.FILTERS, *restricted.BANDWIDTH_LIMITS),
     *("CONF", "BRIDGE_CONF", "OVS_BRIDGE_CONF", "IP_LINK_CONF", "EXTERNAL", "IP6"),
 )
 
-GUEST: Fields = {
+_GUEST: dict[str, types.Type[Any]] = {
     "NETWORK_ADDRESS": NETWORK_ADDRESS,
     "NETWORK_MASK": types.MASK,
     "GATEWAY": types.IP,
@@ -96,7 +93,8 @@ GUEST: Fields = {
     "IP6_METHOD": types.Choice("static", "auto", "dhcp", "disable", "skip"),
     "ROUTES": _Routes(),
 }
-"""The settings that only guests read, from their context."""
+GUEST: Fields = {name: kind.tolerating(types.TEXT) for name, kind in _GUEST.items()}
+"""The settings that only guests read, from their context, where any text is quoted."""
 
 LINK = Schema(
     {
@@ -109,7 +107,8 @@ LINK = Schema(
         **dict.fromkeys(_LATER, types.UNSUPPORTED),
         **GUEST,
     },
-    guarded=(*_GUARDED, *_HINTED),
+    guarded=_GUARDED,
+    hinted=_HINTED,
     rewritten=("VN_MAD", "BRIDGE", "PHYDEV"),
 )
 """The link attributes of a NIC. Networks and address ranges also have those of ``drivers``."""
@@ -126,7 +125,8 @@ ADDRESSING: Fields = {
 
 RANGE = Schema(
     {**_INHERITED, **drivers.IN_RANGE, **ADDRESSING},
-    guarded=LINK.guarded,
+    guarded=_GUARDED,
+    hinted=_HINTED,
     rewritten=LINK.rewritten,
 )
 """The attributes with which a range overrides its network."""
@@ -134,7 +134,8 @@ RANGE = Schema(
 RANGES = Schema(
     {
         "AR": Repeated(
-            Schema(dict.fromkeys((*RANGE.fields, "TYPE", "IP", "MAC", "SIZE"), types.TEXT))
+            Schema(dict.fromkeys((*RANGE.fields, "TYPE", "IP", "MAC", "SIZE"), types.TEXT)),
+            has_labels=True,
         )
     }
 )
@@ -142,8 +143,8 @@ RANGES = Schema(
 
 NETWORK = Schema(
     {**_INHERITED, **drivers.IN_NETWORK},
-    guarded=(*_GUARDED, "AUTOMATIC_VLAN_ID"),
-    hinted=_HINTED,
+    guarded=_GUARDED,
+    hinted=(*_HINTED, "AUTOMATIC_VLAN_ID"),
     rewritten=LINK.rewritten,
 )
 
@@ -151,4 +152,4 @@ _LEASE = Schema(
     {**dict.fromkeys((*ranges.ADDRESSES, "VM"), types.TEXT), "AR_ID": RANGE_ID, "IP6": IP6},
     closed=True,
 )
-LEASES = Schema({"LEASES": _LEASE}, closed=True)
+LEASES = Schema({"LEASES": _LEASE}, closed=True, once=("LEASES",))

@@ -59,9 +59,9 @@ def add(call: Call, network: Network, vector: Vector) -> None:
         ip6=ranges.parse_ip6(vector.get("IP6", "")) if "IP6" in defined_by else None,
         has_slaac="GLOBAL_PREFIX" in defined_by,
         size=0,
-        attributes=_attributes(vector, {}),
+        attributes=_attributes(_suited(call, kind, vector), {}),
     )
-    _check_type(call, added, vector)
+    _check_type(call, added)
     if not added.is_shared:
         added.mac = _first_mac(call, added, vector)
     added.size = _size(added, vector.get("SIZE") or _rest_of_prefix(added))
@@ -75,16 +75,19 @@ def update(call: Call, network: Network, found: Range, vector: Vector) -> None:
     wanted, present = _DEFINITION.canonical(vector), _canonical(found)
     for key in fixed:
         if wanted.get(key) and wanted[key] != present.get(key):
-            raise internal_error(
-                f"{key} of an address range cannot change. Use onevnet rmar and addar"
-            )
-    old, new = found.attributes, _attributes(vector, found.attributes)
+            text = f"{key} of an address range cannot change. Use onevnet rmar and addar."
+            if network.is_reservation:
+                raise internal_error(text)
+            call.warn(text)
+    old = found.attributes
+    given = {key: it for key, it in vector.items() if key not in fixed}
+    new = _attributes(_suited(call, found.type, given), old)
     check_restricted(call, new, old)
     restricted = verbs.restricted(call, Network.KIND)
     found.attributes = new | {it: old[it] for it in old if it in fixed or f"AR/{it}" in restricted}
     if found.ip6 is not None:
         found.attributes.setdefault("PREFIX_LENGTH", old["PREFIX_LENGTH"])
-    _check_type(call, found, vector)
+    _check_type(call, found)
     size = _size(found, vector["SIZE"]) if vector.get("SIZE") else found.size
     if network.is_reservation and size != found.size:
         raise internal_error("The SIZE of a reservation cannot be changed.")
@@ -153,18 +156,24 @@ def _first_mac(call: Call, added: Range, vector: Vector) -> int:
     return random_mac(call, added.id) if added.ip is None else _mac_prefix(call) + added.ip
 
 
-def _check_type(call: Call, changed: Range, vector: Vector) -> None:
+def _suited(call: Call, kind: str, vector: Mapping[str, str]) -> Mapping[str, str]:
+    """The vector without the addresses that only ranges of another type have."""
+    alien = {
+        key: other
+        for other, keys in reversed(ranges.TYPES.items())
+        for key in keys
+        if key not in ranges.TYPES[kind] and not types.is_off(vector.get(key, ""))
+    }
+    for key, other in alien.items():
+        call.warn(f"{key} is ignored: a range of TYPE {kind} has none. Did you mean {other}?")
+    return {key: it for key, it in vector.items() if key not in alien}
+
+
+def _check_type(call: Call, changed: Range) -> None:
     """Check that the attributes suit the range's type and the zone's level."""
     kind = changed.type
     if kind not in ("IP4", "ETHER"):
         call.require(Level.OPERATIONS, f"An address range of TYPE {kind}")
-    for other, keys in ranges.TYPES.items():
-        for key in keys:
-            if key not in ranges.TYPES[kind] and not types.is_off(vector.get(key, "")):
-                raise internal_error(
-                    f"An address range of TYPE {kind} has no {key}. Remove it, or set"
-                    f" TYPE = {other}"
-                )
     used = [it for it in attributes.ADDRESSING if not types.is_off(changed.attributes.get(it, ""))]
     for key in used:
         call.require(Level.OPERATIONS, f"AR/{key}")

@@ -137,13 +137,13 @@ IN_RANGE: Mapping[str, types.Type[Any]] = {
     **dict.fromkeys(IDS, ID),
     **dict.fromkeys(VLAN_LISTS, VLAN_LIST),
     **dict.fromkeys(BANDWIDTH_LIMITS, _Optional(1, 2**32 - 1)),
-    **_VXLAN,
+    **{name: kind.lenient() for name, kind in _VXLAN.items()},
 }
 """The attributes of a network that an address range may override."""
 
 INHERITED: Mapping[str, types.Type[Any]] = {
     **IN_RANGE,
-    "QINQ_TYPE": types.Choice("802.1q", "802.1ad"),
+    "QINQ_TYPE": types.Choice("802.1q", "802.1ad").lenient(),
     "IP_LINK_CONF": OPTIONS,
     "OVS_BRIDGE_CONF": OPTIONS,
     "CONF": _Options(

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import islice
+
 from oned.config import restricted
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
@@ -9,7 +11,7 @@ from oned.model.common import checks
 from oned.model.pools.objects import PoolObject
 from oned.model.tables.levels import Level
 from oned.resources.vm_settings import fields, fragments, io_limits
-from oned.template import Template, Vector
+from oned.template import Template, Vector, warnings
 from oned.template.schema import Schema
 from oned.template.types import UNSUPPORTED
 
@@ -42,21 +44,17 @@ _REFUSED = {
     "NIC": (*restricted.FILTERS, *restricted.BANDWIDTH_LIMITS),
     "GRAPHICS": ("PASSWD", "RANDOM_PASSWD"),
 }
-"""Limits and protections that cannot be defaults. Other unknown items only get a warning."""
+"""Limits and protections that cannot be defaults."""
 
 _SCHEMA = Schema(
     {
         **SINGLES,
         **{
-            name: Schema(
-                {**items, **dict.fromkeys(_REFUSED.get(name, ()), UNSUPPORTED)},
-                closed=name == "CPU_MODEL",
-                guarded=restricted.IO_LIMITS if name == "DISK" else (),
-            )
+            name: Schema({**items, **dict.fromkeys(_REFUSED.get(name, ()), UNSUPPORTED)})
             for name, items in VECTORS.items()
         },
     }
-)
+).lenient()
 _LABELS = VECTORS.keys() - {"CPU_MODEL"}
 """A plain value under these names, such as OS = debian, describes the host."""
 
@@ -69,7 +67,7 @@ def check(call: Call, holder: PoolObject, old: Template) -> None:
         for it in template
         if it.name not in (("RAW",) if isinstance(it.value, Vector) else _LABELS)
     )
-    checks.validate(_SCHEMA, given, old)
+    checks.warn(template, *islice(_SCHEMA.warnings(given), warnings.MOST))
     if (disk := given.vector("DISK")) and disk != old.vector("DISK"):
         with checks.within("DISK"):
             io_limits.check(disk)
@@ -78,7 +76,8 @@ def check(call: Call, holder: PoolObject, old: Template) -> None:
     if template.vector("RAW"):
         checks.warn(template, 'RAW has no effect as a vector here: write RAW = "<xml>".')
     for name, items in VECTORS.items():
-        if unknown := sorted(checks.given(given.vector(name), without=items)):
+        known = (*items, *_REFUSED.get(name, ()))
+        if unknown := sorted(checks.given(given.vector(name), without=known)):
             checks.warn(template, f"{name} has no effect with {', '.join(unknown):.200}.")
     if not call.has(Level.OPERATIONS) and any(name in given for name in (*_LABELS, "RAW")):
         checks.warn(template, "Defaults for VMs have no effect until the zone's upgrade is done.")

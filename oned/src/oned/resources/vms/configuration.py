@@ -28,6 +28,7 @@ from oned.resources.vms.dedicated import pci
 from oned.resources.vms.lifecycle import Role, Run
 from oned.resources.vms.model import Vm
 from oned.template import Template, Vector
+from oned.template.schema import Fault
 from oned.template.types import bare, is_off
 
 _MACHINE = ("OS", "FEATURES", "INPUT", "GRAPHICS", "VIDEO", "RAW", "CPU_MODEL")
@@ -44,13 +45,16 @@ def update(run: Run, given: Template, *, appends: bool) -> None:
     old = replace(vm, spec=vm.spec.copy())
     shown = written.restore(replace(vm, spec=vm.spec.copy())).spec
     given = _relevant(run, given, shown)
-    attributes.validate(replace(vm, template=given, spec=shown), Template())
+    run.warn(*attributes.validate(replace(vm, template=given, spec=shown), Template()))
     sealing.check_own(call, Vm.KIND, given, old=old.spec)
     file_images.check_host_paths(call, given, shown)
     merged = Template()
     for name in NAMES:
         for vector in _merge(call, name, shown.vectors(name), given.vectors(name), appends=appends):
             merged.add(name, vector)
+    # The items of a GRAPHICS without a console were never checked.
+    checks.validate(attributes.VM, merged, old.spec, new=Fault.VALUE)
+    hardware.check_password(merged, old.spec)
 
     if (config := given.vector(backups.NAME)) is not None:
         backups.update(call, vm, config, appends=appends)
@@ -115,7 +119,7 @@ def _set_machine(run: Run, merged: Template) -> None:
     scratch = replace(vm, spec=Template(), template=Template())
     _copy(merged, scratch.template, _MACHINE)
     sealing.unseal(run.call, Vm.KIND, scratch.template)
-    run.warn(*hardware.password_warnings(scratch.template))
+    run.warn(*hardware.warnings(scratch.template))
     hardware.resolve(scratch, run.call.fresh)
     _copy(scratch.spec, vm.spec, _MACHINE)
     internal = {key: system.get(key, "") for key in hardware.INTERNAL_ITEMS}

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import Failure, internal_error
+from oned.model.calls.failures import internal_error
 from oned.model.common import checks, sealing
 from oned.resources.networks import Network
 from oned.resources.vms import (
@@ -22,7 +22,7 @@ from oned.resources.vms.dedicated import pci
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.variables import Variables
-from oned.template import Template, Vector
+from oned.template import Vector
 
 _OF_NIC = (
     *("IP", "MAC", "IP6", "IP6_ULA", "EXTERNAL"),
@@ -45,13 +45,8 @@ _OF_INTERFACE = re.compile(r"ETH[0-9]+_\w+")
 def take(vm: Vm) -> dict[str, str] | None:
     """Remove the context from the user's template; None when the VM gets no CD-ROM."""
     vectors = vm.template.vectors("CONTEXT")
-    vm.template.remove("CONTEXT")
+    attributes.take(vm, "CONTEXT")
     return attributes.VECTORS["CONTEXT"].canonical(vectors[0]) if vectors else None
-
-
-def network_switch(template: Template) -> dict[str, str]:
-    """The item NETWORK of a template's context, as written."""
-    return {"NETWORK": (template.vector("CONTEXT") or Vector()).get("NETWORK", "")}
 
 
 def resolve(
@@ -64,12 +59,9 @@ def resolve(
     variables.override_context({"FILES_DS": files, **gate})
     with checks.within("CONTEXT"):
         switch = {"NETWORK": variables.context_item("NETWORK")}
-        try:
-            checks.validate(attributes.EXPANDED_CONTEXT, switch)
-        except Failure as failure:
-            if given["NETWORK"] != network_switch(origin.template)["NETWORK"]:
-                raise
-            origin.warnings.append(f"CONTEXT/NETWORK of the template is read as NO: {failure.text}")
+        origin.warnings.extend(
+            f"CONTEXT: {it}" for it in attributes.EXPANDED_CONTEXT.warnings(switch)
+        )
         network = _network_items(draft, vm) if checks.is_yes(switch, "NETWORK") else {}
         network |= routers.context_items(vm)
         variables.override_context(checks.given(network))
@@ -94,6 +86,7 @@ def update(draft: Draft, vm: Vm, wanted: Mapping[str, str]) -> None:
     variables.override_context(kept)
     origin = Origin(template=vm.spec)
     resolved = resolve(draft, vm, given, variables, origin)
+    draft.call.warn(*origin.warnings)
     overrides = {
         key: it for key, it in given.items() if _OF_INTERFACE.fullmatch(key) and key not in kept
     }

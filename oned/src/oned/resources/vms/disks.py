@@ -11,11 +11,12 @@ from oned.model.common import checks
 from oned.resources import images
 from oned.resources.datastores import ceph
 from oned.resources.images import Image
-from oned.resources.images.attributes import stays_writable
+from oned.resources.images.attributes import OF_DISKS, stays_writable
 from oned.resources.vms import attributes, hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
-from oned.template.types import BOOLEAN, bare
+from oned.template import Template
+from oned.template.types import bare
 
 ATTACHED = "ATTACH_SEQ"
 """The history record that an attach ended. It tells a disk from earlier ones with its DISK_ID."""
@@ -39,7 +40,7 @@ def resolve(
     written = [disk for disk in vm.template.vectors("DISK") if attributes.items("DISK", disk)]
     for number, given in enumerate(attributes.take(vm, "DISK")):
         with checks.within(f"DISK {number}"):
-            disks.append(_disk(draft, vm, number, checks.given(given, without=DERIVED)))
+            disks.append(_disk(draft, vm, number, checks.given(given, without=DERIVED), origin))
     system = [disk for disk in disks if _is_system(draft, disk)][:1]
     cdroms = [disk for disk in disks if is_cdrom(disk)]
     others = [disk for disk in disks if disk not in system and disk not in cdroms]
@@ -61,7 +62,7 @@ def resolve_another(
     present = [dict(disk) for disk in with_context(vm)]
     number = max((int(disk["DISK_ID"]) for disk in present), default=-1) + 1
     given = checks.given(attributes.items("DISK", written), without=DERIVED)
-    disk = _disk(draft, vm, number, given)
+    disk = _disk(draft, vm, number, given, origin)
     if "CLONING" in disk:
         raise internal_error(f"Cannot acquire image {disk['IMAGE_ID']}, it is locked")
     if any(other["TARGET"] == disk.get("TARGET") for other in present):
@@ -92,31 +93,15 @@ def _check_cdrom(disk: Mapping[str, str]) -> None:
 def _check_read_only(
     draft: Draft, vm: Vm, disk: dict[str, str], written: Mapping[str, str], origin: Origin
 ) -> None:
-    source = _read_only_source(draft, disk, written, origin)
-    spelling = source.get("READONLY", "")
-    if bare(spelling) and BOOLEAN.read(spelling, None) is None:
-        origin.warnings.append(
-            f"READONLY of the image of {disk['TARGET']} is ignored: it must be YES or NO"
-        )
+    image = draft.edit(Image, int(disk["IMAGE_ID"])).template if "IMAGE_ID" in disk else Template()
+    origin.warnings.extend(f"Image of {disk['TARGET']}: {it}" for it in OF_DISKS.warnings(image))
+    source = written if written.get("READONLY") else image
     if is_read_only(disk) and bus(vm, disk) in {"ide", "sata"}:
         fault = f"The read-only disk {disk['TARGET']} needs virtio: set DEV_PREFIX=vd"
         if not stays_writable(source):
             raise internal_error(fault)
         disk["READONLY"] = "NO"
         origin.warnings.append(f"READONLY is ignored: {fault}")
-
-
-def _read_only_source(
-    draft: Draft, disk: Mapping[str, str], written: Mapping[str, str], origin: Origin
-) -> checks.Values:
-    """The stored DISK or image template that sets a disk's READONLY; empty if the call sets it."""
-    if written.get("READONLY"):
-        is_stored = any(
-            all(each.get(key) == written.get(key) for key in ("READONLY", "TARGET", "DEV_PREFIX"))
-            for each in origin.template.vectors("DISK")
-        )
-        return written if is_stored else {}
-    return draft.edit(Image, int(disk["IMAGE_ID"])).template if "IMAGE_ID" in disk else {}
 
 
 def has_image(disk: Mapping[str, str]) -> bool:
@@ -162,18 +147,17 @@ def _is_system(draft: Draft, disk: Mapping[str, str]) -> bool:
     return "IMAGE_ID" in disk and draft.edit(Image, int(disk["IMAGE_ID"])).type == images.Type.OS
 
 
-def _disk(draft: Draft, vm: Vm, number: int, disk: dict[str, str]) -> dict[str, str]:
+def _disk(
+    draft: Draft, vm: Vm, number: int, disk: dict[str, str], origin: Origin
+) -> dict[str, str]:
     disk["DISK_ID"] = str(number)
     if has_image(disk):
         disk = images.acquire(draft, vm, disk)
         if "ORIGINAL_NEXT_SNAPSHOT" in disk:
             vm.snapshots[number] = draft.edit(Image, int(disk["IMAGE_ID"])).snapshots
-        # The disk inherits from the image's template, which release 0.2 did not check.
-        disk["READONLY"] = BOOLEAN.format(checks.is_yes(disk, "READONLY"))
-        checks.validate(attributes.DISK, checks.given(disk, without=("SIZE",)))
         disk = attributes.items("DISK", disk)
     else:
-        _volatile(disk)
+        _volatile(disk, origin)
     if not is_cdrom(disk):
         disk.setdefault("DEV_PREFIX", draft.call.config.default_device_prefix)
     if disk.get("IO") == "native" and disk.setdefault("CACHE", "none") not in {
@@ -186,7 +170,7 @@ def _disk(draft: Draft, vm: Vm, number: int, disk: dict[str, str]) -> dict[str, 
     return disk
 
 
-def _volatile(disk: dict[str, str]) -> None:
+def _volatile(disk: dict[str, str], origin: Origin) -> None:
     kind = disk["TYPE"] = bare(disk.get("TYPE", ""))
     if kind.lower() not in {"fs", "swap"}:
         raise internal_error(
@@ -194,6 +178,10 @@ def _volatile(disk: dict[str, str]) -> None:
         )
     if "SIZE" not in disk:
         raise internal_error("A volatile disk needs a SIZE in MB")
+    if file_system := attributes.FILE_SYSTEM.read(disk.get("FORMAT", ""), ""):
+        del disk["FORMAT"]  # its meaning before OpenNebula 6
+        disk.setdefault("FS", file_system)
+        origin.warnings.append(f"DISK {disk['DISK_ID']}: FORMAT = {file_system} is read as FS.")
     disk["FORMAT"] = (
         "raw" if kind.lower() == "swap" else disk.get("FORMAT", disk.get("DRIVER", "raw"))
     )

@@ -23,12 +23,15 @@ from oned.resources.vm_settings.defaults import PINNED
 from oned.resources.vms import attributes
 from oned.resources.vms.model import Vm
 from oned.template import Template, Vector
-from oned.template.types import BadValue, Text
+from oned.template.schema import near_miss
+from oned.template.types import BadValue
 
 VNC_PASSWORD_BYTES = 8
 """The VNC protocol uses no more: clients ignore the rest, and libvirt refuses it."""
 
 PASSWORD_BYTES = {"VNC": VNC_PASSWORD_BYTES, "SPICE": 59}
+
+_SECRET = ("PASSWD", "RANDOM_PASSWD")
 
 _VERSION = "HARDWARE_VERSION"
 """The item of OS that marks VMs created since release 0.3.
@@ -82,7 +85,7 @@ def resolve(vm: Vm, fresh: str) -> None:
         "GRAPHICS": lambda values: complete_graphics(values, urlsafe_b64encode(password).decode()),
     }
     for name in attributes.SECTIONS:
-        is_given = name in vm.template
+        is_given = vm.template.vector(name) is not None or vm.template.values(name) == [""]
         values = next(iter(attributes.take(vm, name)), {})
         if name in completions:
             with checks.within(name):
@@ -90,8 +93,10 @@ def resolve(vm: Vm, fresh: str) -> None:
         if values or is_given:
             vm.spec.set(name, Vector(values))
     for device in attributes.take(vm, "INPUT"):
-        if device.get("BUS") == "ps2" and device.setdefault("TYPE", "mouse") == "tablet":
-            raise internal_error("INPUT: a tablet needs BUS=usb or BUS=virtio")
+        if _is_ps2_tablet(device):
+            device["BUS"] = "usb"
+        elif device.get("BUS") == "ps2":
+            device.setdefault("TYPE", "mouse")
         vm.spec.add("INPUT", Vector(device))
 
 
@@ -274,40 +279,59 @@ def _topology(values: dict[str, str], count: int) -> None:
     values |= {key: str(numbers.get(key, 1)) for key in attributes.TOPOLOGY}
 
 
+def warnings(given: Template) -> list[str]:
+    """Describe what ``resolve`` changes, because QEMU or a protocol would not take it."""
+    found = password_warnings(given)
+    if any(_is_ps2_tablet(attributes.items("INPUT", it)) for it in given.vectors("INPUT")):
+        found.append("INPUT: a tablet cannot be on ps2, so it is on usb")
+    return found
+
+
 def password_warnings(given: Template) -> list[str]:
-    """Warn about a VNC password that is longer than the protocol allows."""
-    graphics = attributes.items("GRAPHICS", given.vector("GRAPHICS") or {})
-    length = len(graphics.get("PASSWD", "").encode())
-    if graphics.get("TYPE") != "VNC" or length <= VNC_PASSWORD_BYTES:
+    """Describe a console's password that does not apply as written."""
+    found, graphics = [], attributes.items("GRAPHICS", given.vector("GRAPHICS") or {})
+    kind, password = graphics.get("TYPE", ""), graphics.get("PASSWD", "")
+    if kind in PASSWORD_BYTES and cut_password(kind, password) != password:
+        most = PASSWORD_BYTES[kind]
+        found.append(f"GRAPHICS/PASSWD is too long: {kind} checks only its first {most} bytes")
+    return found + [f"GRAPHICS: {it} sets no password" for it in password_slips(graphics)]
+
+
+def _is_ps2_tablet(device: Mapping[str, str]) -> bool:
+    return (device.get("TYPE"), device.get("BUS")) == ("tablet", "ps2")
+
+
+def cut_password(console: str, text: str) -> str:
+    """The part of a password that this type of console uses."""
+    return text.encode()[: PASSWORD_BYTES.get(console)].decode(errors="ignore")
+
+
+def password_slips(graphics: Mapping[str, str]) -> list[str]:
+    """The unknown items of a console without a password that seem meant to set one."""
+    if graphics.get("TYPE") not in PASSWORD_BYTES or "PASSWD" in graphics:
         return []
-    return [f"GRAPHICS/PASSWD is too long: VNC checks only its first {VNC_PASSWORD_BYTES} bytes"]
+    if checks.is_yes(graphics, "RANDOM_PASSWD"):
+        return []
+    return [
+        key for key in graphics if key not in _SECRET and ("PASS" in key or near_miss(key, _SECRET))
+    ]
 
 
-def password_slips(graphics: dict[str, str]) -> list[str]:
-    """The unknown items of GRAPHICS that seem meant to set a password."""
-    return [key for key in graphics if "PASS" in key and key not in {"PASSWD", "RANDOM_PASSWD"}]
+def check_password(given: Template, stored: Template) -> None:
+    """Refuse a new misspelling that leaves a console open, against the author's intent."""
+    for key in password_slips(attributes.items("GRAPHICS", given.vector("GRAPHICS") or {})):
+        if key not in (stored.vector("GRAPHICS") or ()):
+            raise internal_error(
+                f"GRAPHICS: Unknown attribute {key}. Did you mean PASSWD or RANDOM_PASSWD?"
+            )
 
 
 def complete_graphics(values: dict[str, str], random_password: str) -> None:
-    """Set and check the password of a console; without a console, remove all items."""
+    """Set the password of a console; without a console, remove all items."""
     if values.get("TYPE", "NONE") == "NONE":
         values.clear()
         return
     if checks.is_yes(values, "RANDOM_PASSWD"):
         values.setdefault("PASSWD", random_password)
-    if "PASSWD" not in values:
-        # The console would be open to everybody, against the author's intent.
-        if slips := password_slips(values):
-            raise internal_error(
-                f"Unknown attribute {slips[0]}. Did you mean PASSWD or RANDOM_PASSWD?"
-            )
-    elif values["TYPE"] == "SPICE":
-        checks.required(values, "PASSWD", Text(most=PASSWORD_BYTES["SPICE"]))
-    else:
-        try:
-            values["PASSWD"] = values["PASSWD"].encode()[:VNC_PASSWORD_BYTES].decode()
-        except UnicodeDecodeError:
-            raise internal_error(
-                f"VNC uses the first {VNC_PASSWORD_BYTES} bytes of PASSWD, which must not end in"
-                " the middle of a character"
-            ) from None
+    if "PASSWD" in values:
+        values["PASSWD"] = cut_password(values["TYPE"], values["PASSWD"])

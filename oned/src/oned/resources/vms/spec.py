@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from dataclasses import replace
 
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import internal_error
-from oned.model.common import sealing
+from oned.model.calls.failures import Failure, internal_error
+from oned.model.common import checks, sealing
 from oned.resources import ha_settings, images
 from oned.resources.datastores import Datastore
 from oned.resources.vms import (
@@ -19,7 +18,6 @@ from oned.resources.vms import (
     domain,
     file_images,
     hardware,
-    leniency,
     membership,
     nics,
     requirements,
@@ -35,7 +33,8 @@ from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.schedules import editing as schedules
 from oned.resources.vms.variables import Variables
-from oned.template import Template, Vector
+from oned.template import Template, Vector, warnings
+from oned.template.schema import Fault
 from oned.template.types import bare
 
 SIZE_MAX = 256 * 1024
@@ -52,36 +51,44 @@ def validate(call: Call, vm: Vm, origin: Origin) -> None:
     check_size(vm)
     sealing.unseal(call, Vm.KIND, vm.template)  # a secret of a VM template may have variables
     hardware.check_capacity(vm.template)
-    if not origin.template:
-        attributes.validate(vm, Template())
-        attributes.check_level(call, vm.template)
-        return
-    review = leniency.Review(vm.template)
-    if review.faults:
-        sealing.unseal(call, Vm.KIND, origin.template)
-    for fault in review.added_to(origin.template):
-        raise fault.failure
-    attributes.validate(replace(vm, template=review.repaired), Template())
-    attributes.check_level(call, review.repaired)
-    vm.template = review.usable
-    origin.warnings.extend(fault.warning for fault in review.faults)
+    vm.template.remove(warnings.ATTRIBUTE)  # those of its VM template
+    origin.warnings.extend(attributes.validate_new(vm, origin.template))
+    attributes.check_level(call, vm.template)
+    hardware.check_password(vm.template, origin.template)
+
+
+def check_template(new: Template, old: Template) -> None:
+    """Warn of the faults of a VM template: it may be incomplete, or meant for another zone.
+
+    A newly misspelt guard is refused, because ``instantiate`` only warns of a stored one.
+    """
+    checks.validate(attributes.VM, new, old, new=Fault.NAME)
+    hardware.check_password(new, old)
+    new.remove(warnings.ATTRIBUTE)
+    checks.warn(new, *attributes.doubts(new))
 
 
 def updated(call: Call, vm: Vm, old: Template) -> None:
-    """Check what ``update`` adds or changes. Clients may repeat the VM's TEMPLATE, too."""
-    # An update changes no hardware, so a plain value such as OS = linux is a label.
+    """Warn of the faults of an updated USER_TEMPLATE. It changes no hardware, so none is refused.
+
+    Clients may repeat the VM's TEMPLATE, and a plain value such as OS = linux is a label.
+    """
+    ranks = Template.stored(it for it in vm.template if it.name in RANKS)
+    attributes.check_level(call, ranks, old)
+    ha_settings.check_level(call, vm.template, old)
+    vm.template.remove(warnings.ATTRIBUTE)
     checked = Template.stored(
         each
         for each in vm.template
         if isinstance(each.value, Vector) or each.name not in attributes.VECTORS
     )
-    attributes.validate(replace(vm, template=checked), old)
-    schedules.check_update(vm, old)
-    backups.check_update(vm, old)
-    membership.check_update(vm, old)
-    attributes.check_level(call, Template.stored(it for it in checked if it.name in RANKS), old)
-    ha_settings.check_level(call, vm.template, old)
-    requirements.resolve(vm.template, old)
+    found = attributes.doubts(checked, vm.spec)
+    for check in (schedules.check_update, backups.check_update, membership.check_update):
+        try:
+            check(vm, old)
+        except Failure as failure:
+            found.append(failure.text)
+    checks.warn(vm.template, *found, *requirements.resolve(vm.template, old))
 
 
 def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
@@ -99,7 +106,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
         vm.spec.set(name, value)
     for name in _DROPPED:
         given.remove(name)
-    origin.warnings.extend(hardware.password_warnings(given))
+    origin.warnings.extend(hardware.warnings(given))
     uuid = hardware.given_uuid(given)
     hardware.resolve(vm, draft.call.fresh)
     if uuid:
@@ -128,7 +135,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
         vm.spec.set("CONTEXT", context.resolve(draft, vm, wanted_context, variables, origin))
         origin.warnings.extend(file_images.script_warnings(vm))
     domain.check(draft.call, vm)
-    requirements.resolve(given, Template(), variables.expand)
+    origin.warnings.extend(requirements.resolve(given, Template(), variables.expand))
     written.record(vm, original, sealing.encrypted_paths(draft.call, Vm.KIND))
     for template in (vm.spec, given):
         sealing.check_own(draft.call, Vm.KIND, template, old=Template())

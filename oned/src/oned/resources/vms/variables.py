@@ -18,7 +18,7 @@ from oned.model.accounts.users import User
 from oned.model.calls.access import needs
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error, not_supported
-from oned.model.common import sealing
+from oned.model.common import checks, sealing
 from oned.model.pools.objects import Kind
 from oned.resources.images import Image
 from oned.resources.networks import Network
@@ -63,7 +63,8 @@ class Variables:
         self._draft = draft
         self._vm = vm
         self._context = context
-        self._count = self._size = self._depth = 0
+        self._count = self._size = 0
+        self._open: set[str] = set()
         self._values: dict[str, list[Value]] = {}
         self._expanded: dict[str, str] = {}
 
@@ -76,14 +77,15 @@ class Variables:
     def context_item(self, key: str) -> str:
         """An item of the context, with its variables replaced."""
         if key not in self._expanded:
-            if self._depth > _DEPTH_MAX:
-                raise internal_error(
-                    f"$CONTEXT[{key}] refers to itself, or is nested more than {_DEPTH_MAX} deep"
-                )
-            self._depth += 1
+            if key in self._open or len(self._open) > _DEPTH_MAX:
+                text = f"$CONTEXT[{key}] is empty: it refers to itself, or is nested too deep."
+                checks.warn(self._vm.template, text)
+                self._draft.call.warn(text)
+                return ""
+            self._open.add(key)
             is_encrypted = self._is_secret(Vm.KIND, f"CONTEXT/{key}")
             self._expanded[key] = self.expand(self._context.get(key, ""), is_encrypted=is_encrypted)
-            self._depth -= 1
+            self._open.remove(key)
         return self._expanded[key]
 
     def override_context(self, items: Mapping[str, str]) -> None:

@@ -115,11 +115,11 @@ def _is_spelling(name: str, key: str, text: str, stored: Mapping[str, str]) -> b
         return False
     if name == "GRAPHICS" and not stored:  # without a console, none of its items is stored
         return True
-    if key not in stored:
-        return not bare(text)
-    if (name, key) == ("GRAPHICS", "PASSWD"):
-        return text.encode()[: hardware.VNC_PASSWORD_BYTES] == stored[key].encode()
     kind = attributes.VECTORS[name].fields.get(key)
+    if key not in stored:
+        return not bare(text) or (isinstance(kind, Type) and not kind.canonical(text))
+    if (name, key) == ("GRAPHICS", "PASSWD"):
+        return hardware.cut_password(stored.get("TYPE", ""), text) == stored[key]
     if not isinstance(kind, Type) or isinstance(kind, Integer | Size):
         return False
     return kind.canonical(text) == stored[key]

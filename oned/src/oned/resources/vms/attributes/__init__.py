@@ -8,6 +8,7 @@ user's own, and are kept. Rules that involve several attributes are in ``domain`
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from importlib import import_module
 from pkgutil import iter_modules
 
@@ -23,6 +24,7 @@ from oned.resources.vms.attributes.core import (
     CPUS_MAX,
     DISKS_MAX,
     EXPANDED_CONTEXT,
+    FILE_SYSTEM,
     NICS_MAX,
     OF_HOST,
     TOPOLOGY,
@@ -32,14 +34,15 @@ from oned.resources.vms.attributes.core import (
 from oned.resources.vms.attributes.level3 import REFUSED
 from oned.resources.vms.attributes.topic import Topic, merge
 from oned.resources.vms.model import Vm
-from oned.template import Attribute, Template
-from oned.template.schema import InvalidAttribute, Repeated, Schema
+from oned.template import Attribute, Template, Vector, warnings
+from oned.template.schema import Fault, InvalidAttribute, Repeated, Schema, Values
 from oned.template.types import Unsupported, bare
 
 __all__ = [
     "CPUS_MAX",
     "DISKS_MAX",
     "EXPANDED_CONTEXT",
+    "FILE_SYSTEM",
     "NICS_MAX",
     "OF_HOST",
     "TOPOLOGY",
@@ -50,26 +53,36 @@ __all__ = [
 REPEATS_MAX = 32
 """Of any one vector, empty ones included. It is checked first, to bound the time for the rest."""
 
-_GUARDED = {
-    "GRAPHICS": ("TYPE", "LISTEN", "PASSWD", "RANDOM_PASSWD"),
-    "DISK": ("SIZE", "READONLY", "TOTAL_BYTES_SEC", "TOTAL_IOPS_SEC"),
-    "NIC": LINK.guarded,
-}
+_GRAPHICS = ("TYPE", "LISTEN", "PASSWD", "RANDOM_PASSWD")
+_REQUIREMENTS = ("SCHED_REQUIREMENTS", "SCHED_DS_REQUIREMENTS")
+
+
+def _has_no_console(graphics: Values) -> bool:
+    return bare(graphics.get("TYPE", "")).upper() in {"", "NONE"}
 
 
 def _vectors(topic: Topic) -> dict[str, Schema]:
-    declared = {**topic.sections, **topic.devices}
-    found = {name: Schema(it, guarded=_GUARDED.get(name, ())) for name, it in declared.items()}
-    return found | {"NIC_DEFAULT": found["NIC"]}
+    found = {name: Schema(it) for name, it in {**topic.sections, **topic.devices}.items()}
+    nic = replace(found["NIC"], guarded=LINK.guarded, hinted=LINK.hinted)
+    return found | {
+        "GRAPHICS": replace(found["GRAPHICS"], hinted=_GRAPHICS, is_idle=_has_no_console),
+        "DISK": replace(
+            found["DISK"],
+            guarded=("READONLY",),
+            hinted=("SIZE", "TOTAL_BYTES_SEC", "TOTAL_IOPS_SEC"),
+        ),
+        "NIC": nic,
+        "NIC_DEFAULT": replace(nic, is_idle=lambda _: True),  # see ``_check_inherited``
+    }
 
 
 def _schema(topic: Topic) -> Schema:
     vectors = _vectors(topic)
     repeated = {name: Repeated(vectors[name], most) for name, most in topic.most.items()}
-    guarded = [name for name in POLICY if name in topic.others]
     return Schema(
         {**topic.others, **topic.singles, **vectors, **repeated},
-        guarded=("SCHED_REQUIREMENTS", "SCHED_DS_REQUIREMENTS", "SUBMIT_ON_HOLD", *guarded),
+        hinted=(*_REQUIREMENTS, "SUBMIT_ON_HOLD", *POLICY),
+        once=("SCHED_REQUIREMENTS", *(vectors.keys() - {"GRAPHICS", "NIC_DEFAULT"})),
     )
 
 
@@ -90,29 +103,76 @@ SECTIONS = {name: VECTORS[name] for name in _ALL.sections}
 
 DISK = VECTORS["DISK"]
 
+_NO_LABELS = Schema({name: Repeated(Schema({})) for name in VECTORS if name in REFUSED.others})
+"""A plain value such as TPM = YES asks for something that the VM would lack."""
+
 
 def check_level(call: Call, given: Template, *stored: Template) -> None:
     """Refuse the validated attributes that a server of the previous release would ignore."""
     if call.has(Level.OPERATIONS):
         return
     try:
-        _AT_LEVEL_3.check(given, *stored)
+        _AT_LEVEL_3.check(_applied(given), *stored, new=Fault.VALUE)
     except InvalidAttribute as error:
         call.require(Level.OPERATIONS, str(error).removesuffix(" is not supported yet"))
 
 
-def validate(vm: Vm, old: Template) -> None:
-    """Check the values of ``vm.template`` that are neither in ``old`` nor in ``vm.spec``."""
-    new = vm.template
-    owner = Schema({"AS_UID": Unsupported(str(vm.uid)), "AS_GID": Unsupported(str(vm.gid))})
-    checked = [name for name in new.names() if name in owner.fields or VM.concerns(name)]
-    names = {name for name in checked if new.values(name) != old.values(name)}
-    for name in sorted(names & VECTORS.keys()):
-        if len(new.values(name)) > REPEATS_MAX:
+def _applied(given: Template) -> Template:
+    """The declared vectors without the items that are ignored."""
+    kinds = {**VM.fields, **VECTORS}
+    return Template.stored(
+        Attribute(name, Vector.stored(kind.canonical(value)))
+        if isinstance(value, Vector) and isinstance(kind := kinds.get(name), Schema)
+        else Attribute(name, value)
+        for name, value, _ in given
+    )
+
+
+def validate(vm: Vm, old: Template) -> list[str]:
+    """Check the values of ``vm.template`` that are neither in ``old`` nor in ``vm.spec``.
+
+    Returns:
+        the warnings about them.
+    """
+    return _review(vm, (old, vm.spec), again=Fault.NONE)
+
+
+def validate_new(vm: Vm, source: Template) -> list[str]:
+    """Like ``validate``, for a new VM. Only its names are excused by the stored ``source``."""
+    _check_inherited(vm.template)
+    return _review(vm, (source,), again=Fault.VALUE)
+
+
+def _review(vm: Vm, stored: tuple[Template, ...], *, again: Fault) -> list[str]:
+    given = _declared(vm.template)
+    for name in VECTORS:
+        if len(given.values(name)) > REPEATS_MAX:
             raise internal_error(f"Too many {name} attributes: more than {REPEATS_MAX}")
-    changed = Template.stored(it for it in new if it.name in names and not _declines(it))
-    for schema in (VM, owner):
-        checks.validate(schema, changed, old, vm.spec)
+    for schema, values in ((VM, given), (_NO_LABELS, given), (_owner(vm), vm.template)):
+        checks.validate(schema, values, *stored, old=again)
+    return warnings.joined((), VM.warnings(given, *(() if again else stored)))
+
+
+def _owner(vm: Vm) -> Schema:
+    return Schema({"AS_UID": Unsupported(str(vm.uid)), "AS_GID": Unsupported(str(vm.gid))})
+
+
+def _check_inherited(given: Template) -> None:
+    """Refuse the bad items of NIC_DEFAULT that a NIC would get."""
+    nics = [nic for nic in given.vectors("NIC") if items("NIC", nic)][:REPEATS_MAX]
+    defaults = (given.vector("NIC_DEFAULT") or {}).items()
+    inherited = {key: it for key, it in defaults if not all(nic.get(key) for nic in nics)}
+    with checks.within("NIC_DEFAULT"):
+        checks.validate(VECTORS["NIC"], inherited, new=Fault.VALUE)
+
+
+def doubts(template: Template, *applied: Template) -> list[str]:
+    """Describe the faults of a template that is only stored, except for what is ``applied``."""
+    return warnings.joined((), VM.warnings(_declared(template), *applied, also=Fault.ANY))
+
+
+def _declared(template: Template) -> Template:
+    return Template.stored(it for it in template if VM.concerns(it.name) and not _declines(it))
 
 
 def _declines(attribute: Attribute) -> bool:
@@ -130,7 +190,11 @@ def items(name: str, vector: Mapping[str, str]) -> dict[str, str]:
 
 
 def take(vm: Vm, name: str) -> list[dict[str, str]]:
-    """Remove the vectors ``name`` from the user's template, and return those with any items."""
-    found = [values for vector in vm.template.vectors(name) if (values := items(name, vector))]
+    """Remove the vectors ``name`` from the user's template, and return those that count."""
+    given = vm.template.attributes(name)
+    vectors = vm.template.vectors(name)[: None if name in _ALL.most else 1]
     vm.template.remove(name)
-    return found
+    for each in given:
+        if isinstance(each.value, str) and bare(each.value) and not _declines(each):
+            vm.template.add(name, each.value)  # the user's label
+    return [values for vector in vectors if (values := items(name, vector))]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from oned.resources import ha_settings
 from oned.resources.vms.attributes.topic import Topic
 from oned.template import types
+from oned.template.schema import lenient
 
 
 class _Autostart(types.Type[str]):
@@ -19,4 +20,4 @@ class _Autostart(types.Type[str]):
 
 AUTOSTART = _Autostart()
 
-TOPIC = Topic(others={**ha_settings.POLICY, "AUTOSTART": AUTOSTART})
+TOPIC = Topic(others=lenient({**ha_settings.POLICY, "AUTOSTART": AUTOSTART}))

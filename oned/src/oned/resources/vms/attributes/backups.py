@@ -4,4 +4,7 @@ from oned.resources.backup_settings import FIELDS
 from oned.resources.vms.attributes.topic import Topic
 from oned.template.schema import Schema
 
-TOPIC = Topic(others={"BACKUP_CONFIG": Schema(FIELDS, guarded=tuple(FIELDS))})
+SCHEMA = Schema(FIELDS, hinted=tuple(FIELDS)).lenient()
+"""As in OpenNebula, a bad value leaves the default."""
+
+TOPIC = Topic(others={"BACKUP_CONFIG": SCHEMA})

@@ -39,27 +39,28 @@ _TARGET = Pattern(r"[hsv]d[a-z]", "hd, sd or vd and one letter, such as vda", lo
 _SINGLES: Mapping[str, Type[Any]] = {
     "MEMORY": Size(1),
     "CPU": Number(most=CPUS_MAX, positive=True),
-    "VCPU": Integer(1, VCPUS_MAX),
+    "VCPU": Integer(1, VCPUS_MAX).tolerating(Integer(1, CPUS_MAX)),
     **dict.fromkeys(("CPU_COST", "MEMORY_COST", "DISK_COST"), Number()),
-    "MEMORY_MAX": Size(),
-    "MEMORY_SLOTS": Integer(),
-    "MEMORY_RESIZE_MODE": Choice("BALLOONING", "HOTPLUG"),
-    "VCPU_MAX": Integer(),
+    "MEMORY_MAX": Size().lenient(),
+    "MEMORY_SLOTS": Integer().lenient(),
+    "MEMORY_RESIZE_MODE": Choice("BALLOONING", "HOTPLUG").lenient(),
+    "VCPU_MAX": Integer().lenient(),
     "EMULATOR": fields.EMULATOR,
     "TEMPLATE_ID": TEXT,
 }
 _GRAPHICS: Fields = {
     "TYPE": Choice("VNC", "SPICE", "NONE", later=("SDL", "VMRC")),
     **fields.GRAPHICS,
+    "KEYMAP": fields.GRAPHICS["KEYMAP"].lenient(),  # QEMU does not start with one that it lacks
     "PORT": Integer(5900, 65535),
     "PASSWD": TEXT,
-    "RANDOM_PASSWD": BOOLEAN,
+    "RANDOM_PASSWD": BOOLEAN.lenient("YES"),
 }
 _DISK: Fields = {
     "SIZE": Size(1),
     "DEV_PREFIX": _DEV_PREFIX,
     "TARGET": _TARGET,
-    "READONLY": BOOLEAN,
+    "READONLY": BOOLEAN.lenient("NO"),
     **fields.DISK,
     "VIRTIO_BLK_QUEUES": fields.QUEUES,
     "SERIAL": Pattern(r"[\w.+-]{1,36}", "up to 36 letters, digits and _.+-"),
@@ -72,21 +73,21 @@ _NIC: Fields = {
     **dict.fromkeys(OF_HOST, TEXT),
 }
 
-VOLATILE_DISK = Schema(
-    {"FORMAT": Choice("raw", "qcow2"), "FS": Choice("ext2", "ext3", "ext4", "xfs")}
-)
+FILE_SYSTEM = Choice("ext2", "ext3", "ext4", "xfs")
+
+VOLATILE_DISK = Schema({"FORMAT": Choice("raw", "qcow2"), "FS": FILE_SYSTEM})
 """In addition to ``DISK``. The disk of an image has the image's format and file system."""
 
-EXPANDED_CONTEXT = Schema({"NETWORK": BOOLEAN})
+EXPANDED_CONTEXT = Schema({"NETWORK": BOOLEAN.lenient("NO")})
 """Checked after variables are replaced."""
 
 CORE = Topic(
     singles=_SINGLES,
     sections={
-        "FEATURES": {"MIGRATE_COMPRESSED": BOOLEAN},
-        "TOPOLOGY": dict.fromkeys(TOPOLOGY, Integer(0, VCPUS_MAX)),
+        "FEATURES": {"MIGRATE_COMPRESSED": BOOLEAN.lenient()},
+        "TOPOLOGY": dict.fromkeys(TOPOLOGY, Integer(0, CPUS_MAX)),
         "GRAPHICS": _GRAPHICS,
-        "RAW": {"VALIDATE": BOOLEAN},
+        "RAW": {"VALIDATE": BOOLEAN.lenient()},
     },
     devices={
         "DISK": _DISK,
@@ -99,7 +100,7 @@ CORE = Topic(
     },
     most={"DISK": DISKS_MAX, "NIC": NICS_MAX, "INPUT": INPUTS_MAX},
     others={
-        "SUBMIT_ON_HOLD": BOOLEAN,
+        "SUBMIT_ON_HOLD": BOOLEAN.lenient(),
         **dict.fromkeys(("SCHED_REQUIREMENTS", "SCHED_DS_REQUIREMENTS", "REQUIREMENTS"), TEXT),
         "NAME": TEXT,
     },

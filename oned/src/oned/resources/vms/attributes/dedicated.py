@@ -8,7 +8,7 @@ from oned.resources.vm_settings.fields import OrOff
 from oned.resources.vms.attributes.core import CORE, VCPUS_MAX
 from oned.resources.vms.attributes.level3 import REFUSED
 from oned.resources.vms.attributes.topic import Topic
-from oned.template.types import NEVER, UNSUPPORTED, Choice, Integer, Size
+from oned.template.types import HINT, NEVER, TEXT, UNSUPPORTED, Choice, Integer, Size
 
 PCI_MAX = 16
 CELLS_MAX = 32
@@ -25,7 +25,11 @@ TOPIC = Topic(
         }
     },
     devices={
-        "NUMA_NODE": {"TOTAL_CPUS": Integer(1, VCPUS_MAX), "MEMORY": Size(1), "DISTANCE": NEVER},
+        "NUMA_NODE": {
+            "TOTAL_CPUS": Integer(1, VCPUS_MAX),
+            "MEMORY": Size(1),
+            "DISTANCE": NEVER.tolerating(TEXT),
+        },
         "PCI": {
             **CORE.devices["NIC"],
             **REFUSED.devices["NIC"],
@@ -33,8 +37,9 @@ TOPIC = Topic(
             "SHORT_ADDRESS": SHORT_ADDRESS,
             "TYPE": Choice("NIC"),
             **dict.fromkeys((*BANDWIDTH_LIMITS, *FILTERS, "SECURITY_GROUPS"), UNSUPPORTED),
-            **dict.fromkeys(("PROFILE", "ROOT", "VM_BUS", "TRUST"), UNSUPPORTED),
-            "SPOOFCHK": NEVER,
+            **dict.fromkeys(("ROOT", "VM_BUS", "TRUST"), HINT),
+            "PROFILE": UNSUPPORTED,
+            "SPOOFCHK": NEVER.tolerating(UNSUPPORTED),  # YES asks for a protection
         },
     },
     most={"NUMA_NODE": CELLS_MAX, "PCI": PCI_MAX},

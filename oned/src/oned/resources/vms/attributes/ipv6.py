@@ -6,6 +6,6 @@ from oned.resources.networks.attributes import IP6
 from oned.resources.networks.ranges import SLAAC
 from oned.resources.vms.attributes.topic import Topic
 
-TOPIC = Topic(
-    devices={name: dict.fromkeys(("IP6", *SLAAC), IP6) for name in ("NIC", "NIC_ALIAS", "PCI")}
-)
+_FIELDS = {"IP6": IP6, **dict.fromkeys(SLAAC, IP6.lenient())}
+
+TOPIC = Topic(devices=dict.fromkeys(("NIC", "NIC_ALIAS", "PCI"), _FIELDS))

@@ -1,6 +1,7 @@
 """The attributes and values that zone level 3 does not support.
 
-Those that a topic declares need level 4. The rest are not supported at any level.
+Those that a topic declares need level 4. The rest are not supported at any level: a hint is
+kept with a warning, and the others are refused, since the VM would not be the one asked for.
 """
 
 from __future__ import annotations
@@ -8,11 +9,15 @@ from __future__ import annotations
 from oned.config import restricted
 from oned.resources.vms.attributes.topic import Topic
 from oned.template.schema import Schema
-from oned.template.types import UNSUPPORTED, Choice, Unsupported
+from oned.template.types import HINT, TEXT, UNSUPPORTED, Choice, Unsupported
 
 
 def _unsupported(*names: str) -> dict[str, Unsupported]:
     return dict.fromkeys(names, UNSUPPORTED)
+
+
+def _hints(*names: str) -> dict[str, Unsupported]:
+    return dict.fromkeys(names, HINT)
 
 
 _TRANSFER_MODE = Unsupported("ssh", "local", "shared", "qcow2")
@@ -22,7 +27,7 @@ _BACKUP_CONFIG = Schema(
         "MODE": Unsupported("FULL"),
         "FS_FREEZE": Unsupported("NONE"),
         "INCREMENT_MODE": Unsupported("CBT"),
-        **_unsupported("BACKUP_VOLATILE", "KEEP_LAST", "INTERACTIVE"),
+        **_unsupported("BACKUP_VOLATILE", "KEEP_LAST"),
         "DISK_IDS": Unsupported("-1"),
     }
 )
@@ -36,9 +41,10 @@ REFUSED = Topic(
                 "x86_64", "i686", later=("aarch64", "arm64", "ppc64", "ppc64le", "s390x")
             ),
             "FIRMWARE": Unsupported("BIOS"),
-            **_unsupported("KERNEL", "KERNEL_DS", "INITRD", "INITRD_DS", "BOOTLOADER", "UUID"),
+            **_unsupported("KERNEL", "KERNEL_DS", "INITRD", "INITRD_DS", "UUID"),
+            "BOOTLOADER": HINT,
         },
-        "FEATURES": _unsupported("HYPERV", "IOTHREADS", "GIC", "RAS", "PCIHOLE64"),
+        "FEATURES": {**_unsupported("HYPERV", "IOTHREADS", "GIC"), **_hints("RAS", "PCIHOLE64")},
         "CPU_MODEL": _unsupported("FEATURES"),
         "TOPOLOGY": {
             "PIN_POLICY": Unsupported("NONE"),
@@ -51,13 +57,14 @@ REFUSED = Topic(
     devices={
         "DISK": {
             "TM_MAD_SYSTEM": _TRANSFER_MODE,
-            "SPARSE": Unsupported("YES"),
+            "SPARSE": Unsupported("YES").tolerating(TEXT),
             **_unsupported(*restricted.IO_LIMITS, "IOTHREAD", "SHAREABLE", "LUKS_SECRET"),
-            **_unsupported("RECOVERY_SNAPSHOT_FREQ", "MOUNT_TAG"),
+            **_hints("RECOVERY_SNAPSHOT_FREQ", "MOUNT_TAG"),
         },
         "NIC": {
             "NETWORK_MODE": Unsupported("manual", "NO"),
-            **_unsupported("SCRIPT", "FLOATING_IP", "FLOATING_ONLY", "PARENT", "EXTERNAL_IP"),
+            **_unsupported("SCRIPT", "FLOATING_IP", "FLOATING_ONLY", "PARENT"),
+            "EXTERNAL_IP": HINT,
         },
         "CONTEXT": _unsupported("FILES", "FILES_DS", "TOKEN"),
     },
@@ -65,8 +72,8 @@ REFUSED = Topic(
         "BACKUP_CONFIG": _BACKUP_CONFIG,
         **_unsupported("PCI", "NUMA_NODE", "NIC_ALIAS", "IOMMU", "TPM", "MEMORY_ENCRYPTION"),
         **_unsupported("VMGROUP", "SCHED_ACTION", "SCHED_RANK", "SCHED_DS_RANK", "RANK"),
-        **_unsupported("USER_PRIORITY", "HYPERV_OPTIONS", "SPICE_OPTIONS"),
-        **_unsupported("DEPLOY_ID", "IMPORTED"),
-        "VROUTER_ID": Unsupported("-1"),
+        **_unsupported("HYPERV_OPTIONS", "DEPLOY_ID"),
+        **_hints("USER_PRIORITY", "SPICE_OPTIONS", "IMPORTED"),
+        "VROUTER_ID": Unsupported("-1").tolerating(TEXT),
     },
 )

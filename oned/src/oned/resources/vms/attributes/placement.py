@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from oned.resources.vms.attributes.topic import Topic
 from oned.template.ranks import RANK
-from oned.template.types import TEXT, Choice, Integer, is_off
+from oned.template.types import TEXT, Choice, Integer, bare, is_off
 
 RANKS = ("SCHED_RANK", "SCHED_DS_RANK", "RANK")
 
@@ -14,6 +14,10 @@ class _NetworkMode(Choice):
 
     def parse(self, text: str) -> str:
         return "NO" if is_off(text) else super().parse(text)
+
+    def fallback(self, text: str) -> str | None:
+        """As in OpenNebula, any other word means manual."""
+        return None if bare(text).lower() in self.later else ""
 
 
 TOPIC = Topic(

@@ -3,4 +3,4 @@
 from oned.resources.vms.attributes.topic import Topic
 from oned.template.types import BOOLEAN
 
-TOPIC = Topic(devices={"DISK": {"SPARSE": BOOLEAN}})
+TOPIC = Topic(devices={"DISK": {"SPARSE": BOOLEAN.lenient()}})

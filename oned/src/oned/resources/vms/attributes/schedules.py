@@ -44,4 +44,4 @@ SCHEMA = Schema(
     guarded=("ARGS", "REPEAT", "DAYS", "END_TYPE", "END_VALUE"),
 )
 
-TOPIC = Topic(others={NAME: Repeated(SCHEMA, ACTIONS_MAX)})
+TOPIC = Topic(others={NAME: Repeated(SCHEMA, ACTIONS_MAX, has_labels=True)})

@@ -5,6 +5,8 @@ from __future__ import annotations
 from oned.resources.vms.attributes.topic import Topic
 from oned.template.types import Unsupported
 
-_MODE = {"TM_MAD_SYSTEM": Unsupported("ssh", "local", "shared", "qcow2", "ceph")}
+_MODE = Unsupported("ssh", "local", "shared", "qcow2", "ceph")
 
-TOPIC = Topic(singles=_MODE, devices={"DISK": _MODE})
+TOPIC = Topic(
+    singles={"TM_MAD_SYSTEM": _MODE}, devices={"DISK": {"TM_MAD_SYSTEM": _MODE.lenient()}}
+)

@@ -10,7 +10,8 @@ from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.resources.backup_settings import FIELDS, NO_DISKS
-from oned.resources.vms import attributes, disks, volumes
+from oned.resources.vms import disks, volumes
+from oned.resources.vms.attributes.backups import SCHEMA
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.template import Template, Vector
@@ -32,17 +33,11 @@ def take(call: Call, vm: Vm, origin: Origin) -> None:
     given = vm.template.vector(NAME)
     if given is None or not call.has(Level.OPERATIONS):
         return
-    try:
-        checks.validate(attributes.VM, Template.stored(vm.template.attributes(NAME)))
-    except Failure:
-        return  # It is from a template of release 0.2: ``leniency`` has warned of it.
     vm.template.remove(NAME)
     try:
         apply(vm, given, appends=False)
     except Failure as failure:
-        if given != origin.template.vector(NAME):
-            raise
-        origin.warnings.append(f"{NAME}/DISK_IDS of the template is ignored: {failure.text}")
+        origin.warnings.append(f"{NAME}/DISK_IDS is ignored: {failure.text}")
         apply(vm, checks.given(given, without=["DISK_IDS"]), appends=False)
     origin.warnings.extend(fall_back(vm))
 
@@ -55,7 +50,7 @@ def update(call: Call, vm: Vm, given: Mapping[str, str], *, appends: bool) -> No
 
 
 def check_update(vm: Vm, old: Template) -> None:
-    """Refuse new settings in USER_TEMPLATE, where they would have no effect."""
+    """Fail on new settings in USER_TEMPLATE, where they would have no effect."""
     current = _DEFAULTS | vm.backups.config
     for vector in vm.template.vectors(NAME):
         items = {key: FIELDS[key].canonical(it) for key, it in vector.items() if key in FIELDS}
@@ -67,7 +62,7 @@ def check_update(vm: Vm, old: Template) -> None:
 def apply(vm: Vm, given: Mapping[str, str], *, appends: bool) -> None:
     """Set validated items. The server's own stay as they are: clients send them back."""
     old = vm.backups
-    items = {name: FIELDS[name].canonical(given[name]) for name in FIELDS if name in given}
+    items = SCHEMA.canonical({name: given[name] for name in FIELDS if name in given})
     if appends:
         items = {name: value for name, value in items.items() if value or name == "DISK_IDS"}
     else:

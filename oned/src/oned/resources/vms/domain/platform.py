@@ -6,12 +6,11 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common.checks import is_yes
 from oned.model.tables.levels import Level
-from oned.resources.vm_settings.fields import ARM
+from oned.resources.vm_settings.fields import ARM, EMULATOR
 from oned.resources.vms import hardware
 from oned.resources.vms.device_xml import add
 from oned.resources.vms.domain.builder import Domain
 from oned.resources.vms.model import Vm
-from oned.template.types import bare
 
 
 def check(call: Call, vm: Vm) -> None:
@@ -40,7 +39,7 @@ def build(domain: Domain) -> None:
     domain.node("clock").set("offset", "localtime" if is_yes(features, "LOCALTIME") else "utc")
     # A crashed domain that libvirt destroyed would look like a guest that powered itself off.
     add(domain.root, "on_crash", "preserve")
-    named = vm.spec.get("EMULATOR") or bare(domain.host.template.get("EMULATOR"))
+    named = vm.spec.get("EMULATOR") or EMULATOR.read(domain.host.template.get("EMULATOR"), "")
     if emulator := named or domain.defaults.single("EMULATOR"):
         domain.devices.insert(0, add(domain.devices, "emulator", emulator))
     if is_arm:

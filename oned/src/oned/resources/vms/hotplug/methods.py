@@ -38,7 +38,7 @@ def read_device(call: Call, vm: Vm, name: Name, given: TemplateArgument) -> dict
     """Validate a template that describes one device, and return that device as written."""
     template = given.accept()
     verbs.check_restricted(call, RESOURCE, template, called=name)
-    attributes.validate(replace(vm, template=template, spec=Template()), Template())
+    call.warn(*attributes.validate(replace(vm, template=template, spec=Template()), Template()))
     device = template.vector(name)
     if device is None or len(template) != 1:
         raise action_error(f"The template must contain one {name} attribute, and nothing else")

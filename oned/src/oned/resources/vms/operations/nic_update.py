@@ -118,7 +118,7 @@ def _update(call: Call, oid: int, nic_id: int, given: TemplateArgument, how: int
 
 def _read(call: Call, old: Vector, given: Vector, *, appends: bool) -> dict[str, str]:
     """Return the NIC's new limits. Its other items may be repeated, but not changed."""
-    checks.validate(attributes.VECTORS["NIC"], given, old)
+    checks.review(call, attributes.VECTORS["NIC"], given, old)
     new = attributes.items("NIC", {**old, **given} if appends else given)
     known, restricted = attributes.items("NIC", old), verbs.restricted(call, Vm.KIND)
     for key in (*BANDWIDTH_LIMITS, *new):

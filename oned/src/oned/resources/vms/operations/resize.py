@@ -138,7 +138,7 @@ def _resize(call: Call, oid: int, given: TemplateArgument, enforce: bool) -> int
     vm, wanted = call.load_authorized(Vm, oid, lifecycle.right(call, "resize")), given.accept()
     verbs.check_restricted(call, RESOURCE, wanted)
     old = sizing.size_of(vm)
-    operation = Resize(old, _read(vm, wanted, old), enforce or not call.caller.is_admin)
+    operation = Resize(old, _read(call, vm, wanted, old), enforce or not call.caller.is_admin)
     with Draft(call) as draft:
         if not lifecycle.accepts(draft, vm, operation):
             raise action_error(f"Cannot resize a VM in state {vm.lifecycle_state.name}")
@@ -149,11 +149,11 @@ def _resize(call: Call, oid: int, given: TemplateArgument, enforce: bool) -> int
     return oid
 
 
-def _read(vm: Vm, wanted: Template, old: Size) -> Size:
+def _read(call: Call, vm: Vm, wanted: Template, old: Size) -> Size:
     """A value of 0 stays as it is. Clients may repeat other attributes that the VM has."""
     given = Template.stored(
         it for it in wanted if not isinstance(it.value, str) or Number().read(it.value, None) != 0
     )
-    checks.validate(_SIZE, given, vm.spec, vm.template)
+    checks.review(call, _SIZE, given, vm.spec, vm.template)
     cpu, vcpus, memory = (attributes.SINGLES[it].canonical(given.get(it)) for it in _SIZE.fields)
     return Size(Decimal(cpu or old.cpu), int(vcpus or old.vcpus), int(memory or old.memory_mb))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from oned.resources.hosts.model import Host
-from oned.resources.vm_settings.fields import ARM
+from oned.resources.vm_settings.fields import ARM, EMULATOR
 from oned.resources.vms import firmware, hardware
 from oned.resources.vms.model import Vm
 
@@ -19,7 +19,7 @@ def refusals(vm: Vm) -> Callable[[Host], str]:
 
     def refusal(host: Host) -> str:
         if named and _lacks(host, "GUEST_ARCHS", named):
-            if not (host.template.get("EMULATOR") or vm.spec.get("EMULATOR")):
+            if not (EMULATOR.read(host.template.get("EMULATOR"), "") or vm.spec.get("EMULATOR")):
                 return f"No QEMU for {named}"
         if loader != "BIOS":
             wanted = loader
