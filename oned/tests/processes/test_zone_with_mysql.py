@@ -8,6 +8,7 @@ from contextlib import ExitStack
 
 import pytest
 from local_zone import LocalZone, Writer
+from test_copied_zone import Machine
 
 from lab import mariadb
 from oned.config import load_config
@@ -89,6 +90,20 @@ def test_leader_without_its_database_gives_way_and_comes_back(zone, how):
     wait_until_equal(zone)
     documents = in_mysql(zone, old)["document_pool"].splitlines()
     assert writer.acknowledged.keys() <= {int(row.partition("\t")[0]) for row in documents}
+
+
+def test_dump_of_a_single_server_stays_inactive_beside_it(tmp_path):
+    original, copy = Machine(tmp_path / "original"), Machine(tmp_path / "copy")
+    with mariadb.in_memory() as database:
+        database.attach(tmp_path / "original", "original")
+        database.attach(tmp_path / "copy", "copy")
+        with original.serving():
+            database.load("copy", database.dump("original"))
+            with copy.serving():
+                assert copy.phase() == "inactive"
+        with copy.serving():
+            copy.run("onezone", "activate", 0)
+            copy.wait_until_at_work()
 
 
 def test_dump_of_the_leader_is_a_beginning_for_another_server(zone):

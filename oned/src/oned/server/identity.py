@@ -161,7 +161,7 @@ def check(config: Config, environment: Environment) -> None:
 def warnings(config: Config, environment: Environment) -> list[str]:
     """What contradicts the database, but does not keep the server from starting."""
     path = environment.var / "one.db"
-    with contextlib.suppress(StorageError):  # ``check`` tells, or the server heals it
+    with contextlib.suppress(StorageError, ValueError):  # damage is for ``check`` and fsck
         if read(path) is not None:
             with frozen(path) as tables:
                 return list(stored_settings.warnings(tables, config, environment))
