@@ -3,14 +3,17 @@
 from contextlib import closing
 
 import pytest
-from decisions import ALICE, ONEADMIN, Known
+from decisions import ALICE, ONEADMIN, Known, new_call
 from lxml import etree
+from storage_zone import BOB
 from test_hotplug import Zone
 
 from oned.model.calls.failures import Code, Failure
+from oned.model.calls.slices import at_once
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.levels import Level
-from oned.resources.secgroups import enforcement
+from oned.resources.secgroups import enforcement, shares, vm_rules
+from oned.resources.secgroups.compiled import Compiler
 
 parse = TemplateArgument.parse
 
@@ -195,3 +198,58 @@ def test_an_upgraded_zone_gets_the_default_group_with_its_vms():
         group = etree.fromstring(zone(ALICE, "one.secgroup.info", 0, False))
         assert group.xpath("UPDATED_VMS/ID/text()") == ["0"]
         assert group.xpath("TEMPLATE/RULE/PROTOCOL/text()") == ["ALL", "ALL"]
+
+
+def ports(count):
+    return f'RULE=[PROTOCOL=tcp, RULE_TYPE=inbound, RANGE="{",".join(map(str, range(count)))}"]'
+
+
+def start_with_rules(zone, count, caller):
+    group = zone(caller, "one.secgroup.allocate", parse(f"NAME=g{count} {ports(count)}"))
+    vm = zone.vm(f"NIC=[NETWORK_ID=0, SECURITY_GROUPS={group}]", caller).oid
+    zone.admin("vm.deploy", vm, 0, False, -1, "")
+    zone.finish()
+    return group
+
+
+def test_a_full_host_closes_the_newest_vms_of_its_heaviest_user(zone, monkeypatch):
+    def open_taps():
+        return [tap for tap, port in zone.wanted().ruleset["ports"].items() if port["groups"]]
+
+    monkeypatch.setattr(shares, "BUDGET", 400)
+    start_with_rules(zone, 150, ALICE)
+    newest = start_with_rules(zone, 151, ALICE)
+    assert open_taps() == ["one-0-0", "one-1-0"]  # more than half, which nobody else needs
+    start_with_rules(zone, 100, BOB)
+    assert open_taps() == ["one-0-0", "one-2-0"]
+    ruleset = zone.wanted().ruleset
+    assert str(newest) not in ruleset["groups"]
+    assert all(ruleset["ports"]["one-1-0"][key] for key in ("ips", "macs"))
+    zone.confirm()
+    assert "no room" in zone.alice("vm.firewall", 1)
+    assert "<ERROR_VMS><ID>1</ID>" in zone.alice("secgroup.info", newest, False)
+    assert "in force" in zone(BOB, "one.vm.firewall", 2)
+
+    zone.alice("secgroup.update", newest, SSH, 0)
+    zone.confirm()
+    assert "in force" in zone.alice("vm.firewall", 1)
+
+
+def test_a_group_that_is_detached_during_a_build_opens_nothing(zone):
+    zone.start(NIC)
+    call = new_call(zone, ONEADMIN)
+    steps = enforcement.build(call, 0, Compiler(call))
+    next(steps)
+    zone.alice("vm.detachsg", 0, 0, WEB)
+    zone.alice("secgroup.update", WEB, "RULE=[PROTOCOL=ALL, RULE_TYPE=inbound]", 0)
+    assert at_once(steps).ruleset["ports"]["one-0-0"]["groups"] == ["0"]
+
+
+def test_a_vm_repeats_rules_for_address_ranges_only_up_to_a_limit(zone, monkeypatch):
+    zone.admin("vn.add_ar", 0, parse("AR=[TYPE=ETHER, SIZE=1]"))
+    rule = "RULE=[PROTOCOL=TCP, RULE_TYPE=INBOUND, NETWORK_ID=0, RANGE={}]"
+    zone.alice("secgroup.update", WEB, rule.format(1) + rule.format(2), 0)
+    zone.start(NIC)
+    assert zone.shown("TEMPLATE/SECURITY_GROUP_RULE/RANGE") == ["1", "1", "2", "2"]
+    monkeypatch.setattr(vm_rules, "REPEATED_MAX", 1000)
+    assert zone.shown("TEMPLATE/SECURITY_GROUP_RULE/RANGE") == ["1", "1", "2"]

@@ -42,7 +42,7 @@ MUTANTS = (
         (
             Edit(
                 "oned.resources.networks.leases",
-                "if run := self._editors[other.id].skip_run(at) - at:",
+                "if run := self._editor(other).skip_run(at) - at:",
                 "if run := 0:",
             ),
         ),

@@ -13,6 +13,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from ipaddress import ip_address
+from socket import AF_INET6, inet_pton
 
 from oned.agent.errors import Failed
 from oned.agent.rulesets import Port, Rule, Ruleset
@@ -161,7 +162,7 @@ def _networks(ruleset: Ruleset) -> Iterator[str]:
             yield _collection(
                 f"set network_{int(oid)}_v{version}",
                 f"type ipv{version}_addr; flags interval; auto-merge",
-                (_addresses(it) for it in ranges if ip_address(it[0]).version == version),
+                (_addresses(it) for it in ranges if _version(it[0]) == version),
             )
 
 
@@ -186,14 +187,23 @@ def _rule(rule: Rule) -> Iterator[str]:
         oid = int(rule["network"])
         remotes = [f"{_FAMILIES[it]} {side} @network_{oid}_v{it}" for it in versions]
     elif bounds := rule["addresses"]:
-        remotes = [f"{_FAMILIES[ip_address(bounds[0]).version]} {side} {_addresses(bounds)}"]
+        remotes = [f"{_FAMILIES[_version(bounds[0])]} {side} {_addresses(bounds)}"]
     matches = [f"{field} {_interval(f'{first:d}', f'{last:d}')}" for first, last in rule["spans"]]
     for match in matches or [f"meta l4proto {number}" if number else ""]:
         yield from (f"{remote} {match} accept" for remote in remotes)
 
 
 def _addresses(bounds: list[str]) -> str:
-    return _interval(*(ip_address(_word(it)).exploded for it in bounds))
+    return _interval(*map(_exploded, bounds))
+
+
+def _version(address: str) -> int:
+    return 6 if ":" in address else 4
+
+
+def _exploded(address: str) -> str:
+    """``ipaddress`` would take seconds for a large rule set, in which the agent answers no ping."""
+    return inet_pton(AF_INET6, address).hex(":", 2) if ":" in _word(address) else address
 
 
 def _interval(first: str, last: str) -> str:

@@ -40,8 +40,10 @@ from oned.errors import (
 from oned.model.access.callers import Caller
 from oned.model.accounts import users
 from oned.model.calls import failures
+from oned.model.calls.call import Call
 from oned.model.calls.failures import Code, Failure, from_proposal, internal_error, lost
 from oned.model.calls.registry import INTROSPECTION, MULTICALL, Method, Registry, Where
+from oned.model.calls.slices import Unfinished
 from oned.model.calls.values import Fault, FaultCode
 from oned.model.common.lists import Listing, Stream
 from oned.raft.types import RaftStatus, Role
@@ -49,6 +51,7 @@ from oned.resources.hooks.call_events import CallEvent, Request
 from oned.transactions.changes import Changes
 from oned.transactions.effects import PassToNewLeader
 from oned.transactions.facts import Current
+from oned.transactions.slicing import LongWork
 from oned.transactions.turns import Work, pause
 
 UNKNOWN_METHOD = "unknown"
@@ -359,7 +362,18 @@ class Dispatcher:
             )
         if not method.when_disabled and services.zone_disabled:
             raise internal_error(failures.ZONE_DISABLED)
-        call = services.call(method.name, caller, Current(services))
+        with LongWork(services, caller.uid) as long_work:
+            while True:
+                call = long_work.join(services.call(method.name, caller, Current(services)))
+                try:
+                    return await self._read(method, arguments, envelope, call)
+                except Unfinished as unfinished:
+                    await long_work.resume(unfinished)
+
+    async def _read(
+        self, method: Method, arguments: list[Any], envelope: Envelope, call: Call
+    ) -> bytes | LongAnswer:
+        services, caller = self._services, call.caller
 
         def read() -> Any:
             answer = method.handler(call, *arguments)

@@ -8,6 +8,7 @@ from itertools import islice
 
 from oned.api.xmlrpc import PIECE
 from oned.model.calls.failures import internal_error
+from oned.model.calls.slices import Unfinished
 from oned.model.common.lists import Listing, Stream
 from oned.model.tables.entry import Reader, Row
 
@@ -39,15 +40,15 @@ class LongList:
         with closing(self._reader.scan(*listing.chosen.objects())) as rows:
             is_last = False
             while not is_last:
-                found, is_last = _chunk(rows)
-                yield listing.show(found)
+                found, is_last = chunk(rows)
+                yield from _shown(listing, found)
         yield f"{listing.ending}</{root}>"
 
     def short(self) -> str | None:
         """Return the whole list, or None if its rows are longer than one chunk."""
         listing = self._listing
         with closing(self._reader.scan(*listing.chosen.objects())) as rows:
-            found, is_last = _chunk(rows)
+            found, is_last = chunk(rows)
         if not is_last:
             return None
         root = listing.chosen.kind.pool_root
@@ -75,13 +76,26 @@ class LongStream:
         return "".join(first) if len(first) < _SHORT_PARTS else None
 
 
-def _chunk(rows: Iterator[Row]) -> tuple[list[Row], bool]:
+def _shown(listing: Listing, found: list[Row]) -> Iterator[str]:
+    """Render rows, with an empty part for each pause that this needs."""
+    while True:
+        try:
+            text = listing.show(found)
+        except Unfinished as unfinished:
+            yield ""
+            yield from ("" for _ in unfinished.rest)
+        else:
+            yield text
+            return
+
+
+def chunk(rows: Iterator[Row], characters: int = CHUNK) -> tuple[list[Row], bool]:
     """Read rows until they fill a chunk. Also return whether they ran out first."""
     found, size = [], 0
     for row in rows:
         found.append(row)
         size += len(str(row[1]))
-        if size >= CHUNK:
+        if size >= characters:
             return found, False
     return found, True
 

@@ -22,7 +22,8 @@ _GATE_URL = types.Pattern(r"(https?://\S+)?", "a URL").tolerating(types.Pattern(
 class DocumentQuotaSettings:
     """DOCUMENT_QUOTA: what the documents of one user may hold. OpenNebula has no such quota.
 
-    The same limits apply, separately, to a user's VM templates.
+    The same limits apply, separately, to a user's templates, networks, network templates, security
+    groups, VM groups, virtual routers and backup jobs.
 
     Attributes:
         documents: how many; -1 is unlimited.

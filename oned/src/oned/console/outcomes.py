@@ -44,7 +44,7 @@ def _of_creation(viewer: Viewer, asked: Action) -> Json:
         vms = [summaries.vm_row(parse(listing.show([row]))) for row in rows]
     for vm in vms:
         if vm["created"] >= asked.since and asked.name in {"", vm["name"]}:
-            source = viewer.document("one.vm.info", vm["id"]).findtext("TEMPLATE/TEMPLATE_ID")
+            source = viewer.vm(vm["id"]).findtext("TEMPLATE/TEMPLATE_ID")
             if source == str(asked.id):
                 text = f"VM {vm['id']} ({vm['name']}) was created."
                 return {"took_effect": True, "text": text, "id": vm["id"]}
@@ -67,7 +67,7 @@ def _of_host(viewer: Viewer, asked: Action) -> Json:
 
 
 def _of_vm(viewer: Viewer, asked: Action) -> Json:
-    state = summaries.vm_state(viewer.document("one.vm.info", asked.id)).name
+    state = summaries.vm_state(viewer.vm(asked.id)).name
     # A VM that is not running is migrated cold, whatever was asked for.
     cause = f"{asked.action.removeprefix('live-')} by {viewer.caller.uname}"
     took_effect = any(

@@ -9,26 +9,35 @@ from __future__ import annotations
 from array import array
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import AsyncIterator, Callable, Hashable, Iterator
+from contextlib import closing
 from dataclasses import dataclass
 from itertools import compress, islice
 from typing import Any
 
 from lxml import etree
 
+from oned.api import listings
 from oned.console.journal import Journal
 from oned.console.viewer import Viewer, parse
 from oned.model.calls.access import numbers
-from oned.model.common.lists import Chosen, Listing
+from oned.model.common.lists import Listing
 from oned.model.pools.objects import Kind
-from oned.model.tables.entry import Reader
+from oned.model.tables.entry import Reader, Row
 from oned.transactions.turns import pause
 
 BATCH = 500
-"""Objects that are read in one turn: a few milliseconds."""
+SEARCHED = 2**20
+"""Objects, and their characters, that are read in one turn: a few milliseconds."""
 
 Classifier = Callable[[Reader, Listing], list[tuple[int, str | None]]]
-"""Returns the ID and group of each object of a listing; the group is None if it does not match."""
+"""Returns the ID and group of a listing's first objects; the group is None without a match."""
+
+
+def first_rows(reader: Reader, listing: Listing, characters: int = SEARCHED) -> list[Row]:
+    """Read as many objects of a listing as fit into a turn."""
+    with closing(reader.scan(*listing.chosen.objects())) as rows:
+        return listings.chunk(rows, characters)[0]
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,7 +98,7 @@ class Selection:
     def counts(self) -> dict[str, int]:
         return {name: self._counts[code] for code, name in enumerate(self._pool.groups)}
 
-    def page(self, group: str, offset: int, limit: int) -> list[dict[str, Any]]:
+    async def page(self, group: str, offset: int, limit: int) -> list[dict[str, Any]]:
         """Return the rows of a page; of one group, or with an empty name of all."""
         in_order = reversed if self._pool.newest_first else iter
         ids: Iterator[int] = in_order(self._ids)
@@ -98,44 +107,48 @@ class Selection:
             ids = compress(ids, in_order(self._groups.translate(is_wanted)))
         wanted = list(islice(ids, offset, offset + limit))
         rows = {oid: self._rows[oid] for oid in wanted if oid in self._rows}
-        if missing := frozenset(wanted).difference(rows):
-            chosen = self._part(f"oid IN ({numbers(missing)})")
-            found = self._viewer.services.database.reader.rows(*chosen.objects())
-            for element in parse(f"<POOL>{self._listing.show(found)}</POOL>"):
+        while missing := frozenset(wanted).difference(rows):
+            listing = self._part(f"oid IN ({numbers(missing)})")
+            if not (found := first_rows(self._reader(), listing, listings.CHUNK)):
+                break
+            for element in parse(f"<POOL>{listing.show(found)}</POOL>"):
                 rows[int(element.findtext("ID", ""))] = self._pool.row(element)
+            if len(found) < len(missing):
+                await pause()
         self._rows = rows
         return [rows[oid] for oid in wanted if oid in rows]
 
-    def _part(self, condition: str) -> Chosen:
+    def _reader(self) -> Reader:
+        return self._viewer.services.database.reader
+
+    def _part(self, condition: str) -> Listing:
         chosen = self._listing.chosen
         narrowed = f"{chosen.condition or ' WHERE 1'} AND {condition}"
-        return chosen._replace(condition=narrowed, page=f" LIMIT {BATCH}", order="ASC")
+        chosen = chosen._replace(condition=narrowed, page=f" LIMIT {BATCH}", order="ASC")
+        return Listing(chosen, self._listing.show)
 
-    def _classified(self, condition: str) -> list[tuple[int, str | None]]:
-        listing = Listing(self._part(condition), self._listing.show)
-        return self._classify(self._viewer.services.database.reader, listing)
-
-    async def _read_all(self) -> None:
-        self._ids, self._groups, self._rows, last = array("i"), bytearray(), {}, -1
-        codes = {name: code for code, name in enumerate(self._pool.groups)}
-        while True:
-            found = self._classified(f"oid > {last}")
-            self._ids.extend([oid for oid, group in found if group])
-            self._groups.extend([codes[group] for _, group in found if group])
-            if len(found) < BATCH:
-                self._counts = Counter({code: self._groups.count(code) for code in codes.values()})
-                return
+    async def _classified(self, condition: str) -> AsyncIterator[list[tuple[int, str | None]]]:
+        last = -1
+        while found := self._classify(self._reader(), self._part(f"oid > {last} AND {condition}")):
+            yield found
             last = found[-1][0]
             await pause()
 
+    async def _read_all(self) -> None:
+        self._ids, self._groups, self._rows = array("i"), bytearray(), {}
+        codes = {name: code for code, name in enumerate(self._pool.groups)}
+        async for found in self._classified("1"):
+            self._ids.extend([oid for oid, group in found if group])
+            self._groups.extend([codes[group] for _, group in found if group])
+        self._counts = Counter({code: self._groups.count(code) for code in codes.values()})
+
     async def _read_again(self, changed: list[int]) -> None:
         for start in range(0, len(changed), BATCH):
-            batch = changed[start : start + BATCH]
-            found = dict(self._classified(f"oid IN ({numbers(frozenset(batch))})"))
-            for oid in batch:
-                self._put(oid, found.get(oid))
-            if len(batch) == BATCH:
-                await pause()
+            groups: dict[int, str | None] = dict.fromkeys(changed[start : start + BATCH])
+            async for found in self._classified(f"oid IN ({numbers(frozenset(groups))})"):
+                groups.update(found)
+            for oid, group in groups.items():
+                self._put(oid, group)
 
     def _put(self, oid: int, group: str | None) -> None:
         self._rows.pop(oid, None)

@@ -22,6 +22,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import Code, Failure, wrong_parameter
 from oned.model.common.lists import Stream
 from oned.resources.logouts import LOGOUTS
+from oned.resources.vms import views
 from oned.transactions.facts import Current
 from oned.transactions.turns import Work, pause
 
@@ -119,6 +120,10 @@ class Viewer:
     def document(self, name: str, *parameters: Any) -> etree._Element:
         """Like ``read``, and parse the XML."""
         return parse(self.read(name, *parameters))
+
+    def vm(self, oid: int) -> etree._Element:
+        """Read a VM without its rules and history, which may have megabytes."""
+        return parse(views.brief(self.call("one.vm.info"), oid))
 
     async def streamed(self, name: str, *parameters: Any) -> etree._Element:
         """Like ``document``, for a method that computes its answer in parts."""

@@ -7,6 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import count
+from weakref import WeakValueDictionary
 
 from oned.agent.rulesets import Enforce
 from oned.controller.drivers.interface import Connection, Unreachable
@@ -17,8 +18,10 @@ from oned.model.tables.row_changes import RowChange
 from oned.resources.hosts.model import Host
 from oned.resources.networks.model import Network
 from oned.resources.secgroups import enforcement
+from oned.resources.secgroups.compiled import Addresses, Compiler, Group, Key
 from oned.resources.secgroups.enforcement import Wanted
 from oned.resources.secgroups.model import GENERATIONS, PORTS, SecurityGroup
+from oned.transactions import slicing
 from oned.transactions.changes import Changes
 
 CHECK_SECONDS = 30.0
@@ -38,12 +41,15 @@ class _Firewall:
     """One host's.
 
     Attributes:
-        wanted: None if the tables have changed since it was built.
+        is_outdated: the tables have changed since the last build of ``wanted`` began.
+        compiler: of that build. It keeps the compiled groups and networks in memory.
         sent_over: the connection that answered for it. Over another, the host may have rebooted.
         error: of that answer.
     """
 
     wanted: Wanted | None = None
+    is_outdated: bool = True
+    compiler: Compiler | None = None
     serial: int = 0
     sent_over: Connection | None = None
     error: str = ""
@@ -58,6 +64,7 @@ class Firewalls:
         self._changes, self._links, self._tasks = changes, links, tasks
         self._hosts: dict[int, _Firewall] = {}
         self._serials = count()
+        self._compiled: WeakValueDictionary[Key, Group | Addresses] = WeakValueDictionary()
         for host_id in enforcement.hosts(changes.services.database.reader):
             self._outdate(host_id)
 
@@ -70,12 +77,11 @@ class Firewalls:
             if row := before or after:
                 self._outdate(int(row["host_id"] or 0))
             return
+        key = change.table, int(change.key or 0)
+        self._compiled.pop(key, None)
         for host_id, firewall in self._hosts.items():
-            if firewall.wanted:
-                ruleset = firewall.wanted.ruleset
-                named = ruleset["groups"] if change.table == _GROUPS else ruleset["networks"]
-                if str(change.key) in named:
-                    self._outdate(host_id)
+            if firewall.compiler and key in firewall.compiler.used:
+                self._outdate(host_id)
 
     async def precede_order(self, host_id: int, connection: Connection, *, again: bool) -> None:
         """Give a host its current rules. If it cannot load them, it starts no filtered guest."""
@@ -88,13 +94,14 @@ class Firewalls:
         if host_id not in self._hosts:
             self._hosts[host_id] = _Firewall()
             self._tasks.start(("firewall", host_id), partial(self._reconcile, host_id))
-        self._hosts[host_id].wanted = None
+        self._hosts[host_id].is_outdated = True
         self._hosts[host_id].changed.set()
 
     async def _send(self, host_id: int, firewall: _Firewall, connection: Connection) -> Wanted:
         async with firewall.lock:
-            if (wanted := firewall.wanted) is None:
-                wanted = firewall.wanted = self._changes.read(enforcement.wanted, host_id)
+            if firewall.is_outdated or (wanted := firewall.wanted) is None:
+                firewall.wanted, firewall.is_outdated = None, False
+                wanted = firewall.wanted = await self._build(host_id, firewall)
                 firewall.serial, firewall.sent_over = next(self._serials), None
             if firewall.sent_over is not connection:
                 query = Enforce(query="enforce", serial=firewall.serial, ruleset=wanted.ruleset)
@@ -106,6 +113,14 @@ class Firewalls:
                 firewall.error = "" if outcome == "done" else result.get("message") or outcome
                 firewall.sent_over = connection
             return wanted
+
+    async def _build(self, host_id: int, firewall: _Firewall) -> Wanted:
+        """Compile only what has changed. A change during the pauses causes another build."""
+        call, former = self._changes.read(lambda it: it), firewall.compiler
+        firewall.compiler = Compiler(call, self._compiled)
+        wanted = await slicing.finish(enforcement.build(call, host_id, firewall.compiler))
+        del former  # It has kept its objects in the cache until now.
+        return wanted
 
     async def _reconcile(self, host_id: int) -> None:
         firewall = self._hosts[host_id]

@@ -13,6 +13,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, Where, integer, string
+from oned.model.calls.slices import QUERY, Steps
 
 _MAY_CREATE = (
     ObjectType.VM
@@ -111,4 +112,13 @@ def _delete_rule(call: Call, oid: int) -> int:
 
 def _info(call: Call) -> str:
     call.authorize(_MANAGE)
-    return call.rules.to_xml()
+    return call.sliced("rules", _render)
+
+
+def _render(call: Call) -> Steps[str]:
+    """List the rules of users, of groups, then of everybody."""
+    parts = []
+    for rule in sorted(call.rules.rules, key=lambda rule: (rule.user, rule.oid)):
+        parts.append(rule.to_xml())
+        yield QUERY
+    return f"<ACL_POOL>{''.join(parts)}</ACL_POOL>"

@@ -13,9 +13,9 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error, referenced, unauthorized
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import acting, authorship, checks, ownership, sealing, verbs
+from oned.model.common import acting, authorship, checks, footprint, ownership, sealing, verbs
 from oned.model.common.authorship import Authorship
-from oned.model.common.resource import Resource, at_most
+from oned.model.common.resource import Resource
 from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.model.tables.levels import Level
@@ -30,6 +30,7 @@ KIND = Kind(
     elements=(ID, *OWNER, NAME, LOCK, PERMISSIONS, number("regtime"), TEMPLATE),
     taken_by="VN TEMPLATE",
     per_owner=True,
+    has_sizes=True,
     called="virtual network template",
     stored_in="vn_template_pool",
     configured_as=Network.KIND.setting_prefix,
@@ -76,7 +77,7 @@ RESOURCE: Resource[NetworkTemplate] = Resource(
     schema=attributes.NETWORK,
     authorship=_AUTHORSHIP,
     after_update=_check,
-    quota=at_most(2 * SIZE_MAX),
+    quota=footprint.within(KIND, 2 * SIZE_MAX),
 )
 
 

@@ -7,6 +7,7 @@ from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import RENAMED, UPDATED, Draft
 from oned.model.calls.registry import Registry, integer
+from oned.model.common import footprint
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.hosts import Host
 from oned.resources.vms import holdings
@@ -42,7 +43,7 @@ def _update_hosts(draft: Draft, cluster: Cluster) -> None:
 @RENAMED.of(Host)
 def _update_vms(draft: Draft, host: Host) -> None:
     """Copy a host's name and cluster into its placements, orders and history records."""
-    for vm in map(draft.update, Vm.load_all(draft.call.reader, host.vms)):
+    for vm in map(draft.update, footprint.load_all(draft.call, Vm, host.vms)):
         with store.editing(draft, vm) as run, holdings.recounted(draft, vm, check=False):
             for placement in (each for each in run.placements if each.host_id == host.oid):
                 run.revise(placement._replace(hostname=host.name, cluster_id=host.cluster_id))

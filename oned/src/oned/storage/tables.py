@@ -640,6 +640,8 @@ CREATE: tuple[str, ...] = (
 )""",
     """CREATE INDEX IF NOT EXISTS network_pool_access
     ON network_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
+    """CREATE INDEX IF NOT EXISTS network_pool_size
+    ON network_pool (uid, length(CAST(body AS BLOB)))""",
     """CREATE TABLE IF NOT EXISTS network_sweeps (
     network_id INTEGER NOT NULL,
     next_vm INTEGER NOT NULL,
@@ -1019,6 +1021,8 @@ CREATE: tuple[str, ...] = (
 )""",
     """CREATE INDEX IF NOT EXISTS vn_template_pool_access
     ON vn_template_pool (oid, uid, gid, group_u, other_u, length(CAST(body AS BLOB)))""",
+    """CREATE INDEX IF NOT EXISTS vn_template_pool_size
+    ON vn_template_pool (uid, length(CAST(body AS BLOB)))""",
     """CREATE TABLE IF NOT EXISTS vrouter_pool (
     oid INTEGER NOT NULL,
     name VARCHAR(128) NOT NULL,

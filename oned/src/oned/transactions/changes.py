@@ -23,6 +23,7 @@ from oned.model.accounts import users
 from oned.model.calls.call import Call
 from oned.model.calls.failures import ZONE_DISABLED, Failure, internal_error
 from oned.model.calls.registry import Method
+from oned.model.calls.slices import Unfinished
 from oned.model.calls.values import with_warnings
 from oned.model.tables import orders, rows
 from oned.model.tables.entry import Change
@@ -37,7 +38,9 @@ from oned.transactions.holds import CHANGE_MAX, Hold, WriteBudget, change_limit
 from oned.transactions.outbox import Outbox
 from oned.transactions.pending import NO_TICKET, Pending
 from oned.transactions.services import TransactionServices
+from oned.transactions.slicing import LongWork
 from oned.transactions.throttle import BULK, Throttle, characters
+from oned.transactions.turns import pause
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -178,7 +181,8 @@ class Changes:
     ) -> Decision:
         """Decide until nothing conflicts, and wait until the change is applied."""
         replies: dict[str, Result] = {}
-        with Hold(self._pending, self._room, self._throttle, caller) as hold:
+        hold = Hold(self._pending, self._room, self._throttle, caller)
+        with LongWork(self.services, caller.uid) as long_work, hold:
             if hold.is_throttled and (size := characters(arguments)) > BULK:
                 await hold.admit(size)
                 caller = authenticate()
@@ -188,7 +192,7 @@ class Changes:
             for _ in range(ROUNDS_MAX):
                 hot_row = self._hot_row(method, arguments, caller, hold)
                 decision = hot_row or self._decide(
-                    method, arguments, caller, hold, replies, request=request
+                    method, arguments, caller, hold, replies, request=request, long_work=long_work
                 )
                 if isinstance(decision, Key):
                     self._pending.note_conflict(_kind(method, arguments, caller), decision)
@@ -198,7 +202,11 @@ class Changes:
                     replies[decision.key] = await self.ask(
                         decision.target, decision.query, caller.uid
                     )
+                elif isinstance(decision, Unfinished):
+                    hold.release()
+                    await long_work.resume(decision)
                 elif isinstance(decision, Bulky):
+                    await pause()  # The decision may have been long, and is repeated now.
                     await hold.admit(decision.size)
                 elif not hold.try_room(size := decision.size):
                     del decision  # free its memory during the wait
@@ -232,7 +240,8 @@ class Changes:
         replies: dict[str, Result],
         *,
         request: Request | None,
-    ) -> Decision | Key | NeedsHostQuery | Bulky:
+        long_work: LongWork,
+    ) -> Decision | Key | NeedsHostQuery | Bulky | Unfinished:
         """Run the handler once. Return its decision, or the reason to wait and retry."""
         services = self.services
         if not services.database.leads():
@@ -248,7 +257,7 @@ class Changes:
         facts = TrackedReader(
             services, self._ids, changing, replies, is_throttled=hold.is_throttled
         )
-        call = services.call(method.name, caller, facts)
+        call = long_work.join(services.call(method.name, caller, facts))
         try:
             facts.rest_on(Key(users.KIND.table, "oid", caller.uid), zone)
             if services.zone_disabled and not method.when_disabled:
@@ -274,8 +283,8 @@ class Changes:
             ):
                 return needed
             return Decision(call.again(), term, error=activation.refusal(services.database.reader))
-        except Bulky as bulky:
-            return bulky.with_traceback(None)  # the traceback would keep the object alive
+        except (Bulky, Unfinished) as reason:
+            return reason.with_traceback(None)  # the traceback would keep the object alive
         except (Failure, TemplateError, ProposalError) as error:
             return Decision(call.again(), term, error=error)
         if hold.is_throttled and size > BULK:

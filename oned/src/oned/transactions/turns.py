@@ -20,6 +20,7 @@ import types
 from collections.abc import Callable, Coroutine, Generator, Hashable
 from dataclasses import dataclass
 from typing import Any, TypeAlias, TypeVar
+from weakref import WeakValueDictionary
 
 T = TypeVar("T")
 
@@ -49,6 +50,9 @@ FAVOUR_SECONDS = 0.1
 ANONYMOUS_WEIGHT = 4
 """How many times a turn without a login counts. Most of what a flood costs is outside of turns:
 accepting, parsing HTTP, and discarding the rest of each rejected request."""
+
+LONG_CALLS_EACH = 4
+"""Calls of one user that do sliced work at a time. Each keeps its results in memory."""
 
 _SHORTEST = 0.00005
 """Minimum estimated duration of a turn."""
@@ -115,9 +119,15 @@ class _Queue:
 
 
 class Turns:
-    """Gives out turns. One for each server."""
+    """Gives out turns. One for each server.
+
+    Attributes:
+        exclusive: held by the call whose exclusive work is running, or is about to be used.
+    """
 
     def __init__(self, clock: Callable[[], float]) -> None:
+        self.exclusive = asyncio.Lock()
+        self._places: WeakValueDictionary[int, asyncio.Semaphore] = WeakValueDictionary()
         self._clock = clock
         self._accounts: dict[Hashable, Account] = {}
         self._modest, self._greedy = _Queue(), _Queue()
@@ -137,6 +147,10 @@ class Turns:
                 self._forget()
             found = self._accounts[caller] = Account(at=self._clock())
         return found
+
+    def places(self, uid: int) -> asyncio.Semaphore:
+        """Return the places for a user's calls with sliced work."""
+        return self._places.setdefault(uid, asyncio.Semaphore(LONG_CALLS_EACH))
 
     def _forget(self) -> None:
         now = self._clock()

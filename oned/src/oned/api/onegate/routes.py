@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import hmac
-import json
 import re
 from dataclasses import replace
 
@@ -27,6 +26,7 @@ from oned.model.common.verbs import APPEND, REPLACE
 from oned.resources.vms import gate_tokens
 from oned.resources.vms.model import Vm
 from oned.transactions.facts import Current
+from oned.transactions.slicing import LongWork
 from oned.transactions.turns import Work
 
 PATH = "/onegate"
@@ -50,7 +50,8 @@ class Routes:
             vm, owner = self._authenticate(request)
             work.account, work.is_authenticated = services.turns.account(owner.uid), True
             if request.method == "GET":
-                return Reply(200, json.dumps(await self._read(request, vm, owner)))
+                found = msgspec.json.encode(await self._read(request, vm, owner))
+                return Reply(200, msgspec.json.format(found, indent=0).decode())
             if request.method != "PUT" or request.path not in ("/vm", f"/vms/{vm.oid}"):
                 return Reply(403, "A guest may only read and update its own VM")
             if services.database.leads():
@@ -87,7 +88,8 @@ class Routes:
         raise Refusal(401, "Not authorized")
 
     async def _read(self, request: Request, vm: Vm, owner: Caller) -> Json:
-        views = Views(self._registry, self._call(owner), vm)
+        long_work = LongWork(self._services, owner.uid)
+        views = Views(self._registry, self._call(owner), vm, long_work)
         match request.path.split("/")[1:]:
             case []:
                 return {"vm_info": f"{self._services.config.onegate.endpoint.rstrip('/')}/vm"}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from contextlib import suppress
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, cast
 
 from lxml import etree
 
@@ -12,8 +12,11 @@ from oned.api.onegate.messages import Refusal
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
 from oned.model.calls.registry import Registry
+from oned.model.calls.slices import SLICE, Unfinished
 from oned.resources.networks import Network
+from oned.resources.vms import views as vms
 from oned.resources.vms.model import Vm
+from oned.transactions.slicing import LongWork
 from oned.transactions.turns import pause
 
 Json: TypeAlias = dict[str, Any]
@@ -31,14 +34,15 @@ _OF_NETWORK = (
 class Views:
     """The documents that the guest of ``source`` may read."""
 
-    def __init__(self, registry: Registry, call: Call, source: Vm) -> None:
+    def __init__(self, registry: Registry, call: Call, source: Vm, long_work: LongWork) -> None:
         self._registry, self._call, self._source = registry, call, source
+        self._long_work = long_work
 
     def vm(self, oid: int) -> Json:
         """Its own VM, or another one of its virtual router."""
         if oid != self._source.oid and str(oid) not in self.router()["VMS"]["ID"]:
             raise Refusal(400, f"The virtual router does not contain VM {oid}")
-        vm = self._info("vm", oid)
+        vm = self._vm(oid)
         vm["USER_TEMPLATE"].pop("SCHED_MESSAGE", None)
         vm["TEMPLATE"] = {
             name: [_only(nic, _OF_NIC) for nic in _listed(vm["TEMPLATE"], name)]
@@ -50,7 +54,7 @@ class Views:
         oid = self._source.spec.get("VROUTER_ID")
         if not oid:
             raise Refusal(400, "This VM belongs to no virtual router, so it can read only itself")
-        router = self._info("vrouter", int(oid))
+        router = _children(etree.fromstring(self._info("vrouter", int(oid))))
         _listed(router["VMS"], "ID")
         _listed(router["TEMPLATE"], "NIC")
         return _only(router, ("NAME", "ID", "VMS", "TEMPLATE"))
@@ -60,13 +64,13 @@ class Views:
         own = {int(it["NETWORK_ID"]) for it in self.router()["TEMPLATE"]["NIC"]}
         if not any(self._with_parent(oid) & self._with_parent(each) for each in own):
             raise Refusal(400, f"Virtual Network {oid} cannot be retrieved from this router")
-        network = self._info("vn", oid)
+        network = await self._network(oid)
         _listed(network["VROUTERS"], "ID")
-        for address_range in _listed(network["AR_POOL"], "AR"):
-            for lease in _listed(address_range.setdefault("LEASES", {}), "LEASE"):
-                if extended and int(lease.get("VM", -1)) >= 0:
+        for address_range in network["AR_POOL"]["AR"] if extended else ():
+            for lease in address_range["LEASES"]["LEASE"]:
+                if int(lease.get("VM", -1)) >= 0:
                     with suppress(Failure):  # the owner may not see this VM
-                        vm = self._info("vm", int(lease["VM"]))
+                        vm = self._vm(int(lease["VM"]))
                         lease.update(_lease_details(vm, lease["MAC"]))
                     await pause()
         shown = ("ID", "NAME", "USED_LEASES", "VROUTERS", "PARENT_NETWORK_ID", "AR_POOL")
@@ -76,9 +80,37 @@ class Views:
         parent = self._call.view(Network, oid).parent_id
         return {oid} if parent < 0 else {oid, parent}
 
-    def _info(self, noun: str, oid: int) -> Json:
+    def _vm(self, oid: int) -> Json:
+        return _children(etree.fromstring(vms.brief(self._call, oid)))
+
+    def _info(self, noun: str, oid: int) -> str:
         method = self._registry.get(f"one.{noun}.info")
-        return _children(etree.fromstring(method.handler(self._call, *method.bind([oid]))))
+        text: str = method.handler(self._call, *method.bind([oid]))
+        return text
+
+    async def _network(self, oid: int) -> Json:
+        """Read a network with pauses, since it may have 65,536 leases."""
+        with self._long_work as long_work:
+            long_work.join(self._call)
+            try:
+                text = self._info("vn", oid)
+            except Unfinished as unfinished:
+                await long_work.resume(unfinished)
+                text = self._info("vn", oid)
+        parser, leases = etree.XMLPullParser(tag="LEASE"), dict[object, list[Json]]()
+        for start in range(0, len(text), SLICE):
+            parser.feed(text[start : start + SLICE])
+            for _, lease in cast("Iterable[Any]", parser.read_events()):
+                if (listed := lease.getparent()).tag == "LEASES":
+                    leases.setdefault(listed, []).append(_children(lease))
+                    listed.remove(lease)
+            await pause()
+        root = parser.close()
+        network = _children(root)
+        ranges = zip(_listed(network["AR_POOL"], "AR"), root.iterfind("AR_POOL/AR"), strict=True)
+        for address_range, element in ranges:
+            address_range["LEASES"] = {"LEASE": leases.get(element.find("LEASES"), [])}
+        return network
 
 
 def _lease_details(vm: Json, mac: str) -> Json:

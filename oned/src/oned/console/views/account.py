@@ -14,6 +14,7 @@ from oned.console.views.pools import POOLS
 from oned.model.accounts import quotas
 from oned.model.calls.failures import Failure
 from oned.model.common.lists import Chosen
+from oned.transactions.turns import pause
 
 _SELF = -1
 _ALWAYS_SHOWN = ("VMS", "CPU", "MEMORY", "SYSTEM_DISK_SIZE")
@@ -56,20 +57,17 @@ class QuotasView(View):
         )
 
     async def read(self) -> Json:
-        holders = [self.viewer.document("one.user.info", _SELF)]
+        holders = [self._holder("one.user.info", _SELF)]
         for gid in sorted(self.viewer.caller.groups):
+            await pause()
             with suppress(Failure):
-                holders.append(self.viewer.document("one.group.info", gid))
-        return {
-            "holders": [
-                {
-                    "kind": str(it.tag).lower(),
-                    "name": it.findtext("NAME"),
-                    "rows": [*self._rows(it)],
-                }
-                for it in holders
-            ]
-        }
+                holders.append(self._holder("one.group.info", gid))
+        return {"holders": holders}
+
+    def _holder(self, method: str, oid: int) -> Json:
+        found = self.viewer.document(method, oid)
+        rows = list(self._rows(found))
+        return {"kind": str(found.tag).lower(), "name": found.findtext("NAME"), "rows": rows}
 
     def _rows(self, holder: etree._Element) -> Iterator[Json]:
         for section in quotas.SECTIONS:

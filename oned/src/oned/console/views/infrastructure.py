@@ -11,7 +11,8 @@ from oned.model.access.permissions import Right
 from oned.model.calls import access
 from oned.resources.hosts.model import Host
 from oned.resources.networks.model import Network
-from oned.resources.networks.views import with_page_of_leases
+from oned.resources.networks.views import page_of_leases
+from oned.transactions.slicing import finish
 
 _REPORTED = ("WARNING", "FENCE_ERROR", "ZOMBIES", "ORPHANS", "HYPERVISOR", "ARCH", "MODELNAME")
 
@@ -40,7 +41,7 @@ class NetworkView(View):
     async def read(self) -> Json:
         query, call = self.query, self.viewer.call()
         found = call.load_authorized(Network, query.id, Right.USE, lock=False)
-        text, total = with_page_of_leases(call, found, query.offset, query.limit)
+        text, total = await finish(page_of_leases(call, found, query.offset, query.limit))
         network = parse(text)
         return summaries.network_row(network) | {
             **texts(network, gateway="TEMPLATE/GATEWAY", dns="TEMPLATE/DNS"),

@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Hashable, Mapping
 from functools import cached_property, partial
 
-from oned.console.selection import Classifier, Pool, Selection
+from oned.console.selection import Classifier, Pool, Selection, first_rows
 from oned.console.views import summaries
 from oned.console.views.base import Json, View
 from oned.model.common.lists import Listing
@@ -48,7 +48,7 @@ def _by_head(group_of: Callable[[str], str], words: list[str], _host: int) -> Cl
     matches = _matcher(words)
 
     def classify(reader: Reader, listing: Listing) -> list[tuple[int, str | None]]:
-        rows = reader.rows(*listing.chosen.objects())
+        rows = first_rows(reader, listing)
         heads = [(int(oid or 0), str(body).partition("<TEMPLATE>")[0]) for oid, body in rows]
         return [(oid, group_of(head) if matches(oid, head) else None) for oid, head in heads]
 
@@ -86,7 +86,7 @@ def _vm_classifier(words: list[str], host: int) -> Classifier:
         return summaries.VM_GROUP_OF_CODES[codes] if host < 0 or State(codes).is_on_host else None
 
     def classify(reader: Reader, listing: Listing) -> list[tuple[int, str | None]]:
-        rows = reader.rows(*listing.chosen.objects())
+        rows = first_rows(reader, listing)
         return [(oid := int(row[0] or 0), group_of(oid, listing.show([row]))) for row in rows]
 
     return classify
@@ -164,5 +164,5 @@ class ListView(View):
         return {
             "counts": counts,
             "total": counts.get(query.group, 0) if query.group else sum(counts.values()),
-            "rows": selection.page(query.group, query.offset, query.limit),
+            "rows": await selection.page(query.group, query.offset, query.limit),
         }

@@ -68,7 +68,7 @@ class _OfVm(View):
 class VmView(_OfVm):
     async def read(self) -> Json:
         viewer, oid = self.viewer, self.query.id
-        vm, call = viewer.document("one.vm.info", oid), viewer.call()
+        vm, call = viewer.vm(oid), viewer.call()
         return summaries.vm_row(vm) | {
             **texts(vm, group_name="GNAME", lock="LOCK/LOCKED"),
             "actions": sorted(_offered(call, call.load(Vm, oid))),
@@ -116,7 +116,7 @@ class ScreenView(_OfVm):
     """Whether the screen can be opened. A browser is not told why a WebSocket was refused."""
 
     async def read(self) -> Json:
-        vm = self.viewer.document("one.vm.info", self.query.id)
+        vm = self.viewer.vm(self.query.id)
         try:
             destination = tunnels.resolve(self.viewer.call(), tunnels.Wanted(self.query.id, "vnc"))
             if vm.findtext("HISTORY_RECORDS/HISTORY[last()]/VM_MAD") == "dummy":

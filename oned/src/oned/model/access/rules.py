@@ -127,11 +127,6 @@ class Rules:
     def numbered(self, oid: int) -> Rule | None:
         return next((rule for rule in self.rules if rule.oid == oid), None)
 
-    def to_xml(self) -> str:
-        """All rules: those of users, of groups, then of everybody."""
-        ordered = sorted(self.rules, key=lambda rule: (rule.user, rule.oid))
-        return f"<ACL_POOL>{''.join([rule.to_xml() for rule in ordered])}</ACL_POOL>"
-
 
 def row(rule: Rule) -> RuleRow:
     return RuleRow(rule.oid, int(rule.user), int(rule.resource), int(rule.rights), int(rule.zone))

@@ -6,7 +6,7 @@ tested without a server.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Hashable, Sequence
 from typing import Protocol, TypeVar, cast
 
 from oned.agent.protocol import Query, Result
@@ -18,6 +18,7 @@ from oned.model.calls import access
 from oned.model.calls.access import AccessCheck, needs
 from oned.model.calls.effects import Effect
 from oned.model.calls.failures import internal_error, level_too_low, not_found, unauthorized
+from oned.model.calls.slices import Steps, at_once
 from oned.model.observed import Observed
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.pools.objects import PoolObject
@@ -28,6 +29,7 @@ from oned.raft.types import Configuration, Follower, RaftStatus, ServerId
 from oned.template import Template, warnings
 
 T = TypeVar("T", bound=PoolObject)
+V = TypeVar("V")
 
 _REMOVALS = (".delete", "one.vm.recover")
 """The methods that may be given an object which was imported read-only."""
@@ -86,6 +88,14 @@ class Facts(Reader, Protocol):
         ...
 
 
+class LongWork(Protocol):
+    """Keeps the results of ``Call.sliced`` while a decision is repeated."""
+
+    def result(
+        self, call: Call, key: Hashable, work: Callable[[Call], Steps[V]], *, is_exclusive: bool
+    ) -> V: ...
+
+
 class Call:
     """An authenticated call.
 
@@ -105,12 +115,13 @@ class Call:
         configuration: the member set after it, if it changes.
         ids: the last id that it allocated, by table.
         effect: a side effect to run after the change.
+        long_work: set by a server that can pause; otherwise ``sliced`` works at once.
         warnings: for the caller, if the call succeeds.
     """
 
     __slots__ = (
         *("caller", "changes", "config", "configuration", "fresh", "ids", "method", "now"),
-        *("_level", "_views", "author", "effect", "reader", "servers", "warnings"),
+        *("_level", "_views", "author", "effect", "long_work", "reader", "servers", "warnings"),
     )
 
     def __init__(
@@ -137,12 +148,13 @@ class Call:
         self.configuration: Configuration | None = None
         self.ids: dict[str, int] = {}
         self.effect: Effect | None = None
+        self.long_work: LongWork | None = None
         self.warnings: Sequence[str] = ()
         self._views: dict[tuple[type[PoolObject], int], PoolObject] = {}
 
     def again(self) -> Call:
         """Return a copy of the call without its changes."""
-        return Call(
+        copy = Call(
             method=self.method,
             caller=self.caller,
             facts=self.reader,
@@ -152,6 +164,25 @@ class Call:
             fresh=self.fresh,
             level=self._level,
         )
+        copy.long_work = self.long_work
+        return copy
+
+    def sliced(
+        self, key: Hashable, work: Callable[[Call], Steps[V]], *, is_exclusive: bool = False
+    ) -> V:
+        """Return the result of work that may need pauses: see ``slices``.
+
+        The work must read through the call that it is given. The tables may change during its
+        pauses and after it, and the decision is not repeated for that.
+
+        Args:
+            key: identifies the work, and its input, when the decision is repeated.
+            work: starts it.
+            is_exclusive: no other call with such work is decided until this one has ended.
+        """
+        if self.long_work is None:
+            return at_once(work(self))
+        return self.long_work.result(self, key, work, is_exclusive=is_exclusive)
 
     def warn(self, *texts: str) -> None:
         """Tell the caller of input that is accepted, but does not apply as written."""

@@ -178,6 +178,10 @@ class Draft:
         """Delete a row, if it exists."""
         self._set(table, key, None)
 
+    def replace(self, table: Table[R], key: Row, before: R | None, after: R | None) -> None:
+        """Put or delete a row whose stored value the call has read as part of a range."""
+        self._writes[table][key] = Write(table, key, before, after)
+
     def overwrite(self, table: Table[R], row: R) -> None:
         """Replace a row that is known to exist, without waiting for its changes in flight."""
         key = row[: len(table.key)]

@@ -1,12 +1,13 @@
-"""DOCUMENT_QUOTA: how much of the database one user's documents, or VM templates, may fill."""
+"""DOCUMENT_QUOTA: how much of the database one user's objects of a kind may fill."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
+from typing import TypeVar
 
 from oned.model.access.callers import ONEADMIN
 from oned.model.calls.call import Call
-from oned.model.calls.failures import Code, Failure
+from oned.model.calls.failures import Code, Failure, internal_error
 from oned.model.common.resource import at_most
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.tables import rows
@@ -17,6 +18,27 @@ _USAGE = (
     " sum(CASE WHEN oid = ? THEN length(CAST(body AS BLOB)) END)"
     " FROM {table} WHERE uid = ?"
 )
+_SIZE = (
+    "SELECT coalesce(sum(length(CAST(body AS BLOB))), 0) FROM {table} INDEXED BY {table}_access"
+    " WHERE oid IN (SELECT value FROM json_each(?))"
+)
+
+REWRITTEN_MAX = 4 << 20
+"""Bytes of the objects that one call loads in order to change them all. No entry holds more."""
+
+T = TypeVar("T", bound=PoolObject)
+
+
+def load_all(call: Call, model: type[T], oids: Collection[int]) -> list[T]:
+    """Load objects that must all change in one call, or refuse it before any is parsed."""
+    kind, wanted = model.KIND, sorted(oids)
+    query = rows.loose(kind.table, _SIZE.format(table=kind.table))
+    if int(call.reader.rows(*query(str(wanted)))[0][0] or 0) > REWRITTEN_MAX:
+        raise internal_error(
+            f"Nothing was changed: this call would change {len(wanted)} {kind.word}s with more"
+            f" than {REWRITTEN_MAX >> 20} MiB in total. Remove some, or shorten their templates"
+        )
+    return model.load_all(call.reader, wanted)
 
 
 def _usage(reader: Reader, table: str, uid: int, but: int) -> tuple[int, int, int | None]:

@@ -33,6 +33,15 @@ def cdata(text: str) -> str:
     return f"<![CDATA[{text.replace(']]>', ']]]]><![CDATA[>')}]]>"
 
 
+def find(body: str, markup: str, start: int = 0) -> int:
+    """Like ``str.find``, but skip CDATA sections, in which a user's text may look like markup."""
+    while (at := body.find(markup, start)) >= 0:
+        if body.rfind("<![CDATA[", start, at) <= body.rfind("]]>", start, at):
+            break
+        start = body.index("]]>", at)
+    return at
+
+
 def printable(text: str, length: int = 4000) -> str:
     """The beginning of a text from a host, as a template's value can hold it."""
     kept = [char if char.isprintable() or char == "\n" else " " for char in text[:length]]
@@ -45,13 +54,22 @@ def leaves(body: str) -> dict[str, list[str]]:
     Where two elements have the same short path, it stands for the first one.
     """
     found: dict[str, list[str]] = {}
-    for leaf in etree.fromstring(body, _PARSER).iter():
-        if not len(leaf):
-            path = [str(each.tag) for each in reversed([leaf, *leaf.iterancestors()])]
-            texts = found.setdefault("/" + "/".join(path), [])
-            texts.append(leaf.text or "")
-            for start in range(1, len(path)):
-                found.setdefault("/".join(path[start:]), texts)
+
+    def visit(parent: etree._Element, above: str) -> None:
+        for child in parent:
+            path = f"{above}/{child.tag!s}"
+            if len(child):
+                visit(child, path)
+            elif path in found:
+                found[path].append(child.text or "")
+            else:
+                found[path] = texts = [child.text or ""]
+                short = path[1:]
+                while short := short.partition("/")[2]:
+                    found.setdefault(short, texts)
+
+    root = etree.fromstring(body, _PARSER)
+    visit(root, f"/{root.tag!s}")
     return found
 
 

@@ -10,7 +10,7 @@ from oned.model.calls.draft import RENAMED, Draft, save
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, boolean, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import joins, ownership, verbs
+from oned.model.common import footprint, joins, ownership, verbs
 from oned.resources.datastores import Datastore
 from oned.resources.images import creation, files, progress, snapshots
 from oned.resources.images.model import RESOURCE, Image, State, Type, parse_type
@@ -62,7 +62,7 @@ def register(registry: Registry) -> None:
 
 @RENAMED.of(Datastore)
 def _rename_in_images(draft: Draft, datastore: Datastore) -> None:
-    for image in Image.load_all(draft.call.reader, datastore.images):
+    for image in footprint.load_all(draft.call, Image, datastore.images):
         draft.update(image).datastore = datastore.name
 
 

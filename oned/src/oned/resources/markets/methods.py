@@ -9,7 +9,7 @@ from oned.model.calls.draft import RENAMED, Draft
 from oned.model.calls.failures import action_error, internal_error, not_supported, unauthorized
 from oned.model.calls.registry import Registry, boolean, integer, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, ownership, sealing, verbs
+from oned.model.common import checks, footprint, ownership, sealing, verbs
 from oned.model.common.resource import Resource, at_most
 from oned.model.pools.reference_sets import REFERENCES
 from oned.model.tables import orders
@@ -113,7 +113,7 @@ def register(registry: Registry) -> None:
 
 @RENAMED.of(Marketplace)
 def _rename_in_apps(draft: Draft, market: Marketplace) -> None:
-    for app in _apps(draft, market):
+    for app in footprint.load_all(draft.call, App, market.marketplaceapps):
         draft.update(app).market = market.name
 
 

@@ -11,7 +11,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, verbs
+from oned.model.common import checks, footprint, verbs
 from oned.resources.networks import (
     attributes,
     definitions,
@@ -41,13 +41,14 @@ def register(registry: Registry) -> None:
             is_forced = verb == "rm_ar" and arguments[-1]
             is_delegated = network.template_id >= 0 and not is_forced
             call.authorize(needs(Right.MANAGE if is_delegated else right, network, Network.KIND))
-            before = overlaps.extents(network)
             with Draft(call) as draft:
                 handler(draft, draft.update(network), *arguments)
                 if verb.endswith("_ar"):
+                    definitions.check_shared(network)
                     links.apply(draft, network)
                     reservations.check_link(call, network)
-                overlaps.check(call, network, before)
+                    overlaps.check(call, network)
+                    footprint.limit(Network.KIND, call, network.uid, oid)(network)
             return oid
 
         rights = verbs.needed(right, Network.KIND)

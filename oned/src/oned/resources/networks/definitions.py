@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from hashlib import sha256
 
 from oned.model.calls.call import Call
@@ -65,14 +65,15 @@ def add(call: Call, network: Network, vector: Vector) -> None:
     if not added.is_shared:
         added.mac = _first_mac(call, added, vector)
     added.size = _size(added, vector.get("SIZE") or _rest_of_prefix(added))
-    _check_extent(network, added)
+    _check_extent(added)
     network.ranges.append(added)
 
 
 def update(call: Call, network: Network, found: Range, vector: Vector) -> None:
     """Replace the attributes and the size of a range. The caller checks its leases."""
     fixed = (*_FIXED, *attributes.ADDRESSING, PARENT) if network.is_reservation else _FIXED
-    wanted, present = _DEFINITION.canonical(vector), _canonical(found)
+    wanted = _DEFINITION.canonical({key: vector[key] for key in fixed if key in vector})
+    present = _canonical(found, wanted)
     for key in fixed:
         if wanted.get(key) and wanted[key] != present.get(key):
             text = f"{key} of an address range cannot change. Use onevnet rmar and addar."
@@ -92,11 +93,15 @@ def update(call: Call, network: Network, found: Range, vector: Vector) -> None:
     if network.is_reservation and size != found.size:
         raise internal_error("The SIZE of a reservation cannot be changed.")
     found.size = size
-    _check_extent(network, found)
+    _check_extent(found)
 
 
 def check_restricted(call: Call, new: Mapping[str, str], old: Mapping[str, str]) -> None:
     """Refuse the restricted attributes of a range that differ from ``old``."""
+    if "AR/*" not in (paths := verbs.restricted(call, Network.KIND)) and "AR" not in paths:
+        new = {key: value for key, value in new.items() if f"AR/{key}" in paths}
+        if not new:
+            return
     extra, base = (Template([Attribute("AR", Vector(each))]) for each in (new, old))
     verbs.check_restricted_over(call, Network.KIND, extra, base)
 
@@ -109,11 +114,12 @@ def check_repeated(network: Network, template: Template) -> None:
     if "AR" not in template:
         return
     vectors = vectors_of(template)
-    present = [_canonical(each) for each in network.ranges]
+    named = set[str]().union(*vectors)
+    present = [_canonical(each, named).items() for each in network.ranges]
     for number, vector in enumerate(vectors):
         given = checks.given(vector, without=("NEXT_INDEX", "ALLOCATED", *ranges.COMPUTED))
         wanted = _DEFINITION.canonical(given).items()
-        if not any(wanted <= each.items() for each in present):
+        if not any(map(wanted.__le__, present)):
             raise internal_error(
                 f"AR {number} differs from the ranges of this network. Change address ranges with"
                 " onevnet addar, updatear and rmar"
@@ -146,8 +152,9 @@ def _attributes(vector: Mapping[str, str], stored: Mapping[str, str]) -> dict[st
     return values
 
 
-def _canonical(of: Range) -> dict[str, str]:
-    return _DEFINITION.canonical({"SHARED": "NO"} | of.values())
+def _canonical(of: Range, keys: Container[str]) -> dict[str, str]:
+    values = {"SHARED": "NO"} | of.values()
+    return _DEFINITION.canonical({key: it for key, it in values.items() if key in keys})
 
 
 def _first_mac(call: Call, added: Range, vector: Vector) -> int:
@@ -201,15 +208,22 @@ def _size(of: Range, text: str) -> int:
         return checks.required({"SIZE": text}, "SIZE", allowed)
 
 
-def _check_extent(network: Network, changed: Range) -> None:
+def _check_extent(changed: Range) -> None:
     if (changed.mac | changed.mac + changed.capacity - 1) & _MULTICAST:
         raise internal_error(
             "The range has multicast MAC addresses: the first byte of MAC must be even"
         )
     if changed.ports(changed.size - 1).stop > attributes.PORT_MAX + 1:
         raise internal_error(f"PORT_START + SIZE * PORT_SIZE must not exceed {attributes.PORT_MAX}")
-    others = [each for each in network.ranges if each.is_shared != changed.is_shared]
-    for other, _ in ranges.overlapping(others, changed):
-        raise internal_error(
-            f"The range overlaps address range {other.id}, and only one of them is SHARED"
-        )
+
+
+def check_shared(network: Network) -> None:
+    """Refuse an overlap of a SHARED range with one that is not, after ranges have changed."""
+    if shared := [each for each in network.ranges if each.is_shared]:
+        others = ranges.Overlaps(each for each in network.ranges if not each.is_shared)
+        for each in shared:
+            for other, _ in others.of(each):
+                raise internal_error(
+                    f"The range overlaps address range {min(each.id, other.id)}, and only one of"
+                    " them is SHARED"
+                )

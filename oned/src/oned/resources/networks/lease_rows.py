@@ -6,7 +6,8 @@ valid until the migration has moved them to rows.
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from collections.abc import Iterator
+from typing import NamedTuple, cast
 
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -59,6 +60,22 @@ _PAGE = LEASES.query(
     f"SELECT address_index, vm_id FROM leases {_IN_RANGE} ORDER BY address_index LIMIT ? OFFSET ?",
     prefix=2,
 )
+_VMS = LEASES.query(f"SELECT vm_id FROM leases {_IN_RANGE} AND vm_id >= 0", prefix=2)
+_SPAN = LEASES.query(
+    f"SELECT address_index, vm_id FROM leases {_IN_RANGE} AND address_index BETWEEN ? AND ?",
+    prefix=2,
+)
+PAGE = 512
+_AFTER = LEASES.query(
+    f"SELECT address_index, vm_id FROM leases {_IN_RANGE} AND address_index > ?"
+    f" ORDER BY address_index LIMIT {PAGE}",
+    prefix=2,
+)
+_SHARED_AFTER = shared_leases.ROWS.query(
+    f"SELECT address_index, holder FROM shared_leases {_IN_RANGE}"
+    f" AND (address_index, holder) > (?, ?) ORDER BY address_index, holder LIMIT {PAGE}",
+    prefix=2,
+)
 _CURSOR = rows.loose(CURSORS.name, f"SELECT next_index FROM lease_cursors {_IN_RANGE}")
 
 
@@ -77,6 +94,22 @@ class StoredLeases:
         leases = [(each[2], each[3]) for each in found]
         return sorted((self.range.inline | dict(leases)).items() if self.range.inline else leases)
 
+    def pages(self) -> Iterator[list[tuple[int, int]]]:
+        """Yield ``all()`` in parts, between which the caller may pause."""
+        if self.range.inline:
+            found = self.all()
+            yield from (found[at : at + PAGE] for at in range(0, len(found), PAGE))
+            return
+        query, last = _SHARED_AFTER if self.range.is_shared else _AFTER, (-1, 0)
+        while True:
+            after = last if self.range.is_shared else last[:1]
+            page = cast("list[tuple[int, int]]", self._call.reader.rows(*query(*self._key, *after)))
+            if page:
+                yield page
+                last = page[-1]
+            if len(page) < PAGE:
+                return
+
     def part(self, start: int, end: int) -> list[tuple[int, int]]:
         """Return ``all()[start:end]``, without reading the others where that is possible."""
         if self.range.is_shared or self.range.inline:
@@ -89,6 +122,12 @@ class StoredLeases:
             return shared_leases.ROWS.count(self._call.reader, *self._key)
         # A list may have read the body before a batch of the migration, so both may have a lease.
         return len(self.all()) if self.range.inline else LEASES.count(self._call.reader, *self._key)
+
+    def vms(self) -> set[int]:
+        """Return the VMs that have a lease, without reading the holds and reservations."""
+        if self.range.is_shared or self.range.inline:
+            return {holder for _, holder in self.all() if holder >= 0}
+        return {int(vm or 0) for (vm,) in self._call.reader.rows(*_VMS(*self._key))}
 
     def highest(self) -> int:
         """Return the highest index in use, or -1."""
@@ -116,12 +155,20 @@ class LeaseEditor(StoredLeases):
         self._draft = draft
         self._has_rows = draft.call.has(LEASES.level)
         self._changed: dict[int, int | None] = {}
+        self._read: dict[int, int | None] = {}
         self._counter = f"{CURSORS.name}/{network_id}/{of.id}"
 
     @classmethod
     def of(cls, draft: Draft, network_id: int, of: Range) -> LeaseEditor:
         """Return the draft's editor for a range."""
         return draft.row((cls, network_id, of.id), lambda: cls(draft, network_id, of), cls._write)
+
+    def read_span(self, start: int, end: int) -> None:
+        """Read the leases from ``start`` up to and including ``end`` with one query."""
+        if self._has_rows:
+            self._read |= dict.fromkeys(range(start, end + 1))
+            found = self._call.reader.rows(*_SPAN(*self._key, start, end))
+            self._read.update(cast("list[tuple[int, int]]", found))
 
     def holder(self, index: int) -> int | None:
         """Return the holder of an index; None if it is free."""
@@ -171,20 +218,26 @@ class LeaseEditor(StoredLeases):
                 self._draft.clear(table, *self._key)
 
     def _stored(self, index: int) -> int | None:
-        found = LEASES.get(self._call.reader, *self._key, index)
-        return found.vm_id if found else None
+        if index not in self._read:
+            found = LEASES.get(self._call.reader, *self._key, index)
+            self._read[index] = found.vm_id if found else None
+        return self._read[index]
 
     def _in_rows(self, index: int) -> int | None:
         return self._changed[index] if index in self._changed else self._stored(index)
 
     def _write(self) -> None:
-        for index, holder in self._changed.items():
-            if holder is None:
-                self._draft.delete(LEASES, *self._key, index)
-            else:
-                self._draft.put(LEASES, LeaseRow(*self._key, index, holder))
-        for index in sorted({at + step for at in self._changed for step in (0, 1)}):
-            self._write_gap(index)
+        changed, draft = self._changed, self._draft
+        for index, holder in changed.items():
+            stored = self._stored(index)
+            before = None if stored is None else LeaseRow(*self._key, index, stored)
+            after = None if holder is None else LeaseRow(*self._key, index, holder)
+            draft.replace(LEASES, (*self._key, index), before, after)
+        # Within a run that is taken or freed as a whole there is no gap, before or after.
+        kinds = {at: (it is None, self._read[at] is None) for at, it in changed.items()}
+        for index in sorted({at + step for at in changed for step in (0, 1)}):
+            if index not in kinds or index - 1 not in kinds or kinds[index] != kinds[index - 1]:
+                self._write_gap(index)
 
     def _write_gap(self, index: int) -> None:
         """Update one gap, without reading the lease before a new one: that may be in flight."""

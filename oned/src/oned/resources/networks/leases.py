@@ -7,6 +7,7 @@ MAC. Every network given to these functions must be in the draft.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
 
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
@@ -22,8 +23,11 @@ from oned.resources.networks.ranges import Lease, Range
 LEASES_MAX = 2**16
 """A network with this many leases takes no further holds or reservations."""
 
-PROBES_MAX = 2**14
-"""Lookups in one search. Only overlapping ranges with interleaved leases need more than a few."""
+RANGES_MAX, ATTRIBUTES_MAX = 512, 4096
+"""Of all networks in which one call takes leases."""
+
+PROBES_MAX = 2048
+"""Lookups in one call. Only overlapping ranges with interleaved leases need more than a few."""
 
 BATCH = 1000
 """The leases that one entry of the migration moves."""
@@ -39,7 +43,7 @@ def take(draft: Draft, network: Network, holder: int, nic: Mapping[str, str]) ->
         _check_count(draft, network)  # they are all in the network's row
     if not any(each.has_slaac for each in network.ranges):  # release 0.2 ignored these items
         nic = {key: value for key, value in nic.items() if key not in ranges.SLAAC}
-    search = _Search(draft, network)
+    search = _Search.of(draft, network)
     if ranges.names_address(nic):
         lease = search.take_any(ranges.matching(network.ranges, nic), holder)
     else:
@@ -63,7 +67,7 @@ def release(draft: Draft, holder: int, nic: Mapping[str, str]) -> None:
 def hold(draft: Draft, network: Network, among: Iterable[Lease]) -> None:
     """Put the first free one of these addresses on hold, or raise a ``Failure``."""
     _check_count(draft, network)
-    if _Search(draft, network).take_any(among, HELD) is None:
+    if _Search.of(draft, network).take_any(among, HELD) is None:
         raise internal_error("Address is not part of the address range or in use.")
 
 
@@ -72,10 +76,11 @@ def reserve(
 ) -> Lease | None:
     """Lease consecutive addresses within one of these spans of indexes, and return the first."""
     _check_count(draft, network, size)
-    search = _Search(draft, network)
+    search = _Search.of(draft, network)
     for each, window in windows:
         if not each.is_shared and (first := search.find_block(each, window, size)) is not None:
             editor = LeaseEditor.of(draft, network.oid, each)
+            editor.read_span(first, first + size)
             for index in range(first, first + size):
                 editor.take(index, holder)
             return Lease(each, first)
@@ -84,12 +89,20 @@ def reserve(
 
 def free(draft: Draft, network: Network, among: Iterable[Lease], holder: int) -> None:
     """Free those of the addresses that ``holder`` has."""
+    _Spent.of(draft).filled.pop(network.oid, None)
     for each, index in among:
         editor = LeaseEditor.of(draft, network.oid, each)
         if each.is_shared:
             shared_leases.free(draft, network.oid, Lease(each, index), holder)
         elif editor.holder(index) == holder:
             editor.free(index)
+
+
+def free_span(draft: Draft, network: Network, first: Lease, size: int, holder: int) -> None:
+    """Like ``free``, for so many consecutive addresses."""
+    span = range(first.offset, first.offset + size)
+    LeaseEditor.of(draft, network.oid, first.range).read_span(span.start, span.stop)
+    free(draft, network, [Lease(first.range, index) for index in span], holder)
 
 
 def _check_count(draft: Draft, network: Network, added: int = 1) -> None:
@@ -99,14 +112,41 @@ def _check_count(draft: Draft, network: Network, added: int = 1) -> None:
             raise internal_error(f"A virtual network has {LEASES_MAX} leases at most")
 
 
+@dataclass(slots=True)
+class _Spent:
+    """The work of all searches in a draft. ``filled`` has the ranges that they found full."""
+
+    ranges: int = 0
+    attributes: int = 0
+    probes: int = 0
+    filled: dict[int, set[int]] = field(default_factory=dict)
+
+    @classmethod
+    def of(cls, draft: Draft) -> _Spent:
+        return draft.row("searches", cls, lambda _: None)
+
+
 class _Search:
-    """One search for free addresses."""
+    """The search for free addresses of one network in one draft."""
 
     def __init__(self, draft: Draft, network: Network) -> None:
         self._draft, self._network = draft, network
-        self._overlaps: dict[int, list[tuple[Range, int]]] = {}
-        self._editors = {it.id: LeaseEditor.of(draft, network.oid, it) for it in network.ranges}
-        self._probes = 0
+        self._spent = spent = _Spent.of(draft)
+        spent.ranges += len(network.ranges)
+        spent.attributes += network.template.to_xml().count("]]>")
+        if spent.ranges > RANGES_MAX or spent.attributes > ATTRIBUTES_MAX:
+            raise internal_error(
+                f"The networks in which one call takes leases have {RANGES_MAX} address ranges"
+                f" and {ATTRIBUTES_MAX} attributes at most, together. Attach some NICs later"
+            )
+        self._overlaps = ranges.Overlaps(network.ranges)
+
+    @classmethod
+    def of(cls, draft: Draft, network: Network) -> _Search:
+        return draft.row((cls, network.oid), lambda: cls(draft, network), lambda _: None)
+
+    def _editor(self, of: Range) -> LeaseEditor:
+        return LeaseEditor.of(self._draft, self._network.oid, of)
 
     def take_any(self, among: Iterable[Lease], holder: int) -> Lease | None:
         for each, index in among:
@@ -114,20 +154,22 @@ class _Search:
                 if shared_leases.take(self._draft, self._network.oid, Lease(each, index), holder):
                     return Lease(each, index)
             elif self._skip(each, index) == index:
-                self._editors[each.id].take(index, holder)
+                self._editor(each).take(index, holder)
                 return Lease(each, index)
         return None
 
     def take_next(self, holder: int) -> Lease | None:
-        for editor in self._editors.values():
-            if editor.range.is_shared:
+        filled = self._spent.filled.setdefault(self._network.oid, set())
+        for each in self._network.ranges:
+            if each.id in filled or each.is_shared:
                 continue
-            each, cursor = editor.range, editor.cursor()
+            cursor = (editor := self._editor(each)).cursor()
             for start, end in ((cursor, each.capacity), (0, min(cursor, each.capacity))):
                 if (index := self._first_free(each, start, end)) is not None:
                     editor.take(index, holder)
                     editor.move_cursor((index + 1) % each.capacity)
                     return Lease(each, index)
+            filled.add(each.id)
         return None
 
     def find_block(self, within: Range, window: range, size: int) -> int | None:
@@ -137,7 +179,7 @@ class _Search:
             in_the_way = [
                 used - shift
                 for other, shift in self._probe(within, first, size)
-                if (used := self._editors[other.id].next_used(first + shift)) is not None
+                if (used := self._editor(other).next_used(first + shift)) is not None
                 and used - shift < first + size
             ]
             if not in_the_way:
@@ -156,19 +198,17 @@ class _Search:
         """Return ``index`` if its address is free, else the index after the leases in its way."""
         for other, shift in self._probe(within, index, 1):
             at = index + shift
-            if run := self._editors[other.id].skip_run(at) - at:
+            if run := self._editor(other).skip_run(at) - at:
                 return index + run
         return index
 
     def _probe(self, within: Range, first: int, size: int) -> Iterator[tuple[Range, int]]:
-        """Yield the ranges that have any of these addresses, as ``ranges.overlapping`` does."""
-        if within.id not in self._overlaps:
-            self._overlaps[within.id] = list(ranges.overlapping(self._network.ranges, within))
-        for other, shift in self._overlaps[within.id]:
+        """Yield the ranges that have any of these addresses, as ``ranges.Overlaps`` does."""
+        for other, shift in self._overlaps.of(within):
             if not -size < first + shift < other.capacity:
                 continue
-            self._probes += 1
-            if self._probes > PROBES_MAX:
+            self._spent.probes += 1
+            if self._spent.probes > PROBES_MAX:
                 raise internal_error(
                     f"The search for a free address in virtual network {self._network.oid} takes"
                     " too long. Ask for a specific IP, or remove address ranges that overlap"

@@ -10,10 +10,16 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error, not_supported, unauthorized
 from oned.model.common import checks
-from oned.model.pools import xml
-from oned.model.tables import rows
 from oned.model.tables.levels import Level
-from oned.resources.networks import attributes, bandwidth, drivers, filtering, updates, vlan_ids
+from oned.resources.networks import (
+    attributes,
+    bandwidth,
+    bridges,
+    drivers,
+    filtering,
+    updates,
+    vlan_ids,
+)
 from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH
 from oned.resources.networks.model import Network, check_size
 from oned.template import Template
@@ -28,9 +34,6 @@ LIVE = ("PHYDEV", *(it for it in drivers.INHERITED if it not in (*FIXED, *BANDWI
 
 _WHOLE = -1
 """Stands for the network itself among the IDs of its address ranges."""
-_ON_BRIDGE = rows.search(
-    Network.KIND.table, "SELECT body FROM network_pool WHERE instr(body, ?) LIMIT 1"
-)
 
 
 def of(network: Network, range_id: int) -> dict[str, str]:
@@ -143,8 +146,8 @@ def _default_bridge(call: Call, network: Network) -> str:
     if network.vlan_id and not network.vlan_id_automatic:
         name = f"onebr.{network.vlan_id}"
         # A network keeps its bridge when its ID changes, and other drivers have the same IDs.
-        found = call.reader.rows(*_ON_BRIDGE(f"<BRIDGE>{xml.cdata(name)}"))
-        others = [_of_network(Network.parse(str(body))) for (body,) in found]
+        found = Network.load_all(call.reader, bridges.networks(call).get(name, ())[:1])
+        others = map(_of_network, found)
         if all(_uplink(other) == _uplink(_of_network(network)) for other in others):
             return name
     return f"onebr{network.oid}"

@@ -12,7 +12,7 @@ from oned.model.calls.draft import UPDATED, Draft
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import checks, ownership, sealing, verbs
+from oned.model.common import checks, footprint, ownership, sealing, verbs
 from oned.model.common.resource import Resource
 from oned.resources import clusters
 from oned.resources.networks import (
@@ -49,10 +49,9 @@ def _complete(call: Call, network: Network, new: Template) -> None:
 
 @UPDATED.of(Network)
 def _apply_update(draft: Draft, network: Network) -> None:
-    before = overlaps.extents(network)
     links.apply(draft, network)
     reservations.check_link(draft.call, network)
-    overlaps.check(draft.call, network, before)
+    overlaps.check(draft.call, network)
 
 
 def _delete_blocker(call: Call, network: Network) -> str | None:
@@ -78,8 +77,10 @@ RESOURCE: Resource[Network] = Resource(
     cascade=_cascade,
     schema=attributes.NETWORK,
     before_update=_complete,
+    quota=partial(footprint.limit, Network.KIND),
     usage=reservations.quota_usage,
     show=views.in_list,
+    show_all=views.all_in_list,
 )
 
 
@@ -146,6 +147,8 @@ def set_up(
         clusters.join(draft, network, cluster_id)
     for vector in ranges:
         definitions.add(call, network, vector)
+    definitions.check_shared(network)
     links.apply(draft, network, preset)
-    overlaps.check(call, network, {})
+    overlaps.check(call, network)
     sealing.seal(draft, Network.KIND, new, old=Template())
+    RESOURCE.quota(call, network.uid, network.oid)(network)

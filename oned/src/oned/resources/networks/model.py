@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import MutableSequence, Sequence
 from dataclasses import dataclass, field
-from typing import ClassVar, NamedTuple
+from typing import ClassVar, NamedTuple, Self
 
 from oned.model.access.acl import ObjectType
 from oned.model.calls.failures import internal_error
+from oned.model.pools import xml
 from oned.model.pools.elements import (
     ID,
     LOCK,
@@ -28,6 +30,8 @@ from oned.model.tables.table import Table
 from oned.resources.clusters import Member
 from oned.resources.networks.attributes import LINK, NETWORK_ADDRESS
 from oned.resources.networks.ranges import DERIVED, Range
+from oned.resources.networks.stored_ranges import StoredRanges
+from oned.template import Template
 
 _READY = "1"
 """The only stored state: a bridge is created on a host when the first VM needs it there."""
@@ -35,10 +39,20 @@ _READY = "1"
 ATTRIBUTES_MAX = 1024
 SIZE_MAX = 64 * 1024
 
+_PARSED_AT_ONCE = 4096
+_POOL = "</TEMPLATE><AR_POOL>"
+
+
+def _write_ranges(ranges: Sequence[Range]) -> str:
+    if isinstance(ranges, StoredRanges):
+        return f"<AR_POOL>{ranges.stored()}</AR_POOL>"
+    return f"<AR_POOL>{''.join([each.stored() for each in ranges])}</AR_POOL>"
+
+
 _RANGES = Element(
     "ranges",
     "AR_POOL",
-    lambda ranges: f"<AR_POOL>{''.join([each.stored() for each in ranges])}</AR_POOL>",
+    _write_ranges,
     lambda body: [Range.read(each) for each in body.nested("AR_POOL")],
 )
 _PARENT = Element(
@@ -83,6 +97,7 @@ class Network(Member):
             *(constant("VROUTERS"), constant("UPDATED_VMS"), constant("OUTDATED_VMS")),
             *(constant("UPDATING_VMS"), constant("ERROR_VMS"), TEMPLATE, _RANGES),
         ),
+        has_sizes=True,
         is_read_mostly=True,
         taken_by="NET",
         per_owner=True,
@@ -102,7 +117,23 @@ class Network(Member):
     outer_vlan_id_automatic: bool = False
     template_id: int = -1
     parent_id: int = -1
-    ranges: list[Range] = field(default_factory=list)
+    ranges: MutableSequence[Range] = field(default_factory=list)
+
+    @classmethod
+    def parse(cls, text: str) -> Self:
+        """Leave the attributes and ranges of a large network unparsed until they are used."""
+        whole = super(Network, cls).parse  # A dataclass with slots needs the arguments.
+        if len(text) <= _PARSED_AT_ONCE:
+            return whole(text)
+        start, middle = xml.find(text, "<TEMPLATE>"), xml.find(text, _POOL)
+        end = xml.find(text, "</AR_POOL>", middle)
+        ranges = StoredRanges.split(text[middle + len(_POOL) : end])
+        if not 0 < start < middle < end or ranges is None:
+            return whole(text)
+        found = whole(f"{text[:start]}<TEMPLATE>{_POOL}{text[end:]}")
+        found.template = Template.from_stored_xml(text[start + len("<TEMPLATE>") : middle])
+        found.ranges = ranges
+        return found
 
     @property
     def is_reservation(self) -> bool:
@@ -113,6 +144,8 @@ class Network(Member):
         return self.is_reservation
 
     def find_range(self, range_id: int) -> Range | None:
+        if isinstance(self.ranges, StoredRanges):
+            return self.ranges.find(range_id)
         return next((each for each in self.ranges if each.id == range_id), None)
 
     def attribute(self, range_id: int, name: str) -> str:

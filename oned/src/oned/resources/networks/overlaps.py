@@ -8,104 +8,172 @@ from __future__ import annotations
 
 import re
 from bisect import bisect_left
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator
+from functools import partial
 from itertools import accumulate
+from typing import NamedTuple
 
 from oned.model.calls.call import Call
 from oned.model.calls.failures import unauthorized
-from oned.model.pools import xml
-from oned.model.tables import rows
-from oned.resources.networks import links
+from oned.model.calls.slices import QUERY, UNPARSED, Steps
+from oned.model.pools import objects
+from oned.resources.networks import bridges, ipv6, links
 from oned.resources.networks.drivers import OPEN_VSWITCH
 from oned.resources.networks.model import Network
-from oned.resources.networks.ranges import Range
+from oned.resources.networks.ranges import PARENT, Range
 
-NETWORKS_MAX = 1024
-TEXT_MAX = 2 << 20
-"""Of the networks that one call compares, without their leases: parsing them blocks the server."""
+RANGES_EACH = 10_000
+"""One user's share of a bridge. Whoever adds addresses there waits until all are compared."""
 
-_WITH_TEXT = rows.search(
-    Network.KIND.table, "SELECT body FROM network_pool WHERE oid != ? AND instr(body, ?) LIMIT ?"
-)
-_LEASES = re.compile(r"<ALLOCATED><!\[CDATA\[[-0-9 ]*+\]\]></ALLOCATED>")
-_NO_LEASES = "<ALLOCATED><![CDATA[]]></ALLOCATED>"
-
-Extents = Mapping[tuple[int, str], int]
-"""The size of each range, by its id and bridge."""
+_PARENT_NETWORK = re.compile(r"<PARENT_NETWORK_ID(?:/>|>(\d+)<)")
+_PARENT_RANGE = re.compile(rf"<{PARENT}><!\[CDATA\[(\d+)\]\]>")
 
 
-def extents(network: Network) -> Extents:
-    return {(each.id, _bridge(network, each)): each.size for each in network.ranges}
+class _Span(NamedTuple):
+    """Consecutive addresses of a range.
+
+    Attributes:
+        kind: MAC, IP or IP6; or a /64 prefix, for the MAC addresses from which SLAAC derives them.
+    """
+
+    kind: str | int
+    start: int
+    end: int
+    range_id: int
 
 
-def check(call: Call, network: Network, before: Extents) -> None:
-    """Refuse addresses that ``network`` has gained since ``before``, if another one has them."""
+class _Gain(NamedTuple):
+    """New addresses, and their VLAN if that keeps them apart from other VLANs."""
+
+    span: _Span
+    tag: str
+
+
+def check(call: Call, network: Network, _before: object = None) -> None:
+    """Refuse the addresses that ``network`` has gained, if another one has them."""
     if call.caller.is_admin:
         return
-    gained: dict[str, list[Range]] = {}
-    for each in network.ranges:
-        bridge = _bridge(network, each)
-        start = before.get((each.id, bridge), 0)
-        if each.size > start:
-            part = each.part(start, each.size - start)
-            gained.setdefault(bridge, []).append(part)
-    for bridge, body in _neighbours(call, network, gained):
-        other = Network.parse(body)
-        taken = [each for each in other.ranges if _bridge(other, each) == bridge]
-        shared = _overlapping(gained[bridge], taken)
-        if shared and not _are_apart(_tags(network, gained[bridge]), _tags(other, taken)):
-            raise unauthorized(
-                call.caller.uid,
-                f"Address range {shared.id} would overlap virtual network {other.oid} on"
-                f" bridge {bridge}. Only group oneadmin may do that",
-            )
-
-
-def _tags(network: Network, among: list[Range]) -> set[str]:
-    """Return the VLAN of each range on Open vSwitch, or an empty text if it is not in just one."""
-    return {
-        link.get("VLAN_ID", "")
-        if link["BRIDGE_TYPE"] == OPEN_VSWITCH and "VLAN_TAGGED_ID" not in link
-        else ""
-        for link in (links.of(network, each.id) for each in among)
-    }
-
-
-def _are_apart(tags: set[str], others: set[str]) -> bool:
-    return all(tags | others) and tags.isdisjoint(others)
-
-
-def _neighbours(call: Call, network: Network, bridges: Iterable[str]) -> list[tuple[str, str]]:
-    """The other networks on these bridges, each as its bridge and its body without leases."""
-    found, size = [], 0
-    for bridge in bridges:
-        question = _WITH_TEXT(network.oid, f"<BRIDGE>{xml.cdata(bridge)}", NETWORKS_MAX + 1)
-        for (stored,) in call.reader.rows(*question):
-            body = _LEASES.sub(_NO_LEASES, str(stored))
-            found.append((bridge, body))
-            size += len(body)
-            if len(found) > NETWORKS_MAX or size > TEXT_MAX:
+    former = Network.load(call.reader, network.oid)
+    gained = _gains(network, former)
+    on_bridge = bridges.networks(call) if gained else {}
+    for bridge, gains in gained.items():
+        for span, _ in gains:
+            if span.kind == "IP6" and ipv6.has_link_local(span.start, span.end):
                 raise unauthorized(
                     call.caller.uid,
-                    f"Bridge {bridge} has too many networks to check for overlaps (more than"
-                    f" {NETWORKS_MAX}, or {TEXT_MAX >> 20} MiB). Only group oneadmin may add"
-                    " addresses there",
+                    f"Address range {span.range_id} would overlap the link-local addresses of all"
+                    f" guests on bridge {bridge}, fe80::/64. Only group oneadmin may do that",
                 )
+        if others := [it for it in on_bridge.get(bridge, ()) if it != network.oid]:
+            work = partial(_compare, bridge=bridge, gains=gains, others=others, uid=network.uid)
+            count = call.sliced((bridge, *gains), work, is_exclusive=True)
+            if count + len(network.ranges) > RANGES_EACH:
+                raise unauthorized(
+                    call.caller.uid,
+                    f"A user has {RANGES_EACH} address ranges on bridge {bridge} at most",
+                )
+
+
+def _gains(network: Network, former: Network | None) -> dict[str, list[_Gain]]:
+    """Return the addresses that are new on each bridge."""
+    before = dict(_placed(former)) if former else {}
+    found: dict[str, list[_Gain]] = {}
+    for place, each in _placed(network):
+        if (old := before.get(place)) != each:
+            ends = {span[:2]: span.end for span in _spans(old)} if old else {}
+            for span in _spans(each):
+                if (start := ends.get(span[:2], span.start)) < span.end:
+                    gain = _Gain(span._replace(start=start), place[1])
+                    found.setdefault(place[0], []).append(gain)
     return found
 
 
-def _overlapping(parts: list[Range], taken: list[Range]) -> Range | None:
-    """Return a part that shares an address with ``taken``, without comparing every pair."""
-    firsts = [(each.firsts(), each.capacity) for each in taken]
-    for key in ("MAC", "IP", "IP6"):
-        spans = sorted((it[key], it[key] + size) for it, size in firsts if key in it)
-        ends = [0, *accumulate((end for _, end in spans), max)]
-        for part in parts:
-            start = part.firsts().get(key)
-            if start is not None and ends[bisect_left(spans, (start + part.capacity, 0))] > start:
-                return part
-    return None
+def _placed(network: Network) -> Iterator[tuple[tuple[str, str, int], Range]]:
+    """Yield each range with its bridge, its VLAN on Open vSwitch if it is in just one, and ID."""
+    by_range = links.by_range(network) if network.bridge_type == OPEN_VSWITCH else {}
+    for each in network.ranges:
+        link = by_range.get(each.id, {})
+        tag = "" if "VLAN_TAGGED_ID" in link else link.get("VLAN_ID", "")
+        yield (bridges.of(network, each), tag, each.id), each
 
 
-def _bridge(network: Network, of: Range) -> str:
-    return of.attributes.get("BRIDGE") or network.bridge
+def _spans(of: Range) -> Iterator[_Span]:
+    """Yield every address that the spoofing filter may allow a NIC of this range."""
+    for key, first in of.firsts().items():
+        yield _Span(key, first, first + of.capacity, of.id)
+    if not of.is_shared:
+        for prefix in sorted({*of.prefixes().values(), ipv6.LINK_LOCAL}):
+            yield _Span(prefix, of.mac, of.mac + of.capacity, of.id)
+    if of.ip6 is not None:
+        for derived in ipv6.derived_within(of.ip6, of.ip6 + of.capacity):
+            yield _Span(*derived, of.id)
+
+
+def _compare(
+    call: Call, *, bridge: str, gains: list[_Gain], others: list[int], uid: int
+) -> Steps[int]:
+    """Refuse an overlap. Return how many ranges the user has in the other networks."""
+    index, count = _Index(gains), 0
+    yield len(gains) * QUERY // 8
+    compared: dict[str, set[str]] = {}
+    for oid in others:
+        _, body = objects.read_body(call.reader, Network.KIND, oid) or (None, "")
+        yield QUERY + len(body) // UNPARSED
+        if not body or _lies_within(body, compared):
+            continue
+        other = Network.parse(body)
+        yield len(body)
+        taken = [(place[1], each) for place, each in _placed(other) if place[0] == bridge]
+        compared[str(oid)] = {str(each.id) for _, each in taken}
+        count += len(taken) if other.uid == uid and not other.is_reservation else 0
+        for tag, each in taken:
+            yield QUERY
+            if (range_id := index.overlapping(_spans(each), tag)) is not None:
+                raise unauthorized(
+                    call.caller.uid,
+                    f"Address range {range_id} would overlap virtual network {oid} on"
+                    f" bridge {bridge}. Only group oneadmin may do that",
+                )
+    return count
+
+
+def _lies_within(body: str, compared: dict[str, set[str]]) -> bool:
+    """Whether a network is a reservation from ranges that were compared already."""
+    parent = _PARENT_NETWORK.search(body)
+    ranges = compared.get(parent[1]) if parent else None
+    return ranges is not None and ranges.issuperset(_PARENT_RANGE.findall(body))
+
+
+class _Index:
+    """Finds overlaps without comparing every pair."""
+
+    def __init__(self, gains: Iterable[_Gain]) -> None:
+        grouped: dict[tuple[str | int, str | None], list[_Span]] = {}
+        for span, tag in sorted(gains, key=lambda gain: gain.span.start):
+            for key in (tag, None):
+                grouped.setdefault((span.kind, key), []).append(span)
+        self._starts = {key: [it.start for it in spans] for key, spans in grouped.items()}
+        self._highest = {
+            key: list(accumulate([(it.end, it.range_id) for it in spans], max))
+            for key, spans in grouped.items()
+        }
+
+    def overlapping(self, spans: Iterable[_Span], tag: str) -> int | None:
+        """Return a range that has one of these addresses, and is not in another VLAN."""
+        for span in spans:
+            for key in [(span.kind, it) for it in ((tag, "") if tag else (None,))]:
+                if earlier := bisect_left(self._starts.get(key, ()), span.end):
+                    end, range_id = self._highest[key][earlier - 1]
+                    if end > span.start:
+                        return range_id
+        return None
+
+
+# Names of release 0.3, which compared a bridge in one piece.
+NETWORKS_MAX, TEXT_MAX = 1024, 2 << 20
+Extents = dict[tuple[int, str], int]
+
+
+def extents(network: Network) -> Extents:
+    """Return the size of each range, by its ID and bridge."""
+    return {(each.id, bridges.of(network, each)): each.size for each in network.ranges}

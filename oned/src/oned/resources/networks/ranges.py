@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from ipaddress import IPv6Address
 from typing import NamedTuple, Self
 
 from oned.model.calls.failures import internal_error
@@ -27,6 +26,7 @@ CAPACITY_MAX = 2**32
 
 PARENT = "PARENT_NETWORK_AR_ID"
 SLAAC = ("IP6_GLOBAL", "IP6_ULA", "IP6_LINK")
+IP_KEYS = ("IP", "IP6", *SLAAC)
 ADDRESSES = ("IP", "IP6", "MAC", *SLAAC)
 PORTS = ("EXTERNAL_PORT_RANGE", "INTERNAL_PORT_RANGE")
 
@@ -54,6 +54,13 @@ def parse_ip6(text: str) -> int:
 
 def _dotted(ip: int) -> str:
     return f"{ip >> 24}.{ip >> 16 & 255}.{ip >> 8 & 255}.{ip & 255}"
+
+
+def written(key: str, address: int) -> str:
+    """Format an address of the kind that ``key`` names."""
+    if key == "IP":
+        return _dotted(address)
+    return types.MAC.format(address) if key == "MAC" else ipv6.written(address)
 
 
 def parse_mac(text: str) -> int:
@@ -113,7 +120,7 @@ class Range:
         if not self.has_slaac:
             return {}
         given = {
-            f"IP6_{scope}": ipv6.PREFIX.read(self.attributes.get(f"{scope}_PREFIX", ""), 0)
+            f"IP6_{scope}": ipv6.read_prefix(self.attributes.get(f"{scope}_PREFIX", ""))
             for scope in ("GLOBAL", "ULA")
         }
         return {key: it for key, it in given.items() if it} | {"IP6_LINK": ipv6.LINK_LOCAL}
@@ -128,16 +135,21 @@ class Range:
         )
         return range(start + index * size + 1, start + (index + 1) * size + 1)
 
+    def numbers(self, index: int) -> dict[str, int]:
+        """Return the addresses of a lease, by their items in a NIC."""
+        mac = self.mac + min(index, CAPACITY_MAX - 1)
+        found = {} if self.ip is None else {"IP": self.ip + index}
+        if self.ip6 is not None:
+            found["IP6"] = self.ip6 + index
+        for key, prefix in self.prefixes().items():
+            found[key] = ipv6.from_mac(prefix, mac)
+        if not self.is_shared:
+            found["MAC"] = mac
+        return found
+
     def address(self, index: int) -> dict[str, str]:
         """Return the addresses and ports of a lease, as items of a NIC."""
-        mac = self.mac + min(index, CAPACITY_MAX - 1)
-        found = {} if self.ip is None else {"IP": _dotted(self.ip + index)}
-        if self.ip6 is not None:
-            found["IP6"] = str(IPv6Address(self.ip6 + index))
-        for key, prefix in self.prefixes().items():
-            found[key] = str(IPv6Address(ipv6.from_mac(prefix, mac)))
-        if not self.is_shared:
-            found["MAC"] = types.MAC.format(mac)
+        found = {key: written(key, number) for key, number in self.numbers(index).items()}
         if ports := self.ports(index):
             found["EXTERNAL_PORT_RANGE"] = f"{ports[0]}:{ports[-1]}"
             found["INTERNAL_PORT_RANGE"] = f"1-{len(ports)}/{ports[0]}"
@@ -151,7 +163,7 @@ class Range:
             part.ip = self.ip + start
         if self.ip6 is not None:
             part.ip6 = self.ip6 + start
-            part.attributes["IP6"] = str(IPv6Address(part.ip6))
+            part.attributes["IP6"] = ipv6.written(part.ip6)
         if ports := self.ports(start):
             part.attributes["PORT_START"] = str(ports[0] - 1)
         return part
@@ -223,12 +235,33 @@ def _index(within: Range, key: str, address: int) -> int:
 
 
 def overlapping(ranges: Iterable[Range], own: Range) -> Iterator[tuple[Range, int]]:
-    """Yield the ranges that share addresses with ``own``, itself included.
+    """See ``Overlaps.of``."""
+    return iter(Overlaps(ranges).of(own))
 
-    Each comes with the number to add to an index of ``own`` to get its own index of that address.
-    """
-    firsts = own.firsts()
-    for each in ranges:
-        for shift in {firsts[key] - it for key, it in each.firsts().items() if key in firsts}:
-            if -own.capacity < shift < each.capacity:
-                yield each, shift
+
+class Overlaps:
+    """Finds the ranges that share addresses."""
+
+    def __init__(self, among: Iterable[Range]) -> None:
+        self._spans: dict[str, list[tuple[int, int, int]]] = {}
+        self._ranges = list(among)
+        self._found: dict[int, list[tuple[Range, int]]] = {}
+        for at, each in enumerate(self._ranges):
+            for key, first in each.firsts().items():
+                self._spans.setdefault(key, []).append((first, first + each.capacity, at))
+
+    def of(self, own: Range) -> list[tuple[Range, int]]:
+        """Return those that overlap ``own``, itself included.
+
+        Each comes with the number to add to an index of ``own`` to get its index of that address.
+        """
+        if own.id not in self._found:
+            size = own.capacity
+            shifts = {
+                (at, first - start)
+                for key, first in own.firsts().items()
+                for start, end, at in self._spans.get(key, ())
+                if start - size < first < end
+            }
+            self._found[own.id] = [(self._ranges[at], shift) for at, shift in sorted(shifts)]
+        return self._found[own.id]

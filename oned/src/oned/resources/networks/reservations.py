@@ -64,6 +64,7 @@ def reserve(resource: Resource[Network], call: Call, oid: int, given: TemplateAr
         else:
             raise action_error("NAME for reservation has to be set")
         _extend(draft, reservation, parent, size, wanted)
+        resource.quota(call, reservation.uid, reservation.oid)(reservation)
     return reservation.oid
 
 
@@ -138,8 +139,8 @@ def give_back(draft: Draft, network: Network, part: Range) -> None:
     if objects.exists(draft.call.reader, Network.KIND, network.parent_id):
         parent = draft.edit(Network, network.parent_id)
         if source := parent.find_range(int(part.attributes[PARENT])):
-            taken = [Lease(source, part.mac - source.mac + at) for at in range(part.size)]
-            leases.free(draft, parent, taken, _holder(network))
+            first = Lease(source, part.mac - source.mac)
+            leases.free_span(draft, parent, first, part.size, _holder(network))
 
 
 def quota_usage(network: Network) -> usage.Usage:

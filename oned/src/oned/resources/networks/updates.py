@@ -60,9 +60,8 @@ def version(call: Call, oid: int) -> int:
 
 
 def vms_of(call: Call, network: Network) -> set[int]:
-    leases = (StoredLeases(call, network.oid, each).all() for each in network.ranges)
-    with_leases = {vm for each in leases for _, vm in each if vm >= 0}
-    return with_leases | router_ports.vms(call, network.oid)
+    leased = (StoredLeases(call, network.oid, each).vms() for each in network.ranges)
+    return router_ports.vms(call, network.oid).union(*leased)
 
 
 def begin(draft: Draft, network: Network) -> None:

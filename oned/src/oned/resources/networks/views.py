@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from oned.model.access.acl import ObjectType
 from oned.model.calls import access
 from oned.model.calls.call import Call
+from oned.model.calls.slices import QUERY, UNPARSED, Steps, at_once
 from oned.model.pools import xml
 from oned.model.pools.objects import MODELS
 from oned.resources.networks import holders, router_ports, updates
@@ -16,48 +17,83 @@ from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import SLAAC, Range
 from oned.template.xml import element
 
+_LEASE = 64
+"""The cost of rendering one."""
+
 
 def in_list(call: Call, oid: int, body: str) -> str:
+    return all_in_list(call, [oid], [body])[0]
+
+
+def all_in_list(call: Call, oids: list[int], bodies: list[str]) -> list[str]:
+    """Render networks with only the numbers of their leases."""
+
+    def render(own: Call) -> Steps[list[str]]:
+        found = []
+        for body in bodies:
+            found.append((yield from summary(own, Network.parse(body))))  # noqa: PERF401
+        return found
+
+    return call.sliced(("networks", *oids), render)
+
+
+def summary(call: Call, network: Network) -> Steps[str]:
     """Render a network with only the number of its leases."""
-    network = Network.parse(body)
-    stored = [StoredLeases(call, oid, each) for each in network.ranges]
-    counts = [each.count() for each in stored]
-    return _network(call, network, "".join(map(_range, stored, counts)), sum(counts), set())
+    ranges, used = [], 0
+    for each in network.ranges:
+        stored = StoredLeases(call, network.oid, each)
+        used += (count := stored.count())
+        ranges.append(_range(stored, count))
+        yield 2 * QUERY + count // UNPARSED
+    return (yield from _network(call, network, "".join(ranges), used, set()))
 
 
 def with_leases(call: Call, oid: int, body: str) -> str:
     """Render a network with its holds, and the leases of the holders that the caller may see."""
-    network = Network.parse(body)
-    stored = [StoredLeases(call, oid, each) for each in network.ranges]
-    leases = [each.all() for each in stored]
-    shown = _visible_holders(call, {holder for each in leases for _, holder in each})
-    vms = {holder for holder in shown if holder > HELD}
-    vms |= _visible(call, router_ports.vms(call, oid))
-    ranges = [
-        _range(each, len(used), _leases(each.range, used, shown))
-        for each, used in zip(stored, leases, strict=True)
-    ]
-    return _network(call, network, "".join(ranges), sum(map(len, leases)), vms)
+
+    def render(own: Call) -> Steps[str]:
+        network = Network.parse(body)
+        yield len(body)
+        ranges, used, vms = [], 0, _visible(own, router_ports.vms(own, oid))
+        for each in network.ranges:
+            stored, parts, count = StoredLeases(own, oid, each), [], 0
+            for page in stored.pages():
+                shown = _visible_holders(own, {holder for _, holder in page})
+                vms.update(holder for holder in shown if holder > HELD)
+                parts.append(_leases(each, [lease for lease in page if lease[1] in shown]))
+                count += len(page)
+                yield len(page) * _LEASE
+            ranges.append(_range(stored, count, f"<LEASES>{''.join(parts)}</LEASES>"))
+            used += count
+            yield 2 * QUERY
+        return (yield from _network(own, network, "".join(ranges), used, vms))
+
+    return call.sliced(("leases", oid), render)
 
 
 def with_page_of_leases(call: Call, network: Network, offset: int, limit: int) -> tuple[str, int]:
+    """Like ``page_of_leases``, without pauses."""
+    return at_once(page_of_leases(call, network, offset, limit))
+
+
+def page_of_leases(call: Call, network: Network, offset: int, limit: int) -> Steps[tuple[str, int]]:
     """Render a page of the leases that ``with_leases`` shows, and no VMs; also count them all."""
-    stored = [StoredLeases(call, network.oid, each) for each in network.ranges]
-    counts = [each.count() for each in stored]
-    ranges, total = [], 0
-    for each, count in zip(stored, counts, strict=True):
-        start, end = max(offset - total, 0), max(offset + limit - total, 0)
+    ranges, used, total = [], 0, 0
+    for each in network.ranges:
+        stored, wanted = StoredLeases(call, network.oid, each), []
+        used += (count := stored.count())
         if call.caller.is_admin:
-            page = each.part(start, end)
+            wanted = stored.part(max(offset - total, 0), max(offset + limit - total, 0))
             total += count
-        else:
-            used = each.all()
-            shown = _visible_holders(call, {holder for _, holder in used})
-            visible = [lease for lease in used if lease[1] in shown]
-            page = visible[start:end]
+        for page in () if call.caller.is_admin else stored.pages():
+            shown = _visible_holders(call, {holder for _, holder in page})
+            visible = [lease for lease in page if lease[1] in shown]
+            wanted += visible[max(offset - total, 0) : max(offset + limit - total, 0)]
             total += len(visible)
-        ranges.append(_range(each, count, _leases(each.range, page, {it for _, it in page})))
-    return _network(call, network, "".join(ranges), sum(counts), set()), total
+            yield len(page) * _LEASE // 4
+        ranges.append(_range(stored, count, f"<LEASES>{_leases(each, wanted)}</LEASES>"))
+        yield 2 * QUERY + count // UNPARSED
+    return (yield from _network(call, network, "".join(ranges), used, set())), total
 
 
 def _visible_holders(call: Call, among: set[int]) -> set[int]:
@@ -85,14 +121,13 @@ def _visible(call: Call, oids: set[int], of: ObjectType = ObjectType.VM) -> set[
     return {int(oid or 0) for (oid,) in call.reader.rows(sql, (str([*oids]), *may_see.parameters))}
 
 
-def _leases(of: Range, used: list[tuple[int, int]], shown: set[int]) -> str:
+def _leases(of: Range, used: list[tuple[int, int]]) -> str:
     parts = []
     for index, holder in used:
-        if holder in shown:
-            kind, oid = holders.split(holder)
-            items = [*sorted(of.address(index).items()), (holders.TAGS[kind], oid)]
-            parts.append(f"<LEASE>{''.join([f'<{tag}>{it}</{tag}>' for tag, it in items])}</LEASE>")
-    return f"<LEASES>{''.join(parts)}</LEASES>"
+        kind, oid = holders.split(holder)
+        items = [*sorted(of.address(index).items()), (holders.TAGS[kind], oid)]
+        parts.append(f"<LEASE>{''.join([f'<{tag}>{it}</{tag}>' for tag, it in items])}</LEASE>")
+    return "".join(parts)
 
 
 def _range(stored: StoredLeases, used: int, leases: str = "") -> str:
@@ -125,7 +160,7 @@ def _statuses(call: Call, network: Network, vms: set[int]) -> dict[str, str]:
     return {"STATE": f"<STATE>{state}</STATE>"} | {it: xml.ids(it, lists[it]) for it in lists}
 
 
-def _network(call: Call, network: Network, ranges: str, used: int, vms: set[int]) -> str:
+def _network(call: Call, network: Network, ranges: str, used: int, vms: set[int]) -> Steps[str]:
     if routers := router_ports.routers(call, network.oid):
         routers = _visible(call, routers, ObjectType.VROUTER)
     computed = {
@@ -138,4 +173,5 @@ def _network(call: Call, network: Network, ranges: str, used: int, vms: set[int]
         computed.get(each.tag) or each.write(getattr(network, each.name, None))
         for each in network.KIND.elements
     ]
+    yield 2 * QUERY + sum(map(len, parts)) // UNPARSED
     return f"<VNET>{''.join(parts)}{network.unknown_xml}</VNET>"

@@ -6,62 +6,69 @@ either therefore writes one row, however many VMs have the group.
 
 from __future__ import annotations
 
-import hashlib
 import json
-from collections.abc import Iterable
-from ipaddress import ip_address
+from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from oned.agent.rulesets import Port, Rule, Ruleset
+from oned.agent.rulesets import Port, Ruleset
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
+from oned.model.calls.slices import QUERY, Steps, at_once
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader
-from oned.resources.networks.model import Network
-from oned.resources.secgroups import rules
+from oned.model.tables.levels import Level
+from oned.resources.networks import ranges
+from oned.resources.secgroups import shares
+from oned.resources.secgroups.compiled import Compiler
 from oned.resources.secgroups.model import (
     ERROR,
     ERRORS,
     GENERATIONS,
-    MEMBERS,
+    LOADED,
     OUTDATED,
     PORTS,
     UPDATED,
+    WITHHELD,
     Generation,
     LoadError,
     Ports,
-    SecurityGroup,
 )
 
-IP_KEYS = ("IP", "IP6", "IP6_GLOBAL", "IP6_ULA", "IP6_LINK")
+IP_KEYS = ranges.IP_KEYS
+
+PAGE = 1024
+"""Rows that are read in one step."""
 
 _HOSTS = rows.search(
     PORTS.name,
     "SELECT DISTINCT host_id FROM firewall_ports UNION SELECT host_id FROM firewall_generations"
     " UNION SELECT host_id FROM firewall_errors ORDER BY 1",
 )
-_PLACED_MEMBERS = rows.search(
+_ON_HOST = rows.loose(
     PORTS.name,
-    "SELECT vm, host_id, is_confirmed FROM secgroup_vms JOIN firewall_ports USING (vm)"
-    " WHERE group_id = ? AND instr(body, ?)",
+    "SELECT vm, uid, ports.body, is_confirmed FROM firewall_ports AS ports"
+    " CROSS JOIN vm_pool INDEXED BY vm_pool_access ON oid = vm"
+    " WHERE host_id = ? AND vm > ? ORDER BY vm LIMIT 64",
+)
+_MEMBERS = rows.loose(
+    PORTS.name,
+    "SELECT members.vm, host_id, is_confirmed FROM (SELECT vm FROM secgroup_vms"
+    " WHERE group_id = ? AND vm > ? ORDER BY vm LIMIT ?) AS members"
+    " LEFT JOIN firewall_ports AS ports ON ports.vm = members.vm AND instr(body, ?) ORDER BY 1",
 )
 
 
 class Wanted(NamedTuple):
-    """A host's rule set, with the generation of each group and the rows that await it."""
+    """A host's rule set.
+
+    Attributes:
+        generations: of each of its groups.
+        unconfirmed: the rows whose ``is_confirmed`` changes once the host has it, with that value.
+    """
 
     ruleset: Ruleset
     generations: dict[int, str]
     unconfirmed: list[Ports]
-
-
-class _Compiled(NamedTuple):
-    rules: list[Rule]
-    networks: dict[str, list[list[str]]]
-
-    @property
-    def generation(self) -> str:
-        return hashlib.sha256(json.dumps(self).encode()).hexdigest()[:32]
 
 
 def hosts(reader: Reader) -> list[int]:
@@ -70,16 +77,53 @@ def hosts(reader: Reader) -> list[int]:
 
 
 def wanted(call: Call, host_id: int) -> Wanted:
-    found = PORTS.find(call.reader, host_id=host_id)
-    ports = {tap: port for row in found for tap, port in ports_of(row).items()}
-    groups = {oid: _compile(call, oid) for oid in _group_ids(ports.values())}
-    ruleset = Ruleset(
-        ports=ports,
-        groups={str(oid): it.rules for oid, it in groups.items()},
-        networks={oid: ranges for it in groups.values() for oid, ranges in it.networks.items()},
-    )
-    generations = {oid: it.generation for oid, it in groups.items()}
-    return Wanted(ruleset, generations, [row for row in found if not row.is_confirmed])
+    """Build a host's rule set without pauses."""
+    return at_once(build(call, host_id, Compiler(call)))
+
+
+def build(call: Call, host_id: int, compiler: Compiler) -> Steps[Wanted]:
+    """Build a host's rule set. The NICs of the VMs that exceed the host's budget are closed."""
+    found, by_user = [], dict[int, dict[int, dict[str, Port]]]()
+    for uid, row in _on_host(call, host_id):
+        found.append(row)
+        by_user.setdefault(uid, {})[row.vm] = ports_of(row)
+        yield len(row.body) // 4
+    admitted = yield from shares.admit(compiler, by_user)
+    ports = {
+        tap: port if vm in admitted else shares.closed(port)
+        for vms in by_user.values()
+        for vm, own in vms.items()
+        for tap, port in own.items()
+    }
+    ruleset, generations = Ruleset(ports=ports, groups={}, networks={}), {}
+    for oid in _group_ids(ports.values()):
+        generations[oid] = yield from compiler.generation(oid)
+        group = yield from compiler.group(oid)
+        ruleset["groups"][str(oid)] = group.rules
+        for network_id in group.network_ids:
+            ruleset["networks"][str(network_id)] = (yield from compiler.network(network_id)).ranges
+    yield from _drop_detached(call, host_id, ports)
+    withheld = WITHHELD if call.has(Level.SAFEGUARDS) else 0
+    states = ((row, LOADED if row.vm in admitted else withheld) for row in found)
+    unconfirmed = [row._replace(is_confirmed=it) for row, it in states if row.is_confirmed != it]
+    return Wanted(ruleset, generations, unconfirmed)
+
+
+def _on_host(call: Call, host_id: int) -> Iterator[tuple[int, Ports]]:
+    """Yield the rows of a host, each with the owner of its VM."""
+    last = -1
+    while page := call.reader.rows(*_ON_HOST(host_id, last)):
+        for vm, uid, body, state in page:
+            yield int(uid or 0), Ports(last := int(vm or 0), host_id, str(body), int(state or 0))
+
+
+def _drop_detached(call: Call, host_id: int, ports: dict[str, Port]) -> Steps[None]:
+    """A group that left a NIC during the pauses may have got rules that the NIC must never have."""
+    for _, row in _on_host(call, host_id):
+        for tap, now in ports_of(row).items():
+            if tap in ports and ports[tap]["groups"] != now["groups"]:
+                ports[tap]["groups"] = [it for it in ports[tap]["groups"] if it in now["groups"]]
+        yield len(row.body) // 4
 
 
 def ports_of(row: Ports) -> dict[str, Port]:
@@ -88,23 +132,7 @@ def ports_of(row: Ports) -> dict[str, Port]:
 
 
 def _group_ids(ports: Iterable[Port]) -> list[int]:
-    return sorted({int(oid) for port in ports for oid in port["groups"]})
-
-
-def _compile(call: Call, oid: int) -> _Compiled:
-    template = call.view(SecurityGroup, oid).template
-    networks = {str(it): _address_ranges(call, it) for it in sorted(rules.network_ids(template))}
-    return _Compiled(rules.read_all(template), networks)
-
-
-def _address_ranges(call: Call, network_id: int) -> list[list[str]]:
-    """A network that was deleted has none, so its rules allow nothing."""
-    network, found = Network.load(call.reader, network_id), []
-    for each in network.ranges if network else ():
-        first, last = each.address(0), each.address(each.capacity - 1)
-        found += [[first[key], last[key]] for key in IP_KEYS if key in first]
-    # SLAAC inverts a bit of the MAC, so the last address can be the lower one.
-    return [sorted(ends, key=lambda it: int(ip_address(it))) for ends in found]
+    return sorted(map(int, {oid for port in ports for oid in port["groups"]}))
 
 
 def confirm_groups(call: Call, host_id: int, generations: dict[int, str]) -> None:
@@ -121,8 +149,8 @@ def confirm_groups(call: Call, host_id: int, generations: dict[int, str]) -> Non
 def confirm_ports(call: Call, loaded: Iterable[Ports]) -> None:
     with Draft(call) as draft:
         for row in loaded:
-            if draft.get(PORTS, row.vm, row.host_id) == row:
-                draft.put(PORTS, row._replace(is_confirmed=1))
+            if (stored := draft.get(PORTS, row.vm, row.host_id)) and stored.body == row.body:
+                draft.put(PORTS, row)
 
 
 def record_error(call: Call, host_id: int, message: str) -> None:
@@ -133,24 +161,41 @@ def record_error(call: Call, host_id: int, message: str) -> None:
 
 def is_current(call: Call, row: Ports) -> bool:
     """Whether a host has confirmed a VM's ports and the present rules of their groups."""
-    return bool(row.is_confirmed) and all(
-        GENERATIONS.get(call.reader, row.host_id, oid)
-        == Generation(row.host_id, oid, _compile(call, oid).generation)
-        for oid in _group_ids(ports_of(row).values())
-    )
+
+    def compare(own: Call) -> Steps[bool]:
+        compiler = Compiler(own)
+        for oid in _group_ids(ports_of(row).values()):
+            expected = Generation(row.host_id, oid, (yield from compiler.generation(oid)))
+            if GENERATIONS.get(own.reader, row.host_id, oid) != expected:
+                return False
+        return True
+
+    return row.is_confirmed == LOADED and call.sliced("is current", compare)
 
 
 def vm_states(call: Call, oid: int) -> dict[int, str]:
+    """Like ``find_states``, without pauses."""
+    return at_once(find_states(call, oid, Compiler(call)))
+
+
+def find_states(call: Call, oid: int, compiler: Compiler) -> Steps[dict[int, str]]:
     """Return the state of each VM of a group. One that needs no rules on any host is UPDATED."""
-    reader = call.reader
-    states = {row.vm: UPDATED for row in MEMBERS.find(reader, group_id=oid)}
-    if placed := reader.rows(*_PLACED_MEMBERS(oid, f'"{oid}"')):
-        digest = _compile(call, oid).generation
-        ready = {it.host_id for it in GENERATIONS.find(reader, group_id=oid) if it.digest == digest}
-        failing = {it.host_id for it in ERRORS.find(reader)}
-        for vm, host_id, is_confirmed in placed:
-            if host_id in failing:
-                states[int(vm or 0)] = ERROR
-            elif not (is_confirmed and host_id in ready):
-                states[int(vm or 0)] = OUTDATED
+    reader, states, last = call.reader, dict[int, str](), -1
+    ready, failing = None, set[int]()
+    while page := reader.rows(*_MEMBERS(oid, last, PAGE, f'"{oid}"')):
+        for vm, host_id, state in page:
+            states.setdefault(last := int(vm or 0), UPDATED)
+            if host_id is None:
+                continue
+            if ready is None:
+                digest = yield from compiler.generation(oid)
+                loaded = GENERATIONS.find(reader, group_id=oid)
+                ready = {it.host_id for it in loaded if it.digest == digest}
+                failing = {it.host_id for it in ERRORS.find(reader)}
+            if host_id in failing or state == WITHHELD:
+                states[last] = ERROR
+            elif state != LOADED or host_id not in ready:
+                states[last] = OUTDATED
+        yield len(page) * QUERY // 16
+    yield QUERY // 2
     return states

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from functools import partial
 
 from oned.model.access.permissions import Right
 from oned.model.calls.access import create, needs
@@ -10,12 +10,14 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
+from oned.model.calls.slices import QUERY, Steps
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, footprint, ownership, verbs
-from oned.model.common.resource import Resource, at_most
+from oned.model.common.resource import Resource
 from oned.model.pools.objects import NO_OID
 from oned.resources.networks.model import Network
 from oned.resources.secgroups import enforcement, rules
+from oned.resources.secgroups.compiled import Compiler
 from oned.resources.secgroups.model import DEFAULT, GENERATIONS, MEMBERS, STATES, SecurityGroup
 from oned.template import Template
 
@@ -34,27 +36,30 @@ def _delete_blocker(call: Call, group: SecurityGroup) -> str | None:
 
 def _authorize_networks(call: Call, group: SecurityGroup, former: Template) -> None:
     """A VM shows the address ranges of the networks that its rules name."""
-    for oid in sorted(rules.network_ids(group.template) - rules.network_ids(former)):
-        if not call.caller.is_admin:
-            call.load_authorized(Network, oid, Right.USE, lock=False)
+    added = sorted(rules.network_ids(group.template) - rules.network_ids(former))
+
+    def authorize(own: Call) -> Steps[None]:
+        for oid in added:
+            network = own.load_authorized(Network, oid, Right.USE, lock=False)
+            yield (1 + len(network.ranges)) * QUERY
+
+    if added and not call.caller.is_admin:
+        call.sliced(("may use", *added), authorize)
 
 
-def _quota(call: Call, uid: int, oid: int) -> Callable[[SecurityGroup], None]:
-    limits = at_most(SIZE_MAX)(call, uid, oid), footprint.limit(_KIND, call, uid, oid)
-
-    def check(group: SecurityGroup) -> None:
-        for limit in limits:
-            limit(group)
-
-    return check
+def _with_vms(call: Call, oids: list[int], bodies: list[str]) -> list[str]:
+    lists = call.sliced(("VMs of", *oids), partial(_vm_lists, oids=oids))
+    return [body.replace(_EMPTY_LISTS, it, 1) for body, it in zip(bodies, lists, strict=True)]
 
 
-def _with_vms(call: Call, oid: int, body: str) -> str:
-    ids: dict[str, list[str]] = {state: [] for state in STATES}
-    for vm, state in enforcement.vm_states(call, oid).items():
-        ids[state].append(f"<ID>{vm}</ID>")
-    lists = "".join(f"<{state}_VMS>{''.join(it)}</{state}_VMS>" for state, it in ids.items())
-    return body.replace(_EMPTY_LISTS, lists, 1)
+def _vm_lists(call: Call, oids: list[int]) -> Steps[list[str]]:
+    compiler, found = Compiler(call), []
+    for oid in oids:
+        ids: dict[str, list[str]] = {state: [] for state in STATES}
+        for vm, state in (yield from enforcement.find_states(call, oid, compiler)).items():
+            ids[state].append(f"<ID>{vm}</ID>")
+        found.append("".join(f"<{key}_VMS>{''.join(it)}</{key}_VMS>" for key, it in ids.items()))
+    return found
 
 
 RESOURCE: Resource[SecurityGroup] = Resource(
@@ -64,8 +69,9 @@ RESOURCE: Resource[SecurityGroup] = Resource(
     delete_blocker=_delete_blocker,
     normalize_template=lambda group: rules.normalize(group.template),
     after_update=_authorize_networks,
-    quota=_quota,
-    show=_with_vms,
+    quota=footprint.within(_KIND, SIZE_MAX),
+    show=lambda call, oid, body: _with_vms(call, [oid], [body])[0],
+    show_all=_with_vms,
 )
 
 
@@ -122,7 +128,7 @@ def _insert(call: Call, group: SecurityGroup) -> int:
     if not group.name:
         raise internal_error("No NAME in template for Security Group.")
     verbs.check_free_name(call, RESOURCE, group.name)
-    _quota(call, call.caller.uid, NO_OID)(call.own(group))
+    RESOURCE.quota(call, call.caller.uid, NO_OID)(call.own(group))
     with Draft(call) as draft:
         return draft.insert(group).oid
 

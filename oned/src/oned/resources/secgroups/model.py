@@ -15,6 +15,7 @@ from oned.template import Vector
 
 DEFAULT = 0
 UPDATED, OUTDATED, UPDATING, ERROR = STATES = ("UPDATED", "OUTDATED", "UPDATING", "ERROR")
+LOADED, WITHHELD = 1, 2
 
 
 @dataclass(slots=True, kw_only=True)
@@ -59,7 +60,8 @@ class Ports(NamedTuple):
 
     Attributes:
         body: each ``oned.agent.rulesets.Port`` by its tap, as JSON.
-        is_confirmed: 1 once the host has loaded this body.
+        is_confirmed: ``LOADED`` once the host has this body, ``WITHHELD`` once it has closed the
+            NICs for lack of room, else 0.
     """
 
     vm: int

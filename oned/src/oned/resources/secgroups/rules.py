@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from ipaddress import IPv4Address
 
 from oned.agent.rulesets import Rule
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
+from oned.resources.networks.ranges import written
 from oned.template import Template, types
 from oned.template.schema import Repeated, Schema
 
@@ -109,4 +111,5 @@ def _addresses(given: Mapping[str, str], protocol: str) -> list[str]:
     most, size = 2**first.max_prefixlen - int(first), given.get("SIZE", "")
     if not re.fullmatch(r"[0-9]{1,39}", size) or not 1 <= int(size) <= most:
         raise internal_error(f"Wrong or empty SIZE. It must be from 1 to {most}")
-    return [str(first), str(first + (int(size) - 1))]
+    key = "IP" if isinstance(first, IPv4Address) else "IP6"
+    return [written(key, int(first) + offset) for offset in (0, int(size) - 1)]

@@ -5,6 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from functools import lru_cache
 
+from oned.model.calls.call import Call
+from oned.model.calls.slices import QUERY, UNPARSED, Steps, at_once
+from oned.model.pools import objects
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader
 from oned.resources.networks.model import Network
@@ -16,6 +19,9 @@ from oned.template.xml import element
 RANGES_MAX = 16
 """A rule is shown once for each address range of its network, unless that has more than this."""
 
+REPEATED_MAX = 1 << 20
+"""Characters of such repetitions in one VM. Further rules are shown once, as they were written."""
+
 _GROUPS = rows.loose(
     MEMBERS.name,
     "SELECT body FROM secgroup_vms JOIN secgroup_pool ON oid = group_id WHERE vm = ?"
@@ -23,18 +29,47 @@ _GROUPS = rows.loose(
 )
 
 
+def shown(call: Call, vm: int) -> str:
+    return call.sliced(("rules of", vm), lambda own: _render(own.reader, vm))
+
+
 def to_xml(reader: Reader, vm: int) -> str:
-    parts = []
+    """Like ``shown``, without pauses."""
+    return at_once(_render(reader, vm))
+
+
+def _render(reader: Reader, vm: int) -> Steps[str]:
+    parts, room = [], REPEATED_MAX
+    extents: dict[int, list[dict[str, str]]] = {}
     for (body,) in reader.rows(*_GROUPS(vm)):
         for text, rule, network_id in _rules(str(body)):
-            network = None if network_id is None else Network.load(reader, network_id)
-            if network is None or not 0 < len(network.ranges) <= RANGES_MAX:
+            if network_id is None or room < len(text):
                 parts.append(text)
                 continue
-            for each in network.ranges:
-                extent = {key: each.values()[key] for key in ("AR_ID", "TYPE", "SIZE")}
-                parts.append(_element({**rule, **extent, **each.address(0)}))
+            if network_id not in extents:
+                extents[network_id] = yield from _extents(reader, network_id)
+            if not 0 < len(extents[network_id]) * len(text) <= room:
+                parts.append(text)
+                continue
+            parts.append("".join([_element({**rule, **it}) for it in extents[network_id]]))
+            room -= len(parts[-1])
+            yield len(parts[-1]) // 4
+        yield len(str(body))
     return "".join(parts)
+
+
+def _extents(reader: Reader, network_id: int) -> Steps[list[dict[str, str]]]:
+    """Describe each range of a network; none if it was deleted or has too many."""
+    _, body = objects.read_body(reader, Network.KIND, network_id) or (None, "")
+    yield QUERY + len(body) // UNPARSED
+    ranges = Network.parse(body).ranges if body else []
+    yield len(ranges) * QUERY
+    if len(ranges) > RANGES_MAX:
+        return []
+    return [
+        {"AR_ID": str(each.id), "TYPE": each.type, "SIZE": str(each.size), **each.address(0)}
+        for each in ranges
+    ]
 
 
 @lru_cache(64)

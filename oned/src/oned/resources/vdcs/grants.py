@@ -79,9 +79,9 @@ def update(draft: Draft, vdc: Vdc, gids: Iterable[int]) -> None:
         acls.add_missing(draft, dict.fromkeys(it.rule() for it in added))
         needed = {it.rule() for it in (*kept, *added)}
         for grant in sorted(set(held) - kept):
-            draft.delete(GRANTS, *grant[:-1])
+            draft.replace(GRANTS, grant[:-1], grant, None)
             if grant.rule() not in needed and (rule := call.rules.equal_to(grant.rule())):
-                draft.delete(rules.ROWS, rule.oid)
+                draft.replace(rules.ROWS, (rule.oid,), rules.row(rule), None)
 
 
 def forget(draft: Draft, gids: Iterable[int], kind: ObjectType, member: Member) -> None:

@@ -10,6 +10,7 @@ from functools import cached_property
 
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
+from oned.model.pools import objects
 from oned.model.vm_states import State
 from oned.resources.hosts.model import MONITORED, Host
 from oned.resources.vmgroups.model import MEMBERS, NOWHERE, Member, VmGroup
@@ -18,7 +19,8 @@ from oned.resources.vms import membership
 from oned.resources.vms.migration.tables import MARKS
 from oned.resources.vms.model import Vm
 
-FOLLOWERS_MAX = 64
+FOLLOWERS_MAX, FOLLOWERS_SIZE_MAX = 64, 1 << 20
+"""The affined VMs, and their characters, for which a placement looks ahead."""
 
 
 class Affinity:
@@ -56,10 +58,14 @@ class Affinity:
     @cached_property
     def followers(self) -> list[Vm]:
         """The affined VMs that will need room on whichever host this one gets."""
-        ids = [] if self._anchors else [it.vm for it in self._mates[:FOLLOWERS_MAX]]
+        found, room = [], FOLLOWERS_SIZE_MAX
+        for mate in [] if self._anchors else self._mates[:FOLLOWERS_MAX]:
+            if room > 0 and (stored := objects.read_body(self._call.reader, Vm.KIND, mate.vm)):
+                found.append(Vm.parse(stored[1]))
+                room -= len(stored[1])
         return [
             vm
-            for vm in Vm.load_all(self._call.reader, ids)
+            for vm in found
             if vm.lifecycle_state.is_on_host or vm.lifecycle_state is State.PENDING
         ]
 

@@ -99,7 +99,7 @@ def full(call: Call, oid: int, body: str) -> str:
 
 def joined(call: Call, oid: int, body: str) -> str:
     """Add a VM's security group rules and scheduled actions to the TEMPLATE in its body."""
-    rules = vm_rules.to_xml(call.reader, oid)
+    rules = vm_rules.shown(call, oid)
     actions = schedules.to_xml(call.reader, oid, body)
     if not (rules or actions):
         return body

@@ -12,6 +12,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error, internal_error, not_supported
 from oned.model.common import checks, references
+from oned.model.pools import objects
 from oned.resources.networks import bandwidth, definitions, leases, ranges
 from oned.resources.networks.model import Network
 from oned.resources.vms import (
@@ -188,7 +189,7 @@ def release(draft: Draft, vm: Vm) -> None:
 def networks(call: Call, vm: Vm) -> list[Network]:
     """Those of a VM, without any that was deleted after its range was removed by force."""
     oids = sorted({int(nic["NETWORK_ID"]) for nic in with_aliases(vm)})
-    return [found for oid in oids if (found := Network.load(call.reader, oid))]
+    return [call.view(Network, it) for it in oids if objects.exists(call.reader, Network.KIND, it)]
 
 
 def _network(draft: Draft, vm: Vm, nic: dict[str, str]) -> Network:

@@ -16,7 +16,15 @@ from oned.model.pools import xml
 from oned.model.vm_states import State
 from oned.resources.networks import filtering
 from oned.resources.secgroups import enforcement
-from oned.resources.secgroups.model import ERRORS, MEMBERS, PORTS, Member, Ports, SecurityGroup
+from oned.resources.secgroups.model import (
+    ERRORS,
+    MEMBERS,
+    PORTS,
+    WITHHELD,
+    Member,
+    Ports,
+    SecurityGroup,
+)
 from oned.resources.vms import lifecycle, security, transitions
 from oned.resources.vms.hotplug import devices
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
@@ -111,6 +119,11 @@ def _status(call: Call, vm: Vm) -> str:
     if error := ERRORS.get(call.reader, row.host_id):
         # The text may quote the rules of other tenants.
         return f"error: {error.message if call.caller.is_admin else 'ask an administrator'}"
+    if row.is_confirmed == WITHHELD:
+        return (
+            "error: closed, because the host has no room for more rules of this VM's owner. Use"
+            " fewer rules there, or another host"
+        )
     return "in force" if enforcement.is_current(call, row) else "outdated: waiting for the host"
 
 

@@ -10,10 +10,11 @@ from oned.model.access.permissions import Right
 from oned.model.calls import access
 from oned.model.calls.access import Condition
 from oned.model.calls.call import Call
-from oned.model.calls.failures import wrong_parameter
+from oned.model.calls.failures import not_found, wrong_parameter
 from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer, string
 from oned.model.common import lists, sealing, verbs
 from oned.model.common.lists import Listing, Parts, Stream
+from oned.model.pools import objects
 from oned.model.tables import series
 from oned.model.vm_states import ACTIVE, State
 from oned.resources.vms import display
@@ -62,6 +63,14 @@ def _with_sample(call: Call, oid: int, body: str) -> str:
     if f"<STATE>{ACTIVE}<" not in head:
         return body
     return head.replace("<LAST_POLL>0<", f"<LAST_POLL>{sample.time}<") + sample.to_xml() + rest
+
+
+def brief(call: Call, oid: int) -> str:
+    """Return ``one.vm.info`` without what is joined to it: rules, schedules and earlier history."""
+    if (found := objects.read_body(call.reader, Vm.KIND, oid)) is None:
+        raise not_found(Vm.KIND.word, oid)
+    call.authorize(access.needs(Right.USE, found[0], Vm.KIND, lock=False))
+    return _with_sample(call, oid, sealing.shown(call, Vm, found[1]))
 
 
 def _with_history(call: Call, oid: int, body: str) -> str:

@@ -9,6 +9,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 
 import asyncssh
+import msgspec
 
 from oned.agent import wire
 from oned.agent.protocol import Order, Query, Report, Result, Token
@@ -139,7 +140,8 @@ class AgentConnection:
             self._lose("the agent does not read its requests")
         # When the channel is closed, the reader finds out why.
         with suppress(OSError, asyncssh.Error):
-            self._process.stdin.write(wire.encode(request))
+            # Six times as fast as ``wire.encode``: a rule set may have megabytes.
+            self._process.stdin.write(msgspec.json.encode(request) + b"\n")
 
     async def _ping(self) -> None:
         """Ping the agent, not sshd, which also answers while the agent hangs."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from dataclasses import replace
 
 from oned.model.access.callers import SERVER
@@ -11,6 +12,7 @@ from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error
+from oned.model.calls.slices import QUERY, UNPARSED, Paced, Steps
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks
 from oned.model.pools import xml
@@ -25,6 +27,7 @@ from oned.resources.vms.scheduler.offers import stored_ids
 from oned.template import types
 
 EXTRA_MAX = 16 * 1024
+SEARCHES_MAX = 3
 
 
 class Candidates:
@@ -40,13 +43,18 @@ class Candidates:
 
     def search(self) -> Iterator[None]:
         """Find them, in slices."""
+        return iter(Paced(self._search()))
+
+    def _search(self) -> Steps[None]:
         call, usable = self._call, dict[int, Attributes]()
         may = owners.rights(call, owners.of(call, self._vm))
         for oid in stored_ids(call, Network.KIND):
-            if (network := Network.load(call.reader, oid)) and may(Right.USE, network):
-                usable[oid] = xml.leaves(views.in_list(call, oid, network.body()))
-                self._clusters[oid] = network.cluster_ids
-            yield
+            network = Network.load(call.reader, oid)
+            yield (2 + len(network.ranges) if network else 1) * QUERY
+            if network and may(Right.USE, network):
+                shown = yield from views.summary(call, network)
+                usable[oid], self._clusters[oid] = xml.leaves(shown), network.cluster_ids
+                yield len(shown) // UNPARSED + shown.count("</") * 16
         settings = call.config.network_policy
         default = ("USED_LEASES", "-USED_LEASES", settings.rank, "PRIORITY")[settings.policy]
         for number, nic in self._nics.items():
@@ -63,7 +71,7 @@ class Candidates:
                 # With as many networks as there are NICs, the others cannot take them all.
                 if any(len(self._best[number, it]) < len(self._nics) for it in self._clusters[oid]):
                     self._try(number, oid)
-                    yield
+                    yield None
 
     def _try(self, number: int, oid: int) -> None:
         """Keep a network if a lease and the quota for it are available."""
@@ -133,12 +141,22 @@ def choose_for_hotplug(call: Call, vm: Vm, nic: dict[str, str]) -> int:
 
 
 def _choose(call: Call, vm: Vm, cluster: int) -> Connections:
-    candidates = Candidates(call, vm)
-    list(candidates.search())
-    try:
-        return candidates.choose(cluster)
-    except NoPlacement as reason:
-        raise action_error(str(reason)) from None
+    """Search with pauses, and again if another call has taken the last address meanwhile."""
+
+    def search(own: Call) -> Steps[Connections]:
+        candidates = Candidates(own, vm)
+        yield from candidates.search()
+        try:
+            return candidates.choose(cluster)
+        except NoPlacement as reason:
+            raise action_error(str(reason)) from None
+
+    for attempt in range(SEARCHES_MAX):
+        found = call.sliced((vm.oid, cluster, attempt, *nics.unconnected(vm)), search)
+        with suppress(Failure):
+            connect(Draft(call.again()), replace(vm, spec=vm.spec.copy()), found)
+            break
+    return found
 
 
 def read_connections(extra: str) -> Connections:

@@ -1,0 +1,65 @@
+"""Work that is too long for one turn of the event loop, within a decision that cannot await.
+
+The work is a generator: see ``Call.sliced``. If it does not end within one slice, the decision
+ends with ``Unfinished``. The server runs the rest with pauses, and repeats the decision, which now
+finds the result.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Generator, Iterator
+from typing import Generic, TypeAlias, TypeVar
+
+T = TypeVar("T")
+
+Steps: TypeAlias = Generator[int | None, None, T]
+"""Work that yields the cost of each step, in characters of XML. None stands for a whole slice."""
+
+SLICE = 32 * 1024
+"""The cost of the steps between two pauses. Parsing so much dense XML takes about 5 ms."""
+
+QUERY = 256
+"""The cost of one lookup, or of rendering one record."""
+
+UNPARSED = 16
+"""So many characters that are only read or searched cost as much as one that is parsed."""
+
+
+class Paced(Generic[T]):
+    """Does the work while it is iterated, and yields whenever a slice is used up.
+
+    Attributes:
+        result: of the work, once the iteration has ended.
+    """
+
+    result: T
+
+    def __init__(self, steps: Steps[T]) -> None:
+        self._steps = steps
+
+    def __iter__(self) -> Iterator[None]:
+        spent = 0
+        while True:
+            try:
+                cost = next(self._steps)
+            except StopIteration as end:
+                self.result = end.value
+                return
+            if (spent := spent + (SLICE if cost is None else cost)) >= SLICE:
+                spent = 0
+                yield
+
+
+class Unfinished(Exception):
+    """A decision needs more time: pause at each item of ``rest``, then decide again."""
+
+    def __init__(self, rest: Iterator[None]) -> None:
+        super().__init__()
+        self.rest = rest
+
+
+def at_once(steps: Steps[T]) -> T:
+    """Do the work without pauses, where no event loop waits for it."""
+    for _ in (paced := Paced(steps)):
+        pass
+    return paced.result

@@ -1,0 +1,68 @@
+"""Reads the address ranges of a large network on demand: most calls need one of them, or none."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, MutableSequence, Sequence
+from typing import Any, cast
+
+from oned.resources.networks.ranges import Range
+from oned.template import Vector
+from oned.template.xml import parse_stored
+
+# No value contains "]]>", so a user's text cannot look like these.
+_END = re.compile(r"(\]\]></\w++></AR>)")
+_ID = re.compile(r"<AR_ID><!\[CDATA\[(\d+)\]\]></AR_ID>")
+
+
+class StoredRanges(MutableSequence[Range]):
+    """A list of ranges. Each stays the text that was stored until it is used."""
+
+    def __init__(self, texts: Sequence[str], ids: Sequence[str]) -> None:
+        self._items: list[Any] = list(texts)
+        self._ids = list(map(int, ids))
+
+    @classmethod
+    def split(cls, content: str) -> StoredRanges | None:
+        """Return None unless ``Range.stored`` has written this content of AR_POOL."""
+        *parts, rest = _END.split(content)
+        texts, ids = list(map(str.__add__, parts[::2], parts[1::2])), _ID.findall(content)
+        return cls(texts, ids) if not rest and len(texts) == len(ids) else None
+
+    def find(self, range_id: int) -> Range | None:
+        return self[self._ids.index(range_id)] if range_id in self._ids else None
+
+    def stored(self) -> str:
+        return "".join([it if it.__class__ is str else it.stored() for it in self._items])
+
+    def __getitem__(self, index: Any) -> Any:
+        if isinstance(index, slice):
+            return list(self)[index]
+        if isinstance(found := self._items[index], str):
+            found = self._items[index] = Range.read(cast("Vector", parse_stored(found)[0].value))
+        return found
+
+    def __iter__(self) -> Iterator[Range]:
+        if unread := [at for at, it in enumerate(self._items) if it.__class__ is str]:
+            parsed = parse_stored("".join([self._items[at] for at in unread]))
+            for at, attribute in zip(unread, parsed, strict=True):
+                self._items[at] = Range.read(dict(cast("Vector", attribute.value).items()))
+        return iter(self._items)
+
+    def __setitem__(self, index: Any, value: Any) -> None:
+        self._items[index], self._ids[index] = value, value.id
+
+    def __delitem__(self, index: int | slice) -> None:
+        del self._items[index], self._ids[index]
+
+    def __len__(self) -> int:
+        return len(self._items)
+
+    def insert(self, index: int, value: Range) -> None:
+        self._items.insert(index, value)
+        self._ids.insert(index, value.id)
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Sequence) and list(self) == list(other)
+
+    __hash__ = None  # type: ignore[assignment]  # mutable

@@ -1,0 +1,128 @@
+"""Security groups, and the networks that their rules name, in the form that hosts get."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import MutableMapping
+from dataclasses import dataclass
+
+from oned.agent.rulesets import Rule
+from oned.model.calls.call import Call
+from oned.model.calls.slices import QUERY, Steps
+from oned.model.pools import objects
+from oned.model.pools.objects import Kind
+from oned.resources.networks.model import Network
+from oned.resources.networks.ranges import IP_KEYS, written
+from oned.resources.secgroups import rules
+from oned.resources.secgroups.model import SecurityGroup
+
+_CHAINS = 4
+"""The weight of a group or network without any rules or addresses."""
+_TEXT = 1024
+"""So many characters of a body weigh as much as a rule, since they have to be read too."""
+_LISTED_MAX = 16
+"""A generation covers more address ranges of a network than this through their digest."""
+
+
+@dataclass(frozen=True, eq=False)
+class Group:
+    """A group's rules. ``weight`` is about the number of entries that a host's kernel needs."""
+
+    rules: list[Rule]
+    network_ids: list[int]
+    text: str
+    weight: int
+
+
+@dataclass(frozen=True, eq=False)
+class Addresses:
+    """The first and last address of each range of a network; none if it was deleted."""
+
+    ranges: list[list[str]]
+    text: str
+    weight: int
+
+
+Key = tuple[str, int]
+"""The table and ID of the object that was compiled."""
+
+
+class Compiler:
+    """Compiles each object once.
+
+    Args:
+        call: reads the tables.
+        known: what was compiled before. Its owner removes the objects that change.
+
+    Attributes:
+        used: what this compiler has returned.
+    """
+
+    def __init__(
+        self, call: Call, known: MutableMapping[Key, Group | Addresses] | None = None
+    ) -> None:
+        self._call, self._known = call, {} if known is None else known
+        self.used: dict[Key, Group | Addresses] = {}
+
+    def group(self, oid: int) -> Steps[Group]:
+        key = SecurityGroup.KIND.table, oid
+        if not isinstance(found := self._find(key), Group):
+            body = self._body(SecurityGroup.KIND, oid)
+            found = self.used[key] = self._known[key] = _group(body)
+            yield QUERY + len(body)
+        return found
+
+    def network(self, oid: int) -> Steps[Addresses]:
+        key = Network.KIND.table, oid
+        if not isinstance(found := self._find(key), Addresses):
+            body = self._body(Network.KIND, oid)
+            found = self.used[key] = self._known[key] = _addresses(body)
+            yield QUERY + len(body)
+        return found
+
+    def generation(self, oid: int) -> Steps[str]:
+        """Return a digest of a group's rules, and of the address ranges that they name."""
+        group, named = (yield from self.group(oid)), []
+        for network_id in group.network_ids:
+            addresses = yield from self.network(network_id)
+            named.append(f'"{network_id}": {addresses.text}')
+        text = f"[{group.text}, {{{', '.join(named)}}}]"
+        yield QUERY + len(text) // 32
+        return _digest(text)
+
+    def _find(self, key: Key) -> Group | Addresses | None:
+        if key not in self.used and (found := self._known.get(key)):
+            self.used[key] = found
+        return self.used.get(key)
+
+    def _body(self, kind: Kind, oid: int) -> str:
+        found = objects.read_body(self._call.reader, kind, oid)
+        return found[1] if found else ""
+
+
+def _group(body: str) -> Group:
+    found = rules.read_all(SecurityGroup.parse(body).template) if body else []
+    networks = sorted({int(rule["network"]) for rule in found if rule["network"]})
+    # A rule with a network is loaded for each IP version.
+    lines = sum((len(rule["spans"]) or 1) * (2 if rule["network"] else 1) for rule in found)
+    return Group(found, networks, json.dumps(found), _CHAINS + max(lines, len(body) // _TEXT))
+
+
+def _addresses(body: str) -> Addresses:
+    found = []
+    for each in Network.parse(body).ranges if body else ():
+        first, last = each.numbers(0), each.numbers(each.capacity - 1)
+        # SLAAC inverts a bit of the MAC, so the last address can be the lower one.
+        found += [
+            [written(key, it) for it in sorted((first[key], last[key]))]
+            for key in IP_KEYS
+            if key in first
+        ]
+    text = json.dumps(found)
+    text = text if len(found) <= _LISTED_MAX else _digest(text)
+    return Addresses(found, text, _CHAINS + max(len(found), len(body) // _TEXT))
+
+
+def _digest(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()[:32]

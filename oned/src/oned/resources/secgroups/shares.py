@@ -1,0 +1,71 @@
+"""Divides the budget of a host's rule set among the owners of its VMs, by max-min fairness.
+
+A host loads all rules in one transaction, so without a budget one user could make that fail for
+all. Nothing is withheld while everything fits. Otherwise the heaviest users lose their newest VMs'
+rules, and never one who needs less than an equal share. Rules only allow, so this opens nothing.
+"""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from oned.agent.rulesets import Port
+from oned.model.calls.slices import Steps
+from oned.resources.secgroups.compiled import Addresses, Compiler, Group
+
+BUDGET = 65_536
+"""The weight of a host's rule set. It has 10 MB, and loads in about three seconds."""
+
+Vms = Mapping[int, Mapping[str, Port]]
+"""The ports of VMs by their IDs, oldest first."""
+
+
+class _Need(NamedTuple):
+    """A part of the rule set, which other VMs may need too."""
+
+    part: Group | Addresses | tuple[str, ...] | str
+    weight: int
+
+
+def admit(compiler: Compiler, by_user: Mapping[int, Vms]) -> Steps[set[int]]:
+    """Return the VMs whose rules fit. It compiles little more than those, however many wait."""
+    admitted, paid, left = set[int](), set[object](), BUDGET
+    needs = {uid: _needs(compiler, vms, admitted) for uid, vms in by_user.items()}
+    queue = [(0, uid, _Need("", 0)) for uid in sorted(by_user)]
+    while queue:
+        used, uid, need = heapq.heappop(queue)
+        if need.part not in paid:
+            if need.weight > left:
+                continue
+            left -= need.weight
+            paid.add(need.part)
+        for step in needs[uid]:
+            if not isinstance(step, _Need):
+                yield step
+            elif step.part not in paid:
+                heapq.heappush(queue, (used + step.weight, uid, step))
+                break
+    return admitted
+
+
+def _needs(compiler: Compiler, vms: Vms, admitted: set[int]) -> Iterator[_Need | int | None]:
+    """Yield what each VM needs, and the cost of finding out. Admit it once all that is paid."""
+    for vm, ports in vms.items():
+        for tap, port in ports.items():
+            yield _Need(tap, 1 + len(port["macs"]) + len(port["ips"]))
+            yield _Need(tuple(port["groups"]), 2 * (1 + len(port["groups"])))
+        for oid in sorted({int(it) for port in ports.values() for it in port["groups"]}):
+            group = yield from compiler.group(oid)
+            yield _Need(group, group.weight)
+            for network_id in group.network_ids:
+                addresses = yield from compiler.network(network_id)
+                yield _Need(addresses, addresses.weight)
+            yield 16 * (1 + len(group.network_ids))
+        admitted.add(vm)
+
+
+def closed(port: Port) -> Port:
+    """Return a port that passes nothing but ARP and the like, and keeps its spoofing filters."""
+    return Port(bridge=port["bridge"], groups=[], macs=port["macs"][:1], ips=port["ips"][:1])

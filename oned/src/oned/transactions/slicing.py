@@ -1,0 +1,95 @@
+"""Runs the long work of calls with pauses: see ``oned.model.calls.slices``."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Hashable, Iterator
+from typing import Any, Self, TypeVar, cast
+
+from oned.model.calls.call import Call
+from oned.model.calls.failures import Failure
+from oned.model.calls.slices import Paced, Steps, Unfinished
+from oned.transactions.facts import Current
+from oned.transactions.services import TransactionServices
+from oned.transactions.turns import pause
+
+T = TypeVar("T")
+
+
+class _NeedsLock(Unfinished):
+    """Exclusive work has to start again once its call has the lock."""
+
+
+class LongWork:
+    """Context manager for the long work of one call, over all attempts of its decision."""
+
+    def __init__(self, services: TransactionServices, uid: int) -> None:
+        self._services, self._turns, self._uid = services, services.turns, uid
+        self._results: dict[Hashable, Any] = {}
+        self._place: asyncio.Semaphore | None = None
+        self._has_lock, self._has_ended, self._fresh = False, False, ""
+
+    def join(self, call: Call) -> Call:
+        """Make ``call`` the next attempt. All have the same random digits, and so the same keys."""
+        call.fresh = self._fresh = self._fresh or call.fresh
+        call.long_work = self
+        return call
+
+    def result(
+        self, call: Call, key: Hashable, work: Callable[[Call], Steps[T]], *, is_exclusive: bool
+    ) -> T:
+        """See ``Call.sliced``."""
+        # Another leader may have decided such calls in between.
+        key = (key, self._services.database.term) if is_exclusive else key
+        is_unlocked = is_exclusive and not self._has_lock
+        if is_unlocked and self._turns.exclusive.locked():
+            raise _NeedsLock(iter(()))
+        if key not in self._results:
+            own = call.again()
+            own.reader, own.long_work = Current(self._services), None
+            rest = self._run(key, work(own))
+            for _ in rest:
+                raise _NeedsLock(iter(())) if is_unlocked else Unfinished(rest)
+            found = self._results.pop(key)  # It is cheap to repeat, and then up to date.
+        else:  # A list that is being sent needs each result once.
+            found = self._results.pop(key) if self._has_ended else self._results[key]
+        if isinstance(found, Failure):
+            raise found
+        return cast("T", found)
+
+    def _run(self, key: Hashable, steps: Steps[Any]) -> Iterator[None]:
+        try:
+            yield from (paced := Paced(steps))
+            self._results[key] = paced.result
+        except Failure as failure:
+            self._results[key] = failure
+
+    async def resume(self, unfinished: Unfinished) -> None:
+        """Do the rest of the work, after which the decision can be repeated."""
+        if self._place is None:
+            await (place := self._turns.places(self._uid)).acquire()
+            self._place = place
+        if isinstance(unfinished, _NeedsLock):
+            self._has_lock = await self._turns.exclusive.acquire()
+        await pause()
+        for _ in unfinished.rest:
+            await pause()
+        await pause()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._results.clear()
+        self._has_ended = True
+        if self._has_lock:
+            self._turns.exclusive.release()
+        if self._place:
+            self._place.release()
+
+
+async def finish(steps: Steps[T]) -> T:
+    """Do the leader's own long work with pauses."""
+    for _ in (paced := Paced(steps)):
+        await pause()
+    return paced.result

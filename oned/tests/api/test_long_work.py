@@ -1,0 +1,53 @@
+"""Calls whose work needs pauses give the same answers, and their checks stay exact."""
+
+import asyncio
+
+import pyone
+import pytest
+
+from oned.model.calls import slices
+
+RANGE = "AR=[TYPE=IP4, IP=10.0.{}.1, SIZE=4]"
+
+
+@pytest.fixture
+async def tenants(one, as_user):
+    """Six users, a network template for them, and four networks on its bridge."""
+    template = await one("vntemplate.allocate", "NAME=t VN_MAD=fw BRIDGE=br0")
+    await one("vntemplate.chmod", template, 1, 1, 0, 1, 0, 0, 1, 0, 0)
+    for number in range(4):
+        await one("vn.allocate", f"NAME=n{number} VN_MAD=fw BRIDGE=br0 {RANGE.format(number)}", -1)
+    for number in range(6):
+        await one("user.allocate", f"u{number}", "pw", "core")
+    return [as_user(f"u{number}:pw") for number in range(6)]
+
+
+async def test_only_one_of_concurrent_calls_gets_a_range(tenants, monkeypatch):
+    monkeypatch.setattr(slices, "SLICE", 1)
+    calls = [each("vntemplate.instantiate", 0, "", RANGE.format(9)) for each in tenants]
+    outcomes = await asyncio.gather(*calls, return_exceptions=True)
+    assert [it for it in outcomes if "would overlap virtual network 4" not in str(it)] == [4]
+
+
+async def test_a_range_with_random_addresses_is_compared_once(tenants, monkeypatch):
+    monkeypatch.setattr(slices, "SLICE", 1)
+    assert await tenants[0]("vntemplate.instantiate", 0, "", "AR=[TYPE=ETHER, SIZE=1]") == 4
+
+
+async def test_reads_give_the_same_answers_with_pauses(tenants, monkeypatch):
+    async def answers():
+        vm, pool = await one("vm.info", 0), await one("secgrouppool.info", -2, -1, -1)
+        leases = (await one("vn.info", 0)).AR_POOL.AR[0].LEASES.LEASE
+        members = [it.UPDATED_VMS.ID for it in pool.SECURITY_GROUP]
+        return vm.TEMPLATE["SECURITY_GROUP_RULE"], [it.VM for it in leases], members
+
+    one, rule = tenants[0], "RULE=[PROTOCOL=ALL, RULE_TYPE=INBOUND, NETWORK_ID=1]"
+    for name in "ab":  # so long that the list is streamed
+        await one("secgroup.allocate", f"NAME={name} {rule} NOTE={'x' * 99_000}")
+    await one("vm.allocate", "CPU=1 MEMORY=1 NIC=[NETWORK_ID=0, SECURITY_GROUPS=100]", True)
+    at_once = await answers()
+    monkeypatch.setattr(slices, "SLICE", 1)
+    assert await answers() == at_once
+    assert sorted(at_once[2]) == [[], [0], [0]]
+    with pytest.raises(pyone.OneNoExistsException):
+        await one("secgroup.allocate", f"NAME=c {rule} {rule.replace('=1', '=9')}")
