@@ -67,6 +67,12 @@ def test_what_no_host_may_read_is_refused(inventory, files, reason):
         create(inventory, files)
 
 
+def test_an_init_script_may_be_among_them(inventory):
+    text = 'CONTEXT=[FILES="/var/tmp/a.sh /var/tmp/d", INIT_SCRIPTS="a.sh d/b.sh c.sh"]'
+    log = inventory(ONEADMIN, "one.vm.log", inventory.vm(text, ONEADMIN).oid)
+    assert [it in log for it in ("a.sh", "b.sh", "c.sh")] == [False, False, True]
+
+
 def test_it_is_restricted(inventory):
     with pytest.raises(Failure, match="restricted attribute CONTEXT/FILES"):
         inventory.vm("CONTEXT=[FILES=/var/tmp/a]")

@@ -34,6 +34,7 @@ def test_a_disk_inherits_it_unless_it_has_its_own(inventory, datastore, expected
         *("TYPE=fs, SIZE=1", "IMAGE=cd"),
     )
     assert thick(inventory, " ".join(f"DISK=[{it}, DEV_PREFIX=sd]" for it in disks)) == expected
+    assert "TEMPLATE_WARNING" not in Datastore.load(inventory, datastore).template
 
 
 def test_no_order_has_it_while_agents_may_not_know_it():

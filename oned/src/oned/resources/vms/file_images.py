@@ -7,7 +7,7 @@ vector in the VM's TEMPLATE, which users cannot write.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
 from oned.agent.iso import NAME_BYTES_MAX
 from oned.agent.protocol import CONTEXT_FILE, CONTEXT_SCRIPT, VmFile
@@ -111,10 +111,11 @@ def _take(draft: Draft, vm: Vm, reference: Mapping[str, str]) -> Vector:
     return _record(draft.call, image, _CONTEXT)
 
 
-def script_warnings(vm: Vm) -> Iterator[str]:
-    names = {it["IMAGE"] for it in _records(vm, _CONTEXT)}
+def script_warnings(vm: Vm, others: Iterable[str] = ()) -> Iterator[str]:
+    """``others`` are the names of the CD's further files and directories."""
+    names = {*(it["IMAGE"] for it in _records(vm, _CONTEXT)), *others}
     for name in section(vm, "CONTEXT").get("INIT_SCRIPTS", "").split()[:FILES_MAX]:
-        if name not in names:
+        if name.partition("/")[0] not in names:
             yield f"CONTEXT/INIT_SCRIPTS names {name[:NAME_BYTES_MAX]}, which is not in FILES_DS"
 
 

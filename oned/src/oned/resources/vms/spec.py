@@ -14,6 +14,7 @@ from oned.resources.datastores import Datastore
 from oned.resources.vms import (
     attributes,
     context,
+    context_paths,
     disks,
     domain,
     file_images,
@@ -133,7 +134,7 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
     variables = Variables(draft, vm, wanted_context or {})
     if wanted_context is not None:
         vm.spec.set("CONTEXT", context.resolve(draft, vm, wanted_context, variables, origin))
-        origin.warnings.extend(file_images.script_warnings(vm))
+        origin.warnings.extend(file_images.script_warnings(vm, context_paths.names(vm)))
     domain.check(draft.call, vm)
     origin.warnings.extend(requirements.resolve(given, Template(), variables.expand))
     written.record(vm, original, sealing.encrypted_paths(draft.call, Vm.KIND))
