@@ -4,11 +4,13 @@ from contextlib import closing
 from dataclasses import replace
 
 import pytest
-from decisions import ALICE, Known
+from decisions import ALICE, ONEADMIN, Known
 from scheduling_zone import Zone, parse
 
+from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure
 from oned.model.tables.levels import Level
+from oned.resources.vms import gate_tokens
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import scheduling
 
@@ -81,6 +83,18 @@ def test_a_full_session_lifts_the_limit_by_changing_the_vms_group(zone):
     zone.call("vm.chown", vm, -1, OTHER, caller=FULL)
     place(zone, vm)
     assert zone.shown("vm", vm, "//NIC/NETWORK") == ["own"]
+
+
+def test_a_guest_calls_onegate_with_the_tokens_group(zone):
+    alice = User.load(zone.known, ALICE.uid)
+    for caller, groups in ((FULL, {1, OTHER}), (TOKEN, {1})):
+        owner = gate_tokens.owner_of(alice, Vm.load(zone.known, create(zone, caller)))
+        assert (owner.groups, owner.restricted) == (groups, caller.restricted)
+
+
+def test_an_administrators_token_does_not_limit_a_vm_for_another_user(zone):
+    place(zone, create(zone, replace(ONEADMIN, restricted=True), f"AS_UID={ALICE.uid}"))
+    assert zone.hosts() != [None]
 
 
 def test_level_4_stores_no_group():

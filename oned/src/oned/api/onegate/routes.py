@@ -84,7 +84,7 @@ class Routes:
         if vm and token and request.token.isascii() and hmac.compare_digest(token, request.token):
             signer, owner = gate_tokens.signer(call, vm), User.load(call.reader, vm.uid)
             if signer and owner and signer.enabled and owner.enabled:
-                return vm, gate_tokens.caller_of(owner)
+                return vm, gate_tokens.owner_of(owner, vm)
         raise Refusal(401, "Not authorized")
 
     async def _read(self, request: Request, vm: Vm, owner: Caller) -> Json:

@@ -32,6 +32,13 @@ def caller(call: Call, uid: int, egid: int = NO_EGID) -> Caller:
     )
 
 
+def limited(user: Caller, egid: int) -> Caller:
+    """Leave a user only the group ``egid``, or none if the user has left it."""
+    if egid == NO_EGID:
+        return user
+    return replace(user, gid=egid, groups=user.groups & {egid}, restricted=True)
+
+
 def keep_group(call: Call, found: Vm | BackupJob) -> None:
     """Give the leader's later work on an object the groups of its owner's present session."""
     if call.caller.uid == found.uid and call.has(Level.SAFEGUARDS):

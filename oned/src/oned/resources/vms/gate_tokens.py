@@ -15,6 +15,7 @@ from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.model.pools.encryption import KEY_LENGTH, AttributeCipher
 from oned.model.tables.levels import Level
+from oned.resources.vms import callers
 from oned.resources.vms.model import Vm
 
 
@@ -43,6 +44,11 @@ def signer(call: Call, vm: Vm) -> User | None:
 
 def caller_of(user: User) -> Caller:
     return Caller(user.oid, user.gid, user.name, user.gname, frozenset(user.groups), SERVER.umask)
+
+
+def owner_of(user: User, vm: Vm) -> Caller:
+    """Return the user as whom a guest calls. A token for one group gains no other through it."""
+    return callers.limited(caller_of(user), vm.egid)
 
 
 def token(call: Call, vm: Vm) -> str:

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 from oned.model.access.callers import Caller
 from oned.model.access.permissions import Right
-from oned.model.accounts.users import NO_EGID, User
+from oned.model.accounts.users import User
 from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.calls.draft import UPDATED, Draft
@@ -20,11 +20,10 @@ _STEERING = ("SCHED_REQUIREMENTS", "SCHED_RANK", "SCHED_DS_REQUIREMENTS", "SCHED
 
 def of(call: Call, vm: Vm) -> Caller:
     """Return the owner, with only one group if the VM or this call comes from a token for it."""
-    user, egid = User.load(call.reader, vm.uid), callers.group_for(call, vm)
-    groups, restricted = frozenset(user.groups if user else ()), egid != NO_EGID
-    if restricted:
-        groups &= {egid}
-    return Caller(vm.uid, vm.gid, vm.uname, vm.gname, groups, umask=0, restricted=restricted)
+    user = User.load(call.reader, vm.uid)
+    groups = frozenset(user.groups if user else ())
+    owner = Caller(vm.uid, vm.gid, vm.uname, vm.gname, groups, umask=0)
+    return callers.limited(owner, callers.group_for(call, vm))
 
 
 @UPDATED.of(Vm)
