@@ -40,6 +40,20 @@ def test_a_backup_that_the_owner_may_not_delete_stays_and_does_not_count(zone, c
     assert "KEEP_LAST leaves 1 of the backups" in zone.admin("vm.log", 0)
 
 
+def test_the_job_of_a_token_leaves_the_backups_in_other_groups(zone):
+    zone.boot()
+    zone.back_up()
+    zone.admin("image.chown", FIRST, -1, zone.admin("group.allocate", "other"))
+    job = text(f"NAME=job BACKUP_VMS=0 DATASTORE_ID={VAULT} KEEP_LAST=1")
+    zone(
+        ALICE,
+        "one.backupjob.backup",
+        zone(replace(ALICE, restricted=True), "one.backupjob.allocate", job),
+    )
+    zone.visit(), zone.finish()
+    assert zone.backups() == [FIRST, FIRST + 1]
+
+
 def test_a_backup_that_was_shared_with_the_new_owner_is_deleted(zone):
     zone.boot(KEEP_ONE)
     zone.back_up()

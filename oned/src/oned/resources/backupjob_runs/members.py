@@ -36,7 +36,7 @@ def leave(draft: Draft, job: BackupJob, vms: Collection[int]) -> None:
     """Take VMs out of a job. Their backups that have begun continue."""
     for oid in sorted(vms):
         rows.leave(draft, job, oid)
-    found = survey.members(draft.call, vms)
+    found = survey.members(draft.call, job, vms)
     moves.request(draft, {oid: it.size for oid, it in found.items() if it.job == job.oid}, -1)
 
 
@@ -44,7 +44,7 @@ def run(draft: Draft, job: BackupJob) -> None:
     """Queue the backups of all VMs. Those that have ended leave the job."""
     if job.is_running:
         raise action_error("Unable to execute Backup Job, pending backups in progress")
-    found = survey.members(draft.call, job.vms)
+    found = survey.members(draft.call, job, job.vms)
     if ended := {oid for oid, it in found.items() if it.has_ended}:
         leave(draft, job, ended)
         job.template.set("BACKUP_VMS", VMS.format(tuple(it for it in job.vms if it not in ended)))
@@ -54,7 +54,7 @@ def run(draft: Draft, job: BackupJob) -> None:
 
 def retry(draft: Draft, job: BackupJob) -> None:
     failed = [oid for oid in job.vms if oid in job.error_vms]
-    _enqueue(draft, job, failed, survey.members(draft.call, failed))
+    _enqueue(draft, job, failed, survey.members(draft.call, job, failed))
 
 
 def cancel(draft: Draft, job: BackupJob) -> None:
@@ -66,7 +66,7 @@ def cancel(draft: Draft, job: BackupJob) -> None:
 
 def _join(draft: Draft, job: BackupJob, vms: set[int]) -> None:
     call = draft.call
-    found = survey.members(call, vms)
+    found = survey.members(call, job, vms)
     # Clients create jobs before their VMs. Each run checks the rights of the job's owner.
     if (absent := vms - found.keys()) and call.caller.uid != job.uid and not call.caller.is_admin:
         raise not_found(Vm.KIND.word, min(absent))

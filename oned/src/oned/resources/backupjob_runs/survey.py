@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection
+from functools import partial
 from typing import Any, NamedTuple
 
 from oned.model.access.callers import Caller
@@ -11,9 +12,12 @@ from oned.model.access.permissions import Permissions, Right
 from oned.model.calls import access
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, unauthorized
+from oned.model.calls.slices import UNPARSED, Steps
+from oned.model.pools import objects
 from oned.model.pools.objects import Header
 from oned.model.tables import rows
 from oned.model.vm_states import State
+from oned.resources.backupjobs.model import BackupJob
 from oned.resources.vms.model import Vm
 
 # Untracked, or a job would wait for all its VMs to rest. Each backup checks its rights again.
@@ -26,6 +30,8 @@ _MEMBERS = rows.loose(
     LEFT JOIN backupjob_moves m ON m.vm = oid
     WHERE oid IN (SELECT value FROM json_each(?))""",
 )
+_VMS_A_QUERY = 16
+_DONE = State.DONE.value[0]
 _BIT = re.compile(r"<(\w+)>([01])<")
 _JOB = re.compile(rb"<BACKUP_JOB_ID>(?:<!\[CDATA\[)?([0-9]{1,10})")
 
@@ -50,17 +56,22 @@ class Member(NamedTuple):
         return unauthorized(caller.uid, reason) if reason else None
 
 
-def members(call: Call, oids: Collection[int]) -> dict[int, Member]:
-    """Describe those that exist."""
-    found: list[Any] = call.reader.rows(*_MEMBERS(str(sorted(oids)))) if oids else []
+def members(call: Call, job: BackupJob, oids: Collection[int]) -> dict[int, Member]:
+    """Describe those that exist. After a pause, this begins again if the job has changed."""
+    if not oids:
+        return {}
+    wanted, stored = tuple(sorted(oids)), objects.read_body(call.reader, job.KIND, job.oid)
+    return call.sliced((wanted, stored and stored[1]), partial(_read, wanted))
+
+
+def _read(oids: tuple[int, ...], call: Call) -> Steps[dict[int, Member]]:
     described = {}
-    for oid, uid, gid, state, size, moved, bits, config in found:
-        mode = Permissions.from_fields(dict(_BIT.findall(bits.decode(errors="replace"))))
-        stored = int(match[1]) if (match := _JOB.search(config or b"")) else -1
-        described[oid] = Member(
-            Header(oid, uid, gid, mode),
-            state == State.DONE.value[0],
-            stored if moved is None else moved,
-            size,
-        )
+    for start in range(0, len(oids), _VMS_A_QUERY):
+        found: list[Any] = call.reader.rows(*_MEMBERS(str([*oids[start : start + _VMS_A_QUERY]])))
+        for oid, uid, gid, state, size, moved, bits, config in found:
+            mode = Permissions.from_fields(dict(_BIT.findall(bits.decode(errors="replace"))))
+            stored = int(match[1]) if (match := _JOB.search(config or b"")) else -1
+            job = stored if moved is None else moved
+            described[oid] = Member(Header(oid, uid, gid, mode), state == _DONE, job, size)
+            yield size // UNPARSED
     return described
