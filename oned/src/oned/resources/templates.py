@@ -21,6 +21,7 @@ from oned.model.common import (
     acting,
     authorship,
     checks,
+    dangling,
     footprint,
     ownership,
     restrictions,
@@ -375,4 +376,5 @@ def _info(call: Call, oid: int, extended: bool, decrypt: bool) -> str:
     found = call.load_authorized(VmTemplate, oid, Right.USE, lock=False)
     if extended:
         template_details.extend(call, found.template, found.uid)
-    return sealing.shown(call, VmTemplate, found.body(), clear=decrypt)
+    body = dangling.shown(call, VmTemplate, found.body())
+    return sealing.shown(call, VmTemplate, body, clear=decrypt)

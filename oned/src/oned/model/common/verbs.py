@@ -29,7 +29,7 @@ from oned.model.calls.failures import (
 )
 from oned.model.calls.registry import Parameter, Registry, Type, Where, integer, string, template
 from oned.model.calls.template_argument import TemplateArgument
-from oned.model.common import authorship, checks, joins, lists, restrictions, sealing
+from oned.model.common import authorship, checks, dangling, joins, lists, restrictions, sealing
 from oned.model.common.lists import Listing
 from oned.model.common.resource import Resource
 from oned.model.pools import names, objects
@@ -89,6 +89,7 @@ def register_info(
             whole = resource.model.parse(body)
             header.cluster_ids, header.is_private = whole.cluster_ids, whole.is_private
         call.authorize(needs(Right.USE, header, resource.kind, lock=False))
+        body = dangling.shown(call, resource.model, body)
         body = resource.show(call, oid, sealing.shown(call, resource.model, body, clear=decrypt))
         body = joins.joined(call.reader, resource.kind, oid, body)
         if resource.side_table is None:

@@ -18,6 +18,7 @@ from oned.resources.networks import (
     attributes,
     definitions,
     drivers,
+    filtering,
     holders,
     leases,
     links,
@@ -179,11 +180,21 @@ def check_link(call: Call, network: Network) -> None:
 
 def _check_parent(call: Call, network: Network) -> None:
     """Reservations have a copy of the link, and would stay behind on the old VLAN."""
-    if RESERVATIONS.find(call.reader, parent_id=network.oid, limit=1):
-        before = links.by_range(Network.load(call.reader, network.oid) or network)
-        for range_id, link in links.by_range(network).items():
-            changed = {key for key, _ in link.items() ^ before.get(range_id, link).items()}
-            if shared := changed.intersection(links.LIVE) - {"MTU"}:
-                raise internal_error(
-                    f"{min(shared)} cannot change while the network has reservations"
-                )
+    if not RESERVATIONS.find(call.reader, parent_id=network.oid, limit=1):
+        return
+    former = Network.load(call.reader, network.oid) or network
+    before = links.by_range(former)
+    changed = {
+        key
+        for range_id, link in links.by_range(network).items()
+        for key, _ in link.items() ^ before.get(range_id, link).items()
+    }
+    if shared := changed.intersection(links.LIVE) - {"MTU"}:
+        raise internal_error(f"{min(shared)} cannot change while the network has reservations")
+    changed |= {
+        it for it in filtering.FIELDS if former.template.get(it) != network.template.get(it)
+    }
+    if changed:
+        text = f"The network's reservations keep their former {', '.join(sorted(changed))}"
+        checks.warn(network.template, text)
+        call.warn(text)

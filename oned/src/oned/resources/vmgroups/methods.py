@@ -58,7 +58,9 @@ def _validator(call: Call, uid: int, oid: int) -> Callable[[VmGroup], None]:
 
 
 def _delete_members(draft: Draft, group: VmGroup) -> None:
-    for member in draft.find(MEMBERS, group_id=group.oid):
+    if members := draft.find(MEMBERS, group_id=group.oid):
+        draft.call.warn(f"The group's rules no longer apply to its {len(members)} VMs")
+    for member in members:
         draft.delete(MEMBERS, group.oid, member.vm)
 
 

@@ -27,6 +27,7 @@ from oned.model.calls.registry import Registry
 from oned.resources.vms import (
     actions,
     group_methods,
+    idle_updates,
     migration_methods,
     nic_methods,
     operations,
@@ -52,6 +53,7 @@ def register(registry: Registry) -> None:
         views,
         progress,
         migration_methods,
+        idle_updates,
         nic_methods,
         schedule_methods,
         security_methods,

@@ -5,14 +5,17 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from oned.model.access.callers import ONEADMIN
+from oned.model.access.permissions import Right
 from oned.model.accounts.users import NO_EGID, User
 from oned.model.calls.access import needs
+from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.calls.failures import action_error
+from oned.model.calls.failures import Failure, action_error
 from oned.model.common import checks
 from oned.model.common.ownership import CHOWNED
+from oned.resources.datastores import Datastore
 from oned.resources.vms import callers, lifecycle
-from oned.resources.vms.attributes.schedules import ACTIONS_MAX, NAME
+from oned.resources.vms.attributes.schedules import ACTIONS_MAX, BACKUP, NAME
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules import reading, recurrence
 from oned.resources.vms.schedules.model import OWNER, SCHEDULES, Repeat, ScheduledAction
@@ -50,9 +53,20 @@ def write(draft: Draft, vm: Vm, old: ScheduledAction, vector: Mapping[str, str])
     """Store an action with the vector's items, if the caller may perform it."""
     call, new = draft.call, reading.read(old, vector, vm.stime, draft.call.now)
     call.authorize(needs(lifecycle.right(call, reading.operation(new)), vm, Vm.KIND))
+    if new.action == BACKUP and new.args != old.args:
+        _warn_of_datastore(call, new)
     vm.sched_actions |= {new.id}
     draft.put(SCHEDULES, new)
     return new
+
+
+def _warn_of_datastore(call: Call, action: ScheduledAction) -> None:
+    _, (_, oid, _) = reading.api_call(action)
+    try:
+        if oid != -1 and not call.load_authorized(Datastore, int(oid), Right.USE).is_backup:
+            raise action_error("Datastore needs to be of type BACKUP")
+    except Failure as failure:
+        call.warn(f"The scheduled backup would be refused: {failure.text}")
 
 
 def delete(draft: Draft, vm: Vm, *ids: int) -> None:
