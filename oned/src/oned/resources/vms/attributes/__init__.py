@@ -36,7 +36,7 @@ from oned.resources.vms.attributes.topic import Topic, merge
 from oned.resources.vms.model import Vm
 from oned.template import Attribute, Template, Vector, warnings
 from oned.template.schema import Fault, InvalidAttribute, Repeated, Schema, Values
-from oned.template.types import Unsupported, bare
+from oned.template.types import bare
 
 __all__ = [
     "CPUS_MAX",
@@ -148,13 +148,9 @@ def _review(vm: Vm, stored: tuple[Template, ...], *, again: Fault) -> list[str]:
     for name in VECTORS:
         if len(given.values(name)) > REPEATS_MAX:
             raise internal_error(f"Too many {name} attributes: more than {REPEATS_MAX}")
-    for schema, values in ((VM, given), (_NO_LABELS, given), (_owner(vm), vm.template)):
-        checks.validate(schema, values, *stored, old=again)
+    for schema in (VM, _NO_LABELS):
+        checks.validate(schema, given, *stored, old=again)
     return warnings.joined((), VM.warnings(given, *(() if again else stored)))
-
-
-def _owner(vm: Vm) -> Schema:
-    return Schema({"AS_UID": Unsupported(str(vm.uid)), "AS_GID": Unsupported(str(vm.gid))})
 
 
 def _check_inherited(given: Template) -> None:
