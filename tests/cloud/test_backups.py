@@ -19,6 +19,7 @@ from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Fault, Servers
 from lab.hostlab import guests
 from lab.hostlab.lab import Host
+from oned.cli.client import ClientError
 from oned.model.vm_states import State
 from tests.cloud.backup_cloud import INCREMENTAL, Vault, qemu
 from tests.s3 import server
@@ -194,6 +195,27 @@ def test_a_broken_chain_leads_to_a_full_backup(cloud: Cloud, zone: Servers, tmp_
     guest.call("backup", vault.oid, False)
     settle(lambda: len(vault.chains(guest)) < 4 and "the repository has lost the last chain")
     guest.wait()
+    vault.clear()
+
+
+def test_a_restore_spares_the_image_that_has_a_saved_disks_id(
+    cloud: Cloud, zone: Servers, tmp_path: Path
+) -> None:
+    vault, image = Vault(cloud, "rsync"), cloud.import_image("tiny", tiny_qcow2(tmp_path))
+    qemu("img", "create", "-f", "qcow2", file := tmp_path / "ledger.qcow2", "16M")
+    qemu("io", "-c", "write -P 9 4M 64k", file)
+    ledger = cloud.import_image("ledger", file, "TYPE = DATABLOCK PERSISTENT = YES")
+    guest = Guest.boot(cloud, zone, "CPU = 0.05 MEMORY = 32" + f" DISK = [IMAGE_ID = {image}]" * 2)
+    (backup,) = vault.back_up(guest)
+    guest.act("poweroff-hard", State.POWEROFF)
+    guest.change("restore", backup, -1, -1)
+    guest.change("detach", 1)
+    guest.change("attach", f"DISK = [IMAGE_ID = {ledger}]")
+    with pytest.raises(ClientError, match="Disk 1 is not the disk that backup"):
+        guest.call("restore", backup, -1, -1)
+    guest.change("restore", backup, -1, 0)
+    guest.act("terminate", State.DONE)
+    qemu("io", "-r", "-c", "read -P 9 4M 64k", cloud.image_file(ledger))
     vault.clear()
 
 
