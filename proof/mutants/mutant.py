@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
 
-ZONE, CLOUD = "zone", "cloud"
+SUITES = ZONE, CLOUD, SERIES = "zone", "cloud", "series"
 SCENARIO = "scenario="
 """Precedes the name of a scenario that runs alone, without random faults."""
 
@@ -35,7 +35,7 @@ class Mutant:
         breaks: the promise that does not hold any more, as a sentence.
         edits: all are made together.
         defect: the defect of OpenNebula's Raft that it is, ``N1`` to ``N17``; or empty.
-        runs: where it must be found: in the seeds of ``ZONE`` or ``CLOUD``, or in a part of the
+        runs: where it must be found: in the seeds of one of the ``SUITES``, or in a part of the
             sweep, such as ``resume`` (no fault) or ``resume/leader-killed``, which is one seed;
             or in a test, ``FILE::NAME``.
         rule: the only rule of VMs that is checked, where a stricter one would always come first.

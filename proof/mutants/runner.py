@@ -13,7 +13,7 @@ from functools import partial
 from pathlib import Path
 
 from lab.processes import cpu_seconds
-from proof.mutants.mutant import CLOUD, SCENARIO, ZONE, Mutant
+from proof.mutants.mutant import SCENARIO, SUITES, ZONE, Mutant
 from proof.mutants.trial import CONTROL
 
 SEEDS = 300
@@ -160,7 +160,7 @@ async def _search(mutant: Mutant, seeds: int, found_after: int) -> Trial:
         trial = await attempt(mutant.name, 0, SCENARIO_SEEDS, SCENARIO + mutant.scenario)
         if trial.rule:
             return trial
-    end = seeds if mutant.runs in (ZONE, CLOUD) else 1
+    end = seeds if mutant.runs in SUITES else 1
     if 1 < found_after <= end:
         trial = await attempt(mutant.name, found_after - 1, found_after, mutant.runs)
         if trial.rule:

@@ -11,7 +11,7 @@ import sys
 from contextlib import redirect_stdout
 
 from proof.mutants import catalogue, hook
-from proof.mutants.mutant import CLOUD, SCENARIO, ZONE, Mutant, is_test
+from proof.mutants.mutant import CLOUD, SCENARIO, SERIES, SUITES, ZONE, Mutant, is_test
 
 CONTROL = "control"
 """In place of a mutant's name: the source as it is shipped."""
@@ -29,7 +29,7 @@ def _judged(runs: str, seed: int) -> tuple[str, str]:
     from proof.sim import suites  # noqa: PLC0415 (loads the servers)
     from proof.sim.cloud.sweep import sweep  # noqa: PLC0415
 
-    suite = {ZONE: suites.ZONE, CLOUD: suites.CLOUD}.get(runs)
+    suite = {ZONE: suites.ZONE, CLOUD: suites.CLOUD, SERIES: suites.SERIES}.get(runs)
     operation, _, _ = runs.partition("/")
     try:
         if runs.startswith(SCENARIO):
@@ -58,7 +58,7 @@ def main() -> int:
     parser.add_argument("name", help=f"a mutant, or {CONTROL}")
     parser.add_argument("first", type=int)
     parser.add_argument("end", type=int, help="the seed after the last one")
-    parser.add_argument("runs", help=f"{ZONE}, {CLOUD}, OPERATION[/FAULT] of the sweep, or a test")
+    parser.add_argument("runs", help=f"{', '.join(SUITES)}, CASE[/FAULT] of the sweep, or a test")
     given = parser.parse_args()
     if given.name != CONTROL:
         _install(catalogue.named(given.name))

@@ -10,7 +10,7 @@ import time
 from lab.results import current_commit
 from proof.sim.run import Result, in_parallel
 from proof.sim.shrink import shrink
-from proof.sim.suites import CLOUD, ZONE, Suite
+from proof.sim.suites import CLOUD, SERIES, ZONE, Suite
 from proof.sim.table import Totals, write_table
 
 PROGRESS_EVERY = 200
@@ -21,6 +21,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m proof.sim", description=__doc__)
     parser.add_argument("--seeds", default="0:2000", help="A:B, from A up to but without B")
     parser.add_argument("--cloud", action="store_true", help="seeds with hosts and VMs")
+    parser.add_argument("--series", action="store_true", help="series of operations on VMs")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="processes")
     parser.add_argument("--keep", default=None, help="with one seed: only these faults of its plan")
     parser.add_argument("--trace", action="store_true", help="with one seed: tell what happens")
@@ -29,7 +30,7 @@ def main() -> int:
     parser.add_argument("--no-shrink", action="store_true", help="do not look for a smaller plan")
     parser.add_argument("--write-table", action="store_true", help="into docs/development")
     given = parser.parse_args()
-    suite = CLOUD if given.cloud else ZONE
+    suite = SERIES if given.series else CLOUD if given.cloud else ZONE
     first, _, end = given.seeds.partition(":")
     seeds = range(int(first), int(end) if end else int(first) + 1)
     if len(seeds) == 1 and (given.trace or given.keep is not None):

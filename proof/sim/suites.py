@@ -1,4 +1,4 @@
-"""The two kinds of seeds: of a zone alone, and of a zone with hosts and VMs."""
+"""The kinds of seeds: a zone alone, a zone with hosts and VMs, and series of operations."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from typing import NamedTuple
 from proof.sim import faults, liveness, run
 from proof.sim.cloud import faults as cloud_faults
 from proof.sim.cloud import run as cloud_run
+from proof.sim.cloud import series, series_steps
 from proof.sim.trial import Fault
 
 
@@ -34,4 +35,11 @@ CLOUD = Suite(
     cloud_run.plan,
     {*cloud_faults.KINDS, *cloud_run.OPERATIONS},
     "vms",
+)
+SERIES = Suite(
+    "python -m proof.sim --series",
+    series.simulate,
+    lambda _seed: [],
+    set(series_steps.STEPS),
+    "series",
 )

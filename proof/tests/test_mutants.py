@@ -13,8 +13,7 @@ import pytest
 from proof.mutants import runner, table
 from proof.mutants.catalogue import MUTANTS, named
 from proof.mutants.mutant import (
-    CLOUD,
-    ZONE,
+    SUITES,
     Edit,
     Mutant,
     StaleMutant,
@@ -76,7 +75,7 @@ def test_there_are_enough_mutants_and_all_have_a_name_of_their_own() -> None:
 
 def test_every_mutant_is_sought_in_runs_that_exist() -> None:
     assert {mutant.scenario for mutant in MUTANTS} <= {"", *SCENARIOS}
-    for runs in {mutant.runs for mutant in MUTANTS} - {ZONE, CLOUD, *CASES, *SERIES}:
+    for runs in {mutant.runs for mutant in MUTANTS} - {*SUITES, *CASES, *SERIES}:
         file, name = runs.partition("[")[0].split("::")
         assert f"def {name}(" in (ROOT / file).read_text()
 

@@ -51,6 +51,11 @@ def test_a_sample_of_seeds_breaks_no_rule_and_repeats_in_another_process() -> No
     assert len({line.split()[1] for line in once}) == 10
 
 
+@pytest.mark.parametrize("seeds", ["0:3", "3:40"], ids=["few", "many"])
+def test_series_keep_to_their_targets(seeds: str) -> None:
+    assert "0 violations" in python("-m", "proof.sim", "--series", "--seeds", seeds, "--jobs", "1")
+
+
 def test_a_sample_of_the_sweep_reaches_every_step_and_breaks_no_rule() -> None:
     output = python("-m", "proof.sim.cloud.sweep", "--every", "499")
     assert sum(map(int, re.findall(r"(\d+) runs\n", output))) > 70

@@ -12,5 +12,6 @@ users, scripts              operations through the API
 faults, sweep_faults        what happens to hosts and leaders
 trial                       the beginning and the end of each run
 run                         one seed: random operations under random faults
+series, series_steps        one seed: random operations that must keep to their ``markers``
 sweep                       faults at each boundary of each case
 """

@@ -134,7 +134,7 @@ class Tables:
         self.plans = reference.rows("SELECT cluster_id, state FROM cluster_plans")
         self.network_updates = reference.rows("SELECT vm_id, status FROM network_updates")
         self.backups = reference.rows("SELECT vm, image FROM vm_backups")
-        self.schedules = reference.rows("SELECT vm, done, message FROM scheduled_actions")
+        self.schedules = reference.rows("SELECT vm, time, done, message FROM scheduled_actions")
         self.image_users = reference.rows(
             "SELECT owner_id, member_id FROM object_references WHERE relation = 'IMAGE/VMS'"
         )

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any
+from typing import Any, TypeVar, cast
 
 from typing_extensions import override
 
@@ -27,6 +27,8 @@ interval of reports, so that the next report does not hide a change that was mis
 
 LOOK_SECONDS = 0.1
 
+T = TypeVar("T")
+
 
 class CloudTrial(Trial):
     """A trial with hosts and users; ``awaited_steps`` are those that its script has yet to see."""
@@ -43,10 +45,10 @@ class CloudTrial(Trial):
         self._tasks.append(self.world.outside.create_task(work))
         self._tasks[-1].add_done_callback(asyncio.Task.result)  # an exception breaks a rule
 
-    def complete(self, work: Coroutine[Any, Any, object]) -> None:
+    def complete(self, work: Coroutine[Any, Any, T]) -> T:
         self.begin(work)
         self.wait(FINISH_SECONDS, self._tasks[-1].done, "a call is answered")
-        self._tasks[-1].result()
+        return cast("T", self._tasks[-1].result())
 
     def set_up(self) -> None:
         """The hosts have served this zone before it was restored, in a higher term."""

@@ -114,16 +114,27 @@ class Users:
             await self._request(name, operation, self._alice, method, 0, name, hold, text, False)
         return name
 
-    async def act(self, vm: Vm, operation: str) -> None:
+    async def instantiate(self, template: object, name: str, text: str) -> None:
+        arguments = (template, name, False, text, False)
+        await self._request(name, "create", self._admin, "one.template.instantiate", *arguments)
+
+    async def add_vault(self) -> None:
+        await self.call("add-vault", "one.datastore.allocate", _VAULT, -1)
+
+    async def call(self, operation: str, method: str, *arguments: object) -> Answer:
+        """One call of oneadmin, of which the judge expects nothing."""
+        return await self._call(operation, self._admin, method, *arguments)
+
+    async def act(self, vm: Vm, operation: str, *, as_admin: bool = False) -> None:
         """Call a verb: as the VM's owner, unless only oneadmin may."""
         verb, caller = VERBS[operation], self._admin
         if operation == "backup" and VAULT not in self._judge.tables.datastores:
-            await self._call("add-vault", self._admin, "one.datastore.allocate", _VAULT, -1)
+            await self.add_vault()
         if verb.method:
             method, arguments = verb.method, (vm.oid, *verb.arguments(self._judge.tables, vm))
         else:
             method, arguments = "one.vm.action", (operation, vm.oid)
-        if vm.xml.findtext("UID") != "0" and not verb.needs_admin:
+        if vm.xml.findtext("UID") != "0" and not (verb.needs_admin or as_admin):
             caller = self._alice
         await self._request(vm.name, operation, caller, method, *arguments)
 

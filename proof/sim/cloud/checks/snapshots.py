@@ -26,7 +26,7 @@ def after_entry(evidence: Evidence) -> Findings:
     files = evidence.hosts[STORAGE_HOST].files
     for oid, image in evidence.tables.images.items():
         path = image.findtext("SOURCE", "")
-        if image_state(image) == "READY" and (content := _read(files, path)):
+        if image_state(image) == "READY" and (content := read(files, path)):
             yield from _snapshots(files, path, image.findall("SNAPSHOTS/SNAPSHOT"))
             if content.size_mb < number(image, "SIZE"):
                 yield _SIZE, f"image {oid} has {content.size_mb} MB"
@@ -46,15 +46,15 @@ def at_rest(evidence: Evidence) -> Findings:
         if reverts > requests.count("snapshot-revert"):
             yield "no VM is reverted more often than requested", str(vm)
         if requests.calls[-1:] == ["disk-snapshot-revert"] and not requests.may_abort:
-            files, path = evidence.hosts[vm.host].files, _path(vm, vm.disks[0])
+            files, path = evidence.hosts[vm.host].files, path_of(vm, vm.disks[0])
             active = vm.xml.findtext("SNAPSHOTS/SNAPSHOT[ACTIVE]/ID")
-            if _read(files, path) != _read(files, f"{path}.snap/{active}"):
+            if read(files, path) != read(files, f"{path}.snap/{active}"):
                 yield "a reverted disk equals its snapshot", str(vm)
 
 
 def _disk(evidence: Evidence, vm: Vm, disk: dict[str, str]) -> Findings:
-    files, path = evidence.hosts[vm.host].files, _path(vm, disk)
-    if (content := _read(files, path)) is None:
+    files, path = evidence.hosts[vm.host].files, path_of(vm, disk)
+    if (content := read(files, path)) is None:
         return  # ``storage`` checks that
     # A discarded VM may leave a persistent image larger than the tables know.
     listed = int(disk["SIZE"])
@@ -72,7 +72,7 @@ def _disk(evidence: Evidence, vm: Vm, disk: dict[str, str]) -> Findings:
 
 def _snapshots(files: FileSystem, path: str, snapshots: list[ET.Element]) -> Findings:
     for snapshot in snapshots:
-        content = _read(files, file := f"{path}.snap/{number(snapshot, 'ID')}")
+        content = read(files, file := f"{path}.snap/{number(snapshot, 'ID')}")
         if content is None or content.size_mb < number(snapshot, "SIZE"):
             yield _EXISTS, file
 
@@ -81,13 +81,13 @@ def _directory(vm: Vm) -> str:
     return f"{DATASTORES}/{vm.datastore}/{vm.oid}"
 
 
-def _path(vm: Vm, disk: dict[str, str]) -> str:
+def path_of(vm: Vm, disk: dict[str, str]) -> str:
     if "RBD_NAME" in disk:
         return disk["RBD_NAME"]
     return disk["SOURCE"] if is_in_place(disk) else f"{_directory(vm)}/disk.{disk['DISK_ID']}"
 
 
-def _read(files: FileSystem, path: str) -> DiskImage | None:
+def read(files: FileSystem, path: str) -> DiskImage | None:
     """Read a file or an RBD image. For both, ``.snap/ID`` names a snapshot."""
     volume, _, snapshot = path.partition(".snap/")
     if snapshot and isinstance(image := files.find(ceph.path_of(volume)), ceph.RbdImage):
