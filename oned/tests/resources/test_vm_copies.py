@@ -88,6 +88,7 @@ def test_a_copy_has_exactly_the_security_groups(zone, copy, changes, groups):
         zone(ALICE, f"one.vm.{verb}sg", 0, 0, SSH if verb == "attach" else 0)
     made = copy()
     assert made.spec.vector("NIC").get("SECURITY_GROUPS") == groups
+    assert nics(made) == nics(zone.original())
 
 
 def test_neither_nic_default_nor_the_network_adds_a_group_to_a_copy(zone, copy):
@@ -249,6 +250,7 @@ def test_opennebulas_client_saves_a_tenants_vm_with_its_firewall(zone):
     disk = "DISK=[IMAGE_ID=0, TOTAL_IOPS_SEC=50, OPENNEBULA_MANAGED=YES]"
     alias = "NIC_ALIAS=[NETWORK_ID=1, PARENT=NIC0]"
     zone.launch(f"CPU_COST=5 {disk} NIC=[NETWORK_ID=1, INBOUND_AVG_BW=9] {alias}")
+    zone(ALICE, "one.vm.detachsg", 0, 0, 0), zone(ALICE, "one.vm.attachsg", 0, 0, SSH)
     made = zone.instantiate(saved_by_ruby(zone))
     assert nics(made) == nics(zone.original())
     assert made.spec.vector("DISK")["TOTAL_IOPS_SEC"] == "50"

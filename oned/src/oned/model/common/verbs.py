@@ -174,7 +174,7 @@ def register_update(
             added, new = new, Template.stored(found.template)
             new.merge(added)
         resource.schema.tidy(new, found.template)
-        keep_restricted(call, resource.kind, new, found.template)
+        _keep_restricted(call, resource.kind, new, found.template)
         resource.before_update(call, found, new)
         path = _changed_restricted(call, resource, found.template, new)
         if path:
@@ -249,7 +249,7 @@ def check_restricted_over(call: Call, kind: Kind, extra: Template, base: Templat
         raise unauthorized(call.caller.uid, f"User Template includes a restricted attribute {path}")
 
 
-def keep_restricted(call: Call, kind: Kind, new: Template, old: Template) -> None:
+def _keep_restricted(call: Call, kind: Kind, new: Template, old: Template) -> None:
     """Put back the restricted attributes that an update leaves out, except for items of vectors."""
     for name in restricted(call, kind):
         if name not in new:

@@ -32,7 +32,7 @@ from oned.resources.networks.model import RESERVATIONS, Network
 from oned.template import Template
 
 
-def _complete(call: Call, network: Network, new: Template) -> None:
+def _complete(_call: Call, network: Network, new: Template) -> None:
     """Make an update with the text that created the network change nothing."""
     definitions.check_repeated(network, new)
     new.remove("AR")
@@ -44,7 +44,6 @@ def _complete(call: Call, network: Network, new: Template) -> None:
         for name, value in reservations.link_attributes(network.template).items():
             if name not in new:
                 new.set(name, value)
-    verbs.keep_restricted(call, Network.KIND, new, network.template)
 
 
 @UPDATED.of(Network)

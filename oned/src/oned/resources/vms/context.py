@@ -62,7 +62,7 @@ def resolve(
         origin.warnings.extend(
             f"CONTEXT: {it}" for it in attributes.EXPANDED_CONTEXT.warnings(switch)
         )
-        network = _network_items(draft, vm) if checks.is_yes(switch, "NETWORK") else {}
+        network = network_items(draft, vm) if checks.is_yes(switch, "NETWORK") else {}
         network |= routers.context_items(vm)
         variables.override_context(checks.given(network))
         resolved = Vector({key: variables.context_item(key) for key in given | network})
@@ -136,7 +136,7 @@ def _replace(vm: Vm, items: dict[str, str]) -> None:
     vm.spec.set("CONTEXT", Vector(items | _as_items(nics)))
 
 
-def _network_items(draft: Draft, vm: Vm) -> dict[str, str]:
+def network_items(draft: Draft, vm: Vm) -> dict[str, str]:
     items = _as_items({nic["NIC_ID"]: _settings(draft, nic) for nic in vm.spec.vectors("NIC")})
     for alias in vm.spec.vectors("NIC_ALIAS"):
         items |= _items(draft, alias)

@@ -179,8 +179,7 @@ def _context(draft: Draft, vm: Vm, items: dict[str, str], notes: list[str]) -> d
         return items
     own = {key: it for key, it in items.items() if not _OF_INTERFACE.fullmatch(key)}
     with suppress(Failure, KeyError):  # Without its network, a NIC's settings cannot be told apart.
-        generated = context._network_items(draft, vm)  # noqa: SLF001
-        positions = _positions(vm, "NIC")
+        generated, positions = context.network_items(draft, vm), _positions(vm, "NIC")
         for key, value in items.items():
             found = _OF_INTERFACE.fullmatch(key)
             if found and found[1] in positions and not generated.get(key) and _is_setting(found[2]):
