@@ -5,7 +5,6 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from lxml import etree
 
 from lab.cloudlab.cloud import DATASTORES, MIGRATABLE, Cloud, settle, vm_template
 from lab.cloudlab.gates import JOURNAL, Moment
@@ -101,23 +100,29 @@ def test_raw_xml_that_libvirt_would_skip_fails_the_boot(cloud: Cloud) -> None:
 
 
 @pytest.mark.parametrize(
-    ("machine", "variables"),
+    ("machine", "variables", "template"),
     [
-        ("OS=[FIRMWARE=UEFI]", "nvram"),
-        ("OS=[FIRMWARE=UEFI, FIRMWARE_SECURE=YES]", "nvram.secure"),
-        ("OS=[FIRMWARE=/usr/share/OVMF/OVMF_CODE_4M.fd]", "nvram.OVMF_CODE_4M.fd"),
-        ("OS=[FIRMWARE=/usr/share/OVMF/OVMF_CODE.fd]", "nvram.OVMF_CODE.fd"),
-        ("OS=[ARCH=aarch64] GRAPHICS=[TYPE=VNC] TPM=[MODEL=tpm-tis]", "nvram"),
+        ("OS=[FIRMWARE=UEFI]", "nvram", "OVMF/OVMF_VARS_4M.fd"),
+        ("OS=[FIRMWARE=UEFI, FIRMWARE_SECURE=YES]", "nvram.secure", "OVMF/OVMF_VARS_4M.ms.fd"),
+        (
+            "OS=[FIRMWARE=/usr/share/OVMF/OVMF_CODE_4M.fd]",
+            "nvram.OVMF_CODE_4M.fd",
+            "OVMF/OVMF_VARS_4M.fd",
+        ),
+        ("OS=[FIRMWARE=/usr/share/OVMF/OVMF_CODE.fd]", "nvram.OVMF_CODE.fd", "OVMF/OVMF_VARS.fd"),
+        (
+            "OS=[ARCH=aarch64] GRAPHICS=[TYPE=VNC] TPM=[MODEL=tpm-tis]",
+            "nvram",
+            "AAVMF/AAVMF_VARS.fd",
+        ),
     ],
 )
 def test_other_firmware_starts_with_variables_that_oneadmin_made(
-    cloud: Cloud, machine: str, variables: str
+    cloud: Cloud, machine: str, variables: str, template: str
 ) -> None:
     """With root_squash, libvirt could not create them."""
     host = cloud.lab.hosts[1]
     vm = cloud.deploy(vm_template(cloud.import_image("tiny", guests.tiny()), 128) + machine, host)
-    domain = host.run("virsh", "-c", "qemu:///system", "dumpxml", f"one-{vm}")
-    (template,) = etree.fromstring(domain).xpath("os/nvram/@template")
-    made = host.path(f"{DATASTORES}/0/{vm}/{variables}").stat()
-    assert made.st_size == Path(template).stat().st_size
+    size = Path("/usr/share", template).stat().st_size
+    assert host.path(f"{DATASTORES}/0/{vm}/{variables}").stat().st_size == size
     assert f"complete {DATASTORES}/0/{vm}/{variables}" in host.run("grep", "-rh", "nvram", JOURNAL)

@@ -94,7 +94,9 @@ def test_the_clock_is_set_after_a_resume(cloud: Cloud, zone: Servers) -> None:
     template = vm_template(cloud.import_image("linux", guests.linux()), guests.LINUX_MEMORY_MB)
     template = with_start_script(template, WRONG_CLOCK) + "FEATURES = [GUEST_AGENT = YES]"
     guest = Guest.boot(cloud, zone, template)
+    name = f"one-{guest.vm}"
     guest.page()
+    settle(lambda: "'connected'" not in (it := cloud.lab.hosts[1].virsh("dumpxml", name)) and it)
     assert guests.page(cloud.address(guest.vm), "/cgi-bin/clock") == {"year": 2001}
     guest.act("suspend", State.SUSPENDED)
     guest.act("resume", State.RUNNING)

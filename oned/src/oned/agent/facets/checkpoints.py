@@ -20,7 +20,7 @@ class Checkpoints(Protocol):
         """Start a domain from a file, paused."""
 
     async def set_clock(self, uuid: str) -> None:
-        """Have the guest agent read the hardware clock again. Does nothing without one."""
+        """Give the guest agent the host's time. Does nothing without one."""
 
 
 CHECKPOINTS = Facet[Checkpoints]("checkpoints")

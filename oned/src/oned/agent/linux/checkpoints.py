@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
+import asyncio
 
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.checkpoints import Checkpoints
@@ -13,6 +13,8 @@ _COMPLETE = b"LibvirtQemudSave"
 """libvirt writes this header last."""
 _DEFINITION_BYTES_MAX = 1 << 20
 _GUEST_AGENT_SECONDS = 10
+_RECONNECT_SECONDS = (0, 0.2, 0.4, 0.8)
+"""libvirt learns of the guest agent only once the guest runs again."""
 
 
 class _Checkpoints:
@@ -29,8 +31,14 @@ class _Checkpoints:
         await libvirt.change(*command, text=xml, lock=lock, outlives_agent=True)
 
     async def set_clock(self, uuid: str) -> None:
-        with suppress(Failed, Unavailable):
-            await libvirt.change("domtime", uuid, "--sync", seconds=_GUEST_AGENT_SECONDS)
+        for pause in _RECONNECT_SECONDS:
+            await asyncio.sleep(pause)
+            try:
+                await libvirt.change("domtime", uuid, "--now", seconds=_GUEST_AGENT_SECONDS)
+            except (Failed, Unavailable) as error:
+                if "not connected" in str(error):
+                    continue
+            return
 
 
 def facet() -> Checkpoints:
