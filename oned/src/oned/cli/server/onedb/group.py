@@ -53,7 +53,7 @@ def _default_scratch() -> Path:
 
 scratch_option = click.option(
     "--scratch",
-    type=click.Path(path_type=Path, file_okay=False, exists=True),
+    type=click.Path(path_type=Path, file_okay=False, exists=True, resolve_path=True),
     default=_default_scratch,
     show_default="ONED_VAR, or TMPDIR",
     metavar="DIR",
