@@ -99,5 +99,5 @@ def test_a_guest_moves_to_a_host_without_opennebulas_package(moved, state):
     migrate(guest, live=state == "RUNNING")
     if state == "SUSPENDED":
         guest.act("resume", State.RUNNING)
-    assert host_of(guest) == moved.old.hosts[1]
+    assert host_of(guest).name == moved.old.hosts[1].name
     assert virsh(host_of(guest), "domstate", moved.vms[state].domain).strip() == "running"

@@ -11,7 +11,6 @@ from oned.agent.system import Lock
 
 _COMPLETE = b"LibvirtQemudSave"
 """libvirt writes this header last."""
-_DEFINITION_BYTES_MAX = 1 << 20
 _GUEST_AGENT_SECONDS = 10
 _RECONNECT_SECONDS = (0, 0.2, 0.4, 0.8)
 """libvirt learns of the guest agent only once the guest runs again."""
@@ -25,8 +24,9 @@ class _Checkpoints:
         return await files.in_thread(_header, path, len(_COMPLETE)) == _COMPLETE
 
     async def restore(self, path: str, lock: Lock) -> None:
+        await migrations.drop_missing_emulator(path)
         command, xml = ["restore", "--paused", path], await definition(path)
-        if migrations.is_of_opennebula(xml):
+        if migrations.names_layers(xml):
             command, xml = [*command, "--xml=/proc/self/fd/0"], migrations.relocated(xml, {}, 0)
         await libvirt.change(*command, text=xml, lock=lock, outlives_agent=True)
 
@@ -47,7 +47,7 @@ def facet() -> Checkpoints:
 
 async def definition(path: str) -> str:
     """Return the domain XML, which follows the header of a checkpoint; empty if there is none."""
-    head = await files.in_thread(_header, path, _DEFINITION_BYTES_MAX)
+    head = await files.in_thread(_header, path, migrations.DEFINITION_BYTES_MAX)
     start = head.find(b"<domain ")
     return head[start:].partition(b"\0")[0].decode(errors="replace") if start >= 0 else ""
 

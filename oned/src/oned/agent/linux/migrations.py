@@ -16,7 +16,7 @@ from xml.etree import ElementTree as ET
 from oned.agent import layer_names
 from oned.agent.errors import Failed, Unavailable
 from oned.agent.facets.migrations import ARRIVED, Drive, Migrations, Peer, Progress, Transfer
-from oned.agent.linux import libvirt, programs, remote
+from oned.agent.linux import files, libvirt, programs, remote
 from oned.agent.protocol import Location
 from oned.agent.system import Lock
 
@@ -31,6 +31,8 @@ _FLAGS = (
 )
 _THEN_RENAME = 'from=$1 to=$2; shift 2; "$@" || exit; mv -T -- "$from" "$to" || true'
 _STDIN = "/proc/self/fd/0"
+DEFINITION_BYTES_MAX = 1 << 20
+"""A checkpoint has its domain's XML within so many bytes."""
 _OLD_EMULATOR = "/usr/bin/qemu-kvm-one"
 """A link that only OpenNebula's package for hosts creates."""
 _ANSWER_SECONDS = 20
@@ -88,7 +90,7 @@ class _Migrations:
         if transfer.devices:
             command += ["--copy-storage-all", f"--migrate-disks={','.join(transfer.devices)}"]
         xml = await _ask("dumpxml", transfer.uuid, "--migratable", "--security-info")
-        if transfer.port or is_of_opennebula(xml):
+        if transfer.port or _OLD_EMULATOR in xml or names_layers(xml):
             xml = relocated(xml, {}, transfer.port)
             command.append(f"--xml={_STDIN}")
         script = ("sh", "-c", _THEN_RENAME, "sh", transfer.marker, transfer.receipt)
@@ -168,6 +170,7 @@ class _Migrations:
         await libvirt.change("blockjob", uuid, device, ending, lock=lock, outlives_agent=True)
 
     async def relocate_checkpoint(self, path: str, former: str, port: int, lock: Lock) -> None:
+        await drop_missing_emulator(path)
         xml = await _ask("save-image-dumpxml", path, "--security-info")
         xml = relocated(xml, {former: os.path.dirname(path)}, port)
         await libvirt.change(
@@ -184,12 +187,26 @@ async def block_job(uuid: str, device: str) -> dict[str, int]:
     return _numbers(await _ask("blockjob", uuid, device, "--raw"))
 
 
-def is_of_opennebula(xml: str) -> bool:
-    """Whether a domain has paths that only ``relocated`` makes valid elsewhere."""
-    return _OLD_EMULATOR in xml or names_layers(xml)
+async def drop_missing_emulator(checkpoint: str) -> None:
+    """Blank it in the file: libvirt reads no checkpoint whose emulator is missing."""
+    element = f"<emulator>{_OLD_EMULATOR}</emulator>".encode()
+
+    def blank(path: str) -> None:
+        with open(path, "rb") as file:
+            head = file.read(DEFINITION_BYTES_MAX)
+        start = head.find(b"<domain ")
+        at = head.find(element, start, head.find(b"\0", start))
+        if min(start, at) >= 0:
+            with open(path, "r+b", buffering=0) as file:
+                os.pwrite(file.fileno(), b" " * len(element), at)
+                os.fsync(file.fileno())
+
+    if not await files.exists(_OLD_EMULATOR):
+        await files.in_thread(blank, checkpoint)
 
 
 def names_layers(xml: str) -> bool:
+    """Whether a domain of OpenNebula has paths that only ``relocated`` makes valid elsewhere."""
     return ".snap/" in xml and layer_names.replace_layers(ET.fromstring(xml))  # noqa: S314
 
 
