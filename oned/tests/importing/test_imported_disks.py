@@ -7,6 +7,7 @@ from lab.opennebula import Database
 from oned.model import activation
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
+from oned.model.calls.slices import at_once
 from oned.model.tables import attributes, orders
 from oned.model.tables.orders import OpenOrder
 from oned.resources import results
@@ -220,8 +221,7 @@ def test_the_cpu_keeps_its_features_unless_the_cluster_decides(imported):
 def test_the_check_compares_a_disk_with_its_file(imported, changes, target, problem):
     zone = imported(cloud_with(changes, persistent=True))
     targets = {"0/disk.0": target.format(image=Image.load(zone.database, 0).source)}
-    vm = Vm.load(zone.database, *zone.decide(vm_files.chosen))
-    found = list(zone.decide(vm_files.problems, vm, targets))
+    found = at_once(zone.decide(vm_files.check, [0], targets))
     assert [problem in it for it in found] == [True] * bool(problem)
 
 
@@ -236,3 +236,16 @@ def test_a_shared_image_that_no_vm_has_in_place_loses_its_layers(imported, state
         next_boot(zone)
         with pytest.raises(Failure, match="still being adopted"):
             zone.call("vm.action", "terminate", 0)
+
+
+def test_hints_and_context_files_keep_no_vm_from_moving_in(imported):
+    spec = spec_of(cloud := cloud_with({"SPARSE": "NO", "RECOVERY_SNAPSHOT_FREQ": 60}))
+    cloud.objects["DATASTORE"][100]["TEMPLATE"]["SPARSE"] = "NO"
+    spec["FEATURES"] = {"PCIHOLE64": "1024"}
+    spec["CONTEXT"] = {"DISK_ID": 1, "TARGET": "hda", "FILES": "/srv/init.sh /srv/keys/*"}
+    cloud.objects["VM"][0]["USER_TEMPLATE"] = {"AS_UID": 0, "USER_PRIORITY": 5}
+    activated(zone := imported(cloud))
+    assert any("CONTEXT/FILES" in it for it in zone.findings("note"))
+    assert next_boot(zone).find("devices/disk") is not None
+    zone.call("vm.action", "resume", 0)
+    assert open_orders(zone)["vm-0"].order["work"]["action"] == "boot"

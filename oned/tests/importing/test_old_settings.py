@@ -26,6 +26,7 @@ SHIPPED = {
         ({"DISK": {"TOTAL_IOPS_SEC": "many"}}, "unsupported", "TOTAL_IOPS_SEC"),
         ({"OS": {"KERNEL": "/vmlinuz"}}, "note", "OS has no effect with KERNEL"),
         ({"VCPU": 2}, "note", "VMs take no VCPU"),
+        ({"EVC_MODE": "no such"}, "note", "EVC_MODE has"),
         ({"RESERVED_CPU": "some"}, "note", "RESERVED_CPU"),
     ],
 )

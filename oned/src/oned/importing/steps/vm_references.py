@@ -71,6 +71,10 @@ class References:
         named = [(use, system.get(f"{use}_DS_SOURCE")) for use in ("KERNEL", "INITRD")]
         named += [("CONTEXT", it[1]) for it in _CONTEXT_FILE.finditer(context.get("FILES_DS", ""))]
         vm.spec.remove(file_images.VECTOR)
+        if context.get("FILES"):
+            problem = "CONTEXT/FILES names files of the old front-end; its CD keeps those it has"
+            action = "Copy them to the storage host of a file datastore, and set its SAFE_DIRS."
+            self._space.note(vm, problem, action)
         for use, source in named:
             if image := files.get(source or "-"):
                 clusters = self._space.held(Datastore)[image.datastore_id].clusters

@@ -90,11 +90,12 @@ class Cloud(NamedTuple):
 
     Attributes:
         defaults: for each host, its own template, its cluster's and the zone's.
+        networks: read once at most.
     """
 
     zone: Template
     defaults: Collection[Sequence[Template]]
-    networks: Collection[Network]
+    networks: Iterable[Network]
     datastores: Collection[Datastore]
 
 
@@ -199,8 +200,8 @@ def _network(text: str, cloud: Cloud) -> Iterator[Concern]:
     }
     nested = {it.upper(): _options(given.get(it)) for it in ("ip_link_conf", "ovs_bridge_conf")}
     lacking: defaultdict[str, list[int]] = defaultdict(list)
-    for network in (it for it in cloud.networks if not it.read_only):
-        if line := _lacking(network, conf, nested):
+    for network in cloud.networks if conf or any(nested.values()) else ():
+        if not network.read_only and (line := _lacking(network, conf, nested)):
             lacking[_update(line, "onevnet update ID")].append(network.oid)
     for command, oids in lacking.items():
         problem = f"Hosts would connect these networks differently: {', '.join(map(str, oids))}"

@@ -11,6 +11,7 @@ from base64 import b64decode
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from posixpath import basename
 from shlex import quote
 from typing import Literal, TypedDict, cast
@@ -32,7 +33,6 @@ from oned.resources.hosts.model import Host
 from oned.resources.networks.model import Network
 from oned.resources.secgroups import enforcement
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement
-from oned.resources.vms.model import Vm
 
 _HOSTS = rows.loose("host_pool", "SELECT body FROM host_pool ORDER BY oid")
 _DATASTORES = rows.loose("datastore_pool", "SELECT oid FROM datastore_pool")
@@ -125,7 +125,8 @@ class _Survey:
         hosts = [Host.parse(str(body)) for (body,) in call.reader.rows(*_HOSTS())]
         self._all_hosts = [it for it in hosts if not it.read_only]
         self._hosts = {it.oid: it.name for it in hosts if it.target and it.vm_mad != DUMMY}
-        self._vms = set(vm_files.chosen(call))
+        live = call.reader.rows(*_LIVE_VMS(State.DONE.value[0]))
+        self._live = {int(oid or 0) for (oid,) in live}
         oids = [int(oid or 0) for (oid,) in call.reader.rows(*_DATASTORES())]
         found = Datastore.load_all(call.reader, oids)
         self._datastores = {
@@ -152,7 +153,7 @@ class _Survey:
                 parts[name] += _drivers(_ON_HOSTS)
         places: defaultdict[tuple[str, int], list[int]] = defaultdict(list)
         for each in self._on_hosts():
-            places[each.hostname, each.ds_id] += [each.vm] * (each.vm in self._vms)
+            places[each.hostname, each.ds_id].append(each.vm)
         for (name, oid), vms in sorted(places.items()):
             parts[name] += _listing(datastore := self._datastores[oid])
             parts[name] += f"disks {quote(datastore.base_path)} {' '.join(map(str, vms))}\n"
@@ -200,15 +201,13 @@ class _Survey:
                     yield each
 
     def _check_domains(self) -> None:
-        reader = self._call.reader
-        live = {oid for (oid,) in reader.rows(*_LIVE_VMS(State.DONE.value[0]))}
-        last = counters.last_oid(reader, "vm_pool")
+        last = counters.last_oid(self._call.reader, "vm_pool")
         for host_id, name in self._hosts.items():
             domains = self._lines[name]["domain"] if name in self._lines else []
             for oid in (int(it[1]) for it in map(_DOMAIN.fullmatch, domains) if it):
                 if (home := self._placements.get(oid)) and home.host_id == host_id:
                     continue
-                if oid in live or oid > last:
+                if oid in self._live or oid > last:
                     self.problem(f"VM {oid} runs on {name}, where it should not. {_IMPORT_AGAIN}")
                 else:
                     self.verdict.notes.append(f"{name} runs one-{oid}, a VM that has ended")
@@ -259,13 +258,9 @@ class _Survey:
 
     def _check_vms(self) -> None:
         targets = dict(it.partition(" ")[::2] for it in self._said("disk"))
-        for vm in Vm.load_all(self._call.reader, sorted(self._vms)):
-            for text in vm_files.problems(self._call, vm, targets):
-                self.problem(text)
-        if len(self._vms) == vm_files.VMS_MAX:
-            self.verdict.notes.append(
-                f"The disks of {vm_files.VMS_MAX} VMs were checked; adoption checks the others"
-            )
+        work = partial(vm_files.check, oids=sorted(self._live), targets=targets)
+        for text in self._call.sliced("disks", work):
+            self.problem(text)
 
     def _check_settings(self) -> None:
         call, hosts = self._call, self._all_hosts
@@ -282,7 +277,7 @@ class _Survey:
         cloud = old_settings.Cloud(
             zone=zone,
             defaults=[(it.template, clusters[it.cluster_id].template, zone) for it in hosts],
-            networks=[Network.parse(str(body)) for (body,) in call.reader.rows(*_NETWORKS())],
+            networks=(Network.parse(str(body)) for (body,) in call.reader.rows(*_NETWORKS())),
             datastores=self._datastores.values(),
         )
         for name, each in old_settings.of_files(files, cloud):

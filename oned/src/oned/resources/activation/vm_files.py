@@ -2,44 +2,43 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from posixpath import basename
 
 from oned.agent import layer_names
 from oned.model.calls.call import Call
-from oned.model.tables import rows
-from oned.model.vm_states import State
+from oned.model.calls.slices import Steps
 from oned.resources.images import Image
 from oned.resources.vms import disks, hardware, imported, imported_disks, volumes
 from oned.resources.vms.model import Vm
 
-VMS_MAX = 1000
-"""One call reads so many. The adoption of each VM makes the same checks."""
-
-_VMS = rows.loose(
-    "vm_pool",
-    "SELECT oid FROM vm_pool INDEXED BY vm_pool_access WHERE state != ?"
-    " ORDER BY instr(body, '<PERSISTENT>') = 0, oid LIMIT ?",
-)
+_COST = 8192
+"""Of one VM: about the length of its XML."""
 
 SCRIPT = r"""
 disks() {
     base=$1; shift
     for vm; do for it in "$base/$vm"/disk.*; do
-        [ ! -f "$it" ] || echo "disk $vm/${it##*/} $(if [ -L "$it" ]; then readlink -f "$it"; fi)"
+        [ -f "$it" ] || continue
+        printf 'disk %s ' "$vm/${it##*/}"
+        if [ -L "$it" ]; then readlink -f "$it"; else echo; fi
     done; done
 }
 """
 """Prints each file, with its target if it is a link."""
 
 
-def chosen(call: Call) -> list[int]:
-    """Return the VMs to check: first those with persistent disks."""
-    return [int(oid or 0) for (oid,) in call.reader.rows(*_VMS(State.DONE.value[0], VMS_MAX))]
+def check(call: Call, oids: Iterable[int], targets: Mapping[str, str]) -> Steps[list[str]]:
+    """Return why adoptions would fail. ``targets`` has what ``SCRIPT`` has printed."""
+    found: list[str] = []
+    for oid in oids:
+        if vm := Vm.load(call.reader, oid):
+            found += _problems(call, vm, targets)
+        yield _COST
+    return found
 
 
-def problems(call: Call, vm: Vm, targets: Mapping[str, str]) -> Iterator[str]:
-    """Yield why a VM's adoption would fail. ``targets`` has what ``SCRIPT`` has printed."""
+def _problems(call: Call, vm: Vm, targets: Mapping[str, str]) -> Iterator[str]:
     if vm.read_only or not hardware.is_legacy(vm):
         return
     escape = f"To go on without the VM: onevm recover --delete-db {vm.oid}"

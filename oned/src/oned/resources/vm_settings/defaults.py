@@ -13,7 +13,7 @@ from oned.model.tables.levels import Level
 from oned.resources.vm_settings import fields, fragments, io_limits
 from oned.template import Template, Vector, warnings
 from oned.template.schema import Schema
-from oned.template.types import UNSUPPORTED
+from oned.template.types import UNSUPPORTED, bare
 
 PINNED: dict[str, fields.Items] = {
     "OS": fields.OS,
@@ -73,6 +73,13 @@ def check(call: Call, holder: PoolObject, old: Template) -> None:
             io_limits.check(disk)
             if io_limits.read(disk):
                 call.require(Level.OPERATIONS, "A default I/O limit")
+    if mode := bare(template.get("EVC_MODE")):
+        if holder.KIND.root != "CLUSTER":
+            checks.warn(template, "EVC_MODE has an effect only in a cluster.")
+        elif not fields.CPU_MODEL.read(mode, ""):
+            checks.warn(
+                template, "EVC_MODE has no effect: it must be a CPU model, such as Haswell."
+            )
     if template.vector("RAW"):
         checks.warn(template, 'RAW has no effect as a vector here: write RAW = "<xml>".')
     for name, items in VECTORS.items():

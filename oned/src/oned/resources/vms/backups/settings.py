@@ -116,7 +116,7 @@ def obstacle(vm: Vm, call: Call | None = None) -> str:
     """
     for disk in selected(vm):
         image = volumes.image_of(call, disk) if call else None
-        is_raw = (image.format if image else disk.get("FORMAT")) == "raw"
+        is_raw = (disk.get("FORMAT") or (image.format if image else "")) == "raw"
         if is_raw and not volumes.is_pooled(disk) and disk.get("TM_MAD") != DUMMY:
             return f"disk {disk['DISK_ID']} is a raw file, and only qcow2 and Ceph track changes"
     return ""
