@@ -30,8 +30,8 @@ class Backups(Zone):
     works: those that were answered.
     """
 
-    def __init__(self):
-        super().__init__()
+    def __init__(self, **options):
+        super().__init__(**options)
         self.works, self._sources, self._turns = [], count(0xA0000000), Turns()
         assert self.admin("datastore.allocate", text(RESTIC), -1) == VAULT
         self.admin("datastore.chmod", VAULT, 1, 1, 0, 1, 0, 0, 1, 0, 0)

@@ -4,13 +4,16 @@ from contextlib import closing
 
 import pytest
 from backup_zone import VAULT, Backups, text
-from decisions import ALICE
+from decisions import ALICE, new_call
 from test_hotplug import NIC, RECREATE
 
+from oned.agent.backups.protocol import DUMMY_SOURCE
 from oned.model.calls.failures import Failure
+from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.images import Image
 from oned.resources.vms import hardware
+from oned.resources.vms.backups import contents
 from oned.resources.vms.model import Vm
 
 BACKUP = 3
@@ -121,6 +124,26 @@ def test_a_backup_that_cannot_be_checked_is_restored_only_to_a_named_disk(zone):
     with pytest.raises(Failure, match=r"vm\.xml is damaged.*--disk-id"):
         restored(zone)
     assert restored(zone, disk=1) == ["disk.1"]
+
+
+@pytest.mark.parametrize("source", ["a0000000", DUMMY_SOURCE])
+def test_a_backup_from_before_the_upgrade_is_checked(source):
+    with closing(Backups(level=Level.OPERATIONS)) as zone:
+        zone.boot(disks=CLONE), zone.complete("attach", VOLATILE)
+        zone.configure("BACKUP_VOLATILE=YES"), zone.admin("vm.backup", 0, VAULT, False)
+        assert zone.rows("SELECT * FROM backup_requesters") == []
+        zone.answer(), zone.answer(details={"source": source}), zone.act("poweroff")
+        assert zone.shown("//ATTACH_SEQ") + zone.shown("//BACKUP_DISKS", "image", BACKUP) == []
+        zone.describe(disks=("disk.0", "disk.1"))
+        zone.raise_level()
+        assert contents.difference(*compared(zone)) == ""
+        replace_disk(zone, VOLATILE)
+        assert contents.difference(*compared(zone)).startswith("Disk 1 is not the disk")
+
+
+def compared(zone):
+    vm = Vm.load(zone, 0)
+    return new_call(zone, ALICE), Image.load(zone, BACKUP), -1, vm, vm.spec.vectors("DISK")
 
 
 def test_the_boot_order_loses_detached_devices(zone):
