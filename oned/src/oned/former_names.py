@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal, TypeAlias, TypeVar
 
@@ -17,7 +17,9 @@ from oned.model.common import checks
 from oned.model.tables import attributes, levels, orders, rows
 from oned.model.tables.entry import Reader, Statement
 from oned.resources.images.attributes import SIZE
+from oned.resources.networks import Network, bridges
 from oned.resources.networks.attributes import LINK
+from oned.resources.networks.ranges import Overlaps, Range
 from oned.storage import schema
 from oned.template import Template
 from oned.template.schema import Schema
@@ -32,6 +34,9 @@ Action: TypeAlias = Literal[
 LATER: tuple[str, ...] = ()
 """What 0.2 refused by such lists is supported, or declared with its attribute."""
 LATER_METHODS: dict[str, str] = {}
+
+BRIDGE_NETWORKS_MAX, BRIDGE_TEXT_MAX = 1024, 2 << 20
+Extents: TypeAlias = Mapping[tuple[int, str], int]
 
 MOUNTED = ("shared", "qcow2")
 ORDERS_LEVEL, VLANS_LEVEL = levels.Level.VMS, levels.Level.HOSTS
@@ -111,3 +116,11 @@ def delete_rules(found: Iterable[Rule]) -> tuple[Statement, ...]:
 def network_switch(template: Template) -> dict[str, str]:
     """The item NETWORK of a template's context, as written."""
     return {"NETWORK": dict(template.vector("CONTEXT") or {}).get("NETWORK", "")}
+
+
+def extents(of: Network) -> Extents:
+    return {(each.id, bridges.of(of, each)): each.size for each in of.ranges}
+
+
+def overlapping(ranges: Iterable[Range], own: Range) -> Iterator[tuple[Range, int]]:
+    return iter(Overlaps(ranges).of(own))

@@ -6,7 +6,7 @@ import asyncio
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
-from itertools import count
+from itertools import chain, count
 from weakref import WeakValueDictionary
 
 from oned.agent.rulesets import Enforce
@@ -14,6 +14,7 @@ from oned.controller.drivers.interface import Connection, Unreachable
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
 from oned.model import activation
+from oned.model.calls.slices import Paced
 from oned.model.tables.row_changes import RowChange
 from oned.resources.hosts.model import Host
 from oned.resources.networks.model import Network
@@ -21,8 +22,8 @@ from oned.resources.secgroups import enforcement
 from oned.resources.secgroups.compiled import Addresses, Compiler, Group, Key
 from oned.resources.secgroups.enforcement import Wanted
 from oned.resources.secgroups.model import GENERATIONS, PORTS, SecurityGroup
-from oned.transactions import slicing
 from oned.transactions.changes import Changes
+from oned.transactions.turns import pause
 
 CHECK_SECONDS = 30.0
 """Between checks that a host still has its rules."""
@@ -31,6 +32,7 @@ PAUSE_SECONDS = 0.2
 """After each round, so that a burst of changes is sent together."""
 ANSWER_SECONDS = 130.0
 PORTS_PER_ENTRY = 64
+GROUPS_PER_ENTRY = 256
 
 _GROUPS, _NETWORKS = SecurityGroup.KIND.table, Network.KIND.table
 TABLES = frozenset({PORTS.name, GENERATIONS.name, _GROUPS, _NETWORKS})
@@ -64,6 +66,7 @@ class Firewalls:
         self._changes, self._links, self._tasks = changes, links, tasks
         self._hosts: dict[int, _Firewall] = {}
         self._serials = count()
+        self._next_slice = asyncio.Lock()
         self._compiled: WeakValueDictionary[Key, Group | Addresses] = WeakValueDictionary()
         for host_id in enforcement.hosts(changes.services.database.reader):
             self._outdate(host_id)
@@ -118,9 +121,12 @@ class Firewalls:
         """Compile only what has changed. A change during the pauses causes another build."""
         call, former = self._changes.read(lambda it: it), firewall.compiler
         firewall.compiler = Compiler(call, self._compiled)
-        wanted = await slicing.finish(enforcement.build(call, host_id, firewall.compiler))
+        paced = Paced(enforcement.build(call, host_id, firewall.compiler))
+        for _ in chain([None], paced):
+            async with self._next_slice:  # However many hosts wait, one gets a turn of the loop.
+                await pause()
         del former  # It has kept its objects in the cache until now.
-        return wanted
+        return paced.result
 
     async def _reconcile(self, host_id: int) -> None:
         firewall = self._hosts[host_id]
@@ -145,15 +151,21 @@ class Firewalls:
         decide = self._changes.decide
         host = self._changes.read(lambda call: Host.load(call.reader, host_id))
         if host is None or host.target is None:
-            await decide(enforcement.confirm_groups, host_id, {})
+            await self._confirm_groups(host_id, {})
             return False
         async with self._links.to(host.target) as connection:
             ruleset, generations, unconfirmed = await self._send(host_id, firewall, connection)
         if firewall.error and ruleset["ports"]:
             await decide(enforcement.record_error, host_id, firewall.error)
             return True
-        await decide(enforcement.confirm_groups, host_id, generations)
+        await self._confirm_groups(host_id, generations)
         while unconfirmed:
             await decide(enforcement.confirm_ports, unconfirmed[:PORTS_PER_ENTRY])
             del unconfirmed[:PORTS_PER_ENTRY]
         return bool(ruleset["ports"])
+
+    async def _confirm_groups(self, host_id: int, generations: dict[int, str]) -> None:
+        loaded = self._changes.read(enforcement.unconfirmed_groups, host_id, generations)
+        for start in range(0, len(loaded) or 1, GROUPS_PER_ENTRY):
+            batch = loaded[start : start + GROUPS_PER_ENTRY]
+            await self._changes.decide(enforcement.confirm_generations, host_id, batch)

@@ -16,6 +16,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Code, Failure, action_error, internal_error, unauthorized
 from oned.model.calls.registry import Parameter, Registry, Type, Where, integer, string, template
+from oned.model.calls.slices import Steps
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import (
     acting,
@@ -268,9 +269,14 @@ def _instantiate(  # noqa: PLR0917  # the parameters of the API
 def _dry_run(call: Call, oid: int, name: str, extra: str, persistent: bool) -> Stream:
     if len(extra) > DRY_RUN_EXTRA_MAX:
         raise action_error(f"The extra template has {DRY_RUN_EXTRA_MAX >> 10} KiB at most")
-    discarded, given = call.again(), TemplateArgument.parse(extra)
-    vm = _create_vm(discarded, oid, name, given, hold=False, persistent=persistent)
-    return explanation.explain(call, vm)
+
+    def create(own: Call) -> Steps[Vm]:
+        given = TemplateArgument.parse(extra)
+        vm = _create_vm(own.again(), oid, name, given, hold=False, persistent=persistent)
+        yield len(vm.body())
+        return vm
+
+    return explanation.explain(call, call.sliced("VM", create))
 
 
 def _create_vm(

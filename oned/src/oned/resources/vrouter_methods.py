@@ -17,7 +17,7 @@ from oned.model.common.resource import Resource
 from oned.model.pools.objects import NO_OID
 from oned.model.vm_states import State
 from oned.resources import templates
-from oned.resources.vms import allocation, attributes, lifecycle
+from oned.resources.vms import allocation, attributes, lifecycle, spec
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations.delete import Delete
 from oned.resources.vms.operations.nic_attach import AttachNic
@@ -26,8 +26,15 @@ from oned.resources.vms.operations.terminate import Terminate
 from oned.resources.vrouters import interfaces
 from oned.resources.vrouters.model import SCHEMA, VM_ATTRIBUTES, VMS_MAX, VirtualRouter
 from oned.template import Template
+from oned.template.attributes import NAMES_MAX
 
 SIZE_MAX = 64 * 1024
+
+VM_ATTRIBUTES_MAX = 10_000
+"""Of all VMs of a router, for the calls that change them all."""
+
+DEVICES_MAX = 64
+"""Disks and interfaces of all VMs that one call creates, if those are several."""
 
 _KIND = VirtualRouter.KIND
 _ENDING = (State.EPILOG, State.CLEANUP_DELETE)
@@ -46,12 +53,23 @@ def _validator(call: Call, uid: int, oid: int) -> Callable[[VirtualRouter], None
     return check
 
 
+def _stored_vms(call: Call, router: VirtualRouter) -> list[Vm]:
+    vms = footprint.load_all(call, Vm, router.vms)
+    count = sum(it.to_xml().count("]]>") for vm in vms for it in (vm.spec, vm.template))
+    if len(vms) > 1 and count > VM_ATTRIBUTES_MAX:
+        raise action_error(
+            f"One call changes VMs with {VM_ATTRIBUTES_MAX} attributes in total at most. Terminate"
+            " some VMs of the router, or shorten their templates"
+        )
+    return vms
+
+
 def _vms(draft: Draft, router: VirtualRouter) -> list[Vm]:
-    return [draft.edit(Vm, oid) for oid in sorted(router.vms)]
+    return [draft.update(vm) for vm in _stored_vms(draft.call, router)]
 
 
 def _locked_vm(call: Call, router: VirtualRouter) -> str | None:
-    for vm in Vm.load_all(call.reader, router.vms):
+    for vm in _stored_vms(call, router):
         if vm.lock and vm.lock.blocks(Right.MANAGE):
             return f"Its VM {vm.oid} is locked."
     return None
@@ -165,11 +183,22 @@ def _instantiate(  # noqa: PLR0917  # the parameters of the API
     with Draft(call) as draft:
         draft.update(router).template.set("TEMPLATE_ID", str(template_id))
         _prepare(draft, router, source.template)
+        _check_count(count, source.template)
         with templates.for_owner(call, source):
             for index in range(count):
                 called = (name or f"vr-{router.name[:100]}-%i").replace("%i", str(index))
                 router.vms.add(templates.create_vm(draft, source, called, origin, hold=hold).oid)
     return oid
+
+
+def _check_count(count: int, new: Template) -> None:
+    """One call creates no more than about as much as the largest single VM."""
+    devices = sum(len(new.vectors(name)) for name in ("DISK", "NIC", "NIC_ALIAS", "PCI"))
+    sizes = (devices, DEVICES_MAX), (new.count(), NAMES_MAX), (len(new.to_xml()), spec.SIZE_MAX)
+    if count > (most := max(min(limit // max(size, 1) for size, limit in sizes), 1)):
+        raise action_error(
+            f"One call creates {most} VMs of this size at most. Add the others with further calls"
+        )
 
 
 def _prepare(draft: Draft, router: VirtualRouter, new: Template) -> None:
@@ -239,6 +268,6 @@ def _chmod(call: Call, oid: int, *bits: int) -> int:
 
 def _chown(call: Call, oid: int, uid: int, gid: int) -> int:
     with Draft(call) as draft:
-        for vm in sorted(ownership.set_owner(draft, RESOURCE, oid, uid, gid).vms):
-            ownership.set_owner(draft, allocation.RESOURCE, vm, uid, gid)
+        for vm in _stored_vms(call, ownership.set_owner(draft, RESOURCE, oid, uid, gid)):
+            ownership.set_owner(draft, allocation.RESOURCE, vm.oid, uid, gid)
     return oid

@@ -17,13 +17,13 @@ from functools import lru_cache
 from typing import Any, NamedTuple, TypeAlias
 
 from oned.errors import TemplateError
-from oned.template.attributes import Value, Vector
+from oned.template.attributes import NAMES_MAX, Value, Vector
 from oned.template.model import Template
 from oned.template.types import BadValue, NotSupported, Text, Type, Unsupported, bare
 
 Values: TypeAlias = Mapping[str, str] | Template
 Fields: TypeAlias = "Mapping[str, Type[Any] | Schema | Repeated]"
-_Stored: TypeAlias = dict[str, Counter[Value]]
+_Stored: TypeAlias = Callable[[str], Counter[Value]]
 
 _OWN_NAME = re.compile(r"([0-9]|^GATEWAY_[A-Z]|^SI[DT]E|^[PW]?LAN_ID)$")
 """Members of a series (GATEWAY2, GATEWAY_B), and ordinary words that resemble a known name."""
@@ -175,13 +175,17 @@ class Schema:
 
     def _by_name(self, sources: Iterable[Values]) -> _Stored:
         """The values that count. Another one was never checked, so it excuses nothing."""
-        found: _Stored = {}
-        for source in sources:
-            for name, values in _grouped(source):
-                field = self.fields.get(name)
-                counted = values if isinstance(field, Repeated) else _firsts(values)
-                found.setdefault(name, Counter()).update(counted)
-        return found
+        sources, found = tuple(sources), dict[str, Counter[Value]]()
+
+        def values_of(name: str) -> Counter[Value]:
+            if name not in found:
+                found[name], is_repeated = Counter(), isinstance(self.fields.get(name), Repeated)
+                for source in filter(lambda it: name in it, sources):
+                    values = _values(source, name)
+                    found[name].update(values if is_repeated else _firsts(values))
+            return found[name]
+
+        return values_of if sources else lambda _name: _NOTHING
 
     def _meant(self, name: str) -> str | None:
         known = self.guarded + self.hinted
@@ -190,15 +194,19 @@ class Schema:
     def _findings(
         self, given: Values, stored: _Stored, *, skips_stored: bool
     ) -> Iterator[_Finding]:
-        for name, values in _grouped(given):
-            old = stored.get(name, _NOTHING)
+        for name in filter(self.concerns, given.names() if isinstance(given, Template) else given):
+            values = _values(given, name)
             if (field := self.fields.get(name)) is None:
-                if self.concerns(name) and not all(map(_is_empty, values)):
-                    yield self._unknown(name)._replace(is_stored=bool(old))
+                if not all(map(_is_empty, values)):
+                    yield self._unknown(name)._replace(is_stored=bool(stored(name)))
             elif isinstance(field, Repeated):
-                yield from _of_repeated(name, field, values, old, skips_stored=skips_stored)
+                yield from _of_repeated(
+                    name, field, values, stored(name), skips_stored=skips_stored
+                )
             else:
-                yield from self._of_single(name, field, values, old, skips_stored=skips_stored)
+                yield from self._of_single(
+                    name, field, values, stored(name), skips_stored=skips_stored
+                )
 
     def _unknown(self, name: str) -> _Finding:
         meant = near_miss(name, self.fields) if self.closed else self._meant(name)
@@ -244,10 +252,8 @@ def lenient(fields: Fields) -> Fields:
 _NOTHING = Counter[Value]()
 
 
-def _grouped(source: Values) -> Iterator[tuple[str, Sequence[Value]]]:
-    if isinstance(source, Template):
-        return ((name, source.values(name)) for name in source.names())
-    return ((name, (text,)) for name, text in source.items())
+def _values(source: Values, name: str) -> Sequence[Value]:
+    return source.values(name) if isinstance(source, Template) else (source[name],)
 
 
 def _firsts(values: Sequence[Value]) -> Sequence[Value]:
@@ -261,7 +267,7 @@ def _is_empty(value: Value) -> bool:
     return not bare(value) if isinstance(value, str) else not any(map(bare, value.values()))
 
 
-@lru_cache(maxsize=2048)
+@lru_cache(maxsize=4 * NAMES_MAX)
 def _misspelt(name: str, known: tuple[str, ...]) -> str | None:
     """Like ``near_miss``, but not for names that are probably the user's own."""
     return None if _OWN_NAME.search(name) else near_miss(name, known)
@@ -301,7 +307,7 @@ def _of_repeated(
     if field.most is not None and len(given) > field.most:
         text = f"Too many {name} attributes: {field.most} at most"
         yield _Finding(text, Fault.VALUE, len(given) <= old.total())
-    items: _Stored = {}
+    items: _Stored | None = None
     for number, value in given:
         if skips_stored and value in old:
             continue

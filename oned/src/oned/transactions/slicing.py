@@ -89,7 +89,7 @@ class LongWork:
 
 
 async def finish(steps: Steps[T]) -> T:
-    """Do the leader's own long work with pauses."""
+    """Do long work with pauses, outside of any decision."""
     for _ in (paced := Paced(steps)):
         await pause()
     return paced.result

@@ -167,13 +167,3 @@ class _Index:
                     if end > span.start:
                         return range_id
         return None
-
-
-# Names of release 0.3, which compared a bridge in one piece.
-NETWORKS_MAX, TEXT_MAX = 1024, 2 << 20
-Extents = dict[tuple[int, str], int]
-
-
-def extents(network: Network) -> Extents:
-    """Return the size of each range, by its ID and bridge."""
-    return {(each.id, bridges.of(network, each)): each.size for each in network.ranges}

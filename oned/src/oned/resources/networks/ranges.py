@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple, Self
 
@@ -232,11 +232,6 @@ def _index(within: Range, key: str, address: int) -> int:
         if key in ("IP6", name) and ipv6.from_mac(prefix, mac) == address:
             return mac - within.mac
     return -1
-
-
-def overlapping(ranges: Iterable[Range], own: Range) -> Iterator[tuple[Range, int]]:
-    """See ``Overlaps.of``."""
-    return iter(Overlaps(ranges).of(own))
 
 
 class Overlaps:

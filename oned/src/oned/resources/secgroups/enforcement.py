@@ -135,15 +135,29 @@ def _group_ids(ports: Iterable[Port]) -> list[int]:
     return sorted(map(int, {oid for port in ports for oid in port["groups"]}))
 
 
-def confirm_groups(call: Call, host_id: int, generations: dict[int, str]) -> None:
-    """Record that a host has loaded exactly these groups."""
+def unconfirmed_groups(
+    call: Call, host_id: int, generations: dict[int, str]
+) -> list[tuple[int, str | None]]:
+    """Return the generations that differ from the stored ones; None for a group that is gone."""
     stored = {it.group_id: it.digest for it in GENERATIONS.find(call.reader, host_id=host_id)}
+    differing = {oid for oid, _ in stored.items() ^ generations.items()}
+    return [(oid, generations.get(oid)) for oid in sorted(differing)]
+
+
+def confirm_generations(call: Call, host_id: int, loaded: Iterable[tuple[int, str | None]]) -> None:
+    """Record that a host has loaded its rule set, with these of the ``unconfirmed_groups``."""
     with Draft(call) as draft:
         draft.delete(ERRORS, host_id)
-        for oid in sorted(stored.keys() - generations.keys()):
-            draft.delete(GENERATIONS, host_id, oid)
-        for oid, digest in sorted(generations.items() - stored.items()):
-            draft.put(GENERATIONS, Generation(host_id, oid, digest))
+        for oid, digest in loaded:
+            if digest is None:
+                draft.delete(GENERATIONS, host_id, oid)
+            else:
+                draft.put(GENERATIONS, Generation(host_id, oid, digest))
+
+
+def confirm_groups(call: Call, host_id: int, generations: dict[int, str]) -> None:
+    """Record in one entry that a host has loaded exactly these groups."""
+    confirm_generations(call, host_id, unconfirmed_groups(call, host_id, generations))
 
 
 def confirm_ports(call: Call, loaded: Iterable[Ports]) -> None:

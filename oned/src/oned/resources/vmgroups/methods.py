@@ -61,7 +61,7 @@ def _delete_members(draft: Draft, group: VmGroup) -> None:
     if members := draft.find(MEMBERS, group_id=group.oid):
         draft.call.warn(f"The group's rules no longer apply to its {len(members)} VMs")
     for member in members:
-        draft.delete(MEMBERS, group.oid, member.vm)
+        draft.replace(MEMBERS, member[:2], member, None)
 
 
 RESOURCE: Resource[VmGroup] = Resource(
