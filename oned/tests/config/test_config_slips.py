@@ -79,6 +79,7 @@ def test_password_stays_encrypted(value):
         ("VLAN_IDS = 100", "vlan_ids.start", 2, "[ NAME = VALUE"),
         ("CONTEXT_ALLOW_ETH_UPDATES = maybe", "context_allow_eth_updates", False, "default"),
         ("DEFAULT_VDC_VNET_ACL = READ", "group_rights.network", "USE", "the default applies"),
+        ("ONEGATE_ENDPOINT = gate:5030", "onegate.endpoint", "gate:5030", "should be a URL"),
         ("PROT = 1", "port", 2633, "mean PORT?"),
         ("MAX_CONNECTIONS = 1", "xmlrpc.max_conn", 1024, "mean MAX_CONN?"),
         ("DEBUG_LEVEL = 5", "log.debug_level", 2, "LOG = [ DEBUG_LEVEL"),
@@ -99,6 +100,7 @@ def test_slip_is_reported_and_the_server_can_start(text, setting, expected, said
         ('DATASTORE_CAPACITY_CHECK = "off "', "images.capacity_check", False),
         ("DEFAULT_IMAGE_PERSISTENT = 1", "images.persistent_clone", "YES"),
         ('VNC_PORTS = [RESERVED="1, 5:7"]', "vnc_ports.reserved", (range(1, 2), range(5, 8))),
+        ("LIVE_RESCHEDS = NO", "migration.live_rescheds", 0),
         ("MESSAGE_SIZE = 512K", "xmlrpc.message_size", 512 * 1024),
         ("BULK_WRITE_RATE = 1M", "xmlrpc.bulk_write_rate", 1024),
         ('DOCUMENT_QUOTA = [SIZE="1.5 GB"]', "document_quota.size_mb", 1536),
@@ -123,11 +125,18 @@ def test_other_spellings_are_no_slips(text, setting, expected):
         ("SITE_CONTACT = ops", 0),
         ("RPC_LOG = YES", 0),
         ("VM_USE_OPERATIONS = delete", 0),
-        ("VM_RESTRICTED_ATTR = “EMULATOR”", 1),
+        ("VM_RESTRICTED_ATTR = “EMULATOR”", 0),
+        ("ONEGATE_ENDPOINT = 127.0.0.1:5030", 0),
+        ("MAX_BACKUPS = -1", 0),
+        ("ZONE_ID = 0", 0),
+        ("VM_MANAGE_OPERATIONS = rebot", 0),
+        ("VM_RESTRICTED_ATTR = EMULATR", 1),
         ("TEMPLATE_RESTRICTED_ATTR = RAW", 1),
+        ("API_TSL = [KEY=/a]", 1),
+        ("DEFAULT_VDC_HOST_ACL = NONE", 1),
     ],
 )
-def test_check_names_what_has_no_effect_and_fails_on_slips(tmp_path, capsys, text, code):
+def test_check_names_what_has_no_effect_and_fails_if_a_guard_is_off(tmp_path, capsys, text, code):
     path = tmp_path / "oned.conf"
     path.write_text(text, encoding="utf-8")
     assert exit_code(oned, "oned", ["check", "--config-only", "-c", str(path)], failure=1) == code

@@ -224,3 +224,13 @@ def test_the_short_report_has_the_worst_findings_and_fits_a_termination_message(
     assert {each["severity"] for each in shown["findings"]} == {"unsupported"}
     assert len(shown["findings"]) + shown["omitted"] == len(whole["findings"]) == 81
     assert shown["digest"] == whole["digest"]
+
+
+def test_a_hint_is_a_note_and_does_not_hold_up_a_vm(imported, cloud):
+    hints = {"FEATURES": {"PCIHOLE64": 1024}, "OS": {"BOOTLOADER": "/bin/pygrub"}}
+    oid = cloud.vm("it", host=0, spec=hints)
+    zone = imported(cloud)
+    assert zone.report.status == "ready"
+    assert zone.texts("vm", oid, "TEMPLATE/FEATURES/PCIHOLE64") == ["1024"]
+    for name in ("PCIHOLE64", "BOOTLOADER"):
+        assert [it for it in zone.findings("note") if f"{name} is not supported" in it]

@@ -403,10 +403,11 @@ def test_snapshots_and_saving(sh, zone):
 def test_a_warning_reaches_the_caller_through_any_server(zone, sh):
     for server in zone.listed():
         name, at = f"warned-{server['name']}", f"--endpoint {server['endpoint']}"
-        text = NETWORK.format(name) + "\nGATEWAI=10.0.0.1"
+        text = NETWORK.format(name) + "\nGATEWAI=10.0.0.1\nNOTE=[A=1, A=2]"
         code, _, error = sh.run(f"onevnet create {at}", text)
         assert code == 0
         assert "Warning: GATEWAI has no effect. Did you mean GATEWAY?\n" in error
+        assert "Warning: NOTE has two different values for A" in error
         client = zone.client(server)
         oid = next(it.ID for it in client.vnpool.info(-2, -1, -1).VNET if name == it.NAME)
         assert client.vn.update(oid, "NOTE=x", 1) == oid

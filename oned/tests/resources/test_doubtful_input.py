@@ -1,5 +1,7 @@
 """Doubtful input is kept with a warning, for the caller and on the object, and does no harm."""
 
+from contextlib import suppress
+
 import pytest
 from decisions import ALICE, METHODS, ONEADMIN, new_call
 from inventory import CAPACITY
@@ -7,12 +9,16 @@ from lxml import etree
 
 from oned.model.accounts import preferences
 from oned.model.accounts.quotas import USERS
+from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.resources import dedication_settings
 from oned.resources.networks import Network
+from oned.resources.vms import allocation, attributes
 from oned.resources.vms.model import Vm
 from oned.template import Template
+from oned.template.schema import Schema
+from tests.releases.generated_input import MARKUP, cases
 
 IDS = {"vn": 0, "image": 0, "datastore": 1, "host": 0, "cluster": 0, "user": ALICE.uid, "group": 1}
 ODD = "odd<&>"
@@ -89,6 +95,18 @@ def test_a_vm_is_created_with_a_warning(inventory, text, said, path, value):
         assert vm.template.get("TEMPLATE_WARNING") == warnings
         assert etree.fromstring(vm.body()).findtext(path) == value
         assert "odd" not in inventory.work(vm)["xml"]
+
+
+@pytest.mark.parametrize("name", [it for it in attributes.VM.fields if it != "PCI"])  # needs a host
+def test_no_doubtful_text_reaches_a_domain(inventory, name):
+    base = f"{CAPACITY} NIC=[NETWORK_ID=0] FEATURES=[HYPERV=YES]"
+    tried = cases(Schema({name: attributes.VM.fields[name]}), base)
+    for case in (it for it in tried if MARKUP in it.text):
+        call = new_call(inventory, ONEADMIN)
+        with suppress(Failure), Draft(call) as draft:
+            vm = allocation.allocate(draft, Template.parse(case.text), hold=True)
+        if call.warnings and call.changes:
+            assert "$(id)" not in inventory.work(vm)["xml"], case
 
 
 def test_a_vm_template_lists_its_faults_until_they_are_corrected(inventory):
@@ -185,6 +203,25 @@ def test_a_range_keeps_its_addresses(inventory):
     assert [(it.get("IP"), it["SIZE"]) for it in shown] == [("10.0.0.10", "5"), (None, "1")]
 
 
+@pytest.mark.parametrize(
+    ("verb", "text", "said"),
+    [
+        ("add_ar", "AR=[TYPE=ETHER, SIZE=1] GATEWAY=10.0.0.9", "GATEWAY is ignored outside"),
+        ("add_ar", "AR=[TYPE=ETHER, SIZE=1, DNS=ns]", "AR: DNS is used as written"),
+        ("update_ar", "AR=[AR_ID=0, SIZE=5] AR=[AR_ID=0, SIZE=x]", "the first one counts"),
+        ("hold", "LEASES=[IP=10.0.0.10] LEASES=[IP=x]", "the first one counts"),
+        ("hold", "LEASES=[IP=10.0.0.10, SIZE=2]", "Unknown attribute SIZE"),
+        ("reserve", "NAME=r SIZE=1 SIZE=9999", "the first one counts"),
+    ],
+)
+def test_calls_about_addresses_name_what_they_ignore(inventory, verb, text, said):
+    assert said in told(inventory, f"vn.{verb}", 0, text)[1]
+
+
+def test_an_update_of_a_network_ignores_other_ranges(inventory):
+    assert "AR 0 is ignored" in told(inventory, "vn.update", 0, "AR=[TYPE=ETHER, SIZE=1]", 1)[1]
+
+
 def test_a_system_datastore_drops_ds_mad_only_in_an_update(inventory):
     text = "TYPE=SYSTEM_DS TM_MAD=shared DS_MAD=fs"
     assert "DS_MAD is dropped" in told(inventory, "datastore.update", 0, text, 1)[1]
@@ -211,3 +248,8 @@ def test_quotas_are_read_as_in_opennebula(inventory, text, said, limits):
     assert {name: it for name, it in stored.items() if it != "-1"} == limits
     assert said in warnings
     assert bool(said) == bool(warnings)
+
+
+def test_an_update_of_the_zone_adds_no_server(inventory):
+    assert "server-add" in told(inventory, "zone.update", 0, "SERVER=[NAME=a]", 1)[1]
+    assert not info(inventory, "zone", 0).findall("SERVER_POOL/SERVER")

@@ -139,9 +139,9 @@ class UsageSettings:
 class RetentionSettings:
     """RETENTION: the days after which the leader deletes old data; 0 keeps it for ever."""
 
-    done_vm_days: int = single("DONE_VM_DAYS", types.Integer(0, 36500), 0)
-    history_days: int = single("HISTORY_DAYS", types.Integer(0, 36500), 0)
-    accounting_days: int = single("ACCOUNTING_DAYS", types.Integer(0, 36500), 0)
+    done_vm_days: int = lenient("DONE_VM_DAYS", types.Integer(0, 36500), 0)
+    history_days: int = lenient("HISTORY_DAYS", types.Integer(0, 36500), 0)
+    accounting_days: int = lenient("ACCOUNTING_DAYS", types.Integer(0, 36500), 0)
 
 
 @dataclass(frozen=True, slots=True)

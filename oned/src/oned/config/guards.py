@@ -23,8 +23,8 @@ LIST_NAMES = tuple(
     resource + suffix for resource in RESOURCES for suffix in (RESTRICTED_SUFFIX, ENCRYPTED_SUFFIX)
 )
 _SETTINGS = re.compile(
-    r"(API_TLS|ARCHIVE|DB|PEER|ADMIN)\b|LISTEN_ADDRESS|DEFAULT_UMASK|ENABLE_OTHER_PERMISSIONS"
-    rf"|DEFAULT_VDC_|\w*({RESTRICTED_SUFFIX}|{ENCRYPTED_SUFFIX})"
+    r"(API_TLS|ARCHIVE)(/\w+)?|DB(/BACKEND)?|(\w+/|ONEGATE_)?LISTEN_ADDRESS|DEFAULT_UMASK"
+    rf"|ENABLE_OTHER_PERMISSIONS|DEFAULT_VDC_\w+|\w*({RESTRICTED_SUFFIX}|{ENCRYPTED_SUFFIX})"
 )
 OPERATIONS = (
     *("backup", "delete", "deploy", "disk-attach", "disk-resize", "disk-saveas", "disk-snapshot"),
@@ -45,7 +45,7 @@ _DEFAULT_STAYS = "the default list stays in force"
 
 def is_guard(label: str) -> bool:
     """Whether the zone or its data may be less protected if this setting does not apply."""
-    return _SETTINGS.match(label) is not None
+    return _SETTINGS.fullmatch(label) is not None
 
 
 def read_lists(

@@ -249,7 +249,8 @@ class _Reader:
         if meant is None or label in names.UNUSED:
             self.findings.note(line, text)
         else:
-            is_hazard = guards.is_guard(label) or guards.is_guard(meant)
+            section = "".join(label.rpartition("/")[:2])
+            is_hazard = guards.is_guard(label) or guards.is_guard(section + meant)
             self.findings.slip(line, f"{text}; did you mean {meant}?", is_hazard=is_hazard)
 
     def report_unknown_names(self) -> None:

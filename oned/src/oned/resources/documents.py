@@ -21,7 +21,7 @@ from oned.model.pools import names
 from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
 from oned.model.pools.objects import NO_OID, Kind, PoolObject
 from oned.template import Template, types
-from oned.template.schema import Repeated, Schema
+from oned.template.schema import Schema
 
 KIND = Kind(
     type=ObjectType.DOCUMENT,
@@ -79,7 +79,7 @@ def register(registry: Registry) -> None:
 def _allocate(call: Call, given: TemplateArgument, kind: int) -> int:
     template = given.accept()
     call.authorize(create(Document.KIND))
-    checks.validate(Schema({"NAME": Repeated(types.TEXT)}), template)
+    checks.review(call, Schema({"NAME": types.TEXT}), template)
     name = template.get("NAME")
     template.remove("NAME")
     verbs.check_restricted(call, RESOURCE, template)

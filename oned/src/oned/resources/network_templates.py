@@ -55,7 +55,7 @@ def _check(call: Call, found: NetworkTemplate, old: Template) -> None:
         raise internal_error("Error inserting Template in DB. VN_MAD is mandatory")
     _clusters(new)
     for vector in definitions.vectors_of(new):
-        checks.validate(attributes.RANGE, vector)
+        checks.review(call, attributes.RANGE, vector)
     links.check_mtu(call, [new, *new.vectors("AR")], [old, *old.vectors("AR")])
     # Instances get a template's VLAN IDs without any rule of their owner's groups.
     if not call.caller.is_admin and vlan_ids.tagging(new) != vlan_ids.tagging(old):

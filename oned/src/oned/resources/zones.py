@@ -32,15 +32,13 @@ _SERVER = Schema(
 )
 
 
-def _check_servers(_call: Call, zone: Zone, new: Template) -> None:
-    """A template may repeat the zone's servers, but not add or change one."""
+def _check_servers(call: Call, zone: Zone, new: Template) -> None:
+    """A template may repeat the zone's servers, but cannot add or change one."""
     for value in new.values("SERVER"):
         if isinstance(value, str) or not any(
             checks.given(value).items() <= server.items() for server in zone.servers.values()
         ):
-            raise internal_error(
-                "Change the servers of a zone with onezone server-add and server-del"
-            )
+            call.warn("SERVER has no effect here: use onezone server-add and server-del.")
 
 
 RESOURCE: Resource[Zone] = Resource(

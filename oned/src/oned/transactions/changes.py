@@ -263,6 +263,7 @@ class Changes:
             if services.zone_disabled and not method.when_disabled:
                 raise internal_error(ZONE_DISABLED)
             result = method.handler(call, *arguments)
+            call.warn(*templates.notes(arguments))
             _check_orders(call, services.phase)
             answer = services.encode(result)
             size = sum([characters(each.parameters) for each in call.changes])

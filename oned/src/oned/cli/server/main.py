@@ -79,14 +79,16 @@ def init(config_path: Path) -> None:
 def check(config_path: Path, *, config_only: bool) -> None:
     """Check oned.conf, credentials, certificates and database, as 'serve' does when it starts.
 
-    Also fails on slips in oned.conf that 'serve' only logs, such as misspelt names and wrong
-    quotes. Warns of settings that have no effect.
+    Warns of slips in oned.conf and of settings that have no effect. Fails on a slip that cuts a
+    value or leaves a guard off, which 'serve' only logs.
     """
     config = load_config(config_path.absolute(), os.environ)
-    for warning in config.warnings[len(config.slips) :]:
-        echo(warning, err=True)
-    if config.slips:
-        raise ConfigError("\n".join(config.slips))
+    hazards = set(config.hazards)
+    for warning in config.warnings:
+        if warning not in hazards:
+            echo(warning, err=True)
+    if config.hazards:
+        raise ConfigError("\n".join(config.hazards))
     if config_only:
         echo(f"{config.path}: valid")
         return

@@ -24,7 +24,7 @@ _STEADY = (
     *storing.STORED,
 )
 _STATES = {each.value: each for each in State}
-_CHANGE = "Change it in OpenNebula, for example with 'onevm updateconf'."
+_CHANGE = "Change it in OpenNebula with 'onevm updateconf', or detach the device that has it."
 _RECOVER = "Run 'onevm recover' in OpenNebula."
 
 
@@ -83,8 +83,11 @@ class VmConverter:
             action = f"Release it with 'onevm recover --delete-db {vm.oid}'."
             space.unsupported(vm, "It is a wild VM that was imported from its host", action)
         vm.spec.remove("SECURITY_GROUP_RULE")  # They are shown from the groups.
-        for problem in vm_attributes.normalize(vm, space.config.encrypted_attributes.get("VM", ())):
-            space.unsupported(vm, problem, _CHANGE)
+        for fault in vm_attributes.normalize(vm, space.config.encrypted_attributes.get("VM", ())):
+            if fault.is_refused:
+                space.unsupported(vm, fault.text, _CHANGE)
+            else:
+                space.note(vm, fault.text, "The VM works without it.")
         for problem in vm_attributes.template_faults(vm.template, vectors=False):
             space.note(vm, f"In its USER_TEMPLATE, {problem}", "It is kept, but has no effect.")
         imported.update(vm, space.view)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
+from typing import NamedTuple
 
 from oned.importing import bodies
 from oned.model.calls.failures import Failure
@@ -40,9 +41,16 @@ _DUMMY = ("dummy", "dummy_format")
 _SINGLES = Schema(attributes.SINGLES)
 
 
-def normalize(vm: Vm, secrets: tuple[str, ...]) -> list[str]:
-    """Make a VM's TEMPLATE canonical, and return what in it is not supported."""
-    spec, faults, respelt = vm.spec, list[str](), list[Attribute]()
+class Fault(NamedTuple):
+    """Something that does not apply here. A VM can do without it unless it ``is_refused``."""
+
+    text: str
+    is_refused: bool
+
+
+def normalize(vm: Vm, secrets: tuple[str, ...]) -> list[Fault]:
+    """Make a VM's TEMPLATE canonical, and return what in it does not apply."""
+    spec, faults, respelt = vm.spec, list[Fault](), list[Attribute]()
     for name in spec.names():
         if name in attributes.VECTORS:
             changes = [(it, _changes(name, it, faults)) for it in spec.vectors(name)]
@@ -66,15 +74,15 @@ def template_faults(template: Template, *, vectors: bool = True) -> Iterator[str
     """Yield what is not supported in a template that is not resolved."""
     for name in template.names():
         if name in attributes.VECTORS:
-            faults: list[str] = []
+            faults: list[Fault] = []
             for vector in template.vectors(name) if vectors else ():
                 _changes(name, {k: it for k, it in vector.items() if "$" not in it}, faults)
-            yield from faults
+            yield from (each.text for each in faults)
         elif name not in attributes.SINGLES and (fault := _other_fault(name, template)):
-            yield fault
+            yield fault.text
 
 
-def _changes(name: str, vector: Mapping[str, str], faults: list[str]) -> dict[str, str]:
+def _changes(name: str, vector: Mapping[str, str], faults: list[Fault]) -> dict[str, str]:
     """Return the canonical form of the items that are written otherwise, or are empty."""
     changes = {}
     for key in sorted(_JUDGED[name].intersection(vector)):
@@ -91,23 +99,25 @@ def _applied(vector: Mapping[str, str], changes: Mapping[str, str]) -> dict[str,
 
 
 @lru_cache(maxsize=4096)
-def _judge(name: str, key: str, text: str) -> tuple[str, str]:
+def _judge(name: str, key: str, text: str) -> tuple[str, Fault | None]:
     """Return the canonical form of an item, and its fault if it has one."""
     schema = attributes.VECTORS[name] if name else _SINGLES
     if text in _DUMMY or not bare(text):
-        return bare(text), ""
-    try:
-        checks.validate(schema, {key: text})
-    except Failure as failure:
-        return text, f"{name}: {failure.text}" if name else failure.text
-    return schema.canonical({key: text})[key], ""
+        return bare(text), None
+    fault = _fault(schema, {key: text}, f"{name}: " if name else "")
+    return text if fault and fault.is_refused else schema.canonical({key: text})[key], fault
 
 
-def _other_fault(name: str, template: Template) -> str:
+def _other_fault(name: str, template: Template) -> Fault | None:
     if name not in attributes.VM.fields or name in ("VROUTER_ID", "SCHED_ACTION"):
-        return ""
+        return None
+    return _fault(attributes.VM, Template.stored(template.attributes(name)), "")
+
+
+def _fault(schema: Schema, values: checks.Values, place: str) -> Fault | None:
     try:
-        checks.validate(attributes.VM, Template.stored(template.attributes(name)))
+        checks.validate(schema, values)
     except Failure as failure:
-        return failure.text
-    return ""
+        return Fault(place + failure.text, is_refused=True)
+    doubts = (Fault(place + it.rstrip("."), is_refused=False) for it in schema.warnings(values))
+    return next(doubts, None)

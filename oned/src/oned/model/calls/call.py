@@ -186,7 +186,8 @@ class Call:
 
     def warn(self, *texts: str) -> None:
         """Tell the caller of input that is accepted, but does not apply as written."""
-        self.warnings = warnings.joined(self.warnings, texts)
+        if texts:
+            self.warnings = warnings.joined(self.warnings, texts)
 
     def warn_of(self, template: Template) -> None:
         """Tell the caller the warnings that an object's template lists."""

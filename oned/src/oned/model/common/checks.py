@@ -27,9 +27,11 @@ def validate(
         raise _failure(error) from None
 
 
-def review(call: Call, schema: Schema, values: Values, *stored: Values) -> None:
+def review(
+    call: Call, schema: Schema, values: Values, *stored: Values, new: Fault = Fault.ANY
+) -> None:
     """Validate input that is no object's template, and tell the caller its warnings."""
-    validate(schema, values, *stored)
+    validate(schema, values, *stored, new=new)
     call.warn(*warnings.joined((), schema.warnings(values, *stored)))
 
 

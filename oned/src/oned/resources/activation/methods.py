@@ -80,7 +80,7 @@ def _activate(call: Call, oid: int, check_only: bool, options: str) -> str:
     if oid != call.zone_id:
         raise action_error("A zone has to be activated through its own endpoints")
     given = Template.parse(options)
-    checks.validate(_OPTIONS, given)
+    checks.review(call, _OPTIONS, given)
     if copy := activation.inactive_copy(call.reader):
         return _take_hosts(call, copy, given, check_only=check_only)
     state = activation.read(call.reader)

@@ -26,6 +26,7 @@ from oned.resources.networks.lease_rows import LeaseEditor
 from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import Lease, Range
 from oned.template import Vector, types
+from oned.template.schema import Fault
 
 
 def register(registry: Registry) -> None:
@@ -49,6 +50,7 @@ def register(registry: Registry) -> None:
                     reservations.check_link(call, network)
                     overlaps.check(call, network)
                     footprint.limit(Network.KIND, call, network.uid, oid)(network)
+                    call.warn_of(network.template)
             return oid
 
         rights = verbs.needed(right, Network.KIND)
@@ -66,16 +68,14 @@ def register(registry: Registry) -> None:
     declare("release", _release, Right.MANAGE, "Free an address that is on hold", text)
 
 
-def _vectors(network: Network, given: TemplateArgument) -> list[Vector]:
+def _vectors(call: Call, network: Network, given: TemplateArgument) -> list[Vector]:
     text = given.accept()
     vectors = definitions.vectors_of(text)
     if not vectors:
         raise internal_error("Wrong AR definition. AR vector attribute is missing.")
     for name in text.names():
         if name not in {"AR", "NAME"} and text.values(name) != network.template.values(name):
-            raise internal_error(
-                f"{name} is outside AR = [ ... ]. Move it there, or use onevnet update"
-            )
+            call.warn(f"{name} is ignored outside AR = [ ... ]. Move it, or use onevnet update.")
     return vectors
 
 
@@ -91,17 +91,18 @@ def _add(draft: Draft, network: Network, given: TemplateArgument) -> None:
         raise internal_error(
             "A reservation gets its addresses from its parent. Use onevnet reserve"
         )
-    for vector in _vectors(network, given):
+    for vector in _vectors(draft.call, network, given):
         definitions.check_restricted(draft.call, vector, {})
         definitions.add(draft.call, network, vector)
 
 
 def _update(draft: Draft, network: Network, given: TemplateArgument) -> None:
     changed: set[int] = set()
-    for vector in _vectors(network, given):
+    for vector in _vectors(draft.call, network, given):
         found = _find(network, checks.required(vector, "AR_ID", attributes.RANGE_ID))
         if found.id in changed:
-            raise internal_error(f"Address range {found.id} is given twice")
+            draft.call.warn(f"Address range {found.id} is given twice: the first one counts.")
+            continue
         changed.add(found.id)
         kept = reservations.link_attributes(found.attributes) if network.is_reservation else {}
         definitions.update(draft.call, network, found, Vector({**kept, **vector}))
@@ -125,13 +126,13 @@ def _remove(draft: Draft, network: Network, range_id: int, force: bool = False) 
     network.ranges.remove(found)
 
 
-def _named(network: Network, given: TemplateArgument) -> list[Lease]:
+def _named(call: Call, network: Network, given: TemplateArgument) -> list[Lease]:
     """The addresses that a LEASES attribute means."""
     text = given.accept()
     wanted = checks.given(text.vector("LEASES"))
     if not wanted:
         raise internal_error("Empty lease description.")
-    checks.validate(attributes.LEASES, text)
+    checks.review(call, attributes.LEASES, text, new=Fault.VALUE)
     if attributes.IP6.is_empty(wanted.get("IP6", "")):
         wanted.pop("IP6", None)
         if types.IP6.read(wanted.get("IP", ""), None):  # Terraform sends either version as IP
@@ -145,9 +146,9 @@ def _named(network: Network, given: TemplateArgument) -> list[Lease]:
 
 
 def _hold(draft: Draft, network: Network, given: TemplateArgument) -> None:
-    leases.hold(draft, network, _named(network, given))
+    leases.hold(draft, network, _named(draft.call, network, given))
 
 
 def _release(draft: Draft, network: Network, given: TemplateArgument) -> None:
     """A VM keeps its lease, and that is no error: Cluster API releases addresses blindly."""
-    leases.free(draft, network, _named(network, given), HELD)
+    leases.free(draft, network, _named(draft.call, network, given), HELD)

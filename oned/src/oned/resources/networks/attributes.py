@@ -152,4 +152,4 @@ _LEASE = Schema(
     {**dict.fromkeys((*ranges.ADDRESSES, "VM"), types.TEXT), "AR_ID": RANGE_ID, "IP6": IP6},
     closed=True,
 )
-LEASES = Schema({"LEASES": _LEASE}, closed=True, once=("LEASES",))
+LEASES = Schema({"LEASES": _LEASE}, closed=True)

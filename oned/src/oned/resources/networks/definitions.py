@@ -106,8 +106,8 @@ def check_restricted(call: Call, new: Mapping[str, str], old: Mapping[str, str])
     verbs.check_restricted_over(call, Network.KIND, extra, base)
 
 
-def check_repeated(network: Network, template: Template) -> None:
-    """Accept the AR attributes of an update only if they describe ranges that the network has.
+def check_repeated(call: Call, network: Network, template: Template) -> None:
+    """Warn of the AR attributes of an update, unless they describe ranges that the network has.
 
     Ansible sends the text that created a network again on every run.
     """
@@ -120,9 +120,9 @@ def check_repeated(network: Network, template: Template) -> None:
         given = checks.given(vector, without=("NEXT_INDEX", "ALLOCATED", *ranges.COMPUTED))
         wanted = _DEFINITION.canonical(given).items()
         if not any(map(wanted.__le__, present)):
-            raise internal_error(
-                f"AR {number} differs from the ranges of this network. Change address ranges with"
-                " onevnet addar, updatear and rmar"
+            call.warn(
+                f"AR {number} is ignored: it differs from the ranges of this network. Change them"
+                " with onevnet addar, updatear and rmar."
             )
 
 

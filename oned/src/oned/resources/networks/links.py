@@ -22,7 +22,7 @@ from oned.resources.networks import (
 )
 from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH
 from oned.resources.networks.model import Network, check_size
-from oned.template import Template
+from oned.template import Template, warnings
 from oned.template.schema import InvalidAttribute
 
 Link = Mapping[str, str]
@@ -205,8 +205,9 @@ def _warn(network: Network, links: Mapping[int, Link]) -> None:
             if not filtering.is_filtered(link)
         )
     checks.refresh_warnings(attributes.NETWORK, template)
-    for text in sorted(unused):
-        checks.warn(template, text)
+    items = sorted({item for each in network.ranges for item in each.attributes.items()})
+    doubts = (f"AR: {it}" for key, text in items for it in attributes.RANGE.warnings({key: text}))
+    checks.warn(template, *sorted(unused), *warnings.joined((), doubts))
 
 
 def _update_vms(

@@ -32,9 +32,9 @@ from oned.resources.networks.model import RESERVATIONS, Network
 from oned.template import Template
 
 
-def _complete(_call: Call, network: Network, new: Template) -> None:
+def _complete(call: Call, network: Network, new: Template) -> None:
     """Make an update with the text that created the network change nothing."""
-    definitions.check_repeated(network, new)
+    definitions.check_repeated(call, network, new)
     new.remove("AR")
     if new.values("NAME") == [network.name] and "NAME" not in network.template:
         new.remove("NAME")

@@ -49,7 +49,7 @@ def reserve(resource: Resource[Network], call: Call, oid: int, given: TemplateAr
     parent, text = call.load_authorized(Network, oid, Right.USE), given.accept()
     if parent.is_reservation:
         raise action_error("Cannot reserve addresses from a reserved VNET")
-    checks.validate(_REQUEST, text)
+    checks.review(call, _REQUEST, text)
     wanted = checks.given({key: types.bare(text.get(key)) for key in _REQUEST.fields})
     size = types.Integer(1, 2**64).read(text.get("SIZE"), 0)
     if not size:

@@ -113,7 +113,7 @@ def _allocate(call: Call, given: TemplateArgument) -> int:
     if not (name := new.get("NAME")):
         raise internal_error("No NAME in template for VM group.")
     verbs.check_free_name(call, RESOURCE, name)
-    checks.validate(rules.GROUP, new)
+    checks.review(call, rules.GROUP, new)
     new.remove("NAME")
     group = call.own(VmGroup(name=name, template=new))
     for role in _take_roles(new):
