@@ -127,6 +127,15 @@ def test_delete_ends_busy_and_pending_vms_before_it_frees_addresses(zone):
     assert not PORTS.find(zone.known)
 
 
+def test_delete_terminates_no_vm_that_its_caller_may_not(zone):
+    zone.start()
+    zone.call("vm.chown", 1, 0, 0)
+    with pytest.raises(Failure, match=r"MANAGE VM \[1\]"):
+        zone.router("delete")
+    assert [zone.shown("vm", vm, "LCM_STATE") for vm in (0, 1)] == [["3"], ["3"]]
+    zone.router("delete", caller=ONEADMIN)
+
+
 def test_a_later_vm_loses_the_right_nic(zone):
     zone.start(f"{PLAIN} {FLOATING}")
     zone.router("detachnic", 0)

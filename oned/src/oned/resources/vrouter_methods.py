@@ -76,10 +76,12 @@ def _locked_vm(call: Call, router: VirtualRouter) -> str | None:
 
 
 def _tear_down(draft: Draft, router: VirtualRouter) -> None:
+    right = lifecycle.right(draft.call, "terminate")
     for nic in draft.update(router).nics:
         interfaces.release(draft, router.oid, nic)
     for vm in _vms(draft, router):
         if vm.lifecycle_state not in _ENDING:
+            draft.call.authorize(needs(right, vm, Vm.KIND))
             terminate = Terminate(hard=True)
             operation = terminate if lifecycle.accepts(draft, vm, terminate) else Delete()
             cause = f"virtual router {router.oid} deleted by {draft.call.caller.uname}"
