@@ -24,7 +24,10 @@ _STEADY = (
     *storing.STORED,
 )
 _STATES = {each.value: each for each in State}
-_CHANGE = "Change it in OpenNebula with 'onevm updateconf', or detach the device that has it."
+_CHANGE = (
+    "In OpenNebula, detach the device that has it, or change it with 'onevm updateconf'. If that"
+    " cannot, use 'onedb update-body vm'."
+)
 _RECOVER = "Run 'onevm recover' in OpenNebula."
 
 
