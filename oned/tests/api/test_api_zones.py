@@ -2,7 +2,10 @@
 
 import pyone
 import pytest
+from lxml import etree
 
+from oned.model import zones
+from oned.model.zones import Zone
 from oned.raft.types import Configuration, Role, ServerId
 
 pytestmark = pytest.mark.integration
@@ -53,6 +56,13 @@ async def test_an_added_server_is_a_learner(one, database):
         (1, "zone-1"),
         (2, "zone-2"),
     ]
+
+
+async def test_a_server_begins_with_the_items_of_opennebulas_schema(one, database):
+    await one("zone.addserver", 0, server(1, ENDPOINT_PEER="10.0.0.2:7000", ENDPOINT_GRPC=""))
+    shown = etree.fromstring(zones.shown(Zone.load(database, 0).body()))
+    added = shown.find("SERVER_POOL")[-1]
+    assert [item.tag for item in added] == ["ENDPOINT", "ID", "NAME", "ENDPOINT_PEER"]
 
 
 async def test_server_ids_are_not_reused(one, database):

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import ClassVar
 from urllib.parse import urlsplit
 
@@ -23,9 +24,12 @@ NO_ENDPOINT = "-"
 """Stored when an update leaves a zone without ENDPOINT."""
 
 
-def _write_servers(servers: Mapping[int, Mapping[str, str]]) -> str:
+def _write_servers(
+    servers: Mapping[int, Mapping[str, str]],
+    names: Callable[[Mapping[str, str]], list[str]] = sorted,
+) -> str:
     vectors = [
-        "".join([f"<{name}>{xml.cdata(server[name])}</{name}>" for name in sorted(server)])
+        "".join([f"<{name}>{xml.cdata(server[name])}</{name}>" for name in names(server)])
         for _, server in sorted(servers.items())
     ]
     inner = "".join([f"<SERVER>{vector}</SERVER>" for vector in vectors])
@@ -66,6 +70,20 @@ class Zone(PoolObject):
         self.template.remove("SERVER")
         if not self.template.get("ENDPOINT"):
             self.template.set("ENDPOINT", NO_ENDPOINT)
+
+
+@lru_cache(maxsize=8)  # Clients poll their zone.
+def shown(body: str) -> str:
+    """Order each server's items as OpenNebula's schema does. Others follow if they have a value."""
+
+    def names(server: Mapping[str, str]) -> list[str]:
+        others = (name for name in sorted(server) if server[name])
+        return [
+            name for name in dict.fromkeys(("ENDPOINT", "ID", "NAME", *others)) if name in server
+        ]
+
+    servers = Zone.parse(body).servers
+    return body.replace(_write_servers(servers), _write_servers(servers, names))
 
 
 def server_fault(attributes: Mapping[str, str], zone: Zone) -> str | None:

@@ -50,6 +50,7 @@ RESOURCE: Resource[Zone] = Resource(
     delete_right=Right.ADMIN,
     delete_blocker=system_stays,
     normalize_template=Zone.normalize_template,
+    show=lambda _call, _oid, body: zones.shown(body),
 )
 
 
