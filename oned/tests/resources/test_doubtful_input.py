@@ -124,6 +124,14 @@ def test_clients_get_an_ignored_item_back(inventory):
     assert info(inventory, "vm", vm.oid).findtext("TEMPLATE/GRAPHICS/KEYMAP") == "jp"
 
 
+@pytest.mark.parametrize("text", ["CPU=high", "MEMORY=-64"])
+def test_a_label_does_not_pass_for_a_checked_size(inventory, text):
+    vm = inventory.vm()
+    told(inventory, "vm.update", vm.oid, text, 1)
+    with pytest.raises(Failure, match="must be"):
+        told(inventory, "vm.resize", vm.oid, text, False)
+
+
 def test_the_items_of_an_idle_console_are_checked_when_it_gets_a_type(inventory):
     vm = inventory.vm(f'GRAPHICS=[LISTEN="{ODD}"]')
     with pytest.raises(Failure, match="LISTEN must be"):

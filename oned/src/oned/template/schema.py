@@ -179,7 +179,10 @@ class Schema:
 
         def values_of(name: str) -> Counter[Value]:
             if name not in found:
-                found[name], is_repeated = Counter(), isinstance(self.fields.get(name), Repeated)
+                found[name], is_repeated = (
+                    Counter(),
+                    isinstance(self.fields.get(name), Repeated | Unsupported),
+                )
                 for source in filter(lambda it: name in it, sources):
                     values = _values(source, name)
                     found[name].update(values if is_repeated else _firsts(values))
@@ -226,7 +229,7 @@ class Schema:
         *,
         skips_stored: bool,
     ) -> Iterator[_Finding]:
-        for value in _firsts(values):
+        for value in values if isinstance(kind, Unsupported) else _firsts(values):
             if _is_empty(value) or (skips_stored and value in old):
                 continue
             if shape := _wrong_shape(name, kind, value):

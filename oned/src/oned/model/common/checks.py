@@ -28,10 +28,15 @@ def validate(
 
 
 def review(
-    call: Call, schema: Schema, values: Values, *stored: Values, new: Fault = Fault.ANY
+    call: Call,
+    schema: Schema,
+    values: Values,
+    *stored: Values,
+    new: Fault = Fault.ANY,
+    old: Fault = Fault.NONE,
 ) -> None:
     """Validate input that is no object's template, and tell the caller its warnings."""
-    validate(schema, values, *stored, new=new)
+    validate(schema, values, *stored, new=new, old=old)
     call.warn(*warnings.joined((), schema.warnings(values, *stored)))
 
 

@@ -26,7 +26,7 @@ from oned.resources.vms.model import Vm
 from oned.resources.vms.sizing import Size
 from oned.resources.vms.steps.teardown import UNPLACED
 from oned.template import Template
-from oned.template.schema import Schema
+from oned.template.schema import Fault, Schema
 from oned.template.types import Number
 
 _HISTORY_ACTION = 35
@@ -154,6 +154,7 @@ def _read(call: Call, vm: Vm, wanted: Template, old: Size) -> Size:
     given = Template.stored(
         it for it in wanted if not isinstance(it.value, str) or Number().read(it.value, None) != 0
     )
-    checks.review(call, _SIZE, given, vm.spec, vm.template)
+    # USER_TEMPLATE may have any text as its CPU, which must not pass for a checked one.
+    checks.review(call, _SIZE, given, vm.spec, vm.template, old=Fault.VALUE)
     cpu, vcpus, memory = (attributes.SINGLES[it].canonical(given.get(it)) for it in _SIZE.fields)
     return Size(Decimal(cpu or old.cpu), int(vcpus or old.vcpus), int(memory or old.memory_mb))
