@@ -10,7 +10,7 @@ import pytest
 
 from oned.api.server import ApiServer
 from oned.config.console import ConsoleSettings
-from oned.console import live, logins
+from oned.console import live, logins, selection
 from oned.console.routes import Console
 from oned.raft.types import NO_SERVER, Role
 from oned.resources import logouts
@@ -277,3 +277,11 @@ async def test_user_inputs_are_checked_and_stay_values(alice, one):
     vm = await one("vm.info", (await (await create(SITE=site, KIND="db")).json())["id"])
     assert (vm.ID, vm.TEMPLATE["MEMORY"]) == (0, "64")
     assert dict(vm.USER_TEMPLATE).items() >= {"SITE": site, "COUNT": "2", "KIND": "web"}.items()
+
+
+async def test_a_list_of_large_objects_is_complete(alice, as_user, monkeypatch):
+    monkeypatch.setattr(selection, "BATCH", 2)
+    for name in ("web1", "db", "web2", "web3", "web4"):
+        await as_user("alice:secret")("template.allocate", f"NAME={name} NOTE={'x' * 60_000}")
+    shown = (await alice.view(view="templates", search="web", limit=3))["data"]
+    assert (shown["total"], [it["name"] for it in shown["rows"]]) == (4, ["web1", "web2", "web3"])

@@ -1,9 +1,11 @@
 """Checks whose cost a caller could multiply."""
 
 import pytest
-from decisions import ALICE
+from decisions import ALICE, ONEADMIN
 
 from oned.model.calls.failures import Failure
+from oned.model.common import footprint
+from oned.resources.networks import leases
 
 
 def test_a_repeated_group_is_loaded_once(known):
@@ -12,3 +14,17 @@ def test_a_repeated_group_is_loaded_once(known):
     with pytest.raises(Failure, match="Not authorized"):
         known(ALICE, "one.user.allocate", "bob", "pw", "core", (1,) * 1000)
     assert sum("group_pool" in sql for sql in queries) == 1
+
+
+def test_one_call_takes_leases_only_in_so_many_ranges(inventory, monkeypatch):
+    monkeypatch.setattr(leases, "RANGES_MAX", 1)
+    other = inventory.network("NAME=other VN_MAD=bridge AR=[TYPE=ETHER, SIZE=1]")
+    assert len(inventory.vm("NIC=[NETWORK_ID=0] " * 2).spec.vectors("NIC")) == 2
+    with pytest.raises(Failure, match="Attach some NICs later"):
+        inventory.vm(f"NIC=[NETWORK_ID=0] NIC=[NETWORK_ID={other}]")
+
+
+def test_a_change_of_too_much_text_is_refused_before_it_is_parsed(inventory, monkeypatch):
+    monkeypatch.setattr(footprint, "REWRITTEN_MAX", 1000)
+    with pytest.raises(Failure, match="would change 3 images"):
+        inventory(ONEADMIN, "one.datastore.rename", 1, "other")

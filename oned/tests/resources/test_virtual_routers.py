@@ -209,3 +209,18 @@ def test_a_network_name_is_looked_up_among_the_callers_networks(zone):
     zone.call("vn.delete", 0)
     zone.router("detachnic", 0)
     assert not zone.shown("vrouter", 0, "//NIC")
+
+
+def test_one_call_creates_and_changes_only_so_much(zone):
+    def notes(count):
+        return parse(" ".join(f"NOTE_{it}=x" for it in range(count)))
+
+    zone.call("vrouter.allocate", parse("NAME=r"), caller=ALICE)
+    with pytest.raises(Failure, match="One call creates 1 VMs"):
+        zone.router("instantiate", 2, 0, "", True, notes(3400))
+    for _ in range(3):
+        zone.router("instantiate", 1, 0, "", True, notes(3400))
+    with pytest.raises(Failure, match="10000 attributes in total"):
+        zone.router("delete")
+    zone.call("vm.action", "terminate", 0)
+    zone.router("delete")
