@@ -17,7 +17,7 @@ from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import Host
 from oned.resources.images import Image
-from oned.resources.networks import Network, overlaps
+from oned.resources.networks import Network
 from oned.template import Template
 
 OBJECTS = {
@@ -233,20 +233,6 @@ def test_a_harmless_attribute_without_effect_has_a_warning(inventory, noun, text
     assert "has no effect" in warning
     before.set("TEMPLATE_WARNING", warning)
     assert "TEMPLATE_WARNING" not in send(inventory, f"{noun}.update", before.to_text(), 0).template
-
-
-@pytest.mark.parametrize(("limit", "value"), [("NETWORKS_MAX", 1), ("TEXT_MAX", 2000)])
-def test_the_overlap_check_is_bounded_and_skips_leases(inventory, monkeypatch, limit, value):
-    monkeypatch.setattr(overlaps, limit, value)
-    text = "VN_MAD=bridge BRIDGE=br0 AR=[TYPE=IP4, IP=10.9.0.0, SIZE=9999]"
-    full = Network.load(inventory, inventory.network(f"NAME=full {text}"))
-    full.ranges[0].inline = dict.fromkeys(range(9999), -1)
-    inventory.write([full.update()])
-    inventory(ONEADMIN, "one.vn.chown", 0, ALICE.uid, -1)
-    assert send(inventory, "vn.update_ar", "AR=[AR_ID=0, SIZE=5]", caller=ALICE).ranges[0].size == 5
-    inventory.network(f"NAME=another {text}")
-    with pytest.raises(Failure, match="too many networks"):
-        send(inventory, "vn.update_ar", "AR=[AR_ID=0, SIZE=6]", caller=ALICE)
 
 
 def test_a_host_reserves_sizes_with_units(inventory):

@@ -21,7 +21,7 @@ from oned.resources.networks.model import Network
 from oned.resources.secgroups import enforcement
 from oned.resources.secgroups.compiled import Addresses, Compiler, Group, Key
 from oned.resources.secgroups.enforcement import Wanted
-from oned.resources.secgroups.model import GENERATIONS, PORTS, SecurityGroup
+from oned.resources.secgroups.model import GENERATIONS, LOADED, PORTS, SecurityGroup
 from oned.transactions.changes import Changes
 from oned.transactions.turns import pause
 
@@ -154,14 +154,18 @@ class Firewalls:
             await self._confirm_groups(host_id, {})
             return False
         async with self._links.to(host.target) as connection:
-            ruleset, generations, unconfirmed = await self._send(host_id, firewall, connection)
+            wanted = await self._send(host_id, firewall, connection)
+        ruleset, generations, unconfirmed = wanted
         if firewall.error and ruleset["ports"]:
             await decide(enforcement.record_error, host_id, firewall.error)
             return True
         await self._confirm_groups(host_id, generations)
+        withholds = any(row.is_confirmed != LOADED for row in unconfirmed)
         while unconfirmed:
             await decide(enforcement.confirm_ports, unconfirmed[:PORTS_PER_ENTRY])
             del unconfirmed[:PORTS_PER_ENTRY]
+        if withholds and firewall.wanted is not wanted:  # That build did not see these rows.
+            self._outdate(host_id)
         return bool(ruleset["ports"])
 
     async def _confirm_groups(self, host_id: int, generations: dict[int, str]) -> None:

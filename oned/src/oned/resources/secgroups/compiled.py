@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import MutableMapping
+from collections.abc import Callable, MutableMapping
 from dataclasses import dataclass
+from typing import TypeVar, cast
 
 from oned.agent.rulesets import Rule
 from oned.model.calls.call import Call
@@ -44,6 +45,8 @@ class Addresses:
     weight: int
 
 
+T = TypeVar("T", Group, Addresses)
+
 Key = tuple[str, int]
 """The table and ID of the object that was compiled."""
 
@@ -66,20 +69,10 @@ class Compiler:
         self.used: dict[Key, Group | Addresses] = {}
 
     def group(self, oid: int) -> Steps[Group]:
-        key = SecurityGroup.KIND.table, oid
-        if not isinstance(found := self._find(key), Group):
-            body = self._body(SecurityGroup.KIND, oid)
-            found = self.used[key] = self._known[key] = _group(body)
-            yield QUERY + len(body)
-        return found
+        return self._compiled(SecurityGroup.KIND, oid, _group)
 
     def network(self, oid: int) -> Steps[Addresses]:
-        key = Network.KIND.table, oid
-        if not isinstance(found := self._find(key), Addresses):
-            body = self._body(Network.KIND, oid)
-            found = self.used[key] = self._known[key] = _addresses(body)
-            yield QUERY + len(body)
-        return found
+        return self._compiled(Network.KIND, oid, _addresses)
 
     def generation(self, oid: int) -> Steps[str]:
         """Return a digest of a group's rules, and of the address ranges that they name."""
@@ -91,14 +84,15 @@ class Compiler:
         yield QUERY + len(text) // 32
         return _digest(text)
 
-    def _find(self, key: Key) -> Group | Addresses | None:
-        if key not in self.used and (found := self._known.get(key)):
+    def _compiled(self, kind: Kind, oid: int, build: Callable[[str], T]) -> Steps[T]:
+        key = kind.table, oid
+        if found := self.used.get(key) or self._known.get(key):
             self.used[key] = found
-        return self.used.get(key)
-
-    def _body(self, kind: Kind, oid: int) -> str:
-        found = objects.read_body(self._call.reader, kind, oid)
-        return found[1] if found else ""
+        else:
+            _, body = objects.read_body(self._call.reader, kind, oid) or (None, "")
+            found = self.used[key] = self._known[key] = build(body)
+            yield QUERY + len(body)
+        return cast("T", found)
 
 
 def _group(body: str) -> Group:

@@ -63,7 +63,7 @@ class Wanted(NamedTuple):
 
     Attributes:
         generations: of each of its groups.
-        unconfirmed: the rows whose ``is_confirmed`` changes once the host has it, with that value.
+        unconfirmed: the rows to store once the host has it: the new ones, and all withheld ones.
     """
 
     ruleset: Ruleset
@@ -104,8 +104,11 @@ def build(call: Call, host_id: int, compiler: Compiler) -> Steps[Wanted]:
             ruleset["networks"][str(network_id)] = (yield from compiler.network(network_id)).ranges
     yield from _drop_detached(call, host_id, ports)
     withheld = WITHHELD if call.has(Level.SAFEGUARDS) else 0
-    states = ((row, LOADED if row.vm in admitted else withheld) for row in found)
-    unconfirmed = [row._replace(is_confirmed=it) for row, it in states if row.is_confirmed != it]
+    unconfirmed = [
+        row._replace(is_confirmed=LOADED if row.vm in admitted else withheld)
+        for row in found
+        if row.vm not in admitted or row.is_confirmed != LOADED
+    ]
     return Wanted(ruleset, generations, unconfirmed)
 
 
