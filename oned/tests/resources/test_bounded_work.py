@@ -1,10 +1,14 @@
 """Checks whose cost a caller could multiply."""
 
+from types import SimpleNamespace
+
 import pytest
-from decisions import ALICE, ONEADMIN
+from decisions import ALICE, ONEADMIN, new_call
 
 from oned.model.calls.failures import Failure
+from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import footprint
+from oned.resources.hooks import queue
 from oned.resources.networks import leases
 
 
@@ -28,3 +32,14 @@ def test_a_change_of_too_much_text_is_refused_before_it_is_parsed(inventory, mon
     monkeypatch.setattr(footprint, "REWRITTEN_MAX", 1000)
     with pytest.raises(Failure, match="would change 3 images"):
         inventory(ONEADMIN, "one.datastore.rename", 1, "other")
+
+
+def test_an_event_is_encoded_once_for_all_hooks(known, monkeypatch):
+    for name in "abc":
+        text = f"NAME={name} TYPE=api CALL=one.vm.action COMMAND=a ARGUMENTS=$API"
+        known(ONEADMIN, "one.hook.allocate", TemplateArgument.parse(text))
+    encoded = []
+    monkeypatch.setattr(queue, "b64encode", lambda data: encoded.append(data) or data)
+    event = SimpleNamespace(name="one.vm.action", info="<CALL_INFO/>")
+    jobs = list(queue.triggered(new_call(known, ONEADMIN), queue.subscriptions(known), (), event))
+    assert (len(jobs), encoded) == (3, [b"<CALL_INFO/>"])

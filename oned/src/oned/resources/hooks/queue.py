@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from base64 import b64encode
 from collections.abc import Iterator, Mapping, Sequence
+from functools import cache
 from typing import NamedTuple, Self, TypeAlias
 
 from oned.model.calls.call import Call
@@ -70,11 +71,10 @@ def triggered(
     view: Call, hooks: Subscriptions, entry: Sequence[Statement], call: CallEvent | None
 ) -> Iterator[tuple[int, Job]]:
     """Yield the hooks that an entry and its API call trigger, each with its job."""
-    room = ENTRY_MAX
+    room, encoded = ENTRY_MAX, cache(lambda text: b64encode(text.encode()).decode())
     for hook, document, target in _matches(view, hooks, entry, call):
-        value = b64encode(document.encode()).decode()
         variables = {"$API": "", "$TEMPLATE": ""}
-        variables["$API" if hook.type == API else "$TEMPLATE"] = value
+        variables["$API" if hook.type == API else "$TEMPLATE"] = encoded(document)
         words = [variables.get(word, word) for word in hook.template.get("ARGUMENTS").split()]
         if (size := sum(map(len, words))) > min(room, ARGUMENTS_MAX):
             yield hook.oid, Job("", is_oversized=True)
