@@ -37,6 +37,8 @@ def settle(store: Store, *, solo: bool) -> None:
 
     Call this before a new zone is created in an empty database.
     """
+    if not store.path.exists():  # It is in memory, as in the simulator.
+        return
     here = f"{_read(_MACHINE)} {store.path.stat().st_ino} {store.state.disk}"
     before = _read(_note(store.path))
     if before == here:
