@@ -8,6 +8,8 @@ import pyone
 import pytest
 from test_cloud_commands import Shell, until, zone  # noqa: F401 (a fixture)
 
+from oned.resources.vms.backups import moves
+
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(300)]
 
 
@@ -79,3 +81,19 @@ def test_vms_are_backed_up_and_restored(zone, typed):  # noqa: F811
     assert (job.UNAME, job.PERMISSIONS.GROUP_U, job.SCHED_ACTIONS.ID) == ("ann", 1, [])
     typed("onebackupjob delete nightly")
     assert one.vm.info(1).BACKUPS.BACKUP_CONFIG.BACKUP_JOB_ID is None
+
+
+def test_the_next_leader_completes_the_members_of_a_large_job(zone, typed):  # noqa: F811
+    zone.up()  # An earlier test may have killed a server.
+    one = typed.one
+    vms = [one.vm.allocate("CPU=0.1\nMEMORY=32", True) for _ in range(2 * moves.BATCH_VMS + 1)]
+
+    def jobs():
+        return {one.vm.info(vm).BACKUPS.BACKUP_CONFIG.BACKUP_JOB_ID for vm in vms}
+
+    job = one.backupjob.allocate(f'NAME=large\nBACKUP_VMS="{",".join(map(str, vms))}"')
+    until(lambda: set(map(str, jobs())), {str(job)})
+    one.backupjob.delete(job)
+    zone.kill(zone.leader())
+    zone.leader()
+    until(jobs, {None})
