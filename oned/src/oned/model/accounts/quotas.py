@@ -34,7 +34,8 @@ class _Limit(types.Type[Decimal | int]):
     meaning: str
 
     def parse(self, text: str) -> Decimal | int:
-        limit = types.Integer(-2, -1).read(text, None) or self.amount.read(text, None)
+        if (limit := self.amount.read(text, None)) is None:
+            limit = types.Integer(-2, -1).read(text, None)
         if limit is None:
             raise types.BadValue(f"{self.meaning}, -1 (default) or -2 (unlimited)")
         return limit
@@ -88,9 +89,10 @@ class Section:
         }
         # A misspelt limit would be removed, since the item replaces the one before.
         schema = Schema({**self.limits, self.key: types.TEXT}, guarded=(*self.limits, self.key))
-        schema.check(vector, stored, harmless)
-        warnings = replace(schema, closed=True).warnings(vector, stored, harmless)
-        limits = schema.canonical(vector)
+        given = {name: text for name, text in vector.items() if name != self.key}
+        schema.check(given, stored, harmless)
+        warnings = replace(schema, closed=True).warnings(given, stored, harmless)
+        limits = schema.canonical(given)
         return (
             {name: limits[name] for name in self.limits if limits.get(name)},
             [f"{self.item}: {text}" for text in warnings],
