@@ -27,6 +27,8 @@ pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(50
 
 DISK = b"boot" + random.Random(0).randbytes((32 << 20) - 4)
 HALF = len(DISK) // 2
+UUID = "4dea22b3-1d52-48f3-9516-782e98ab3fa0"
+FILES = "/cd/tree/sub/a.txt /cd/b.txt"
 
 # As the context packages do, this runs INIT_SCRIPTS from the CD.
 START_SCRIPT = b"""#!/bin/sh
@@ -172,3 +174,69 @@ def test_a_guest_keeps_its_kernel_and_files(cloud: Cloud, zone: Servers, tmp_pat
     guest.call("recover", RECOVER["delete"])
     cloud.wait_for_vm(guest.vm, State.DONE)
     assert {it.findtext("RUNNING_VMS") for it in cloud.pool("image")} == {"0"}
+
+
+def test_a_guest_has_its_uuid_thick_disks_and_files_of_the_storage_host(
+    cloud: Cloud, zone: Servers, linux_image: str
+) -> None:
+    storage, host = cloud.lab.hosts
+    cloud.call("datastore.update", 2, f"BRIDGE_LIST = {storage.address}", 1)
+    script = """mkdir -p /var/tmp/c/tree/sub; cd /var/tmp/c; cat >init.sh
+        printf one >tree/sub/a.txt; printf two >b; ln -s /etc/passwd link"""
+    storage.run("sh", "-ec", script, stdin=INIT_SCRIPT.replace("/cd/*.txt /proc/cmdline", FILES))
+    image = cloud.create_image("linux", f"PATH = {linux_image}")
+    template = f"""CPU = 0.1 MEMORY = {guests.LINUX_MEMORY_MB} OS = [UUID = {UUID.upper()}]
+        DISK = [IMAGE_ID = {image}, SPARSE = NO] NIC = [NETWORK = {NAME}, MODEL = virtio]
+        DISK = [TYPE = fs, SIZE = 8, DEV_PREFIX = vd, SPARSE = NO]
+        DISK = [TYPE = fs, SIZE = 8, DEV_PREFIX = vd]
+        CONTEXT = [NETWORK = YES, INIT_SCRIPTS = init.sh,
+                   FILES = "/var/tmp/c/init.sh /var/tmp/c/tree/ /var/tmp/c/b:b.txt",
+                   START_SCRIPT_BASE64 = "{base64.b64encode(START_SCRIPT).decode()}"]"""
+    guest = Guest(cloud, zone, cloud.call("vm.allocate", template, True))
+    directory = host.path(f"{DATASTORES}/0/{guest.vm}")
+
+    def sees(text: str) -> None:
+        address = cloud.address(guest.vm)
+        settle(lambda: (it := guests.page(address, "/cgi-bin/files")) != {"text": text} and [it])
+
+    def allocated_mb(disk: int) -> int:
+        return (directory / f"disk.{disk}").stat().st_blocks >> 11
+
+    cloud.wait_for_vm(guest.vm, State.HOLD)
+    with guest.leader_killed("prepare", Moment.AFTER):
+        guest.call("deploy", cloud.host_id(host), False, 0)
+    sees("onetwo")
+    assert host.virsh("domuuid", f"one-{guest.vm}").strip() == UUID
+    assert allocated_mb(0) >= int(cloud.info("image", image).findtext("SIZE", ""))
+    assert (allocated_mb(1), allocated_mb(2)) == (8, 0)
+    guest.change("diskresize", 1, "24")
+    guest.change("attach", "DISK = [TYPE = fs, SIZE = 4, DEV_PREFIX = vd, SPARSE = NO]")
+    assert (allocated_mb(1), allocated_mb(4)) == (24, 4)
+
+    # Each CD has the present files. Those that are gone, as after an import, stay as they were.
+    storage.run("sh", "-ec", "cd /var/tmp/c; rm -r tree; printf new >b")
+    guest.act("poweroff-hard", State.POWEROFF)
+    guest.act("resume", State.RUNNING)
+    sees("onenew")
+    assert "keeps its former copy" in guest.call("log")
+    assert not list(directory.glob("file.*"))
+    guest.error = "not in the SAFE_DIRS"
+    guest.change("updateconf", 'CONTEXT = [FILES = "/var/tmp/c/link"]', 1)
+    sees("onenew")
+
+
+def test_a_vm_is_not_taken_for_a_foreign_domain_with_its_uuid(cloud: Cloud) -> None:
+    host = cloud.lab.hosts[1]
+    domain = f"""<domain type="qemu"><name>foreign</name><uuid>{UUID}</uuid>
+        <memory unit="MiB">16</memory><os><type>hvm</type></os></domain>"""
+    host.run("tee", "/var/tmp/foreign.xml", stdin=domain)
+    host.virsh("create", "--paused", "/var/tmp/foreign.xml")
+    try:
+        vm = cloud.call("vm.allocate", f"CPU = 0.1 MEMORY = 16 OS = [UUID = {UUID}]", True)
+        cloud.call("vm.deploy", vm, cloud.host_id(host), False, 0)
+        cloud.wait_for_vm(vm, State.BOOT_FAILURE)
+        cloud.call("vm.recover", vm, RECOVER["delete"])
+        cloud.wait_for_vm(vm, State.DONE)
+        assert "foreign" in host.domains()
+    finally:
+        host.virsh("destroy", "foreign")
