@@ -47,7 +47,10 @@ def delete(zone: onezones.Zone) -> None:
 
 def test_a_copy_is_active_only_once_its_original_is_gone(policed: None, namespace: str) -> None:
     kube.apply(CLAIM, "-n", namespace)
-    original = make(namespace, "first", backup={"storage": STORAGE})
+    # A restore in place mounts the server's volume and the backups', and both are local to a node.
+    node = kube.nodes("!node-role.kubernetes.io/control-plane")[0]
+    scheduling = {"nodeSelector": {"kubernetes.io/hostname": node}}
+    original = make(namespace, "first", backup={"storage": STORAGE}, scheduling=scheduling)
     kube.apply(
         {
             "apiVersion": "onezone.dev/v1alpha1",
