@@ -77,6 +77,7 @@ e2e: prepare      ## tests on a real Kubernetes; skipped loudly where none can b
 sim: deps         ## the simulator: 2,000 seeds without VMs and with them, then the sweep (SEEDS=A:B)
 	$(BIN)/python -m proof.sim --seeds $(or $(SEEDS),0:2000)
 	$(BIN)/python -m proof.sim --cloud --seeds $(or $(SEEDS),0:2000)
+	$(BIN)/python -m proof.sim --series --seeds $(or $(SEEDS),0:500)
 	$(BIN)/python -m proof.sim.cloud.sweep
 
 mutants: deps     ## every named fault put into the source, each of which the simulator must find

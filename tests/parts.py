@@ -142,6 +142,7 @@ SLOW = (
         (
             "proof/tests/test_sim.py::*[many]",
             "proof/tests/test_sim_cloud.py::*if_its_host_reboots",
+            "proof/tests/test_sim_cloud.py::*[many]",
             "operator/tests/test_cache_interruption.py",
         ),
         workers_per_cpu=1,
@@ -161,6 +162,13 @@ SLOW = (
             "oned/tests/processes/test_onedb_on_a_running_zone.py",
         ),
         needs=("network tools", "MariaDB"),
+    ),
+    Part(
+        "limits",
+        (
+            "oned/tests/limits/test_turns_at_the_limits.py::test_no_turn_is_long",
+            "tests/releases/test_accepted_input.py",
+        ),
     ),
     Part(
         "services",
@@ -226,6 +234,7 @@ SLOW = (
         "moving-in",
         (
             *_files("tests/cloud", "adopted_vms going_back inactive_zone moving_in moving_in_ceph"),
+            "tests/cloud/test_moving_in_old_vms.py",
             "oned/tests/agent/test_adoption.py",
         ),
         needs=("host lab", "Ceph"),
@@ -264,7 +273,7 @@ SLOW = (
         _files(
             "tests/e2e",
             """backup_to_a_volume backup_to_s3 former_release import operator_upgrade tasks
-            point_in_time volumes_grow""",
+            point_in_time restored_copy volumes_grow""",
         ),
         "MariaDB",
         "S3 server",
