@@ -38,6 +38,7 @@ LATER_METHODS: dict[str, str] = {}
 BRIDGE_NETWORKS_MAX, BRIDGE_TEXT_MAX = 1024, 2 << 20
 Extents: TypeAlias = Mapping[tuple[int, str], int]
 
+DISK_OPTIONS = ("SIZE", "DEV_PREFIX", "TARGET", "READONLY", "CACHE", "IO", "DISCARD")
 MOUNTED = ("shared", "qcow2")
 ORDERS_LEVEL, VLANS_LEVEL = levels.Level.VMS, levels.Level.HOSTS
 

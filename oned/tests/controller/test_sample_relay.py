@@ -17,7 +17,7 @@ async def test_missed_samples_are_copied(tmp_path, monkeypatch):
         return 100_000 + 300 * len(taken)
 
     def start(name, peer):
-        tables = SimpleNamespace(rows=lambda _sql: [])
+        tables = SimpleNamespace(rows=lambda *_query: [])
         services = SimpleNamespace(
             observed=Observed(),
             config=Config(),

@@ -1,7 +1,5 @@
 """Permission bits, locks, and the encoding and evaluation of access rules."""
 
-import re
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -194,4 +192,4 @@ def test_rules_are_listed_by_user_group_and_all():
         Rule(INDIVIDUAL | 9, DOCUMENT | ALL, 1, ALL, 2),
         Rule(GROUP | 1, DOCUMENT | ALL, 2, ALL, 3),
     ]
-    assert re.findall("<ID>([0-9])", rules(*made).to_xml()) == ["2", "1", "3", "0"]
+    assert [rule.oid for rule in rules(*made).listed()] == [2, 1, 3, 0]

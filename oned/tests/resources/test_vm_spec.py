@@ -169,7 +169,7 @@ def test_a_vm_runs_where_its_datastores_and_networks_are(inventory):
     inventory(ONEADMIN, "one.cluster.addvnet", inventory(ONEADMIN, "one.cluster.allocate", "a"), 0)
     assert (spec.clusters(call, vm), spec.clusters(call, inventory.vm())) == ({0}, None)
     inventory(ONEADMIN, "one.cluster.delvnet", 0, 0)
-    assert spec.clusters(call, vm) == set()
+    assert spec.clusters(new_call(inventory, ONEADMIN), vm) == set()
     with pytest.raises(Failure, match="Incompatible clusters in NIC"):
         inventory.vm(text)
 

@@ -116,9 +116,8 @@ def _info(call: Call) -> str:
 
 
 def _render(call: Call) -> Steps[str]:
-    """List the rules of users, of groups, then of everybody."""
     parts = []
-    for rule in sorted(call.rules.rules, key=lambda rule: (rule.user, rule.oid)):
+    for rule in call.rules.listed():
         parts.append(rule.to_xml())
         yield QUERY
     return f"<ACL_POOL>{''.join(parts)}</ACL_POOL>"

@@ -49,6 +49,10 @@ class Rules:
             if rule.zone in (ALL, INDIVIDUAL | zone_id):
                 self._by_user.setdefault(rule.user, []).append(rule)
 
+    def listed(self) -> list[Rule]:
+        """All rules: those of users, of groups, then of everybody."""
+        return sorted(self.rules, key=lambda rule: (rule.user, rule.oid))
+
     @classmethod
     def read(cls, reader: Reader, *, zone_id: int) -> Rules:
         found = reader.rows("SELECT userset, resource, rights, zone, oid FROM acl ORDER BY oid")
