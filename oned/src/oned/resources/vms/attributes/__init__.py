@@ -13,7 +13,6 @@ from importlib import import_module
 from pkgutil import iter_modules
 
 from oned.model.calls.call import Call
-from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.resources.ha_settings import POLICY
@@ -51,7 +50,7 @@ __all__ = [
 ]
 
 REPEATS_MAX = 32
-"""Of any one vector, empty ones included. It is checked first, to bound the time for the rest."""
+"""More of one vector than a VM can have. It bounds work that comes before their count."""
 
 _GRAPHICS = ("TYPE", "LISTEN", "PASSWD", "RANDOM_PASSWD")
 _REQUIREMENTS = ("SCHED_REQUIREMENTS", "SCHED_DS_REQUIREMENTS")
@@ -145,9 +144,6 @@ def validate_new(vm: Vm, source: Template) -> list[str]:
 
 def _review(vm: Vm, stored: tuple[Template, ...], *, again: Fault) -> list[str]:
     given = _declared(vm.template)
-    for name in VECTORS:
-        if len(given.values(name)) > REPEATS_MAX:
-            raise internal_error(f"Too many {name} attributes: more than {REPEATS_MAX}")
     for schema in (VM, _NO_LABELS):
         checks.validate(schema, given, *stored, old=again)
     return warnings.joined((), VM.warnings(given, *(() if again else stored)))
