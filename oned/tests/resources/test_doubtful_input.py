@@ -42,6 +42,7 @@ OF_VMS = [
     ("MEMORY=64 MEMORY=odd", "the first one counts", "TEMPLATE/MEMORY", "64"),
     ("GRAPHICS=[TYPE=VNC] GRAPHICS=[TYPE=odd]", "first one", "TEMPLATE/GRAPHICS/TYPE", "VNC"),
     ("GRAPHICS=[A=''] GRAPHICS=[TYPE=odd]", "first one", "TEMPLATE/GRAPHICS/TYPE", None),
+    ("IOMMU=NO IOMMU=YES", "the first one counts", "TEMPLATE/IOMMU", None),
     ("GRAPHICS=VNC", "must be a vector", "USER_TEMPLATE/GRAPHICS", "VNC"),
     ("GRAPHICS=[LISTEN=odd]", "LISTEN must be", "TEMPLATE/GRAPHICS/LISTEN", None),
     ("GRAPHICS=[TYPE=VNC, KEYMAP=odd]", "KEYMAP is ignored", "TEMPLATE/GRAPHICS/KEYMAP", None),

@@ -25,7 +25,6 @@ REFUSED = {
     "VCPU=4097": "VCPU must be an integer from 1 to 255",
     'OS=[MACHINE="pc,accel=tcg"]': "MACHINE must be pc, q35",
     "MEMORY_ENCRYPTION=[TYPE=SEV]": "MEMORY_ENCRYPTION is not supported",
-    "IOMMU=NO IOMMU=YES": "IOMMU is not supported",
     "DISK=debian": "DISK must be a vector",
 }
 

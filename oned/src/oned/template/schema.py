@@ -181,7 +181,7 @@ class Schema:
             if name not in found:
                 found[name], is_repeated = (
                     Counter(),
-                    isinstance(self.fields.get(name), Repeated | Unsupported),
+                    isinstance(self.fields.get(name), Repeated),
                 )
                 for source in filter(lambda it: name in it, sources):
                     values = _values(source, name)
@@ -229,7 +229,7 @@ class Schema:
         *,
         skips_stored: bool,
     ) -> Iterator[_Finding]:
-        for value in values if isinstance(kind, Unsupported) else _firsts(values):
+        for value in _firsts(values):
             if _is_empty(value) or (skips_stored and value in old):
                 continue
             if shape := _wrong_shape(name, kind, value):
@@ -237,7 +237,7 @@ class Schema:
                 yield _Finding(shape, Fault.NAME, value in old) if is_guard else _label(shape)
             else:
                 yield from _of_value(name, kind, value, old, skips_stored=skips_stored)
-        if len(values) > 1 and not isinstance(kind, Unsupported) and _differ(name, kind, values):
+        if len(values) > 1 and _differ(name, kind, values):
             if name in self.once:
                 yield _Finding(f"Only one {name} attribute can be defined.", Fault.VALUE)
             else:
