@@ -63,7 +63,8 @@ def check_template(new: Template, old: Template) -> None:
 
     A newly misspelt guard is refused, because ``instantiate`` only warns of a stored one.
     """
-    checks.validate(attributes.VM, new, old, new=Fault.NAME)
+    devices = Template.stored(it for it in new if it.name in attributes.VECTORS)
+    checks.validate(attributes.VM, devices, old, new=Fault.NAME)
     hardware.check_password(new, old)
     new.remove(warnings.ATTRIBUTE)
     checks.warn(new, *attributes.doubts(new))
