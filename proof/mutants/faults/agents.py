@@ -120,8 +120,8 @@ MUTANTS = (
         (
             Edit(
                 MACHINES,
-                '    return not machine.get("is_stored")',
-                '    with suppress(Unavailable):\n        return not machine.get("is_stored")',
+                "    return (await system.domains()).get(",
+                "    with suppress(Unavailable):\n        return (await system.domains()).get(",
             ),
         ),
         runs="libvirt-down",

@@ -36,7 +36,7 @@ MUTANTS = (
         "scheduled-action-runs-as-oneadmin",
         "A scheduled action has only the rights of its user.",
         (Edit(_RUNNING, "callers.caller(call, uid, action.egid)", "call.caller"),),
-        runs="oned/tests/resources/test_schedules.py::test_rights_are_checked_when_it_runs",
+        runs="oned/tests/resources/test_schedules.py::test_rights_are_checked_when_it_runs_and_a_refusal_is_an_error",
     ),
     Mutant(
         "tunnel-without-a-lease",

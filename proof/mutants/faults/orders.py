@@ -142,7 +142,7 @@ MUTANTS = (
     Mutant(
         "report-during-an-order-is-forgotten",
         "A guest that stops while an order is open is noticed after it.",
-        (Edit(SENDER, "            self._closed(former.target)\n", ""),),
+        (Edit(SENDER, "            self._closed(former)\n", ""),),
         runs="late-result",
     ),
 )
