@@ -67,6 +67,17 @@ def test_what_no_host_may_read_is_refused(inventory, files, reason):
         create(inventory, files)
 
 
+@pytest.mark.parametrize("answer", ["../keys/a", "a /var/tmp/keys/b", "private:a"])
+def test_a_variable_does_not_lead_out_of_its_path(inventory, answer):
+    with pytest.raises(Failure, match="variable inside a path"):
+        create(inventory, "/var/tmp/apps/$APP.pub", f'APP="{answer}"')
+
+
+def test_a_variable_may_stand_for_whole_paths(inventory):
+    vm = create(inventory, "/var/tmp/a $MORE", 'MORE="/var/tmp/b /var/tmp/c:d"')
+    assert paths(inventory, vm, "name") == [("a",), ("b",), ("d",)]
+
+
 def test_an_init_script_may_be_among_them(inventory):
     text = 'CONTEXT=[FILES="/var/tmp/a.sh /var/tmp/d", INIT_SCRIPTS="a.sh d/b.sh c.sh"]'
     log = inventory(ONEADMIN, "one.vm.log", inventory.vm(text, ONEADMIN).oid)

@@ -67,6 +67,7 @@ def resolve(
         variables.override_context(checks.given(network))
         resolved = Vector({key: variables.context_item(key) for key in given | network})
         if (paths := resolved.get("FILES", "")) != hardware.section(vm, "CONTEXT").get("FILES"):
+            context_paths.check_variables(given.get("FILES", ""), paths)
             context_paths.check(draft.call, vm, paths)
         return resolved
 

@@ -50,6 +50,17 @@ def check(call: Call, vm: Vm, text: str) -> None:
         taken.add(name.lower())
 
 
+def check_variables(written: str, expanded: str) -> None:
+    """Users choose the values, which must not lead out of an administrator's path."""
+    plain = re.sub(r"\[[^\]]*\]", "", written)
+    if any(it.startswith("$") for it in plain.split()):  # It leaves a whole path to the user.
+        return
+    if len(expanded.split()) > len(plain.split()) or any(
+        expanded.count(it) > plain.count(it) for it in ("..", ":")
+    ):
+        raise internal_error("A variable inside a path of FILES cannot have spaces, .. or :")
+
+
 def names(vm: Vm) -> list[str]:
     """The names of these files on a VM's CD."""
     return [_split(it)[1] for it in _entries(hardware.section(vm, "CONTEXT").get("FILES", ""))]
