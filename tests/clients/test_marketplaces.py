@@ -170,7 +170,9 @@ def test_a_tenant_exports_an_administrators_app_with_its_guards(one, typed):
     network = one.vn.allocate("NAME=slow VN_MAD=bridge AR=[TYPE=ETHER, SIZE=4]", -1)
     private = one.secgroup.allocate("NAME=private")
     nics = f'NIC=[NETWORK_ID={network}, SECURITY_GROUPS="0,{private}", FILTER_IP_SPOOFING=YES]'
-    nics += f" NIC=[NETWORK_ID={network}, INBOUND_AVG_BW=9]"
+    nics += f" NIC=[NETWORK_ID={network}, INBOUND_AVG_BW=9] NIC=[NETWORK_ID={network}]"
+    nics += f" NIC_ALIAS=[NETWORK_ID={network}, PARENT=NIC2, MAC=02:00:00:00:00:09]"
+    nics += f" OS=[ARCH=x86_64, UUID={'7' * 32}]"
     disk = f"DISK=[IMAGE_ID={one.image.allocate('NAME=limited SIZE=3', 1)}, TOTAL_IOPS_SEC=50]"
     one.template.allocate(f"NAME=priced CPU=1 MEMORY=64 CPU_COST=5 {disk} {nics}")
     settle(lambda: [it for it in one.imagepool.info(*ALL).IMAGE if it.STATE == 4])
@@ -183,7 +185,10 @@ def test_a_tenant_exports_an_administrators_app_with_its_guards(one, typed):
     assert [dict(nic) for nic in made["NIC"]] == [
         {"FILTER_IP_SPOOFING": "YES", "NETWORK_MODE": "auto", "SECURITY_GROUPS": "0"},
         {"INBOUND_AVG_BW": "9", "NETWORK_ID": str(network)},
+        {"NETWORK_ID": str(network)},
     ]
+    assert dict(made["NIC_ALIAS"]) == {"NETWORK_ID": str(network), "PARENT": "NIC2"}
+    assert dict(made["OS"]) == {"ARCH": "x86_64"}
 
 
 def test_a_list_is_taken_once_although_the_leader_dies(zone, one, site):

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 _IMAGE_TYPE = numbered("TYPE", "OS CDROM DATABLOCK")
 _NAMING_NETWORK = ("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME")
 _ADDRESSES = ("IP", "IP6", "IP6_GLOBAL", "IP6_ULA", "IP6_LINK", "MAC")
+_OF_ONE_VM = {"NIC_ALIAS": _ADDRESSES, "OS": ("UUID",)}
 _LEFT_OUT = ("SAVED_TEMPLATE_ID", warnings.ATTRIBUTE)
 
 _Attribute = tuple[str, "str | dict[str, str]"]
@@ -52,6 +53,7 @@ def publish(session: Session, oid: int, market: int, name: str, *, with_images: 
     template, created = session.document("one.template.info", oid), Created(session)
     own: list[_Attribute] = []
     disks: list[_Attribute] = []
+    parents = {it.text for it in template.iterfind("TEMPLATE/NIC_ALIAS/PARENT")}
     with created:
         for tag, value in without_secrets(session, template):
             items = value if isinstance(value, dict) else {}
@@ -59,10 +61,14 @@ def publish(session: Session, oid: int, market: int, name: str, *, with_images: 
                 position = len(disks) + sum(each == "DISK" for each, _ in own)
                 disk = _publish_image(created, _image(session, template, items), market, position)
                 disks.append((tag, _without(items, NAMING_IMAGE) | disk))
-            elif tag == "NIC_ALIAS":
-                echo("Left out a NIC_ALIAS, which needs a network of this zone.", err=True)
+            elif tag == "NIC" and items:
+                name_in_vm = items.get("NAME") or f"NIC{sum(each == tag for each, _ in own)}"
+                own.append((tag, _portable(items, has_alias=name_in_vm in parents)))
+            elif tag in _OF_ONE_VM and items:
+                if kept := _without(items, _OF_ONE_VM[tag]):
+                    own.append((tag, kept))
             elif tag not in _LEFT_OUT:
-                own.append((tag, _portable(items) if tag == "NIC" and items else value))
+                own.append((tag, value))
         text = template_text(
             ("NAME", name or _unique(template)),
             *(("TYPE", "VMTEMPLATE"), ("ORIGIN_ID", "-1"), ("APPTEMPLATE64", _encoded(*own))),
@@ -74,9 +80,12 @@ def publish(session: Session, oid: int, market: int, name: str, *, with_images: 
         echo(f"ID: {app}")
 
 
-def _portable(nic: dict[str, str]) -> dict[str, str]:
-    """Let the scheduler choose the network, unless an administrator set the NIC up for this one."""
+def _portable(nic: dict[str, str], *, has_alias: bool) -> dict[str, str]:
+    """Let the scheduler choose the network, unless the NIC was set up for this one."""
     items = _without(nic, _ADDRESSES)
+    if has_alias:
+        echo("A NIC and its aliases keep their networks.", err=True)
+        return items
     exempt = (key for key in FILTERS if key in nic and not BOOLEAN.read(nic[key], False))
     if key := next(exempt, None) or next((it for it in BANDWIDTH_LIMITS if it in nic), None):
         echo(f"A NIC keeps its network, for which its {key} was set.", err=True)
