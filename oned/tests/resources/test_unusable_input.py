@@ -122,3 +122,10 @@ def test_a_parent_says_what_does_not_reach_its_reservations(zone, change):
     assert told(zone, "vn.update", 0, parse("DESCRIPTION=lab"), 1) == ""
     assert "reservations keep" in told(zone, "vn.update", 0, parse(change), 1)
     assert change.partition("=")[0] in warning(zone, "vn", 0)
+
+
+def test_a_recursive_clone_does_not_miss_its_new_images(inventory):
+    inventory(ALICE, "one.template.allocate", parse("NAME=t DISK=[IMAGE_ID=0]"))
+    call = new_call(inventory, ALICE, "one.template.clone")
+    METHODS.get(call.method).handler(call, 0, "copy", True)
+    assert not call.warnings

@@ -18,7 +18,8 @@ Finder = Callable[[Call, str], Iterable[str]]
 """Describes each unusable reference in a stored body."""
 
 _PREFIX = "Unusable reference: "
-_WRITES = ("allocate", "clone", "update", "add_ar", "update_ar", "roleadd", "roleupdate")
+_WRITES = ("allocate", "update", "add_ar", "update_ar", "roleadd", "roleupdate")
+"""Not ``clone``: the images that it creates cannot be looked up yet."""
 _FINDERS: dict[type[PoolObject], Finder] = {}
 
 
