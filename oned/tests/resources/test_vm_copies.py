@@ -1,6 +1,7 @@
 """A saved or restored VM is the same VM. Each test runs for both ways of copying."""
 
 from contextlib import closing
+from dataclasses import replace
 
 import pytest
 from backup_zone import Backups, text
@@ -16,7 +17,7 @@ FRONT = """NAME=front VN_MAD=fw BRIDGE=br1 GATEWAY=192.0.2.1 DNS=192.0.2.2 FILTE
     OUTBOUND_AVG_BW=500 AR=[TYPE=IP4, IP=192.0.2.10, SIZE=20]"""
 NIC, SSH = "NIC=[NETWORK_ID=1]", 100
 DISK = "DISK=[IMAGE_ID=0, DEV_PREFIX=vd]"
-OF_LEASE = ("IP", "MAC", "TARGET")
+NOT_COMPARED = ("IP", "MAC", "TARGET", "INHERITED_SECURITY_GROUPS")
 
 
 class Copies(Backups):
@@ -73,7 +74,7 @@ def copy(request, zone):
 
 def nics(vm, name="NIC"):
     return [
-        {key: value for key, value in nic.items() if key not in OF_LEASE}
+        {key: value for key, value in nic.items() if key not in NOT_COMPARED}
         for nic in vm.spec.vectors(name)
     ]
 
@@ -254,6 +255,40 @@ def test_opennebulas_client_saves_a_tenants_vm_with_its_firewall(zone):
     made = zone.instantiate(saved_by_ruby(zone))
     assert nics(made) == nics(zone.original())
     assert made.spec.vector("DISK")["TOTAL_IOPS_SEC"] == "50"
+
+
+def test_opennebulas_client_saves_an_attached_group_but_not_the_uuid(zone):
+    zone.launch(f"{DISK} {NIC} OS=[UUID={'7' * 32}, ARCH=x86_64]")
+    zone(ALICE, "one.vm.attachsg", 0, 0, SSH)
+    zone.admin("vm.attachsg", 0, 0, zone.admin("secgroup.allocate", text("NAME=private")))
+    made = zone.instantiate(saved_by_ruby(zone))
+    assert made.spec.vector("NIC")["SECURITY_GROUPS"] == f"0,{SSH}"
+    assert made.spec.vector("OS")["ARCH"] == "x86_64"
+
+
+def test_a_copy_starts_without_a_group_that_its_user_may_not_use(zone, copy):
+    zone.launch(f"{DISK} {NIC}")
+    zone.admin("vm.attachsg", 0, 0, zone.admin("secgroup.allocate", text("NAME=private")))
+    assert copy().spec.vector("NIC")["SECURITY_GROUPS"] == "0"
+    assert f"lacks security group {SSH + 1}" in zone.template(1).get("TEMPLATE_WARNING")
+
+
+def test_a_saved_vm_keeps_an_empty_selection_of_disks(zone):
+    zone.launch(f"{DISK} {DISK} BACKUP_CONFIG=[DISK_IDS=1]")
+    zone.complete("detach", 1)
+    assert zone.instantiate(zone.saved()).backups.config["DISK_IDS"] == "NONE"
+
+
+def test_a_vm_with_any_template_id_is_saved(zone):
+    zone.boot(f"TEMPLATE_ID={'9' * 20}")
+    assert "SAVED_TEMPLATE_ID" not in zone.template(zone.saved())
+
+
+@pytest.mark.parametrize("vector", ["NIC", "NIC_DEFAULT"])
+def test_restricting_security_groups_restricts_the_inherited_ones(zone, vector):
+    zone.config = replace(zone.config, restricted_attributes={"VM": (f"{vector}/SECURITY_GROUPS",)})
+    with pytest.raises(Failure, match="restricted attribute"):
+        zone.vm(f"{vector}=[INHERITED_SECURITY_GROUPS=0]")
 
 
 @pytest.mark.parametrize("item", ["FILTER_MAC_SPOOFING=NO", "OWN_LIMITS=OUTBOUND"])

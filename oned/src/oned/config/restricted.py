@@ -41,5 +41,9 @@ VNET = (
     *_items("AR", *_LINK),
 )
 
-IMPLIED = {"SAFE_DIRS": "SAFE_ADDRESSES", "EMULATOR": "RAW/DATA"}
-"""Restricting one also restricts the other, which a list written for 0.2 had no need to name."""
+IMPLIED = {
+    "SAFE_DIRS": "SAFE_ADDRESSES",
+    "EMULATOR": "RAW/DATA",
+    **{f"{it}/SECURITY_GROUPS": f"{it}/INHERITED_SECURITY_GROUPS" for it in ("NIC", "NIC_DEFAULT")},
+}
+"""Restricting one also restricts the other, which an older list had no need to name."""

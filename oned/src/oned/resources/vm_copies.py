@@ -21,6 +21,7 @@ from oned.resources.vms.backups import blueprint
 from oned.resources.vms.model import Vm
 from oned.resources.vms.variables import Variables
 from oned.template import Template, Vector
+from oned.template.types import Integer
 from oned.template.user_inputs import UserInput
 
 _OF_ORIGINAL = ("SCHED_ACTION", "SUBMIT_ON_HOLD", "TM_MAD_SYSTEM")
@@ -61,10 +62,10 @@ def _save(call: Call, oid: int, name: str) -> int:
     call.authorize(needs(lifecycle.right(call, "disk-saveas"), vm, Vm.KIND), create(templates.KIND))
     with Draft(call) as draft:
         template = blueprint.build(draft, vm, {}, has_nics=True, has_ips=False)
-        if (number := vm.spec.get("TEMPLATE_ID")).isdecimal():
-            template.set("SAVED_TEMPLATE_ID", number)
+        if (number := Integer().read(vm.spec.get("TEMPLATE_ID"), None)) is not None:
+            template.set("SAVED_TEMPLATE_ID", str(number))
             with suppress(Failure):  # It may be gone, or out of the caller's reach.
-                original = call.load_authorized(VmTemplate, int(number), Right.USE, lock=False)
+                original = call.load_authorized(VmTemplate, number, Right.USE, lock=False)
                 _generalize(draft, vm, template, original)
         return insert(draft, vm, name, template)
 

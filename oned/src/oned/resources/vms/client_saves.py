@@ -11,9 +11,10 @@ from contextlib import suppress
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure
 from oned.model.common import checks, references
-from oned.resources.networks.filtering import FILTERS
+from oned.resources.networks.filtering import FILTERS, GROUPS
 from oned.resources.networks.model import Network
 from oned.resources.vms import attributes, disks, nic_requests
+from oned.resources.vms.attributes.security import INHERITED, NONE
 from oned.template import Template, Vector
 
 _MARK = "SAVED_TEMPLATE_ID"
@@ -39,7 +40,15 @@ def tidy(call: Call, new: Template, old: Template) -> None:
         items = _nic(call, nic, unused, new.vector("NIC_DEFAULT") or {})
         if items.get("NAME") == f"NIC{at}":  # It would be escaped, and its aliases left behind.
             del items["NAME"]
+        if INHERITED in items and GROUPS not in items:
+            named = {GROUPS: "" if items[INHERITED] == NONE else items[INHERITED]}
+            groups, lacking = nic_requests.groups(call, at, named)
+            items[INHERITED] = groups[GROUPS] or NONE
+            call.warn(*lacking)
         new.add("NIC", Vector(items))
+    system = new.vector("OS") or Vector()
+    if "UUID" in system and system == old.vector("OS"):  # The saved VM has that UUID.
+        new.set("OS", Vector(checks.given(system, without=["UUID"])))
 
 
 def _networks(call: Call, template: Template) -> list[tuple[Network, Vector]]:

@@ -3,17 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 
 from oned.config.restricted import BANDWIDTH_LIMITS
+from oned.model.access.permissions import Right
+from oned.model.calls.access import needs
 from oned.model.calls.call import Call
+from oned.model.calls.failures import Failure
 from oned.model.common import checks
 from oned.resources.networks import filtering, links, ranges
 from oned.resources.networks.filtering import FILTERS, GROUPS
 from oned.resources.networks.model import Network
-from oned.resources.vms import hardware, nic_links, nics, security
+from oned.resources.secgroups.model import SecurityGroup
+from oned.resources.vms import hardware, nic_links, nics
 from oned.resources.vms.attributes.security import INHERITED, NONE
 from oned.resources.vms.model import Vm
 from oned.resources.vrouters import interfaces
+from oned.template.types import Integer
 
 Items = Mapping[str, str]
 
@@ -57,11 +63,20 @@ def own_items(network: Network | None, nic: Items, defaults: Items) -> dict[str,
     return items
 
 
-def groups(call: Call, nic: Items) -> tuple[dict[str, str], set[int]]:
-    """Return the items for exactly the groups of a connected NIC, and the deleted groups."""
-    wanted = filtering.group_ids(nic)
-    found = security.existing(call, wanted)
-    return {GROUPS: filtering.listed(found), INHERITED: NONE}, wanted - found
+def groups(call: Call, number: int, nic: Items) -> tuple[dict[str, str], list[str]]:
+    """Return the items for exactly the groups of a connected NIC, and warnings of those left out.
+
+    A NIC passes less without a group, but would not start with one that the caller cannot use.
+    """
+    wanted, found = filtering.group_ids(nic), set()
+    for oid in wanted:
+        with suppress(Failure):
+            call.authorize(needs(Right.USE, call.view(SecurityGroup, oid), SecurityGroup.KIND))
+            found.add(oid)
+    return {GROUPS: filtering.listed(found), INHERITED: NONE}, [
+        f"NIC {number} lacks security group {it}: it was deleted, or you may not use it."
+        for it in sorted(wanted - found)
+    ]
 
 
 def _link(network: Network | None, nic: Items) -> Items:
@@ -69,4 +84,4 @@ def _link(network: Network | None, nic: Items) -> Items:
 
 
 def _range_id(nic: Items) -> int:
-    return int(nic["AR_ID"]) if nic.get("AR_ID", "").isdecimal() else -1
+    return Integer().read(nic.get("AR_ID", ""), -1)

@@ -26,7 +26,6 @@ from oned.resources.secgroups.model import (
     SecurityGroup,
 )
 from oned.resources.vms import lifecycle, security, transitions
-from oned.resources.vms.attributes.security import INHERITED
 from oned.resources.vms.hotplug import devices
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
 from oned.resources.vms.model import Vm
@@ -99,8 +98,7 @@ def _change(call: Call, oid: int, nic_id: int, group_id: int, *, attaches: bool)
         where = "already in" if attaches else "is not in"
         raise action_error(f"VM {oid} SG {group_id} {where} NIC {nic_id}")
     with Draft(call) as draft:
-        is_narrowed = "NETWORK_ID" in nic and (INHERITED in nic or not attaches)
-        items = security.group_items(call, groups ^ {group_id}, is_narrowed=is_narrowed)
+        items = security.group_items(call, groups ^ {group_id}, is_narrowed="NETWORK_ID" in nic)
         devices.update_nic(draft.update(vm), nic_id, items)
         done = "attached to" if attaches else "detached from"
         line = f"security group {group_id} {done} NIC {nic_id} by {call.caller.uname}"

@@ -215,9 +215,9 @@ def _interfaces(
         items = hardware.pinned_defaults(vm, "NIC") | request(nic)
         names[nic["NIC_ID"]] = items.get("NAME") or f"NIC{at}"
         if "NETWORK_ID" in nic:
-            groups, deleted = nic_requests.groups(draft.call, nic)
+            groups, lacking = nic_requests.groups(draft.call, at, nic)
             items |= groups
-            notes += [f"NIC {at} lacks security group {it}: it was deleted." for it in deleted]
+            notes += lacking
         yield "NIC", items
     for alias in vm.spec.vectors("NIC_ALIAS"):
         items = checks.given(request(alias), without=(*filtering.FIELDS, INHERITED))
@@ -232,6 +232,8 @@ def _interfaces(
 
 def _backup_config(vm: Vm) -> dict[str, str]:
     config = {key: it for key, it in vm.backups.config.items() if key in backup_settings.FIELDS}
+    if vm.backups.disk_ids == backup_settings.NO_DISKS:
+        return checks.given(config)
     positions = _positions(vm, "DISK")
     chosen = (positions[str(it)] for it in vm.backups.disk_ids if str(it) in positions)
     return checks.given(config | {"DISK_IDS": ",".join(map(str, chosen))})
