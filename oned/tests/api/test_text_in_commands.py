@@ -153,7 +153,6 @@ async def test_layout_files(typed, layout, code, printed):
         ("onevm create /dev/zero", {}, "larger than"),
         ("onevm create --memory 0.1m", {}, "a whole number of MB"),
         ("onevm create --context A=1]B=[C=2", {}, "after --context"),
-        ("onevm create --disk os:size=1:size=2", {}, "two different values for SIZE"),
         ("onevm hold 5..3,7", {}, "reversed"),
         ("onevm hold 9999999999..9999999999", {}, "above the limit"),
         ("onevm list --delay nan", {}, "delay"),

@@ -60,6 +60,19 @@ def test_options_become_a_device(typed, line, template):
     assert Template.parse(typed(f"onevm {line} --dry")[1]) == Template.parse(template)
 
 
+@pytest.mark.parametrize(
+    ("options", "template"),
+    [
+        ("--disk os:size=1:size=2", "DISK=[IMAGE=os, SIZE=2]"),
+        ("--cpu 2 --user-inputs CPU=1", "CPU=1"),
+    ],
+)
+def test_of_two_values_the_last_counts_with_a_warning(typed, options, template):
+    code, out, error = typed(f"onevm create {options} --dry")
+    assert (code, Template.parse(out)) == (0, Template.parse(template))
+    assert error.startswith("Warning: The options give two values")
+
+
 def test_path_of_an_image_is_absolute_unless_it_is_a_url(typed, tmp_path):
     assert typed("oneimage create --dry --path os.img")[1] == f'PATH="{tmp_path}/os.img"\n'
     assert typed("oneimage create --dry --path http://a/b")[1] == 'PATH="http://a/b"\n'

@@ -17,6 +17,7 @@ from oned.cli.declare.parameters import (
     megabytes,
     template_text,
 )
+from oned.cli.terminal import echo
 
 HOLD = Flag("", "--hold", "Create the VM on hold, so that the scheduler does not deploy it")
 USER_INPUTS = Option("", "--user-inputs", "A=1,B=2", "Values for the template's USER_INPUTS")
@@ -122,8 +123,9 @@ def _assignments(text: str, separator: str) -> dict[str, str]:
 def _combined(*pairs: tuple[str, str]) -> dict[str, str]:
     found: dict[str, str] = {}
     for name, value in pairs:
-        if found.setdefault(name, value) != value:
-            raise ValueError(f"The options give two different values for {name}.")
+        if found.get(name, value) != value:
+            echo(f"Warning: The options give two values for {name}. The last counts.", err=True)
+        found[name] = value
     return found
 
 
