@@ -14,6 +14,7 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.levels import Level
 from oned.resources.secgroups import enforcement, shares, vm_rules
 from oned.resources.secgroups.compiled import Compiler
+from oned.resources.vms import closed_nics
 
 parse = TemplateArgument.parse
 
@@ -36,6 +37,8 @@ class Filtered(Zone):
     def confirm(self, wanted=None):
         wanted = wanted or self.wanted()
         self.decide(enforcement.confirm_groups, 0, wanted.generations)
+        for row in self.decide(closed_nics.changing, wanted.unconfirmed):
+            self.decide(closed_nics.confirm, row)
         self.decide(enforcement.confirm_ports, wanted.unconfirmed)
 
     def status(self):
@@ -200,6 +203,9 @@ def test_an_upgraded_zone_gets_the_default_group_with_its_vms():
         assert group.xpath("TEMPLATE/RULE/PROTOCOL/text()") == ["ALL", "ALL"]
 
 
+CLOSED = "FIREWALL: The NICs are closed, because the host has no room"
+
+
 def ports(count):
     return f'RULE=[PROTOCOL=tcp, RULE_TYPE=inbound, RANGE="{",".join(map(str, range(count)))}"]'
 
@@ -229,10 +235,22 @@ def test_a_full_host_closes_the_newest_vms_of_its_heaviest_user(zone, monkeypatc
     assert "no room" in zone.alice("vm.firewall", 1)
     assert "<ERROR_VMS><ID>1</ID>" in zone.alice("secgroup.info", newest, False)
     assert "in force" in zone(BOB, "one.vm.firewall", 2)
+    assert [CLOSED in zone.alice("vm.info", vm, False) for vm in (0, 1)] == [False, True]
 
     zone.alice("secgroup.update", newest, SSH, 0)
     zone.confirm()
     assert "in force" in zone.alice("vm.firewall", 1)
+    assert CLOSED not in zone.alice("vm.info", 1, False)
+
+
+def test_a_vm_that_leaves_a_full_host_loses_its_error(zone, monkeypatch):
+    monkeypatch.setattr(shares, "BUDGET", 100)
+    start_with_rules(zone, 150, ALICE)
+    zone.confirm()
+    assert CLOSED in zone.alice("vm.info", 0, False)
+    zone.alice("vm.action", "undeploy", 0)
+    zone.finish()
+    assert CLOSED not in zone.alice("vm.info", 0, False)
 
 
 def test_a_group_that_is_detached_during_a_build_opens_nothing(zone):

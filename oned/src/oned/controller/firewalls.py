@@ -21,7 +21,15 @@ from oned.resources.networks.model import Network
 from oned.resources.secgroups import enforcement
 from oned.resources.secgroups.compiled import Addresses, Compiler, Group, Key
 from oned.resources.secgroups.enforcement import Wanted
-from oned.resources.secgroups.model import GENERATIONS, LOADED, PORTS, SecurityGroup
+from oned.resources.secgroups.model import (
+    GENERATIONS,
+    LOADED,
+    PORTS,
+    WITHHELD,
+    Ports,
+    SecurityGroup,
+)
+from oned.resources.vms import closed_nics
 from oned.transactions.changes import Changes
 from oned.transactions.turns import pause
 
@@ -162,11 +170,19 @@ class Firewalls:
         await self._confirm_groups(host_id, generations)
         withholds = any(row.is_confirmed != LOADED for row in unconfirmed)
         while unconfirmed:
-            await decide(enforcement.confirm_ports, unconfirmed[:PORTS_PER_ENTRY])
+            await self._confirm_ports(unconfirmed[:PORTS_PER_ENTRY])
             del unconfirmed[:PORTS_PER_ENTRY]
         if withholds and firewall.wanted is not wanted:  # That build did not see these rows.
             self._outdate(host_id)
         return bool(ruleset["ports"])
+
+    async def _confirm_ports(self, loaded: list[Ports]) -> None:
+        for row in self._changes.read(closed_nics.changing, loaded):
+            await self._changes.decide(closed_nics.confirm, row)
+        if others := [row for row in loaded if row.is_confirmed != WITHHELD]:
+            await self._changes.decide(enforcement.confirm_ports, others)
+        else:
+            await pause()
 
     async def _confirm_groups(self, host_id: int, generations: dict[int, str]) -> None:
         loaded = self._changes.read(enforcement.unconfirmed_groups, host_id, generations)

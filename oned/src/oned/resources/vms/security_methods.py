@@ -25,7 +25,7 @@ from oned.resources.secgroups.model import (
     Ports,
     SecurityGroup,
 )
-from oned.resources.vms import lifecycle, security, transitions
+from oned.resources.vms import closed_nics, lifecycle, security, transitions
 from oned.resources.vms.hotplug import devices
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
 from oned.resources.vms.model import Vm
@@ -50,12 +50,15 @@ def _update_ports(draft: Draft, vm: Vm) -> None:
     body = security.ports(vm)
     placements = draft.find(PLACEMENTS, vm=vm.oid) if body else []
     hosts = {each.host_id for each in placements if not each.is_stored}
-    stored = {row.host_id: row.body for row in draft.find(PORTS, vm=vm.oid)}
+    rows = draft.find(PORTS, vm=vm.oid)
+    stored = {row.host_id: row.body for row in rows}
     for host_id in sorted(hosts | stored.keys()):
         if host_id not in hosts:
             draft.delete(PORTS, vm.oid, host_id)
         elif stored.get(host_id) != body:
             draft.put(PORTS, Ports(vm.oid, host_id, body))
+    if any(row.is_confirmed == WITHHELD for row in rows):
+        closed_nics.follow_rows(draft, vm)
 
 
 def register(registry: Registry) -> None:
@@ -120,10 +123,7 @@ def _status(call: Call, vm: Vm) -> str:
         # The text may quote the rules of other tenants.
         return f"error: {error.message if call.caller.is_admin else 'ask an administrator'}"
     if row.is_confirmed == WITHHELD:
-        return (
-            "error: closed, because the host has no room for more rules of this VM's owner. Use"
-            " fewer rules there, or another host"
-        )
+        return f"error: closed, because {closed_nics.REASON}"
     return "in force" if enforcement.is_current(call, row) else "outdated: waiting for the host"
 
 
