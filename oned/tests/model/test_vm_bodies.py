@@ -2,8 +2,9 @@
 
 import pytest
 
-from oned.model.pools.xml import Body
+from oned.model.pools.xml import Body, skip_attribute
 from oned.template import Template
+from oned.template.xml import element
 
 TEXTS = [
     "",
@@ -22,6 +23,15 @@ TEXTS = [
 def test_tags_in_values_stay_text(first, second):
     given = {"TEMPLATE": Template.parse(first), "USER_TEMPLATE": Template.parse(second)}
     inner = "".join(it.to_xml(name) if it.count() else f"<{name}/>" for name, it in given.items())
-    body = Body(f"<VM>{inner}<ID>7</ID></VM>", has_vm_templates=True)
+    body = Body(f"<VM>{inner}<ID>7</ID></VM>", skips_templates=True)
     assert {name: body.template(name) for name in given} == given
     assert body.integer("ID") == 7
+
+
+@pytest.mark.parametrize(
+    "text", [*TEXTS, "A=[A=1]", 'A=[A="</A>", B="<A>"]', 'A="</A>"', 'A=[A=""]']
+)
+def test_attributes_are_skipped_whole(text):
+    for attribute in Template.parse(text):
+        stored = element(attribute.name, attribute.value)
+        assert skip_attribute(f" {stored}{stored}", 1) == (attribute.name, 1 + len(stored))

@@ -85,3 +85,13 @@ def test_a_declared_encoding_hides_no_tags():
         Template.parse(hidden)
     latin = '<?xml version="1.0" encoding="ISO-8859-1"?><T><A>é</A></T>'
     assert Template.parse(latin).get("A") == "é"
+
+
+def test_a_copy_and_its_original_grow_apart():
+    original = Template.parse("A=1 A=2 A=3 B=1")
+    copy = original.copy()
+    for name in "AB":
+        original.add(name, "original")
+        copy.add(name, "copy")
+    assert original == Template.parse("A=1 A=2 A=3 B=1 A=original B=original")
+    assert copy == Template.parse("A=1 A=2 A=3 B=1 A=copy B=copy")

@@ -64,6 +64,8 @@ _MISSING = "SELECT value FROM json_each(?) WHERE value NOT IN (SELECT oid FROM {
 
 def _by_id(named: Mapping[str, Kind], call: Call, body: str) -> Iterator[str]:
     for name, kind in named.items():
+        if f"<{name}>" not in body:
+            continue
         values = re.finditer(rf"<{name}>(?:<!\[CDATA\[)?([-0-9, ]{{1,400}})[]<]", body)
         texts = {each[1] for each in islice(values, _VALUES_MAX)}
         if not (ids := sorted({int(it) for text in texts for it in _ID.findall(text)})):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, MutableSet, Sequence
 from functools import cached_property
 from itertools import chain
 
@@ -96,6 +96,11 @@ class Template:
         self._searches_left = 0
         return Template.stored(parse_stored(self._xml or ""))._attributes  # noqa: SLF001
 
+    @cached_property
+    def _unshared(self) -> MutableSet[str]:
+        """The names whose lists may grow in place. A copy may have any other list too."""
+        return set()
+
     def _named(self, name: str) -> Sequence[Attribute]:
         name = name.upper()
         if self._searches_left:
@@ -173,7 +178,13 @@ class Template:
         self._append(Attribute(normal_name(name), value, line))
 
     def _append(self, attribute: Attribute) -> None:
-        self._attributes.setdefault(attribute.name, []).append(attribute)
+        if (found := self._attributes.get(name := attribute.name)) is None:
+            self._attributes[name] = [attribute]
+        elif name in self._unshared:
+            found.append(attribute)
+        else:
+            self._attributes[name] = [*found, attribute]
+            self._unshared.add(name)
         self._xml = None
 
     def set(self, name: str, value: Value) -> None:
@@ -193,8 +204,7 @@ class Template:
     def copy(self) -> Template:
         """An independent template with the same attributes."""
         copy = Template()
-        copy._attributes = {name: found.copy() for name, found in self._attributes.items()}
-        copy._xml = self._xml
+        copy._attributes, copy._xml, self._unshared = self._attributes.copy(), self._xml, set()
         return copy
 
     def merge(self, other: Template) -> None:

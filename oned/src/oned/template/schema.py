@@ -13,7 +13,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Flag, auto
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from typing import Any, NamedTuple, TypeAlias
 
 from oned.errors import TemplateError
@@ -76,6 +76,10 @@ class _Finding(NamedTuple):
     is_stored: bool = False
     error: type[InvalidAttribute] = InvalidAttribute
 
+    @property
+    def sentence(self) -> str:
+        return self.text if self.text.endswith((".", "?")) else f"{self.text}."
+
 
 @dataclass(frozen=True)
 class Schema:
@@ -121,6 +125,14 @@ class Schema:
                 if each.fault & (old if each.is_stored else new):
                     raise each.error(each.text)
 
+    def review(self, given: Values, *stored: Values, old: Fault = Fault.NONE) -> Iterator[str]:
+        """Do ``check``, and yield the ``warnings``, in one pass. With ``old``, yield all."""
+        for each in self._findings(given, self._by_name(stored), skips_stored=not old):
+            if each.fault & (old if each.is_stored else Fault.ANY):
+                raise each.error(each.text)
+            if each.fault in Fault.NAME and (old or not each.is_stored):
+                yield each.sentence
+
     def concerns(self, name: str) -> bool:
         """Whether an attribute of this name may be refused, or get a warning."""
         return self.closed or name in self.fields or bool(self._meant(name))
@@ -132,7 +144,7 @@ class Schema:
         """
         for each in self._findings(given, self._by_name(stored), skips_stored=True):
             if each.fault in also and not each.is_stored:
-                yield each.text if each.text.endswith((".", "?")) else f"{each.text}."
+                yield each.sentence
 
     def lenient(self) -> Schema:
         """A copy that refuses no value and no name. Its readers must use ``Type.read``."""
@@ -190,9 +202,10 @@ class Schema:
 
         return values_of if sources else lambda _name: _NOTHING
 
-    def _meant(self, name: str) -> str | None:
-        known = self.guarded + self.hinted
-        return _misspelt(name, known) if known else None
+    @cached_property
+    def _meant(self) -> Callable[[str], str | None]:
+        """Finds the known name that a name misspells, unless it is probably the user's own."""
+        return _misspellings(self.guarded + self.hinted)
 
     def _findings(
         self, given: Values, stored: _Stored, *, skips_stored: bool
@@ -270,10 +283,13 @@ def _is_empty(value: Value) -> bool:
     return not bare(value) if isinstance(value, str) else not any(map(bare, value.values()))
 
 
-@lru_cache(maxsize=4 * NAMES_MAX)
-def _misspelt(name: str, known: tuple[str, ...]) -> str | None:
-    """Like ``near_miss``, but not for names that are probably the user's own."""
-    return None if _OWN_NAME.search(name) else near_miss(name, known)
+@lru_cache(maxsize=64)
+def _misspellings(known: tuple[str, ...]) -> Callable[[str], str | None]:
+    @lru_cache(maxsize=2 * NAMES_MAX if known else 0)
+    def meant(name: str) -> str | None:
+        return near_miss(name, known) if known and not _OWN_NAME.search(name) else None
+
+    return meant
 
 
 def _wrong_shape(name: str, kind: Type[Any] | Schema, value: Value) -> str:

@@ -150,7 +150,7 @@ class Call:
         self.effect: Effect | None = None
         self.long_work: LongWork | None = None
         self.warnings: Sequence[str] = ()
-        self._views: dict[tuple[type[PoolObject], int], PoolObject] = {}
+        self._views: dict[tuple[type[PoolObject], int], PoolObject | None] = {}
 
     def again(self) -> Call:
         """Return a copy of the call without its changes."""
@@ -231,9 +231,15 @@ class Call:
 
     def view(self, model: type[T], oid: int) -> T:
         """Like ``load``, but all readers in this call share the object: do not modify it."""
+        if (found := self.peek(model, oid)) is None:
+            raise not_found(model.KIND.word, oid)
+        return found
+
+    def peek(self, model: type[T], oid: int) -> T | None:
+        """Like ``view``, but return None if there is no such object."""
         if (model, oid) not in self._views:
-            self._views[model, oid] = self.load(model, oid)
-        return cast("T", self._views[model, oid])
+            self._views[model, oid] = model.load(self.reader, oid) if oid >= 0 else None
+        return cast("T | None", self._views[model, oid])
 
     def load_authorized(self, model: type[T], oid: int, right: Right, *, lock: bool = True) -> T:
         """Load an object, and check that the caller has ``right`` on it.

@@ -27,6 +27,14 @@ def validate(
         raise _failure(error) from None
 
 
+def reviewed(schema: Schema, values: Values, *stored: Values, old: Fault = Fault.NONE) -> list[str]:
+    """Validate, and return the warnings: see ``Schema.review``."""
+    try:
+        return warnings.joined((), list(schema.review(values, *stored, old=old)))
+    except InvalidAttribute as error:
+        raise _failure(error) from None
+
+
 def review(
     call: Call,
     schema: Schema,

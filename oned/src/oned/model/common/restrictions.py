@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
+from functools import lru_cache
 
 from oned.config.restricted import BANDWIDTH_LIMITS, FILTERS, IMPLIED
 from oned.model.access.acl import ObjectType
@@ -32,6 +33,17 @@ def values(template: Template, path: str) -> list[Value]:
     if item == "*":
         return list(template.vectors(name))
     return [vector[item] for vector in template.vectors(name) if item in vector]
+
+
+def present(guarded: Collection[str], *templates: Template) -> list[str]:
+    """The paths whose attribute one of the templates has. No other can have a value."""
+    names = {name for template in templates for name in template.names()}
+    return [path for path, name in _attribute_names(tuple(guarded)) if name in names]
+
+
+@lru_cache(maxsize=64)
+def _attribute_names(guarded: tuple[str, ...]) -> list[tuple[str, str]]:
+    return [(path, path.partition("/")[0].upper()) for path in guarded]
 
 
 def added(call: Call, guarded: Collection[str], new: Template, old: Template) -> Iterator[str]:

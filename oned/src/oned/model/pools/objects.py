@@ -34,6 +34,7 @@ MODELS: dict[ObjectType, type[PoolObject]] = {}
 
 _COLUMNS = ("name", "body", "uid", "gid", "owner_u", "group_u", "other_u")
 _CACHED_LENGTH_MAX = 16 * 1024
+_PARSED_WHOLE_MAX = 4096
 _HEADER = ("oid", "uid", "gid", "owner_u", "group_u", "other_u")
 
 
@@ -207,7 +208,8 @@ class PoolObject:
         if kind.is_read_mostly and len(text) <= _CACHED_LENGTH_MAX:
             body, fixed, others = _parse_shared(kind.type, text)
         else:
-            body = Body(text, has_vm_templates="USER_TEMPLATE" in kind.tags)
+            is_long = len(text) > _PARSED_WHOLE_MAX and "TEMPLATE" in kind.tags
+            body = Body(text, skips_templates=is_long or "USER_TEMPLATE" in kind.tags)
             fixed, others = {}, kind.elements
         values = fixed | {each.name: each.read(body) for each in others if each.name}
         for name, other in kind.same:

@@ -42,6 +42,18 @@ def find(body: str, markup: str, start: int = 0) -> int:
     return at
 
 
+def skip_attribute(body: str, start: int) -> tuple[str, int]:
+    """Return the name and the end of the stored attribute that begins at ``start``."""
+    inner = body.index(">", start) + 1
+    name = body[start + 1 : inner - 1]
+    if name[-1] == "/":
+        return name[:-1], inner
+    end = find(body, tag := f"</{name}>", inner)
+    if body[inner + 1] != "!" and body[end - 3 : end] == "]]>":  # an item named like its vector
+        end = find(body, tag, end + 1)
+    return name, max(end, inner) + len(tag)
+
+
 def printable(text: str, length: int = 4000) -> str:
     """The beginning of a text from a host, as a template's value can hold it."""
     kept = [char if char.isprintable() or char == "\n" else " " for char in text[:length]]
@@ -111,12 +123,12 @@ class Body:
 
     __slots__ = ("_children", "_templates")
 
-    def __init__(self, text: str, *, has_vm_templates: bool = False) -> None:
+    def __init__(self, text: str, *, skips_templates: bool = False) -> None:
         """Parse ``text``; a ``ValueError`` says that it is no XML."""
         try:
             root, self._templates = (
                 _parse_around_templates(text)
-                if has_vm_templates
+                if skips_templates
                 else (etree.fromstring(text, _PARSER), {})
             )
         except etree.XMLSyntaxError as error:

@@ -120,7 +120,7 @@ def clone(
         Failure: rights, name, quota, space or the image's state forbid it.
     """
     call, original = draft.call, draft.edit(Image, oid)
-    home = call.load(Datastore, original.datastore_id)
+    home = call.view(Datastore, original.datastore_id)
     datastore = draft.edit(Datastore, home.oid if datastore_id < 0 else datastore_id)
     call.authorize(
         needs(Right.USE, original, Image.KIND),

@@ -5,7 +5,6 @@ A VM without these rows, below level 4 or before the migration, is rendered from
 
 from __future__ import annotations
 
-import re
 from bisect import bisect_left
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
@@ -79,10 +78,6 @@ _TEMPLATE = dict.fromkeys(
     ),
     (),
 )
-_TEXT, _TAG = r"<!\[CDATA\[[^\]]*(?:\](?!\]>)[^\]]*)*\]\]>", r"[^<>/!]+"
-_ATTRIBUTE = re.compile(
-    rf"<({_TAG})(?:/>|>(?:{_TEXT}|<{_TAG}/>|<{_TAG}>(?:{_TEXT})*</{_TAG}>)*</\1>)"
-)
 _RECORD = ("oid", "seq", "hostname", "hid", "cid", "ds_id", "vm_mad", "tm_mad", "action")
 
 
@@ -105,10 +100,12 @@ def joined(call: Call, oid: int, body: str) -> str:
         return body
     # OpenNebula's schema has the rules in their alphabetical place, and the actions last.
     at = end = body.index("<TEMPLATE>") + len("<TEMPLATE>")
-    while found := _ATTRIBUTE.match(body, end):
-        end = found.end()
-        if found[1] < "SECURITY_GROUP_RULE":
+    while body[end + 1] != "/":
+        name, end = xml.skip_attribute(body, end)
+        if name < "SECURITY_GROUP_RULE":
             at = end
+        elif not actions:
+            break
     return "".join((body[:at], rules, body[at:end], actions, body[end:]))
 
 

@@ -8,6 +8,7 @@ from ipaddress import IPv6Address
 
 from oned.agent.rulesets import Port
 from oned.model.access.permissions import Right
+from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
 from oned.model.common import checks
@@ -45,7 +46,7 @@ def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[st
     groups = existing(call, filtering.group_ids({GROUPS: instead})) if instead else set(offered)
     groups |= filtering.group_ids(given if INHERITED in given else nic)
     for oid in sorted(groups):
-        call.load_authorized(SecurityGroup, oid, Right.USE)
+        call.authorize(needs(Right.USE, call.view(SecurityGroup, oid), SecurityGroup.KIND))
     return found | group_items(call, groups, is_narrowed=not offered <= groups)
 
 

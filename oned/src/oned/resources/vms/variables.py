@@ -77,6 +77,8 @@ class Variables:
     def context_item(self, key: str) -> str:
         """An item of the context, with its variables replaced."""
         if key not in self._expanded:
+            if "$" not in (text := self._context.get(key, "")):
+                return text
             if key in self._open or len(self._open) > _DEPTH_MAX:
                 text = f"$CONTEXT[{key}] is empty: it refers to itself, or is nested too deep."
                 checks.warn(self._vm.template, text)
@@ -84,7 +86,7 @@ class Variables:
                 return ""
             self._open.add(key)
             is_encrypted = self._is_secret(Vm.KIND, f"CONTEXT/{key}")
-            self._expanded[key] = self.expand(self._context.get(key, ""), is_encrypted=is_encrypted)
+            self._expanded[key] = self.expand(text, is_encrypted=is_encrypted)
             self._open.remove(key)
         return self._expanded[key]
 

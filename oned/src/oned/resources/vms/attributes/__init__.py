@@ -144,9 +144,9 @@ def validate_new(vm: Vm, source: Template) -> list[str]:
 
 def _review(vm: Vm, stored: tuple[Template, ...], *, again: Fault) -> list[str]:
     given = _declared(vm.template)
-    for schema in (VM, _NO_LABELS):
-        checks.validate(schema, given, *stored, old=again)
-    return warnings.joined((), VM.warnings(given, *(() if again else stored)))
+    found = checks.reviewed(VM, given, *stored, old=again)
+    checks.validate(_NO_LABELS, given, *stored, old=again)
+    return found
 
 
 def _check_inherited(given: Template) -> None:
@@ -164,7 +164,10 @@ def doubts(template: Template, *applied: Template) -> list[str]:
 
 
 def _declared(template: Template) -> Template:
-    return Template.stored(it for it in template if VM.concerns(it.name) and not _declines(it))
+    names = filter(VM.concerns, template.names())
+    return Template.stored(
+        it for name in names for it in template.attributes(name) if not _declines(it)
+    )
 
 
 def _declines(attribute: Attribute) -> bool:

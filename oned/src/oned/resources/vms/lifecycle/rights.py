@@ -21,7 +21,7 @@ def right(call: Call, operation: str) -> Right:
 def rights(call: Call, operations: Iterable[str]) -> dict[str, Right]:
     """Like ``right``, for several operations."""
     order = (Right.ADMIN, Right.MANAGE, Right.USE)
-    holders = User.load(call.reader, call.caller.uid), Group.load(call.reader, call.caller.gid)
+    holders = call.peek(User, call.caller.uid), call.peek(Group, call.caller.gid)
     configured = call.config.vm_operations
     named: dict[str, Right] = {}
     for lists in (
