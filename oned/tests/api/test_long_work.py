@@ -5,7 +5,8 @@ import asyncio
 import pyone
 import pytest
 
-from oned.model.calls import slices
+from oned.model.calls import long_changes, slices
+from oned.transactions.slicing import LongWork
 
 RANGE = "AR=[TYPE=IP4, IP=10.0.{}.1, SIZE=4]"
 
@@ -51,3 +52,36 @@ async def test_reads_give_the_same_answers_with_pauses(tenants, monkeypatch):
     assert sorted(at_once[2]) == [[], [0], [0]]
     with pytest.raises(pyone.OneNoExistsException):
         await one("secgroup.allocate", f"NAME=c {rule} {rule.replace('=1', '=9')}")
+
+
+@pytest.mark.parametrize("disturbed", range(long_changes.ATTEMPTS + 1))
+async def test_a_long_change_loses_nothing_that_changes_meanwhile(one, monkeypatch, disturbed):
+    async def resume(self, unfinished, original=LongWork.resume):
+        await original(self, unfinished)
+        if len(notes) < disturbed:
+            notes.append(f"NOTE_{len(notes)}")
+            await one("host.update", 0, f"{notes[-1]}=kept", 1)
+            await add_host(notes[-1])
+
+    async def add_host(name):
+        await one("host.status", await one("host.allocate", name, "dummy", "dummy", 0), 2)
+
+    notes = []
+    await add_host("first")
+    monkeypatch.setattr(slices, "SLICE", 1)
+    monkeypatch.setattr(LongWork, "resume", resume)
+    await one("cluster.rename", 0, "renamed")
+    hosts = (await one("hostpool.info")).HOST
+    assert [it.CLUSTER for it in hosts] == ["renamed"] * (1 + disturbed)
+    assert [name for name in (await one("host.info", 0)).TEMPLATE if "NOTE" in name] == notes
+
+
+async def test_a_long_change_is_refused_for_what_is_true_at_its_end(one, monkeypatch):
+    async def resume(self, unfinished, original=LongWork.resume):
+        await original(self, unfinished)
+        await one("cluster.allocate", "taken")
+
+    monkeypatch.setattr(slices, "SLICE", 1)
+    monkeypatch.setattr(LongWork, "resume", resume)
+    with pytest.raises(pyone.OneException, match="collides with cluster 100"):
+        await one("cluster.rename", 0, "taken")

@@ -16,7 +16,7 @@ from oned.resources import users, vrouter_methods
 from oned.resources.catalogue import all_methods
 from oned.resources.hooks.methods import HOOKS_MAX
 from oned.resources.images import model as images
-from oned.resources.markets.model import APP_CHARACTERS_MAX
+from oned.resources.markets.model import APP_CHARACTERS_MAX, APPS_MAX
 from oned.resources.networks import leases
 from oned.resources.networks import model as networks
 from oned.resources.networks.definitions import RANGES_MAX
@@ -33,11 +33,13 @@ from oned.resources.vms.attributes.interfaces import ALIASES_MAX
 from oned.resources.vms.attributes.schedules import ACTIONS_MAX
 from oned.resources.vrouters.model import VMS_MAX
 from oned.template.attributes import NAMES_MAX
+from oned.transactions.holds import CHANGE_MAX
 
 METHODS = {it.removeprefix("one."): it for it in all_methods().names() if it.startswith("one.")}
 REQUEST = 900_000
 """The characters of a template that is as large as a request, and a change, may be."""
 CAPACITY = "CPU=0.01 MEMORY=1"
+MARKET = "NAME=m MARKET_MAD=http BASE_URL=http://127.0.0.1:1 PUBLIC_DIR=/www BRIDGE_LIST=aa"
 
 _EVERYTHING = {"filter": -2, "start": -1, "end": -1, "state": -1, "query": "", "type": 0}
 _SHARED = (1, 1, 0, 1, 0, 0, 1, 0, 0)
@@ -294,13 +296,12 @@ def virtual_routers(zone):
     nics = each("NIC=[NETWORK_ID={}, FLOATING_IP=YES]", network_ids[1:])
     text = f"NAME=r {nics} {filler(vrouter_methods.SIZE_MAX - 8192, 2000)}"
     router = zone("vrouter.allocate", text)
-    text = filler(spec.SIZE_MAX // 10, vrouter_methods.VM_ATTRIBUTES_MAX // VMS_MAX // 3)
+    text = filler(CHANGE_MAX // VMS_MAX // 2, 2000)
     text = f"NAME=t VROUTER=YES {CAPACITY} CONTEXT=[NETWORK=YES] {text}"
     template = zone("template.allocate", text)
     with pytest.raises(Refused, match="One call creates"):
         zone("vrouter.instantiate", router, VMS_MAX, template, "", False, "")
-    for _ in range(2):
-        zone("vrouter.instantiate", router, VMS_MAX // 2, template, "", False, "")
+    zone.several(lambda _: zone("vrouter.instantiate", router, 1, template, "", False, ""), VMS_MAX)
     for method, argument in (
         ("attachnic", "NIC=[NETWORK_ID=0]"),
         ("detachnic", 1),
@@ -374,8 +375,7 @@ def backup_jobs(zone):
 
 @covers("market marketapp")
 def marketplaces(zone):
-    text = "NAME=m MARKET_MAD=http BASE_URL=http://127.0.0.1:1 PUBLIC_DIR=/www BRIDGE_LIST=aa"
-    market = zone.admin("market.allocate", text)
+    market = zone.admin("market.allocate", MARKET)
     text = f"TYPE=VMTEMPLATE ORIGIN_ID=-1 {filler(APP_CHARACTERS_MAX - 8192)}"
     apps = zone.several(lambda it: zone.admin("marketapp.allocate", f"NAME={it} {text}", market), 7)
     zone.admin("marketapp.enable", apps[0], True)
@@ -460,6 +460,29 @@ def clusters_and_hosts(zone):
     zone.admin("host.status", 1, 1)
     common(zone, "cluster", cluster, ADMIN)
     common(zone, "host", 1, ADMIN)
+
+
+@covers()
+def many_members(zone):
+    """Each of these changes nearly fills a log entry."""
+    market = zone.admin("market.allocate", MARKET)
+    with zone.unmetered():
+        for it in range(APPS_MAX):
+            zone.admin("marketapp.allocate", f"NAME={it} TYPE=VMTEMPLATE ORIGIN_ID=-1", market)
+        for it in range(1500):
+            zone("image.allocate", f"NAME={it} TYPE=DATABLOCK SIZE=1", 100)
+        zone.until("image", it, "STATE=1")
+        cluster = zone.admin("cluster.allocate", "c")
+        for it in range(500):
+            host = zone.admin("host.allocate", f"h{it}", "dummy", "dummy", cluster)
+            zone.admin("host.status", host, 2)
+        for _ in range(300):
+            zone.admin("vm.deploy", vm := zone("vm.allocate", CAPACITY, True), 0)
+        zone.running(vm)
+    for noun, oid in (("market", market), ("datastore", 100), ("cluster", cluster), ("host", 0)):
+        zone.admin(f"{noun}.rename", oid, "renamed")
+    zone.admin("cluster.update", cluster, "VMS_THREAD=2", 1)
+    zone.admin("cluster.addhost", cluster, 0)
 
 
 NOT_RUN = {

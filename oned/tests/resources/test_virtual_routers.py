@@ -211,7 +211,7 @@ def test_a_network_name_is_looked_up_among_the_callers_networks(zone):
     assert not zone.shown("vrouter", 0, "//NIC")
 
 
-def test_one_call_creates_and_changes_only_so_much(zone):
+def test_one_call_creates_only_so_much_but_deletes_all(zone):
     def notes(count):
         return parse(" ".join(f"NOTE_{it}=x" for it in range(count)))
 
@@ -220,7 +220,5 @@ def test_one_call_creates_and_changes_only_so_much(zone):
         zone.router("instantiate", 2, 0, "", True, notes(3400))
     for _ in range(3):
         zone.router("instantiate", 1, 0, "", True, notes(3400))
-    with pytest.raises(Failure, match="10000 attributes in total"):
-        zone.router("delete")
-    zone.call("vm.action", "terminate", 0)
     zone.router("delete")
+    assert [zone.shown("vm", vm, "STATE") for vm in range(3)] == [["6"]] * 3

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from oned.model.access.permissions import Right
+from oned.model.calls import long_changes
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import RENAMED, UPDATED, Draft
 from oned.model.calls.registry import Registry, integer
+from oned.model.calls.slices import Steps
 from oned.model.common import footprint
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.hosts import Host
@@ -24,7 +26,7 @@ def register(registry: Registry) -> None:
         ):
             registry.write(
                 f"one.cluster.{name}",
-                handler,
+                long_changes.method(handler),
                 *(integer("id"), integer("host_id")),
                 rights=("ADMIN CLUSTER", "ADMIN HOST"),
                 summary=summary,
@@ -32,18 +34,21 @@ def register(registry: Registry) -> None:
 
 
 @UPDATED.of(Cluster)
-def _update_hosts(draft: Draft, cluster: Cluster) -> None:
-    for host in Host.load_all(draft.call.reader, cluster.hosts):
+def _update_hosts(draft: Draft, cluster: Cluster) -> Steps[None]:
+    def update(host: Host) -> None:
         before = host.cluster, dict(host.share)
         host.follow(cluster)
         if (host.cluster, host.share) != before:
             draft.update(host)
 
+    return long_changes.for_each(draft.call, Host, cluster.hosts, update)
 
-@RENAMED.of(Host)
-def _update_vms(draft: Draft, host: Host) -> None:
+
+def _update_vms(draft: Draft, host: Host) -> Steps[None]:
     """Copy a host's name and cluster into its placements, orders and history records."""
-    for vm in map(draft.update, footprint.load_all(draft.call, Vm, host.vms)):
+
+    def update(vm: Vm) -> None:
+        draft.update(vm)
         with store.editing(draft, vm) as run, holdings.recounted(draft, vm, check=False):
             for placement in (each for each in run.placements if each.host_id == host.oid):
                 run.revise(placement._replace(hostname=host.name, cluster_id=host.cluster_id))
@@ -51,6 +56,11 @@ def _update_vms(draft: Draft, host: Host) -> None:
                     vm.current_history.hostname, vm.current_history.cid = host.name, host.cluster_id
             if row := run.orders.get(host.oid):
                 run.orders[host.oid] = row._replace(target=row.target._replace(host=host.name))
+
+    return footprint.change_all(draft.call, Vm, host.vms, update)
+
+
+RENAMED.of(Host)(_update_vms)
 
 
 def _administered(call: Call, oid: int, host_id: int) -> Host:
@@ -60,22 +70,21 @@ def _administered(call: Call, oid: int, host_id: int) -> Host:
     return host
 
 
-def _add_host(call: Call, oid: int, host_id: int) -> int:
+def _add_host(call: Call, oid: int, host_id: int) -> Steps[None]:
     if _administered(call, oid, host_id).cluster_id != oid:
-        _move(call, host_id, oid)
-    return oid
+        yield from _move(call, host_id, oid)
 
 
-def _delete_host(call: Call, oid: int, host_id: int) -> int:
+def _delete_host(call: Call, oid: int, host_id: int) -> Steps[None]:
     if _administered(call, oid, host_id).cluster_id == oid != DEFAULT:
-        _move(call, host_id, DEFAULT)
-    return oid
+        yield from _move(call, host_id, DEFAULT)
 
 
-def _move(call: Call, host_id: int, cluster_id: int) -> None:
-    with Draft(call) as draft:
-        host, cluster = draft.edit(Host, host_id), draft.edit(Cluster, cluster_id)
-        draft.edit(Cluster, host.cluster_id).hosts.discard(host_id)
-        cluster.hosts.add(host_id)
-        host.follow(cluster)
-        _update_vms(draft, host)
+def _move(call: Call, host_id: int, cluster_id: int) -> Steps[None]:
+    draft = Draft(call)
+    host, cluster = draft.edit(Host, host_id), draft.edit(Cluster, cluster_id)
+    draft.edit(Cluster, host.cluster_id).hosts.discard(host_id)
+    cluster.hosts.add(host_id)
+    host.follow(cluster)
+    yield from _update_vms(draft, host)
+    yield from draft.commit_in_steps()

@@ -6,11 +6,13 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from oned.model.access.permissions import Right
+from oned.model.calls import long_changes
 from oned.model.calls.access import create, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Code, Failure, action_error, internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
+from oned.model.calls.slices import Steps
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, footprint, ownership, usage, verbs
 from oned.model.common.resource import Resource
@@ -29,9 +31,6 @@ from oned.template import Template
 from oned.template.attributes import NAMES_MAX
 
 SIZE_MAX = 64 * 1024
-
-VM_ATTRIBUTES_MAX = 10_000
-"""Of all VMs of a router, for the calls that change them all."""
 
 DEVICES_MAX = 64
 """Disks and interfaces of all VMs that one call creates, if those are several."""
@@ -53,39 +52,31 @@ def _validator(call: Call, uid: int, oid: int) -> Callable[[VirtualRouter], None
     return check
 
 
-def _stored_vms(call: Call, router: VirtualRouter) -> list[Vm]:
-    vms = footprint.load_all(call, Vm, router.vms)
-    count = sum(it.to_xml().count("]]>") for vm in vms for it in (vm.spec, vm.template))
-    if len(vms) > 1 and count > VM_ATTRIBUTES_MAX:
-        raise action_error(
-            f"One call changes VMs with {VM_ATTRIBUTES_MAX} attributes in total at most. Terminate"
-            " some VMs of the router, or shorten their templates"
-        )
-    return vms
-
-
-def _vms(draft: Draft, router: VirtualRouter) -> list[Vm]:
-    return [draft.update(vm) for vm in _stored_vms(draft.call, router)]
+def _change_vms(draft: Draft, router: VirtualRouter, change: Callable[[Vm], None]) -> Steps[None]:
+    return long_changes.for_each(
+        draft.call, Vm, router.vms, lambda vm: change(draft.edit(Vm, vm.oid))
+    )
 
 
 def _locked_vm(call: Call, router: VirtualRouter) -> str | None:
-    for vm in _stored_vms(call, router):
+    for vm in Vm.load_all(call.reader, router.vms):
         if vm.lock and vm.lock.blocks(Right.MANAGE):
             return f"Its VM {vm.oid} is locked."
     return None
 
 
-def _tear_down(draft: Draft, router: VirtualRouter) -> None:
-    right = lifecycle.right(draft.call, "terminate")
-    for nic in draft.update(router).nics:
-        interfaces.release(draft, router.oid, nic)
-    for vm in _vms(draft, router):
+def _tear_down(draft: Draft, router: VirtualRouter) -> Steps[None]:
+    def end(vm: Vm) -> None:
         if vm.lifecycle_state not in _ENDING:
-            draft.call.authorize(needs(right, vm, Vm.KIND))
+            draft.call.authorize(needs(lifecycle.right(draft.call, "terminate"), vm, Vm.KIND))
             terminate = Terminate(hard=True)
             operation = terminate if lifecycle.accepts(draft, vm, terminate) else Delete()
             cause = f"virtual router {router.oid} deleted by {draft.call.caller.uname}"
             lifecycle.start(draft, vm, operation, cause=cause)
+
+    for nic in draft.update(router).nics:
+        interfaces.release(draft, router.oid, nic)
+    yield from _change_vms(draft, router, end)
     usage.refund(draft, router.uid, router.gid, interfaces.quota_usage(router.nics))
 
 
@@ -117,12 +108,13 @@ def register(registry: Registry) -> None:
             rights=verbs.needed(Right.CREATE, _KIND),
             summary="Create a virtual router, and lease its floating addresses",
         )
+        long = long_changes.method
         for verb, handler, parameters, summary in (
             ("instantiate", _instantiate, instances, "Create VMs of a virtual router"),
-            ("attachnic", _attach, [text], f"Add a NIC to {both}"),
-            ("detachnic", _detach, [integer("nic_id")], f"Remove a NIC from {both}"),
-            ("chmod", _chmod, ownership.BITS, f"Change the permissions of {both}"),
-            ("chown", _chown, owner, f"Give {both} to another user or group"),
+            ("attachnic", long(_attach), [text], f"Add a NIC to {both}"),
+            ("detachnic", long(_detach), [integer("nic_id")], f"Remove a NIC from {both}"),
+            ("chmod", long(_chmod), ownership.BITS, f"Change the permissions of {both}"),
+            ("chown", long(_chown), owner, f"Give {both} to another user or group"),
         ):
             registry.write(
                 f"one.vrouter.{verb}",
@@ -135,7 +127,7 @@ def register(registry: Registry) -> None:
         verbs.register_filtered_pool_info(registry, RESOURCE)
         verbs.register_update(registry, RESOURCE)
         verbs.register_rename(registry, RESOURCE)
-        verbs.register_delete(registry, RESOURCE)
+        verbs.register_delete(registry, RESOURCE, is_long=True)
         ownership.register_lock(registry, RESOURCE)
 
 
@@ -214,40 +206,44 @@ def _prepare(draft: Draft, router: VirtualRouter, new: Template) -> None:
         interfaces.replace(new, map(interfaces.for_vm, nics))
 
 
-def _attach(call: Call, oid: int, given: TemplateArgument) -> int:
+def _attach(call: Call, oid: int, given: TemplateArgument) -> Steps[None]:
     router, new = call.load_authorized(VirtualRouter, oid, Right.MANAGE), given.accept()
     if "NIC_ALIAS" in new:
         raise action_error("Alias can't be attached to virtual router.")
     nics = _take_nics(call, new)
     if len(nics) != 1 or len(new):
         raise action_error("The template must contain one NIC attribute, and nothing else")
+
+    def attach(vm: Vm) -> None:
+        if vm.lifecycle_state not in _ENDING:
+            _hotplug(draft, vm, AttachNic(interfaces.for_vm(nic)))
+
     try:
-        with Draft(call) as draft:
-            nic = interfaces.add(draft, draft.update(router), nics[0])
-            _validator(call, router.uid, oid)(router)
-            for vm in _vms(draft, router):
-                if vm.lifecycle_state not in _ENDING:
-                    _hotplug(draft, vm, AttachNic(interfaces.for_vm(nic)))
+        nic = interfaces.add(draft := Draft(call), draft.update(router), nics[0])
+        _validator(call, router.uid, oid)(router)
+        yield from _change_vms(draft, router, attach)
+        yield from draft.commit_in_steps()
     except Failure as failure:
         if failure.code is Code.INTERNAL:
             raise action_error(failure.text) from None
         raise
-    return oid
 
 
-def _detach(call: Call, oid: int, nic_id: int) -> int:
+def _detach(call: Call, oid: int, nic_id: int) -> Steps[None]:
     router = call.load_authorized(VirtualRouter, oid, Right.MANAGE)
     nic = next((it for it in router.nics if it["NIC_ID"] == str(nic_id)), None)
     if nic is None:
         raise action_error(f"NIC with NIC_ID {nic_id} does not exist.")
-    with Draft(call) as draft:
-        interfaces.release(draft, draft.update(router).oid, nic)
-        for vm in _vms(draft, router):
-            is_ending = vm.lifecycle_state in (State.SHUTDOWN, *_ENDING)
-            for own in vm.spec.vectors("NIC"):
-                if own.get(interfaces.ROUTER_NIC_ID) == str(nic_id) and not is_ending:
-                    _hotplug(draft, vm, DetachNic(nic_id=int(own["NIC_ID"])))
-    return oid
+
+    def detach(vm: Vm) -> None:
+        is_ending = vm.lifecycle_state in (State.SHUTDOWN, *_ENDING)
+        for own in vm.spec.vectors("NIC"):
+            if own.get(interfaces.ROUTER_NIC_ID) == str(nic_id) and not is_ending:
+                _hotplug(draft, vm, DetachNic(nic_id=int(own["NIC_ID"])))
+
+    interfaces.release(draft := Draft(call), draft.update(router).oid, nic)
+    yield from _change_vms(draft, router, detach)
+    yield from draft.commit_in_steps()
 
 
 def _hotplug(draft: Draft, vm: Vm, operation: lifecycle.Operation) -> None:
@@ -260,16 +256,17 @@ def _hotplug(draft: Draft, vm: Vm, operation: lifecycle.Operation) -> None:
     lifecycle.start(draft, vm, operation)
 
 
-def _chmod(call: Call, oid: int, *bits: int) -> int:
-    with Draft(call) as draft:
-        router = draft.edit(VirtualRouter, oid)
-        for each in (router, *_vms(draft, router)):
-            ownership.set_permissions(call, each, bits)
-    return oid
+def _chmod(call: Call, oid: int, *bits: int) -> Steps[None]:
+    draft = Draft(call)
+    ownership.set_permissions(call, router := draft.edit(VirtualRouter, oid), bits)
+    yield from _change_vms(draft, router, lambda vm: ownership.set_permissions(call, vm, bits))
+    yield from draft.commit_in_steps()
 
 
-def _chown(call: Call, oid: int, uid: int, gid: int) -> int:
-    with Draft(call) as draft:
-        for vm in _stored_vms(call, ownership.set_owner(draft, RESOURCE, oid, uid, gid)):
-            ownership.set_owner(draft, allocation.RESOURCE, vm.oid, uid, gid)
-    return oid
+def _chown(call: Call, oid: int, uid: int, gid: int) -> Steps[None]:
+    def hand_over(vm: Vm) -> None:
+        ownership.set_owner(draft, allocation.RESOURCE, vm.oid, uid, gid)
+
+    router = ownership.set_owner(draft := Draft(call), RESOURCE, oid, uid, gid)
+    yield from long_changes.for_each(call, Vm, router.vms, hand_over)
+    yield from draft.commit_in_steps()

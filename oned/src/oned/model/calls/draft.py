@@ -8,6 +8,7 @@ from typing import Any, Self, TypeVar, cast
 
 from oned.model.calls.call import Call
 from oned.model.calls.failures import not_found
+from oned.model.calls.slices import OBJECT, QUERY, Steps
 from oned.model.pools.objects import PoolObject
 from oned.model.pools.reference_sets import REFERENCES, Reference
 from oned.model.tables import counters
@@ -18,14 +19,15 @@ T = TypeVar("T", bound=PoolObject)
 R = TypeVar("R", bound=Row)
 V = TypeVar("V")
 
-Reaction = Callable[["Draft", T], None]
+Reaction = Callable[["Draft", T], Steps[None] | None]
+"""One that edits many objects is a generator, which yields after each."""
 
 
 class Reactions:
     """Functions by which a resource follows an event of another, in the same log entry."""
 
     def __init__(self) -> None:
-        self._by_model: dict[type[PoolObject], list[Callable[[Draft, Any], None]]] = {}
+        self._by_model: dict[type[PoolObject], list[Reaction[Any]]] = {}
 
     def of(self, model: type[T]) -> Callable[[Reaction[T]], Reaction[T]]:
         """Return a decorator that registers a reaction to this event for ``model``."""
@@ -38,7 +40,13 @@ class Reactions:
 
     def run(self, draft: Draft, subject: PoolObject) -> None:
         for react in self._by_model.get(type(subject), ()):
-            react(draft, subject)
+            for _ in react(draft, subject) or ():
+                pass
+
+    def steps(self, draft: Draft, subject: PoolObject) -> Steps[None]:
+        """Like ``run``, for work that may pause."""
+        for react in self._by_model.get(type(subject), ()):
+            yield from react(draft, subject) or ()
 
 
 UPDATED = Reactions()
@@ -94,19 +102,39 @@ class Draft:
 
     def commit(self, *nested: Statement) -> None:
         """Make this the call's change, followed by the change of a call that it has made."""
-        self.call.change(*self.statements(), *nested)
+        self._commit(*self.statements(), *nested)
+
+    def commit_in_steps(self) -> Steps[None]:
+        """Like ``commit``, for work that may pause."""
+        yield from self._write_objects()
+        statements = []
+        for each in self._changed():
+            statements.append(each.statement())
+            yield QUERY // 4
+        self._commit(*statements, *self._counters())
+
+    def _commit(self, *statements: Statement) -> None:
+        self.call.change(*statements)
         for new in self._inserted:
             self.call.warn_of(new.template)
 
     def changes(self) -> list[Write]:
         """Return the change of each row so far, without the rows that stay as they are."""
+        for _ in self._write_objects():
+            pass
+        return self._changed()
+
+    def _write_objects(self) -> Steps[None]:
         for value, write in list(self._rows.values()):
             write(value)
         for (model, oid), found in self._objects.items():
             WRITTEN.run(self, found)
             self._set_references(found)
-            self._set(model.KIND.rows, (oid,), found.row())
+            self._set(model.KIND.rows, (oid,), row := found.row())
             self._set_derived(model, oid, found)
+            yield OBJECT + len(str(row[2]))
+
+    def _changed(self) -> list[Write]:
         writes = [each for table in self._writes.values() for each in table.values()]
         changed = [each for each in writes if each.before != each.after]
         # A call that sets what is already stored still commits an entry: a deposed leader with
@@ -115,10 +143,10 @@ class Draft:
 
     def statements(self) -> tuple[Statement, ...]:
         """Render the changes, and the counters of the allocated ids."""
-        return (
-            *[each.statement() for each in self.changes()],
-            *[counters.raise_to(table, oid) for table, oid in self._last_ids.items()],
-        )
+        return (*[each.statement() for each in self.changes()], *self._counters())
+
+    def _counters(self) -> list[Statement]:
+        return [counters.raise_to(table, oid) for table, oid in self._last_ids.items()]
 
     def edit(self, model: type[T], oid: int) -> T:
         """Return an object to modify, the same instance each time. No right is checked.

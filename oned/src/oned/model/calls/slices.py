@@ -21,6 +21,9 @@ SLICE = 32 * 1024
 QUERY = 256
 """The cost of one lookup, or of rendering one record."""
 
+OBJECT = 4 * QUERY
+"""The cost of loading or storing an object, besides its text."""
+
 UNPARSED = 16
 """So many characters that are only read or searched cost as much as one that is parsed."""
 

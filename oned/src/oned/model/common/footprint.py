@@ -6,8 +6,10 @@ from collections.abc import Callable, Collection
 from typing import TypeVar
 
 from oned.model.access.callers import ONEADMIN
+from oned.model.calls import long_changes
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Code, Failure, internal_error
+from oned.model.calls.slices import Steps
 from oned.model.common.resource import at_most
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.tables import rows
@@ -29,8 +31,10 @@ REWRITTEN_MAX = 4 << 20
 T = TypeVar("T", bound=PoolObject)
 
 
-def load_all(call: Call, model: type[T], oids: Collection[int]) -> list[T]:
-    """Load objects that must all change in one call, or refuse it before any is parsed."""
+def change_all(
+    call: Call, model: type[T], oids: Collection[int], change: Callable[[T], None]
+) -> Steps[None]:
+    """Change objects that must all be in one entry, or refuse the call before any is parsed."""
     kind, wanted = model.KIND, sorted(oids)
     query = rows.loose(kind.table, _SIZE.format(table=kind.table))
     if int(call.reader.rows(*query(str(wanted)))[0][0] or 0) > REWRITTEN_MAX:
@@ -38,7 +42,7 @@ def load_all(call: Call, model: type[T], oids: Collection[int]) -> list[T]:
             f"Nothing was changed: this call would change {len(wanted)} {kind.word}s with more"
             f" than {REWRITTEN_MAX >> 20} MiB in total. Remove some, or shorten their templates"
         )
-    return model.load_all(call.reader, wanted)
+    return long_changes.for_each(call, model, wanted, change)
 
 
 def _usage(reader: Reader, table: str, uid: int, but: int) -> tuple[int, int, int | None]:

@@ -10,7 +10,7 @@ from typing import Generic, Protocol, TypeVar
 from oned.model.access.permissions import Right
 from oned.model.accounts.quotas import Usage
 from oned.model.calls.call import Call
-from oned.model.calls.draft import Draft
+from oned.model.calls.draft import Draft, Reaction
 from oned.model.calls.failures import internal_error
 from oned.model.common.authorship import Authorship
 from oned.model.pools import names
@@ -140,7 +140,7 @@ class Resource(Generic[T]):
     delete_right: Right = Right.MANAGE
     self_id: Callable[[Call], int] | None = None
     delete_blocker: Callable[[Call, T], str | None] = _no_delete_blocker
-    cascade: Callable[[Draft, T], None] = _nothing_else
+    cascade: Reaction[T] = _nothing_else
     before_update: Callable[[Call, T, Template], None] = _no_action
     normalize_template: Callable[[T], None] = _unchanged
     after_update: Callable[[Call, T, Template], None] = _no_action

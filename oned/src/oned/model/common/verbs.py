@@ -15,6 +15,7 @@ from typing import TypeVar
 from oned.model.access import rules as access_rules
 from oned.model.access.acl import IN_CLUSTERS
 from oned.model.access.permissions import Right
+from oned.model.calls import long_changes
 from oned.model.calls.access import AccessCheck, needs
 from oned.model.calls.call import Call
 from oned.model.calls.draft import DELETED, RENAMED, UPDATED, Draft
@@ -28,6 +29,7 @@ from oned.model.calls.failures import (
     wrong_parameter,
 )
 from oned.model.calls.registry import Parameter, Registry, Type, Where, integer, string, template
+from oned.model.calls.slices import Steps
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import authorship, checks, dangling, joins, lists, restrictions, sealing
 from oned.model.common.lists import Listing
@@ -157,11 +159,18 @@ def register_filtered_pool_info(registry: Registry, resource: Resource[T]) -> No
 
 
 def register_update(
-    registry: Registry, resource: Resource[T], *, right: Callable[[Call, str], Right] | None = None
+    registry: Registry,
+    resource: Resource[T],
+    *,
+    right: Callable[[Call, str], Right] | None = None,
+    is_long: bool = False,
 ) -> None:
-    """``update(id, template, append=0)``; ``right`` overrides the right that it needs."""
+    """``update(id, template, append=0)``; ``right`` overrides the right that it needs.
 
-    def update(call: Call, oid: int, given: TemplateArgument, how: int) -> int:
+    Here and in other verbs, ``is_long`` says that many objects may change: see ``long_changes``.
+    """
+
+    def update(call: Call, oid: int, given: TemplateArgument, how: int) -> Steps[None]:
         required = right(call, "update") if right else resource.update_right
         found = call.load_authorized(resource.model, oid, required)
         check_quota = resource.quota(call, found.uid, oid)
@@ -188,19 +197,18 @@ def register_update(
         old, found.template = found.template, new
         resource.normalize_template(found)
         resource.after_update(call, found, old)
-        with Draft(call) as draft:
-            sealing.seal(draft, resource.kind, new, old=old)
-            check_quota(found)
-            if authors := resource.authorship:
-                former = call.load(resource.model, oid)
-                authors.record(draft, found, is_trusted=authors.after_edit(call, former, found))
-            UPDATED.run(draft, draft.update(found))
+        sealing.seal(draft := Draft(call), resource.kind, new, old=old)
+        check_quota(found)
+        if authors := resource.authorship:
+            former = call.load(resource.model, oid)
+            authors.record(draft, found, is_trusted=authors.after_edit(call, former, found))
+        yield from UPDATED.steps(draft, draft.update(found))
+        yield from draft.commit_in_steps()
         call.warn_of(found.template)
-        return oid
 
     registry.write(
         f"one.{resource.noun}.update",
-        update,
+        long_changes.method(update, is_long=is_long),
         integer("id"),
         template("template", secret=True),  # or it would be in the log in clear text
         Parameter("append", Type.INT, default=REPLACE),
@@ -227,7 +235,9 @@ def _changed_restricted(
     call: Call, resource: Resource[T], old: Template, new: Template
 ) -> str | None:
     """Return the first restricted attribute that differs between the templates, if any."""
-    paths = restricted(call, resource.kind)
+    if not (guarded := restricted(call, resource.kind)):
+        return None
+    paths = restrictions.present(guarded, new, old)
     changed = (it for it in paths if restrictions.values(new, it) != restrictions.values(old, it))
     return next(chain(changed, restrictions.added(call, paths, new, old)), None)
 
@@ -239,7 +249,7 @@ def restricted(call: Call, kind: Kind) -> tuple[str, ...]:
 
 def check_restricted_over(call: Call, kind: Kind, extra: Template, base: Template) -> None:
     """Refuse restricted attributes in ``extra``, unless ``base`` has the same values."""
-    paths = restricted(call, kind)
+    paths = restrictions.present(restricted(call, kind), extra)
     changed = (
         it
         for it in paths
@@ -258,14 +268,18 @@ def _keep_restricted(call: Call, kind: Kind, new: Template, old: Template) -> No
 
 
 def register_rename(
-    registry: Registry, resource: Resource[T], *, right: Callable[[Call, str], Right] | None = None
+    registry: Registry,
+    resource: Resource[T],
+    *,
+    right: Callable[[Call, str], Right] | None = None,
+    is_long: bool = False,
 ) -> None:
     """``rename(id, name)``; the same name is accepted without any right."""
 
-    def rename(call: Call, oid: int, name: str) -> int:
+    def rename(call: Call, oid: int, name: str) -> Steps[None]:
         found = call.load(resource.model, oid)
         if found.name == name:
-            return oid
+            return
         required = right(call, "rename") if right else resource.rename_right
         call.authorize(needs(required, found, resource.kind))
         kind, word = resource.kind, resource.kind.word
@@ -278,14 +292,14 @@ def register_rename(
         if fault:
             raise action_error(fault)
         found.name = name
-        with Draft(call) as draft:
-            UPDATED.run(draft, draft.update(found))
-            RENAMED.run(draft, found)
-        return oid
+        draft = Draft(call)
+        yield from UPDATED.steps(draft, draft.update(found))
+        yield from RENAMED.steps(draft, found)
+        yield from draft.commit_in_steps()
 
     registry.write(
         f"one.{resource.noun}.rename",
-        rename,
+        long_changes.method(rename, is_long=is_long),
         integer("id"),
         string("name"),
         rights=needed(resource.rename_right, resource.kind),
@@ -293,21 +307,20 @@ def register_rename(
     )
 
 
-def register_delete(registry: Registry, resource: Resource[T]) -> None:
+def register_delete(registry: Registry, resource: Resource[T], *, is_long: bool = False) -> None:
     """``delete(id)``, with the rules that name the object."""
 
-    def delete(call: Call, oid: int) -> int:
+    def delete(call: Call, oid: int) -> Steps[None]:
         found = call.load_authorized(resource.model, oid, resource.delete_right)
         reason = resource.delete_blocker(call, found)
         if reason:
             raise action_error(f"Cannot delete {resource.kind.word}. {reason}")
-        with Draft(call) as draft:
-            remove(draft, resource, found)
-        return oid
+        yield from _remove(draft := Draft(call), resource, found)
+        yield from draft.commit_in_steps()
 
     registry.write(
         f"one.{resource.noun}.delete",
-        delete,
+        long_changes.method(delete, is_long=is_long),
         integer("id"),
         rights=needed(resource.delete_right, resource.kind),
         summary=f"Delete a {resource.kind.word}",
@@ -316,6 +329,11 @@ def register_delete(registry: Registry, resource: Resource[T]) -> None:
 
 def remove(draft: Draft, resource: Resource[T], found: T) -> None:
     """Delete an object and everything that names it."""
+    for _ in _remove(draft, resource, found):
+        pass
+
+
+def _remove(draft: Draft, resource: Resource[T], found: T) -> Steps[None]:
     for rule in draft.call.rules.rules:
         if rule.names(resource.kind.type, found.oid):
             draft.delete(access_rules.ROWS, rule.oid)
@@ -323,6 +341,6 @@ def remove(draft: Draft, resource: Resource[T], found: T) -> None:
         resource.side_table.cascade(draft, found.oid)
     if resource.authorship:
         authorship.forget(draft, found)
-    resource.cascade(draft, found)
+    yield from resource.cascade(draft, found) or ()
     DELETED.run(draft, found)
     draft.remove(found)

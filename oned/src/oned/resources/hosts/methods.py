@@ -115,7 +115,7 @@ def register(registry: Registry) -> None:
     verbs.register_info(registry, RESOURCE)
     verbs.register_pool_info(registry, RESOURCE)
     verbs.register_update(registry, RESOURCE)
-    verbs.register_rename(registry, RESOURCE)
+    verbs.register_rename(registry, RESOURCE, is_long=True)
     verbs.register_delete(registry, RESOURCE)
 
 

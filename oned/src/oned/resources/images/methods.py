@@ -9,6 +9,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import RENAMED, Draft, save
 from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, boolean, integer, string, template
+from oned.model.calls.slices import Steps
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import footprint, joins, ownership, verbs
 from oned.resources.datastores import Datastore
@@ -61,9 +62,11 @@ def register(registry: Registry) -> None:
 
 
 @RENAMED.of(Datastore)
-def _rename_in_images(draft: Draft, datastore: Datastore) -> None:
-    for image in footprint.load_all(draft.call, Image, datastore.images):
+def _rename_in_images(draft: Draft, datastore: Datastore) -> Steps[None]:
+    def rename(image: Image) -> None:
         draft.update(image).datastore = datastore.name
+
+    return footprint.change_all(draft.call, Image, datastore.images, rename)
 
 
 def _allocate(call: Call, given: TemplateArgument, datastore_id: int, unchecked: bool) -> int:

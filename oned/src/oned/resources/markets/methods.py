@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from oned.model.access.permissions import Right
+from oned.model.calls import long_changes
 from oned.model.calls.access import create
 from oned.model.calls.call import Call
 from oned.model.calls.draft import RENAMED, Draft
 from oned.model.calls.failures import action_error, internal_error, not_supported, unauthorized
 from oned.model.calls.registry import Registry, boolean, integer, template
+from oned.model.calls.slices import Steps
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import checks, footprint, ownership, sealing, verbs
 from oned.model.common.resource import Resource, at_most
@@ -61,15 +65,12 @@ def _delete_blocker(call: Call, market: Marketplace) -> str | None:
     return None
 
 
-def _cascade(draft: Draft, market: Marketplace) -> None:
-    for app in () if market.is_writable else _apps(draft, market):
-        verbs.remove(draft, records.APPS, app)
+def _cascade(draft: Draft, market: Marketplace) -> Steps[None]:
+    if not market.is_writable:
+        remove = partial(verbs.remove, draft, records.APPS)
+        yield from long_changes.for_each(draft.call, App, market.marketplaceapps, remove)
     for relation in Marketplace.KIND.relations:
         draft.clear(REFERENCES, relation, market.oid)
-
-
-def _apps(draft: Draft, market: Marketplace) -> list[App]:
-    return App.load_all(draft.call.reader, market.marketplaceapps)
 
 
 RESOURCE: Resource[Marketplace] = Resource(
@@ -96,7 +97,7 @@ def register(registry: Registry) -> None:
     )
     registry.write(
         "one.market.enable",
-        _enable,
+        long_changes.method(_enable),
         *(integer("id"), boolean("enable")),
         rights=verbs.needed(Right.MANAGE, Marketplace.KIND),
         summary="Enable or disable a marketplace; a disabled one is never contacted",
@@ -105,16 +106,18 @@ def register(registry: Registry) -> None:
     verbs.register_info(registry, RESOURCE)
     verbs.register_pool_info(registry, RESOURCE)
     verbs.register_update(registry, RESOURCE)
-    verbs.register_rename(registry, RESOURCE)
-    verbs.register_delete(registry, RESOURCE)
+    verbs.register_rename(registry, RESOURCE, is_long=True)
+    verbs.register_delete(registry, RESOURCE, is_long=True)
     ownership.register_chmod(registry, RESOURCE)
     ownership.register_chown(registry, RESOURCE)
 
 
 @RENAMED.of(Marketplace)
-def _rename_in_apps(draft: Draft, market: Marketplace) -> None:
-    for app in footprint.load_all(draft.call, App, market.marketplaceapps):
+def _rename_in_apps(draft: Draft, market: Marketplace) -> Steps[None]:
+    def rename(app: App) -> None:
         draft.update(app).market = market.name
+
+    return footprint.change_all(draft.call, App, market.marketplaceapps, rename)
 
 
 def _allocate(call: Call, given: TemplateArgument) -> int:
@@ -145,16 +148,16 @@ def _allocate(call: Call, given: TemplateArgument) -> int:
         return draft.insert(call.own(market)).oid
 
 
-def _enable(call: Call, oid: int, enable: bool) -> int:
+def _enable(call: Call, oid: int, enable: bool) -> Steps[None]:
     """OpenNebula also forgets the apps of a disabled http or s3 marketplace, for good."""
     market = call.load_authorized(Marketplace, oid, Right.MANAGE)
     if enable and not market.is_supported:
         reason = not_supported(f"MARKET_MAD {market.market_mad}").text
         raise action_error(f"{reason}, so marketplace {oid} stays disabled")
-    with Draft(call) as draft:
-        was_enabled = draft.update(market).is_enabled
-        market.state = ENABLED if enable else DISABLED
-        if was_enabled and not enable and not market.is_writable:
-            for app in _apps(draft, market):
-                records.drop(draft, app)
-    return oid
+    draft = Draft(call)
+    was_enabled = draft.update(market).is_enabled
+    market.state = ENABLED if enable else DISABLED
+    if was_enabled and not enable and not market.is_writable:
+        drop = partial(records.drop, draft)
+        yield from long_changes.for_each(call, App, market.marketplaceapps, drop)
+    yield from draft.commit_in_steps()
