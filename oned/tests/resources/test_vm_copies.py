@@ -17,7 +17,7 @@ FRONT = """NAME=front VN_MAD=fw BRIDGE=br1 GATEWAY=192.0.2.1 DNS=192.0.2.2 FILTE
     OUTBOUND_AVG_BW=500 AR=[TYPE=IP4, IP=192.0.2.10, SIZE=20]"""
 NIC, SSH = "NIC=[NETWORK_ID=1]", 100
 DISK = "DISK=[IMAGE_ID=0, DEV_PREFIX=vd]"
-NOT_COMPARED = ("IP", "MAC", "TARGET", "INHERITED_SECURITY_GROUPS")
+OF_LEASE = ("IP", "MAC", "TARGET")
 
 
 class Copies(Backups):
@@ -74,7 +74,7 @@ def copy(request, zone):
 
 def nics(vm, name="NIC"):
     return [
-        {key: value for key, value in nic.items() if key not in NOT_COMPARED}
+        {key: value for key, value in nic.items() if key not in OF_LEASE}
         for nic in vm.spec.vectors(name)
     ]
 
@@ -264,6 +264,11 @@ def test_opennebulas_client_saves_an_attached_group_but_not_the_uuid(zone):
     made = zone.instantiate(saved_by_ruby(zone))
     assert made.spec.vector("NIC")["SECURITY_GROUPS"] == f"0,{SSH}"
     assert made.spec.vector("OS")["ARCH"] == "x86_64"
+
+
+def test_opennebulas_client_saves_the_groups_of_the_template(zone):
+    zone.launch(f"{DISK} NIC=[NETWORK_ID=1, SECURITY_GROUPS={SSH}]")
+    assert nics(zone.instantiate(saved_by_ruby(zone))) == nics(zone.original())
 
 
 def test_a_copy_starts_without_a_group_that_its_user_may_not_use(zone, copy):

@@ -47,20 +47,20 @@ def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[st
     groups |= filtering.group_ids(given if INHERITED in given else nic)
     for oid in sorted(groups):
         call.authorize(needs(Right.USE, call.view(SecurityGroup, oid), SecurityGroup.KIND))
-    return found | group_items(call, groups, is_narrowed=not offered <= groups)
+    return found | group_items(call, groups, are_own=groups != offered)
 
 
 def existing(call: Call, ids: Iterable[int]) -> set[int]:
     return {oid for oid in ids if objects.exists(call.reader, SecurityGroup.KIND, oid)}
 
 
-def group_items(call: Call, groups: set[int], *, is_narrowed: bool) -> dict[str, str]:
-    """Return the items for the groups of a connected NIC, which may lack some of its network's.
+def group_items(call: Call, groups: set[int], *, are_own: bool) -> dict[str, str]:
+    """Return the items for the groups of a connected NIC; ``are_own`` if not its network's.
 
     OpenNebula's ``onevm save`` copies a NIC without SECURITY_GROUPS, so they are listed twice.
     """
     items = {GROUPS: filtering.listed(groups)}
-    if is_narrowed and call.has(Level.SAFEGUARDS):
+    if are_own and call.has(Level.SAFEGUARDS):
         items[INHERITED] = items[GROUPS] or NONE
     return items
 

@@ -101,7 +101,7 @@ def _change(call: Call, oid: int, nic_id: int, group_id: int, *, attaches: bool)
         where = "already in" if attaches else "is not in"
         raise action_error(f"VM {oid} SG {group_id} {where} NIC {nic_id}")
     with Draft(call) as draft:
-        items = security.group_items(call, groups ^ {group_id}, is_narrowed="NETWORK_ID" in nic)
+        items = security.group_items(call, groups ^ {group_id}, are_own="NETWORK_ID" in nic)
         devices.update_nic(draft.update(vm), nic_id, items)
         done = "attached to" if attaches else "detached from"
         line = f"security group {group_id} {done} NIC {nic_id} by {call.caller.uname}"
