@@ -50,7 +50,7 @@ def test_refusal_has_text_and_code(front_end, client, refusal):
 
 def test_fault_names_the_method(front_end, client):
     front_end.answers["one.x"] = Fault(-506, "Method 'one.x' not defined")
-    with pytest.raises(ClientError, match=r"^\[one.x\] Method 'one.x' not defined$"):
+    with pytest.raises(ClientError, match=r"^\[one.x\] Method 'one.x' not defined.*upgrade"):
         client.call("one.x")
 
 

@@ -51,6 +51,11 @@ _REACH_PAUSE_SECONDS = 0.5
 
 _BLOCK = 2**20
 _SAID_BYTES = 1000
+_NO_SUCH_METHOD = -506
+_TOO_OLD = (
+    ". This server or its leader may run an earlier release: finish the upgrade, or use that"
+    " release's command"
+)
 _NOT_IN_XML = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]")
 
 
@@ -129,7 +134,8 @@ class Client:
         try:
             answer: Any = xmlrpc.client.loads(body)[0][0]
         except xmlrpc.client.Fault as fault:
-            raise ClientError(f"[{method}] {fault.faultString}") from None
+            advice = _TOO_OLD if fault.faultCode == _NO_SUCH_METHOD else ""
+            raise ClientError(f"[{method}] {fault.faultString}{advice}") from None
         except (ExpatError, ValueError, TypeError, KeyError, IndexError, xmlrpc.client.Error):
             raise ClientError(f"{self.endpoint} did not answer in XML-RPC") from None
         if not isinstance(answer, list) or len(answer) < 2 or not isinstance(answer[0], bool):  # noqa: PLR2004

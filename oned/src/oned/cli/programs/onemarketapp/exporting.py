@@ -10,6 +10,7 @@ from oned.cli.programs.onemarketapp.created import Created
 from oned.cli.terminal import echo
 from oned.cli.toolkit.resource import CommandError, Resource
 from oned.errors import TemplateError
+from oned.model.tables.levels import Level
 from oned.template import Template, Vector
 
 if TYPE_CHECKING:
@@ -24,6 +25,7 @@ POSITION = "POSITION"
 _OF_OS = {"KERNEL": "KERNEL_DS", "RAMDISK": "INITRD_DS"}
 _FILE_TYPES = (*_OF_OS, "CONTEXT")
 _FILE_DATASTORE = 2
+_ONEADMIN = "0"
 _GROUPS = "SECURITY_GROUPS"
 _OF_APP = ("NAME", "APP", POSITION, *NAMING_IMAGE)
 
@@ -102,7 +104,23 @@ class Export:
         template.remove("NIC")
         for nic in nics:
             template.add("NIC", self._with_usable_groups(nic))
+        if int(self._session.call("one.zone.level")) < Level.SAFEGUARDS:
+            self._check_restricted(app, template)
         self.created.call("one.template.allocate", template.to_text(), number(app, "ID"))
+
+    def _check_restricted(self, app: _Element, template: Template) -> None:
+        """A leader of release 0.3 ignores the app's ID, and trusts the administrator's export."""
+        if _ONEADMIN in {app.findtext("UID"), app.findtext("GID")}:
+            return
+        restricted = self._session.document("one.system.config").iterfind("VM_RESTRICTED_ATTR")
+        for wanted in ("AS_UID", "AS_GID", *((each.text or "").upper() for each in restricted)):
+            name, _, item = wanted.partition("/")
+            vectors = template.vectors(name)
+            if any(item == "*" or item in it for it in vectors) if item else name in template:
+                raise CommandError(
+                    f"This app of {app.findtext('UNAME')} sets the restricted attribute {wanted}."
+                    " If you trust it, create the template with onetemplate create"
+                )
 
     def _with_usable_groups(self, nic: Vector) -> Vector:
         """A NIC passes less without a group, but would not start with one that is out of reach."""
