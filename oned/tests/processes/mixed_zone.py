@@ -4,17 +4,23 @@ from __future__ import annotations
 
 import contextlib
 import os
+import shutil
 import signal
+import sqlite3
 import subprocess
 import sys
 import time
 import xmlrpc.client
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from xml.etree import ElementTree as ET
 
 from local_zone import LocalZone, Writer
 
 from lab import history
+from oned.cli.server import local_zone
+from oned.model.tables.levels import LATEST
+from oned.storage.tables import REPLICATED
 
 PRESENT = str(history.ROOT / "oned" / "src")
 SECONDS = 60
@@ -73,6 +79,47 @@ class MixedZone(LocalZone):
         return sum(
             each["voter"] and (each["last_contact_seconds"] or 0) < 1 for each in members
         ) == len(self.listed())
+
+    def unfinished(self) -> dict[str, int]:
+        """How many rows each open data migration has converted."""
+        found = ET.fromstring(self.call("one.zone.migrations", 0))
+        return {each.findtext("NAME"): int(each.findtext("DONE")) for each in found}
+
+    def wait_until_migrated(self) -> None:
+        self.until(lambda: self.call("one.zone.level") == LATEST, "the level is raised")
+        self.until(lambda: not self.unfinished(), "the data is migrated")
+
+    def database(self, name: str) -> Path:
+        return self.directory / name / "var" / "one.db"
+
+    def stored(self, name: str) -> dict[str, list[tuple]]:
+        """All replicated rows of a stopped server. A table that its release lacks is empty."""
+        with contextlib.closing(sqlite3.connect(self.database(name))) as connection:
+            known = {table for (table,) in connection.execute("SELECT name FROM sqlite_master")}
+            return {
+                each: sorted(connection.execute(f"SELECT * FROM {each}")) if each in known else []
+                for each in REPLICATED
+            }
+
+    def restore(self, source: Path, key: Path, *options: str) -> None:
+        """Make this new zone of one server from a backup or an archive, and leave it stopped."""
+        self.up()
+        (server,) = self.listed()
+        self.down()
+        shutil.copy(key, self.directory)
+        managed = local_zone.LocalZone(self.directory)
+        assert managed.load()
+        environment = managed.servers[server["name"]].environment(
+            auth_file=managed.auth_file, zone_endpoint=server["endpoint"], bootstrap=""
+        )
+        onedb = Path(sys.executable).with_name("onedb")
+        configuration = self.directory / server["name"] / "oned.conf"
+        subprocess.run(
+            [onedb, "restore", source, "-f", "--first-server", "-c", configuration, *options],
+            env=os.environ | environment,
+            check=True,
+            timeout=2 * SECONDS,
+        )
 
     @staticmethod
     def until(condition: Callable[[], object], what: str) -> None:

@@ -1,13 +1,11 @@
-"""A zone of 0.2 with real guests and open orders is upgraded, and its backup is restored."""
+"""Zones with real guests and open orders are upgraded, and their backups are restored."""
 
 from __future__ import annotations
 
 import os
-import shutil
-import sqlite3
+import re
 import subprocess
 import sys
-from contextlib import closing
 from xml.etree import ElementTree as ET
 
 import pytest
@@ -19,14 +17,11 @@ from lab.cloudlab.servers import exchange_keys
 from lab.hostlab import guests, records
 from lab.hostlab.lab import temporary
 from oned.cli.client import Client
-from oned.cli.server.local_zone import LocalZone
-from oned.model.tables.levels import LATEST
 from oned.model.vm_states import State
-from oned.storage.tables import REPLICATED
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(500)]
 
-RELEASE_0_1, RELEASE_0_2 = "451b6f1", "e20b589"
+RELEASE_0_1, RELEASE_0_2, RELEASE_0_3 = "451b6f1", "e20b589", "87c7525e"
 SECRET = "stored-as-clear-text"
 DOCUMENTS = 80
 PADDING = "x" * 70_000
@@ -36,6 +31,8 @@ MEASURED = {"MONITORING", "LAST_POLL", "TOTAL_MB", "FREE_MB", "USED_MB", "FREE_D
 """Elements that follow a host's reports."""
 ADDED = {"NUMA_NODES", "GUEST_ARCHS", "SWTPM", "UEFI_FIRMWARE", "SECURITY_GROUP_RULE", "SHARED"}
 """Elements that 0.2 left out or empty."""
+CHANGED_IN_LISTS = re.compile(r".*/VCPU=|/VNET/AR_POOL/AR/(\w+_END|USED_LEASES)=.*")
+"""Since 0.4, lists follow OpenNebula's schemas in these."""
 
 
 @pytest.fixture
@@ -85,7 +82,9 @@ def objects(cloud) -> dict[str, list[str]]:
     for kind in ("vm", "vn", "image", "host", "datastore", "cluster", "group"):
         for listed in [each for each in cloud.pool(kind) if each.findtext("ID")]:
             oid = id_of(listed)
-            found[f"{kind} {oid} in a list: {listed.tag}"] = leaves(listed)
+            found[f"{kind} {oid} in a list: {listed.tag}"] = [
+                leaf for leaf in leaves(listed) if not CHANGED_IN_LISTS.fullmatch(leaf)
+            ]
             found[f"{kind} {oid}"] = leaves(cloud.info(kind, oid))
     for kind, oid in (("user", 2), *(("document", oid) for oid in range(DOCUMENTS))):
         found[f"{kind} {oid}"] = leaves(ET.fromstring(cloud.call(f"{kind}.info", oid, True)))
@@ -99,25 +98,6 @@ def assert_as_before(cloud, before) -> None:
         assert after[name] == before[name], name
 
 
-def unfinished(zone) -> dict[str, int]:
-    found = ET.fromstring(zone.call("one.zone.migrations", 0))
-    return {each.findtext("NAME"): int(each.findtext("DONE")) for each in found}
-
-
-def wait_until_migrated(zone) -> None:
-    zone.until(lambda: zone.call("one.zone.level") == LATEST, "the level is raised")
-    zone.until(lambda: not unfinished(zone), "the data is migrated")
-
-
-def database(zone, name):
-    return zone.directory / name / "var" / "one.db"
-
-
-def stored(zone, name) -> dict[str, list[tuple]]:
-    with closing(sqlite3.connect(database(zone, name))) as connection:
-        return {each: sorted(connection.execute(f"SELECT * FROM {each}")) for each in REPLICATED}
-
-
 def onedb(environment, *arguments) -> None:
     command = [sys.executable, "-c", "from oned.cli.onedb import main; main()", *arguments]
     subprocess.run(command, env=os.environ | environment, check=True, timeout=120)
@@ -126,26 +106,12 @@ def onedb(environment, *arguments) -> None:
 def kill_the_leader_during_the_migration(zone) -> None:
     leader = zone.leader()
     zone.call("one.zone.holdlevel", 0, False)
-    zone.until(lambda: unfinished(zone).get("document-secrets"), "the first batch is committed")
+    zone.until(lambda: zone.unfinished().get("document-secrets"), "the first batch is committed")
     zone.kill(leader)
-    assert 0 < str(stored(zone, leader["name"])["document_pool"]).count(SECRET) < DOCUMENTS
-    wait_until_migrated(zone)
+    assert 0 < str(zone.stored(leader["name"])["document_pool"]).count(SECRET) < DOCUMENTS
+    zone.wait_until_migrated()
     zone.start_missing(PRESENT)
     zone.until(zone.is_whole, "the killed leader is back")
-
-
-def restore(zone, backup, key) -> None:
-    zone.up()
-    (server,) = zone.listed()
-    zone.down()
-    shutil.copy(key, zone.directory)
-    managed = LocalZone(zone.directory)
-    assert managed.load()
-    environment = managed.servers[server["name"]].environment(
-        auth_file=managed.auth_file, zone_endpoint=server["endpoint"], bootstrap=""
-    )
-    configuration = zone.directory / server["name"] / "oned.conf"
-    onedb(environment, "restore", backup, "-f", "--first-server", "-c", configuration)
 
 
 def create_vms(cloud) -> list[int]:
@@ -164,9 +130,9 @@ def create_vms(cloud) -> list[int]:
 def check_backup(restored, backup, zone, before) -> None:
     """Restore it beside the upgraded zone. It has no key for the host, so cannot monitor it."""
     try:
-        restore(restored, backup, zone.directory / "one_key")
+        restored.restore(backup, zone.directory / "one_key")
         restored.up()
-        wait_until_migrated(restored)
+        restored.wait_until_migrated()
         after = objects(connect(restored, None))
     finally:
         restored.down()
@@ -174,7 +140,7 @@ def check_backup(restored, backup, zone, before) -> None:
     for name in before:
         kept = [leaf for leaf in before[name] if "STATE=" not in leaf]
         assert set(kept) <= set(after[name]), name
-    assert SECRET not in str(stored(restored, restored.listed()[0]["name"]))
+    assert SECRET not in str(restored.stored(restored.listed()[0]["name"]))
 
 
 def test_upgrade_and_restore(lab, zone, source_of, tmp_path):
@@ -187,7 +153,7 @@ def test_upgrade_and_restore(lab, zone, source_of, tmp_path):
         image = cloud.create_image("empty", "TYPE=DATABLOCK\nSIZE=1")
         before = objects(cloud)
         first, second, third = zone.order(2)
-        onedb({"PYTHONPATH": source_of(RELEASE_0_2)}, "backup", backup, "-s", database(zone, third))
+        onedb({"PYTHONPATH": source_of(RELEASE_0_2)}, "backup", backup, "-s", zone.database(third))
 
         zone.call("one.zone.holdlevel", 0, True)
         zone.replace(first, PRESENT)
@@ -214,7 +180,7 @@ def test_upgrade_and_restore(lab, zone, source_of, tmp_path):
         assert cloud.info("vn", 0).findtext("USED_LEASES") == "1"
         assert cloud.info("host", 0).findtext("HOST_SHARE/MEM_USAGE") == "0"
         assert [len(lab.runs(f"one-{vm}")) for vm in (running, stopping, starting)] == [1, 1, 1]
-    tables = [stored(zone, name) for name in (first, second, third)]
+    tables = [zone.stored(name) for name in (first, second, third)]
     assert tables[0] == tables[1] == tables[2]
     assert SECRET not in str(tables[0])
 
@@ -231,7 +197,7 @@ def test_a_guest_that_0_2_booted_migrates(source_of, tmp_path):
             cloud.wait_for_boot(vm := cloud.deploy(f"{template} GRAPHICS=[TYPE=VNC]", lab.hosts[0]))
             zone.down()
             zone.start_missing(PRESENT)
-            wait_until_migrated(zone)
+            zone.wait_until_migrated()
             for host, live in ((1, True), (0, False)):
                 cloud.call("vm.migrate", vm, host, live)
                 settle(lambda: len(ET.fromstring(cloud.call("vm.operations", vm))))
@@ -241,3 +207,36 @@ def test_a_guest_that_0_2_booted_migrates(source_of, tmp_path):
         runs = sorted(lab.runs(), key=lambda run: run.start)
         assert [run.host for run in runs] == ["node1", "node2", "node1"]
         assert not records.overlaps(runs)
+
+
+def test_leaders_of_0_3_and_this_release_finish_each_others_orders(lab, source_of, tmp_path):
+    zone = MixedZone(tmp_path / "zone")
+    zone.start_missing(source_of(RELEASE_0_3))
+    with written_to(zone):
+        exchange_keys(zone.directory, lab)
+        cloud = connect(zone, lab)
+        cloud.register()
+        image = cloud.import_image("tiny", guests.tiny())
+        vms = [cloud.create_vm(image, hold=hold) for hold in (False, True, True)]
+        cloud.wait_for_boot(vms[0])
+        new, _, old = zone.order(2)
+        zone.call("one.zone.holdlevel", 0, True)
+        zone.replace(new, PRESENT)
+        for leader, stopping, starting in ((new, *vms[:2]), (old, *vms[1:])):
+            with gates.hold_all(lab) as gate:
+                cloud.call("vm.action", "poweroff-hard", stopping)
+                cloud.call("vm.deploy", starting, 0, False, -1, "")
+                zone.promote(leader)
+                gate.open()
+                cloud = connect(zone, lab)
+                cloud.wait_for_vm(stopping, State.POWEROFF)
+                cloud.wait_for_boot(starting)
+        zone.down()
+        zone.start_missing(PRESENT)
+        zone.call("one.zone.holdlevel", 0, False)
+        zone.wait_until_migrated()
+        cloud = connect(zone, lab)
+        cloud.call("vm.action", "resume", vms[0])
+        cloud.wait_for_boot(vms[0])
+        cloud.clear()
+        assert [len(lab.runs(f"one-{vm}")) for vm in vms] == [2, 1, 1]
