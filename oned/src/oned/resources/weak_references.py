@@ -64,7 +64,8 @@ _MISSING = "SELECT value FROM json_each(?) WHERE value NOT IN (SELECT oid FROM {
 
 def _by_id(named: Mapping[str, Kind], call: Call, body: str) -> Iterator[str]:
     for name, kind in named.items():
-        if f"<{name}>" not in body:
+        # A network of 0.2 names the default security group, which comes with level 4.
+        if f"<{name}>" not in body or not call.has(kind.level):
             continue
         values = re.finditer(rf"<{name}>(?:<!\[CDATA\[)?([-0-9, ]{{1,400}})[]<]", body)
         texts = {each[1] for each in islice(values, _VALUES_MAX)}
