@@ -13,7 +13,7 @@ from oned.model.pools import objects
 from oned.model.pools.reference_sets import REFERENCES
 from oned.model.tables.orders import DUMMY
 from oned.resources import datastores
-from oned.resources.backup_settings import INCREMENTS_MAX
+from oned.resources.backup_settings import INCREMENTS_MAX, NO_DISKS
 from oned.resources.datastores import Datastore
 from oned.resources.images import Image, State, Type, backups, files
 from oned.resources.vms.backups import contents, settings
@@ -90,7 +90,7 @@ def resize(draft: Draft, image: Image, growth_mb: int, *, check: bool = False) -
 
 def _check(call: Call, vm: Vm, datastore: Datastore, size_mb: int) -> None:
     is_dummy = vm.current_history.vm_mad == DUMMY
-    if not size_mb and not is_dummy:
+    if not size_mb and (vm.backups.disk_ids == NO_DISKS or not is_dummy):
         raise action_error(f"VM {vm.oid} has no disk to back up. See its {settings.NAME}")
     if datastore.is_dummy and not is_dummy:
         raise action_error(f"Datastore {datastore.oid} is a dummy, and would store nothing")
