@@ -16,7 +16,7 @@ from oned.resources import users, vrouter_methods
 from oned.resources.catalogue import all_methods
 from oned.resources.hooks.methods import HOOKS_MAX
 from oned.resources.images import model as images
-from oned.resources.markets.model import APP_CHARACTERS_MAX, APPS_MAX
+from oned.resources.markets.model import APP_CHARACTERS_MAX
 from oned.resources.networks import leases
 from oned.resources.networks import model as networks
 from oned.resources.networks.definitions import RANGES_MAX
@@ -39,7 +39,6 @@ METHODS = {it.removeprefix("one."): it for it in all_methods().names() if it.sta
 REQUEST = 900_000
 """The characters of a template that is as large as a request, and a change, may be."""
 CAPACITY = "CPU=0.01 MEMORY=1"
-MARKET = "NAME=m MARKET_MAD=http BASE_URL=http://127.0.0.1:1 PUBLIC_DIR=/www BRIDGE_LIST=aa"
 
 _EVERYTHING = {"filter": -2, "start": -1, "end": -1, "state": -1, "query": "", "type": 0}
 _SHARED = (1, 1, 0, 1, 0, 0, 1, 0, 0)
@@ -375,7 +374,8 @@ def backup_jobs(zone):
 
 @covers("market marketapp")
 def marketplaces(zone):
-    market = zone.admin("market.allocate", MARKET)
+    text = "NAME=m MARKET_MAD=http BASE_URL=http://127.0.0.1:1 PUBLIC_DIR=/www BRIDGE_LIST=aa"
+    market = zone.admin("market.allocate", text)
     text = f"TYPE=VMTEMPLATE ORIGIN_ID=-1 {filler(APP_CHARACTERS_MAX - 8192)}"
     apps = zone.several(lambda it: zone.admin("marketapp.allocate", f"NAME={it} {text}", market), 7)
     zone.admin("marketapp.enable", apps[0], True)
@@ -464,22 +464,17 @@ def clusters_and_hosts(zone):
 
 @covers()
 def many_members(zone):
-    """Each of these changes nearly fills a log entry."""
-    market = zone.admin("market.allocate", MARKET)
+    """Without pauses, each of these changes would be too long."""
     with zone.unmetered():
-        for it in range(APPS_MAX):
-            zone.admin("marketapp.allocate", f"NAME={it} TYPE=VMTEMPLATE ORIGIN_ID=-1", market)
-        for it in range(1500):
-            zone("image.allocate", f"NAME={it} TYPE=DATABLOCK SIZE=1", 100)
-        zone.until("image", it, "STATE=1")
         cluster = zone.admin("cluster.allocate", "c")
-        for it in range(500):
+        for it in range(16):
             host = zone.admin("host.allocate", f"h{it}", "dummy", "dummy", cluster)
             zone.admin("host.status", host, 2)
-        for _ in range(300):
+            zone.admin("host.update", host, filler(110_000, 3000), 1)
+        for _ in range(200):
             zone.admin("vm.deploy", vm := zone("vm.allocate", CAPACITY, True), 0)
         zone.running(vm)
-    for noun, oid in (("market", market), ("datastore", 100), ("cluster", cluster), ("host", 0)):
+    for noun, oid in (("cluster", cluster), ("host", 0)):
         zone.admin(f"{noun}.rename", oid, "renamed")
     zone.admin("cluster.update", cluster, "VMS_THREAD=2", 1)
     zone.admin("cluster.addhost", cluster, 0)

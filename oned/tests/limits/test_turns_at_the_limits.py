@@ -1,11 +1,13 @@
 """No call within the limits, nor a loop of the leader, holds the event loop for 100 ms."""
 
 import pytest
-from full_objects import METHODS, NOT_RUN, SCENARIOS
+from full_objects import CAPACITY, METHODS, NOT_RUN, SCENARIOS
 from metered_server import MILLISECOND
 from metered_zone import Zone
 
 from oned.console.live import VIEWS
+from oned.resources.secgroups.rules import RULES_MAX
+from oned.resources.secgroups.shares import BUDGET
 
 TURN_MAX = 100 * MILLISECOND
 
@@ -45,3 +47,20 @@ def test_no_turn_is_long(zone, name):
     longest = sorted(zone.turns.items(), key=lambda item: item[1], reverse=True)
     print(*[f"{subject}: {work // MILLISECOND} ms" for subject, (work, _) in longest[:4]], sep=", ")
     assert not [f"{subject}: {where}" for subject, (work, where) in longest if work > TURN_MAX]
+
+
+@pytest.mark.integration
+def test_a_vm_shows_an_error_while_its_host_has_no_room_for_its_rules(zone):
+    ports = ",".join(map(str, range(1, 2 * RULES_MAX, 2)))
+    rule = f'RULE=[PROTOCOL=TCP, RULE_TYPE=INBOUND, RANGE="{ports}"]'
+    closed = "USER_TEMPLATE/ERROR[contains(., 'The NICs are closed')]"
+    with zone.unmetered():
+        zone.admin("vn.allocate", "NAME=n VN_MAD=fw BRIDGE=br0 AR=[TYPE=ETHER, SIZE=9]", -1)
+        for vm in range(BUDGET // (RULES_MAX * 30) + 1):
+            groups = [zone("secgroup.allocate", f"NAME={vm}-{it} {rule}") for it in range(30)]
+            nic = f'NIC=[NETWORK_ID=0, SECURITY_GROUPS="{",".join(map(str, groups))}"]'
+            zone.admin("vm.deploy", zone("vm.allocate", f"{CAPACITY} {nic}", True), 0)
+        zone.until("vm", vm, closed)
+        for former in range(vm):
+            zone.admin("vm.recover", former, 3)
+        zone.until("vm", vm, f"not({closed})")

@@ -23,7 +23,7 @@ TEXTS = [
 def test_tags_in_values_stay_text(first, second):
     given = {"TEMPLATE": Template.parse(first), "USER_TEMPLATE": Template.parse(second)}
     inner = "".join(it.to_xml(name) if it.count() else f"<{name}/>" for name, it in given.items())
-    body = Body(f"<VM>{inner}<ID>7</ID></VM>", skips_templates=True)
+    body = Body(f"<VM>{inner}<ID>7</ID></VM>", has_vm_templates=True)
     assert {name: body.template(name) for name in given} == given
     assert body.integer("ID") == 7
 

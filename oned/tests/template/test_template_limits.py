@@ -7,6 +7,7 @@ from oned.template import Template
 from oned.template.attributes import NAME_LENGTH_MAX, NAMES_MAX
 from oned.template.markup import has_more_tags
 from oned.template.text import _TextParser
+from oned.template.xml import _read_any, parse_stored
 
 MANY = NAMES_MAX // 2
 
@@ -95,3 +96,16 @@ def test_a_copy_and_its_original_grow_apart():
         copy.add(name, "copy")
     assert original == Template.parse("A=1 A=2 A=3 B=1 A=original B=original")
     assert copy == Template.parse("A=1 A=2 A=3 B=1 A=copy B=copy")
+
+
+STORED = [
+    *(f"<A><![CDATA[{it}]]></A>" for it in ("", "]", "]] >]]", "<B>", "a\r\nb\r", "<![CDATA[\n")),
+    *("<V><V><![CDATA[1]]></V><K><![CDATA[</V>]]></K></V>", "<V></V>", "<V/>", "<V><K/></V>"),
+    *("<A>&lt;</A>", "<A><![CDATA[a]]><![CDATA[b]]></A>", "<V><K>1</K></V>", " "),
+]
+
+
+@pytest.mark.parametrize("first", STORED)
+def test_stored_attributes_are_read_as_an_xml_parser_reads_them(first):
+    for text in (first + second for second in ("", *STORED)):
+        assert parse_stored(text) == _read_any(text)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from functools import lru_cache
 from typing import Any
@@ -29,6 +30,10 @@ _TYPE_NOTES = frozenset({"str", "int", "float", "bool", "dict", "list", "null", 
 
 _STORED_PARSER = etree.XMLParser(resolve_entities=False, huge_tree=True, collect_ids=False)
 _CACHED_LENGTH_MAX = 16 * 1024
+_WRITTEN = re.compile(
+    r"<(\w+)><!\[CDATA\[([^\]]*(?:\](?!\]>)[^\]]*)*)\]\]></\1>|<(/?\w+)>|(?s:.+)", re.ASCII
+)
+"""A value with its name, a vector's tag, or the rest of a text that ``element`` did not write."""
 
 
 def element(name: str, value: Value) -> str:
@@ -47,6 +52,26 @@ def parse_stored(content: str) -> tuple[Attribute, ...]:
 
 
 def _read_stored(content: str) -> tuple[Attribute, ...]:
+    """An XML parser takes several times as long, so it reads only the unusual forms."""
+    if "\r" in content:  # which XML reads as a line feed
+        return _read_any(content)
+    attributes, vector, items = [], "", dict[str, str]()
+    for name, text, tag in _WRITTEN.findall(content):
+        if name and vector:
+            items[name] = text
+        elif name:
+            attributes.append(Attribute(name, text))
+        elif tag and not vector and tag[0] != "/":
+            vector, items = tag, {}
+        elif items and tag == f"/{vector}":
+            attributes.append(Attribute(vector, Vector.stored(items)))
+            vector = ""
+        else:
+            return _read_any(content)
+    return _read_any(content) if vector else tuple(attributes)
+
+
+def _read_any(content: str) -> tuple[Attribute, ...]:
     attributes = []
     for child in etree.fromstring(f"<T>{content}</T>", _STORED_PARSER):
         value = (

@@ -209,7 +209,7 @@ class PoolObject:
             body, fixed, others = _parse_shared(kind.type, text)
         else:
             is_long = len(text) > _PARSED_WHOLE_MAX and "TEMPLATE" in kind.tags
-            body = Body(text, skips_templates=is_long or "USER_TEMPLATE" in kind.tags)
+            body = Body(text, has_vm_templates=is_long or "USER_TEMPLATE" in kind.tags)
             fixed, others = {}, kind.elements
         values = fixed | {each.name: each.read(body) for each in others if each.name}
         for name, other in kind.same:

@@ -48,8 +48,11 @@ def skip_attribute(body: str, start: int) -> tuple[str, int]:
     name = body[start + 1 : inner - 1]
     if name[-1] == "/":
         return name[:-1], inner
-    end = find(body, tag := f"</{name}>", inner)
-    if body[inner + 1] != "!" and body[end - 3 : end] == "]]>":  # an item named like its vector
+    tag = f"</{name}>"
+    if body[inner + 1] == "!":
+        return name, body.index(f"]]>{tag}", inner) + len("]]>") + len(tag)
+    end = find(body, tag, inner)
+    if body[end - 3 : end] == "]]>":  # an item named like its vector
         end = find(body, tag, end + 1)
     return name, max(end, inner) + len(tag)
 
@@ -123,12 +126,15 @@ class Body:
 
     __slots__ = ("_children", "_templates")
 
-    def __init__(self, text: str, *, skips_templates: bool = False) -> None:
-        """Parse ``text``; a ``ValueError`` says that it is no XML."""
+    def __init__(self, text: str, *, has_vm_templates: bool = False) -> None:
+        """Parse ``text``; a ``ValueError`` says that it is no XML.
+
+        ``has_vm_templates``, or others that may be as large, which are then left unparsed.
+        """
         try:
             root, self._templates = (
                 _parse_around_templates(text)
-                if skips_templates
+                if has_vm_templates
                 else (etree.fromstring(text, _PARSER), {})
             )
         except etree.XMLSyntaxError as error:
