@@ -157,6 +157,7 @@ SLOW = (
             *_files("oned/tests/processes", "disk_trouble leader_killed_twenty_times"),
             *_files("oned/tests/processes", "certificates_rotate upgrade_of_a_running_zone"),
             *_files("oned/tests/processes", "backup_verified usage_survives"),
+            *_files("oned/tests/processes", "copied_zone upgrade_of_a_full_zone"),
             "oned/tests/server/enrolment/test_machines_join.py",
             "oned/tests/processes/test_hooks_and_events.py",
             "oned/tests/processes/test_onedb_on_a_running_zone.py",
@@ -167,6 +168,7 @@ SLOW = (
         "limits",
         (
             "oned/tests/limits/test_turns_at_the_limits.py::test_no_turn_is_long",
+            "oned/tests/limits/test_turns_at_the_limits.py::*no_room_for_its_rules",
             "tests/releases/test_accepted_input.py",
         ),
     ),

@@ -224,8 +224,8 @@ async def test_restricted_attributes_are_oneadmins(one, as_user):
             await alice("user.update", 2, 'VM_ADMIN_OPERATIONS="migrate"', append)
     await one("user.update", 2, 'VM_ADMIN_OPERATIONS="migrate"', 1)
     await alice("user.update", 2, 'VM_ADMIN_OPERATIONS="migrate" A="1"', 0)
-    with pytest.raises(pyone.OneInternalException, match="Tried to change restricted"):
-        await alice("user.update", 2, 'A="1"', 0)
+    await alice("user.update", 2, 'A="1"', 0)
+    assert (await one("user.info", 2)).TEMPLATE["VM_ADMIN_OPERATIONS"] == "migrate"
 
 
 async def test_delete_leaves_no_trace(one, as_user, database):

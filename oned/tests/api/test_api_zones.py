@@ -159,8 +159,8 @@ async def test_a_disabled_zone_refuses_changes(one, as_user):
 
 
 async def test_update_keeps_servers_and_an_endpoint(one):
-    with pytest.raises(pyone.OneInternalException, match="onezone server-add"):
-        await one("zone.update", 0, 'A="1" SERVER=[NAME="evil"]', 0)
+    await one("zone.update", 0, 'A="1" SERVER=[NAME="evil"]', 0)
+    assert "evil" not in [it.NAME for it in (await one("zone.info", 0)).SERVER_POOL.SERVER]
     await one("zone.update", 0, 'A="1" SERVER=[ID=0]', 0)
     zone = await one("zone.info", 0)
     assert dict(zone.TEMPLATE) == {"A": "1", "ENDPOINT": "-"}
