@@ -11,6 +11,7 @@ the tests of a file share a process and its fixtures, and what measures time run
 """
 
 import fcntl
+import gc
 import operator
 import os
 from collections import defaultdict
@@ -23,6 +24,7 @@ import structlog
 import oned
 from lab import history, isolation
 from lab.goprograms import NotBuilt
+from oned import private
 from tests import parts
 
 assert oned.__file__ is not None, "oned is not installed: run make deps"
@@ -110,6 +112,7 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
 
 def pytest_collection_finish(session: pytest.Session) -> None:
     """Leave the machine's network, which only the tests on a cluster need."""
+    gc.freeze()  # Else each full collection visits thousands of tests and their modules.
     if session.items and not any(item.get_closest_marker("e2e") for item in session.items):
         isolation.leave_network()
 
@@ -132,10 +135,12 @@ def pytest_runtest_protocol(item: pytest.Item) -> Iterator[None]:
 
 
 @pytest.fixture(autouse=True)
-def logs_of_one_test() -> Iterator[None]:
-    """What a test sets about logs, or what it runs does, is not for the tests after it."""
+def settings_of_one_test() -> Iterator[None]:
+    """Undo the log settings and the umask of a program that a test ran in this process."""
     yield
     structlog.reset_defaults()
+    private.release()
+    private._inherited = None  # noqa: SLF001
 
 
 @contextmanager

@@ -104,11 +104,14 @@ SYSTEM = (
         background=True,
     ),
     Part(
-        "searches",
+        "long-unit",
         (
             "oned/tests/api/test_rights_do_not_grow.py",
             "oned/tests/server/forced_bootstrap/test_forced_bootstrap.py::*at_every_step",
             "oned/tests/storage/test_damage.py",
+            *_files("oned/tests/node", "own_writes snapshot_streams"),
+            *_files("oned/tests/resources", "fsck interruptions"),
+            *_files("operator/tests", "plugin plugin_acts"),
         ),
         workers_per_cpu=1,
     ),
