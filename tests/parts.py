@@ -107,7 +107,6 @@ SYSTEM = (
         "long-unit",
         (
             "oned/tests/api/test_rights_do_not_grow.py",
-            "oned/tests/server/forced_bootstrap/test_forced_bootstrap.py::*at_every_step",
             "oned/tests/storage/test_damage.py",
             *_files("oned/tests/node", "own_writes snapshot_streams"),
             *_files("oned/tests/resources", "fsck interruptions"),
@@ -147,6 +146,7 @@ SLOW = (
             "proof/tests/test_sim_cloud.py::*if_its_host_reboots",
             "proof/tests/test_sim_cloud.py::*[many]",
             "operator/tests/test_cache_interruption.py",
+            "oned/tests/server/forced_bootstrap/test_forced_bootstrap.py::*at_every_step",
         ),
         workers_per_cpu=1,
     ),

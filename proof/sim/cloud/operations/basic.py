@@ -79,7 +79,7 @@ CASES = {
     "capacity-freed": Case(
         "fill-host fill-host fill-host 2s", "terminate-hard @delete", storages=(LOCAL,)
     ),
-    "wake": Case("create guest-pauses 2s", "resume"),
+    "wake": Case("create guest-pauses 2s 2s", "resume"),
     "image-import": _case("", "image-import"),
     "image-create": _case("", "image-create"),
     "image-clone": _case("", "image-clone"),
