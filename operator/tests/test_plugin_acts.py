@@ -205,6 +205,22 @@ async def test_restore_prints_a_new_zone(run, server):
     assert server.written == []
 
 
+@pytest.mark.parametrize(
+    ("words", "target"),
+    [
+        (("--time", "2026-03-01T14:30:00Z"), {"time": "2026-03-01T14:30:00Z"}),
+        (("--index", "7", "--history", "first"), {"index": 7, "history": "first"}),
+        (("--latest",), {"latest": True}),
+    ],
+)
+async def test_a_new_zone_starts_from_a_point_of_the_archive(run, server, words, target):
+    server.world.declare(archive=STORAGE)
+    answer = await run("restore", "zone", *words, "--as", "copy", works=False)
+    assert answer.exit_code == 0, answer.output
+    restore = yaml.safe_load(answer.stdout)["spec"]["bootstrap"]["restore"]
+    assert restore["archive"] == {"zoneName": "zone", **target}
+
+
 async def test_a_new_zone_can_stay_inactive(run):
     words = ("restore", "zone", "--backup", "nightly", "--inactive")
     assert (await run(*words, works=False)).exit_code == 2

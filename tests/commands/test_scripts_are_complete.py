@@ -1,9 +1,14 @@
 """No command or option is added without a run in scripts/."""
 
+import re
 import shlex
 from collections import defaultdict
 
+import click
+
+from lab.history import ROOT
 from oned.cli.command import exit_code
+from onezone_operator.plugin import main as plugin
 from tests.commands import script
 from tests.commands.shell import COMMON
 
@@ -31,3 +36,14 @@ def test_help_and_version_of_every_command(capsys):
         for option in ("--help", "--version")[: 1 + has_version]:
             assert exit_code(ALL[name], name, [*words, option]) == 0, path
             assert (path.split()[-1] if option == "--help" else name) in capsys.readouterr().out
+
+
+def test_every_command_and_option_of_the_kubectl_plugin_has_a_test():
+    """It needs Kubernetes, so its runs are in the operator's tests and in tests/e2e."""
+    files = (*ROOT.glob("operator/tests/test_plugin*.py"), *ROOT.glob("tests/e2e/*.py"))
+    words = set(re.findall(r"[\w-]+", " ".join(it.read_text() for it in files)))
+    for name, command in plugin.main.commands.items():
+        assert name in words
+        for each in command.params:
+            if isinstance(each, click.Option):
+                assert words & {*each.opts, *each.secondary_opts}, f"{name} {each.opts}"
