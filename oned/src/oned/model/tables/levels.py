@@ -30,7 +30,7 @@ class Level(IntEnum):
     OPERATIONS = 4
     """Release 0.3: operations, placements, leases and references as rows; data migrations."""
     SAFEGUARDS = 5
-    """Release 0.4: the identity of devices, the author of text, and users' shares."""
+    """Release 0.4: the identity of devices, the authors of templates, and VMs' UUIDs."""
 
 
 FIRST = min(Level).value
