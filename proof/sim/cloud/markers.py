@@ -42,7 +42,7 @@ class Markers:
         self._marked_images: set[int] = set()
 
     def renew(self) -> None:
-        """Mark each disk anew, and each image that is seen for the first time."""
+        """Write a new marker to each disk, and a first one to each new image."""
         tables = self._world.judge.tables
         for oid, image in tables.images.items():
             if oid not in self._marked_images and not is_backup(image):

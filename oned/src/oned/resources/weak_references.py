@@ -88,7 +88,7 @@ def _forbidden(call: Call, groups: list[int]) -> Iterator[str]:
 
 
 def _by_name(call: Call, body: str) -> Iterator[str]:
-    """A name without an owner means an object of whoever instantiates, so it is not checked."""
+    """A name without an owner depends on the instantiating user, so it is not checked."""
     for vector, key, kind in _BY_NAME:
         for number, text in enumerate(body.split(f"<{vector}>", _VECTORS_MAX)[1:]):
             items = dict(_ITEM.findall(text.partition(f"</{vector}>")[0]))

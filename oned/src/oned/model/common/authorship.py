@@ -1,6 +1,6 @@
 """Records who wrote the privileged values of an object, where its owner does not tell.
 
-Some values act with the rights of whoever uses them later, such as a path on a host in a VM
+Some values act with the rights of their later user, such as a path on a host in a VM
 template. They count only if an administrator wrote them, and neither a copy nor a new owner changes
 that. An object without a row, such as any from an earlier release, is judged by its owner.
 """

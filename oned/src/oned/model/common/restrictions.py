@@ -20,7 +20,7 @@ _CHOOSING = ("NETWORK_ID", "NETWORK", "NETWORK_UID", "NETWORK_UNAME", "SCHED_REQ
 
 
 def paths(call: Call, prefix: str) -> tuple[str, ...]:
-    """Those of ``<prefix>_RESTRICTED_ATTR``, whoever calls."""
+    """The paths in ``<prefix>_RESTRICTED_ATTR``, also for an administrator."""
     names = call.config.restricted_attributes.get(prefix, ())
     return (*names, *[implied for name, implied in IMPLIED.items() if name in names])
 

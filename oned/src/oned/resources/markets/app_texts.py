@@ -1,4 +1,4 @@
-"""The VM template in an app, which an export stores with the rights of whoever runs it."""
+"""The VM template in an app, which an export stores with the exporting user's rights."""
 
 from __future__ import annotations
 

@@ -23,7 +23,7 @@ from oned.resources.networks.model import Network
 from oned.resources.networks.ranges import PARENT, Range
 
 RANGES_EACH = 10_000
-"""One user's share of a bridge. Whoever adds addresses there waits until all are compared."""
+"""One user's share of a bridge. A call that adds addresses there compares all of them."""
 
 _PARENT_NETWORK = re.compile(r"<PARENT_NETWORK_ID(?:/>|>(\d+)<)")
 _PARENT_RANGE = re.compile(rf"<{PARENT}><!\[CDATA\[(\d+)\]\]>")
