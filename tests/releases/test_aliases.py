@@ -98,7 +98,7 @@ def test_each_alias_is_the_current_object():
         if "." in name:
             owner = pkgutil.resolve_name(former.rpartition(".")[0])
             assert hasattr(owner, current), former
-        elif current:
+        elif current and name != "*":
             found = pkgutil.resolve_name(former) if name else import_module(module)
             assert found is pkgutil.resolve_name(current), former
 

@@ -21,6 +21,7 @@ class AliasFinder:
             "old.module": "new.module"      a module, or a package with all that is in it
             "old.package": ""               a package whose modules went to different places
             "module:old": "other:new"       a name in a module
+            "package:*": "other"            a module that became a package, and where its names are
             "module:Class.old": "new"       an attribute of a class
     """
 
@@ -63,6 +64,10 @@ class AliasFinder:
         attributes = self._attributes[module.__name__]
 
         def look_up(name: str) -> object:
+            if name not in attributes and "*" in attributes and not name.startswith("_"):
+                # An import of a submodule asks for the attribute first.
+                if not PathFinder.find_spec(name, module.__path__):
+                    return getattr(import_module(attributes["*"]), name)
             if name not in attributes:
                 raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
             owner, _, attribute = attributes[name].partition(":")

@@ -1,9 +1,11 @@
-"""All that this release serves, found in the modules beside this one."""
+"""All methods, kinds of objects, tables and data migrations, discovered below this folder."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from importlib import import_module
 from pkgutil import iter_modules
+from types import ModuleType
 
 from oned import resources
 from oned.model.calls import migrations
@@ -12,11 +14,18 @@ from oned.model.pools import objects
 from oned.model.pools.objects import PoolObject
 from oned.model.tables import levels, table
 
-_MODULES = tuple(
-    import_module(f"{resources.__name__}.{found.name}")
-    for found in iter_modules(resources.__path__)
-    if found.name != "catalogue"
-)
+
+def _discover(package: ModuleType) -> Iterator[ModuleType]:
+    """Import the modules, and yield those with ``register``. A package's covers its modules."""
+    for found in iter_modules(package.__path__, f"{package.__name__}."):
+        module = import_module(found.name)
+        if "register" in vars(module):
+            yield module
+        elif found.ispkg:
+            yield from _discover(module)
+
+
+_MODULES = tuple(_discover(resources))
 
 
 def _order(model: type[PoolObject]) -> tuple[int, int]:
@@ -45,7 +54,6 @@ def all_methods() -> Registry:
     registry = Registry()
     for module in _MODULES:
         kinds = [model.KIND for model in MODELS if _is_in(model, module.__name__)]
-        if hasattr(module, "register"):
-            with registry.since(max((kind.level for kind in kinds), default=1)):
-                module.register(registry)
+        with registry.since(max((kind.level for kind in kinds), default=1)):
+            module.register(registry)
     return registry
