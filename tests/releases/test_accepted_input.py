@@ -23,18 +23,19 @@ import pytest
 
 from lab import history
 from oned.model.accounts import preferences, quotas
-from oned.resources import host_settings, zones
-from oned.resources.backupjobs import attributes as backup_jobs
 from oned.resources.datastores import attributes as datastores
 from oned.resources.hooks import attributes as hooks
 from oned.resources.hosts import methods as hosts
 from oned.resources.images import attributes as images
 from oned.resources.networks import attributes as networks
 from oned.resources.secgroups import rules as security_groups
-from oned.resources.vm_settings import defaults
+from oned.resources.settings import host_settings
+from oned.resources.settings.vm_settings import defaults
+from oned.resources.vm_sets.backupjobs import attributes as backup_jobs
+from oned.resources.vm_sets.vrouters import model as routers
 from oned.resources.vmgroups import rules as vm_groups
 from oned.resources.vms import attributes as vms
-from oned.resources.vrouters import model as routers
+from oned.resources.zone import zones
 from oned.template.schema import Repeated, Schema
 from tests.releases.generated_input import Case, cases, settings
 

@@ -16,11 +16,11 @@ from oned.importing import conversion
 from oned.model.activation import Phase
 from oned.model.tables import orders
 from oned.model.tables.orders import OpenOrder
-from oned.resources import results
-from oned.resources.activation import batches
 from oned.resources.hooks.queue import QUEUE
+from oned.resources.reactions import results
 from oned.resources.vms import work
 from oned.resources.vms.model import Vm
+from oned.resources.zone.activation import batches
 from oned.storage import tables
 
 OPTIONS = 'FRONT_ENDS = "old"'

@@ -13,7 +13,7 @@ from oned.config.console import ConsoleSettings
 from oned.console import live, logins, selection
 from oned.console.routes import Console
 from oned.raft.types import NO_SERVER, Role
-from oned.resources import logouts
+from oned.resources.accounts import logouts
 from oned.sources import SYSTEM
 from oned.transactions.feed import Feed
 

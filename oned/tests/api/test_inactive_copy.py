@@ -12,7 +12,7 @@ from oned.model import activation
 from oned.model.activation import Phase
 from oned.model.tables import zone_history
 from oned.resources.hooks.queue import QUEUE
-from oned.resources.restores import copies
+from oned.resources.zone.restores import copies
 
 OLD = "http://old.invalid:2633/RPC2"
 HOOK = "NAME=h TYPE=api CALL=one.group.allocate COMMAND=x"

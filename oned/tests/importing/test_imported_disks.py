@@ -10,12 +10,12 @@ from oned.model.calls.failures import Failure
 from oned.model.calls.slices import at_once
 from oned.model.tables import attributes, orders
 from oned.model.tables.orders import OpenOrder
-from oned.resources import results
-from oned.resources.activation import batches, vm_files
 from oned.resources.images import Image
+from oned.resources.reactions import results
 from oned.resources.vms import imported as adoption
 from oned.resources.vms import work
 from oned.resources.vms.model import Vm
+from oned.resources.zone.activation import batches, vm_files
 
 CEPH = {"POOL_NAME": "pool", "CEPH_HOST": "mon"}
 

@@ -12,7 +12,8 @@ import pytest
 from metered_zone import ADMIN, TENANT, TENANT_ID, Refused
 
 from oned.model.calls.registry import Type
-from oned.resources import users, vrouter_methods
+from oned.resources.accounts import users
+from oned.resources.accounts.vdcs.methods import PAIRS_MAX
 from oned.resources.catalogue import all_methods
 from oned.resources.hooks.methods import HOOKS_MAX
 from oned.resources.images import model as images
@@ -24,14 +25,14 @@ from oned.resources.networks.filtering import GROUPS_MAX
 from oned.resources.networks.leases import LEASES_MAX
 from oned.resources.networks.reservations import ADDRESSES_MAX
 from oned.resources.secgroups.rules import NETWORK_RULES_MAX, RULES_MAX
-from oned.resources.vdcs.methods import PAIRS_MAX
+from oned.resources.vm_sets.vrouters.model import VMS_MAX
 from oned.resources.vmgroups import methods as vmgroups
 from oned.resources.vmgroups import rules as roles
 from oned.resources.vms import affinity, spec
 from oned.resources.vms.attributes.core import DISKS_MAX, NICS_MAX
 from oned.resources.vms.attributes.interfaces import ALIASES_MAX
 from oned.resources.vms.attributes.schedules import ACTIONS_MAX
-from oned.resources.vrouters.model import VMS_MAX
+from oned.resources.vrouters import methods
 from oned.template.attributes import NAMES_MAX
 from oned.transactions.holds import CHANGE_MAX
 
@@ -293,7 +294,7 @@ def virtual_routers(zone):
     zone.admin("acl.addrule", "200000001", "4000400000000", "8")
     network_ids = zone.several(lambda it: network(zone, it, 4), NICS_MAX)
     nics = each("NIC=[NETWORK_ID={}, FLOATING_IP=YES]", network_ids[1:])
-    text = f"NAME=r {nics} {filler(vrouter_methods.SIZE_MAX - 8192, 2000)}"
+    text = f"NAME=r {nics} {filler(methods.SIZE_MAX - 8192, 2000)}"
     router = zone("vrouter.allocate", text)
     text = filler(CHANGE_MAX // VMS_MAX // 2, 2000)
     text = f"NAME=t VROUTER=YES {CAPACITY} CONTEXT=[NETWORK=YES] {text}"

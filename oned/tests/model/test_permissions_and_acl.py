@@ -9,8 +9,8 @@ from oned.model.access.acl_validation import faults
 from oned.model.access.callers import Caller
 from oned.model.access.permissions import KEEP, Lock, Permissions, Right
 from oned.model.access.rules import Rules
-from oned.resources.acls import FIRST_RULES
-from oned.resources.administrators import rules_of
+from oned.resources.accounts.acls import FIRST_RULES
+from oned.resources.accounts.administrators import rules_of
 
 
 def caller(uid=5, *groups):

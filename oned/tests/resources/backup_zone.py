@@ -11,8 +11,8 @@ from oned.agent import wire
 from oned.controller.drivers.ssh import replies
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.orders import OpenOrder
-from oned.resources import results
 from oned.resources.images import Image
+from oned.resources.reactions import results
 from oned.resources.vms import backup_queue
 from oned.resources.vms.backups.turns import Turns
 from oned.resources.vms.model import Vm

@@ -12,7 +12,7 @@ from scheduling_zone import parse
 
 from oned import fsck
 from oned.model.tables import repairs
-from oned.resources.database.repair import REPAIRS_MAX
+from oned.resources.zone.database.repair import REPAIRS_MAX
 
 WEB, HELD, DONE, ROUTER_VM = range(4)
 _VLAN = "VN_MAD=802.1Q PHYDEV=eth0 AUTOMATIC_VLAN_ID=YES"

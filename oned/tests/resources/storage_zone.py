@@ -7,8 +7,9 @@ from decisions import ALICE, ONEADMIN, new_call
 from oned.model.accounts.quotas import USERS, Quotas
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables import orders
-from oned.resources import images, results
+from oned.resources import images
 from oned.resources.images import Image
+from oned.resources.reactions import results
 from oned.resources.vms.model import Vm
 
 BOB = replace(ALICE, uid=3, uname="bob")

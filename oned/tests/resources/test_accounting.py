@@ -12,8 +12,8 @@ from oned.config import parse_config
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.orders import OpenOrder
-from oned.resources import results
-from oned.resources.accounting import records
+from oned.resources.reactions import results
+from oned.resources.usage.accounting import records
 from oned.resources.vms.model import Vm
 
 HOUR = 3600

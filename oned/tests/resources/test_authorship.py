@@ -15,7 +15,7 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common.authorship import AUTHORS
 from oned.model.tables.levels import Level
 from oned.resources.markets.model import App
-from oned.resources.templates import VmTemplate
+from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vms.model import Vm
 from oned.template import Template
 

@@ -10,8 +10,8 @@ from decisions import ALICE, ONEADMIN, decided
 from oned.config.settings import BackupSettings
 from oned.model.access.callers import Caller
 from oned.model.calls.failures import Failure
-from oned.resources.backupjob_runs import schedules
-from oned.resources.backupjobs.model import BackupJob
+from oned.resources.backups.job_runs import schedules
+from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms import due_actions
 from oned.resources.vms.backups import moves
 from oned.resources.vms.backups.rows import BACKUPS

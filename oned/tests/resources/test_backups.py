@@ -10,8 +10,8 @@ from test_hotplug import DELETE, DELETE_DB, FAILURE, NIC, RECREATE
 
 from oned.model.calls.failures import Failure
 from oned.model.vm_states import State
-from oned.resources import results
 from oned.resources.catalogue import all_methods
+from oned.resources.reactions import results
 from oned.resources.vms import due_actions
 from oned.resources.vms.backups.rows import BACKUPS
 

@@ -11,10 +11,11 @@ from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables import orders
 from oned.model.tables.levels import Level
-from oned.resources import datastores, results
+from oned.resources import datastores
 from oned.resources.datastores import Datastore, measurements
 from oned.resources.hosts.model import ERROR, MONITORED, Host
 from oned.resources.images import Image
+from oned.resources.reactions import results
 from oned.resources.vms import blocklist, volumes, work
 from oned.resources.vms.model import Vm
 

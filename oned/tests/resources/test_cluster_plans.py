@@ -5,7 +5,7 @@ from scheduling_zone import Zone, role
 
 from oned.model.calls.failures import Failure
 from oned.model.samples import VmSample
-from oned.resources.cluster_plans import ACTIONS, APPLYING, DONE, ERROR, READY
+from oned.resources.settings.cluster_plans import ACTIONS, APPLYING, DONE, ERROR, READY
 from oned.resources.vms.scheduler import plans
 
 

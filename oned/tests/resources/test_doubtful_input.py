@@ -12,8 +12,8 @@ from oned.model.accounts.quotas import USERS
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
-from oned.resources import dedication_settings
 from oned.resources.networks import Network
+from oned.resources.settings import dedication_settings
 from oned.resources.vms import allocation, attributes
 from oned.resources.vms.model import Vm
 from oned.template import Template

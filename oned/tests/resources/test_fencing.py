@@ -14,12 +14,12 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables import orders
 from oned.model.tables.levels import Level
-from oned.resources import results
 from oned.resources.datastores import measurements
-from oned.resources.fencing import phases
-from oned.resources.fencing.silence import Silence
 from oned.resources.hosts import fences, records, reports
 from oned.resources.hosts.model import MONITORED, Host
+from oned.resources.reactions import results
+from oned.resources.reactions.fencing import phases
+from oned.resources.reactions.fencing.silence import Silence
 from oned.resources.vms import monitoring
 from oned.resources.vms.failover import autostart, evacuation
 from oned.resources.vms.model import Vm

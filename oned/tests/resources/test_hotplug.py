@@ -11,7 +11,7 @@ from oned.model.calls.failures import Code, Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.orders import OpenOrder
 from oned.model.vm_states import State
-from oned.resources import results
+from oned.resources.reactions import results
 from oned.resources.vms import work
 from oned.resources.vms.model import Vm
 

@@ -9,8 +9,8 @@ from test_operations import assert_nothing_is_booked, drain, undone
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables import orders
 from oned.model.vm_states import State
-from oned.resources import results
 from oned.resources.images import Image
+from oned.resources.reactions import results
 from oned.resources.vms import monitoring
 from oned.resources.vms.lifecycle.store import OPERATIONS
 from oned.resources.vms.migration.tables import ROUTES

@@ -13,10 +13,10 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables import levels, orders
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
-from oned.resources import results
 from oned.resources.datastores import Datastore, measurements
 from oned.resources.hosts import Host, reports
 from oned.resources.images import Image
+from oned.resources.reactions import results
 from oned.resources.vms import halts, monitoring
 from oned.resources.vms.model import Vm
 from oned.resources.vms.monitoring import WATCHED

@@ -10,11 +10,11 @@ from oned.model.calls.failures import Code, Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables import orders
-from oned.resources import results
 from oned.resources.hooks import bodies
 from oned.resources.images import Image
 from oned.resources.markets import monitoring
 from oned.resources.markets.model import App, AppState, Marketplace
+from oned.resources.reactions import results
 from oned.template import Template
 
 WEB = "MARKET_MAD=http BASE_URL=http://127.0.0.1:8/apps/ PUBLIC_DIR=/srv/apps BRIDGE_LIST=web"

@@ -19,7 +19,7 @@ from oned.model.calls.failures import Code, Failure
 from oned.model.calls.registry import Type
 from oned.model.common.lists import Listing, Stream
 from oned.model.tables import orders
-from oned.resources import results
+from oned.resources.reactions import results
 
 _READERS = {Type.INT: int, Type.BOOLEAN: "yes".__eq__}
 _EVERYTHING = {"filter": -2, "start": -1, "end": -1, "state": -1, "query": "", "type": 0}

@@ -15,8 +15,8 @@ from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables import orders
 from oned.model.vm_states import State
-from oned.resources import results
 from oned.resources.datastores import Datastore
+from oned.resources.reactions import results
 from oned.resources.vms.lifecycle import Role, store
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
 from oned.resources.vms.model import Vm

@@ -12,7 +12,7 @@ from oned.model.calls.failures import Code, Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.images import Image
 from oned.resources.networks import Network
-from oned.resources.templates import VmTemplate
+from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vms.model import Vm
 
 FOR_ALICE = "AS_UID=2 AS_GID=1"

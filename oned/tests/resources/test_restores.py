@@ -13,10 +13,10 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.tables import attributes
 from oned.resources.hosts.fences import Phase
-from oned.resources.restores import guests, holds, precautions
-from oned.resources.restores.future import Future
 from oned.resources.vms import due_actions
 from oned.resources.vms.model import Vm
+from oned.resources.zone.restores import guests, holds, precautions
+from oned.resources.zone.restores.future import Future
 
 GUEST = "NIC=[NETWORK_ID=0, IP=10.0.0.{}] GRAPHICS=[TYPE=vnc, PORT={}]"
 DOMAIN = """<domain><devices><graphics type='vnc' port='6001'/><graphics port='-1'/>

@@ -12,7 +12,7 @@ from oned.agent.linux import meter
 from oned.config import parse_config
 from oned.errors import StorageError
 from oned.model.samples import HOST, HostSample
-from oned.resources import sampling
+from oned.resources.usage import sampling
 from oned.storage.sample_file import SampleFile
 
 DOMSTATS = """Domain: 'one-0'

@@ -8,7 +8,7 @@ from busy_zone import HELD, WEB, Zone
 from oned.model.calls.failures import Failure
 from oned.model.tables import repairs
 from oned.resources.catalogue import MODELS
-from oned.resources.database import bodies
+from oned.resources.zone.database import bodies
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ from lxml import etree
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.images import Image
-from oned.resources.templates import VmTemplate
+from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vms.model import Vm
 from oned.template import Template
 

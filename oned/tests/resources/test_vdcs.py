@@ -10,7 +10,7 @@ from pyone import bindings
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.pools.reference_sets import REFERENCES
-from oned.resources.vdcs.grants import GRANTS, GROUPS
+from oned.resources.accounts.vdcs.grants import GRANTS, GROUPS
 
 EVERYTHING = {"HOST/* MANAGE", "NET/* USE", "DATASTORE/* USE"}
 

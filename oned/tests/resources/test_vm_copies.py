@@ -9,7 +9,7 @@ from decisions import ALICE, ONEADMIN
 from storage_zone import BOB
 
 from oned.model.calls.failures import Failure
-from oned.resources.templates import VmTemplate
+from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vms.model import Vm
 from oned.template import Template, Vector
 

@@ -10,8 +10,8 @@ from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables import orders
 from oned.model.tables.levels import Level
-from oned.resources import results
 from oned.resources.hosts.model import MONITORED, Host
+from oned.resources.reactions import results
 from oned.resources.vms.migration.tables import MARKS, ROUTES
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import rescheduling

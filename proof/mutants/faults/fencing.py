@@ -5,7 +5,7 @@ from __future__ import annotations
 from proof.mutants.faults import ENGINE
 from proof.mutants.mutant import Edit, Mutant
 
-_PHASES, _JOBS = "oned.resources.fencing.phases", "oned.resources.fencing.jobs"
+_PHASES, _JOBS = "oned.resources.reactions.fencing.phases", "oned.resources.reactions.fencing.jobs"
 _TEST = "oned/tests/resources/test_fencing.py::test"
 
 MUTANTS = (
@@ -30,7 +30,13 @@ MUTANTS = (
     Mutant(
         "leader-trusts-its-network",
         "No host is fenced when most of a cluster falls silent together.",
-        (Edit("oned.resources.fencing.silence", " and not self.is_suspended(cluster, now)", ""),),
+        (
+            Edit(
+                "oned.resources.reactions.fencing.silence",
+                " and not self.is_suspended(cluster, now)",
+                "",
+            ),
+        ),
         runs=f"{_TEST}_no_host_is_fenced_when_most_fall_silent_together",
     ),
     Mutant(

@@ -186,7 +186,7 @@ MUTANTS = (
         "What a removed server knows of the zone's data does not make it a member.",
         (
             Edit(
-                "oned.resources.zones",
+                "oned.resources.zone.zones",
                 "draft.put(ROWS, recognition.with_key(recognition.read(call.reader), call.fresh))",
                 "",
             ),

@@ -18,7 +18,7 @@ from oned.model.accounts.users import LoginToken, User
 from oned.model.calls.failures import internal_error
 from oned.model.pools.encryption import AttributeCipher
 from oned.model.tables.entry import Reader
-from oned.resources import logouts
+from oned.resources.accounts import logouts
 from oned.sources import Sources
 from oned.transactions.vault import Vault
 

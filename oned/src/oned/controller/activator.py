@@ -1,6 +1,6 @@
 """The leader's part in activating a zone.
 
-See ``oned.resources.activation`` for an import, and ``oned.resources.restores.copies`` for a copy.
+See ``oned.resources.zone.activation`` for an import, and ``oned.resources.zone.restores.copies`` for a copy.
 """
 
 from __future__ import annotations
@@ -16,8 +16,8 @@ from oned.controller.drivers.interface import Connection, Driver, Unreachable
 from oned.errors import OnedError
 from oned.model import activation
 from oned.model.activation import Phase
-from oned.resources.activation import batches
-from oned.resources.restores import copies, original
+from oned.resources.zone.activation import batches
+from oned.resources.zone.restores import copies, original
 from oned.transactions.changes import Changes
 
 Shell: TypeAlias = Callable[[str, str], Awaitable[str]]

@@ -30,14 +30,14 @@ from oned.model.tables.levels import Level
 from oned.model.tables.orders import SSH, OpenOrder, Target
 from oned.model.tables.row_changes import RowChange
 from oned.raft.types import Term
-from oned.resources.backupjob_runs import schedules as job_schedules
-from oned.resources.backupjobs.model import BackupJob
+from oned.resources.backups.job_runs import schedules as job_schedules
 from oned.resources.datastores import Datastore
 from oned.resources.hooks.queue import QUEUE
 from oned.resources.hosts import fences
 from oned.resources.hosts.fences import FENCES
 from oned.resources.hosts.model import Host
 from oned.resources.images import Image
+from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.backups.moves import MOVES
 from oned.resources.vms.backups.rows import BACKUPS
 from oned.resources.vms.guest_commands import RUNNING

@@ -11,10 +11,10 @@ import structlog
 
 from oned.controller.evacuator import Evacuator
 from oned.controller.tasks import Tasks
-from oned.resources.fencing import phases
-from oned.resources.fencing.silence import Silence
 from oned.resources.hosts.fences import Fence, Phase
 from oned.resources.hosts.model import OFFLINE, Host
+from oned.resources.reactions.fencing import phases
+from oned.resources.reactions.fencing.silence import Silence
 from oned.resources.vms.scheduler.offers import Offers
 from oned.transactions.changes import Changes
 

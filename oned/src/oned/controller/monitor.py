@@ -16,10 +16,11 @@ from oned.model.access.callers import SERVER
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, not_supported
 from oned.model.tables.orders import OpenOrder, Target
-from oned.resources import datastores, sampling
+from oned.resources import datastores
 from oned.resources.datastores import Datastore, measurements
 from oned.resources.hosts import inventory, records, reports
 from oned.resources.hosts.model import INIT, OFFLINE, Host
+from oned.resources.usage import sampling
 from oned.resources.vms import halts, monitoring
 from oned.resources.vms.failover import autostart
 from oned.resources.vms.model import Vm

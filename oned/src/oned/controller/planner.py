@@ -8,7 +8,7 @@ from typing import TypeVar, cast
 
 from oned.controller.tasks import Tasks
 from oned.model.calls.failures import Failure
-from oned.resources.cluster_plans import APPLYING, PLANS, REQUESTED
+from oned.resources.settings.cluster_plans import APPLYING, PLANS, REQUESTED
 from oned.resources.vms.scheduler import planning, plans
 from oned.resources.vms.scheduler.offers import Offers
 from oned.resources.vms.scheduler.scoring import Sliced

@@ -12,7 +12,7 @@ from oned.controller.tasks import Tasks
 from oned.errors import Busy
 from oned.model.calls.call import Call
 from oned.model.tables.orders import OpenOrder
-from oned.resources import results
+from oned.resources.reactions import results
 from oned.resources.vms.model import Vm
 from oned.transactions.changes import Changes
 

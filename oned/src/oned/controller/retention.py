@@ -8,9 +8,9 @@ import structlog
 
 from oned.model.calls.call import Call
 from oned.model.tables.levels import Level
-from oned.resources.accounting import tracking
-from oned.resources.database import purging
-from oned.resources.database.purging import END, Batch, Period
+from oned.resources.usage.accounting import tracking
+from oned.resources.zone.database import purging
+from oned.resources.zone.database.purging import END, Batch, Period
 from oned.transactions.changes import Changes
 
 FIRST_SECONDS, INTERVAL_SECONDS = 10, 3600

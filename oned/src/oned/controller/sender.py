@@ -18,10 +18,10 @@ from oned.controller.tasks import Tasks
 from oned.model.calls.failures import Failure
 from oned.model.observed import Progress
 from oned.model.tables.orders import OpenOrder
-from oned.resources import results
-from oned.resources.fencing.phases import may_send
 from oned.resources.hosts.fences import Phase
-from oned.resources.restores import holds
+from oned.resources.reactions import results
+from oned.resources.reactions.fencing.phases import may_send
+from oned.resources.zone.restores import holds
 from oned.transactions.changes import Changes
 
 GRACE_SECONDS = 30

@@ -13,7 +13,7 @@ from oned.controller.links import Links
 from oned.controller.tasks import Tasks
 from oned.model.access.callers import SERVER
 from oned.model.tables.orders import Target
-from oned.resources.restores import guests
+from oned.resources.zone.restores import guests
 from oned.transactions.changes import Changes
 
 DOMAINS_AT_ONCE = 20

@@ -8,11 +8,11 @@ from pathlib import Path
 from oned.importing.findings import Finding, Severity
 from oned.importing.staging import SourceError
 from oned.importing.workspace import Workspace
-from oned.resources.activation import old_settings
 from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
 from oned.resources.networks.model import Network
+from oned.resources.zone.activation import old_settings
 from oned.template import Template
 
 _REMOTES = ("remotes", "../var/remotes", "../../var/lib/one/remotes")

@@ -54,7 +54,7 @@ class Import(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Copy(msgspec.Struct, frozen=True, kw_only=True):
-    """How far a copy of a zone is: see ``oned.resources.restores.copies``.
+    """How far a copy of a zone is: see ``oned.resources.zone.restores.copies``.
 
     Attributes:
         endpoints: the XML-RPC URLs of the original.

@@ -28,7 +28,7 @@ from oned.model.tables.entry import Change
 from oned.net import pki
 from oned.net.endpoint import located
 from oned.raft.types import Configuration, Member, ServerId
-from oned.resources.restores import copies
+from oned.resources.zone.restores import copies
 from oned.server import restoring
 from oned.server.restoring import Outcome
 from oned.storage import backup, locations
@@ -197,7 +197,7 @@ def rebuild(
 
     All of its log counts: what a majority may have acknowledged is in the longest log of any
     majority. So entries that are not known to be committed are applied first. The zone is a copy
-    until it is activated: see ``oned.resources.restores.copies``.
+    until it is activated: see ``oned.resources.zone.restores.copies``.
 
     Args:
         store: the database; nothing else uses it.

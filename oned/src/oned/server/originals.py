@@ -18,7 +18,7 @@ from oned.errors import StorageError
 from oned.model import activation
 from oned.node import Node
 from oned.raft.types import NO_SERVER
-from oned.resources.restores.original import Answer
+from oned.resources.zone.restores.original import Answer
 
 PATH = "/history"
 

@@ -20,9 +20,9 @@ from oned.model.calls.draft import Draft
 from oned.model.observed import Observed
 from oned.model.tables import orders, zone_history
 from oned.model.tables.entry import Change
-from oned.resources.restores import precautions
-from oned.resources.restores.future import Future
-from oned.resources.restores.precautions import Findings
+from oned.resources.zone.restores import precautions
+from oned.resources.zone.restores.future import Future
+from oned.resources.zone.restores.precautions import Findings
 from oned.server import stored_settings
 from oned.storage import backup
 from oned.storage.archive import local_log, replay, targets

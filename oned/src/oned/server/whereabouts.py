@@ -17,7 +17,7 @@ from oned.model import activation
 from oned.model.activation import Phase
 from oned.model.tables import zone_history
 from oned.model.tables.entry import Change
-from oned.resources.restores import copies
+from oned.resources.zone.restores import copies
 from oned.sources import SYSTEM
 from oned.storage import backup
 from oned.storage.store import Store

@@ -21,11 +21,11 @@ from oned.model.tables.entry import Change, Reader, Statement
 from oned.model.tables.levels import Level
 from oned.model.zones import LOCAL_ZONE, Zone
 from oned.raft.types import Member, ServerId
-from oned.resources.acls import FIRST_RULES
+from oned.resources.accounts.acls import FIRST_RULES
+from oned.resources.accounts.vdcs import grants
 from oned.resources.catalogue import LATEST, MIGRATIONS, MODELS, TABLES
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.datastores.attributes import first_datastores
-from oned.resources.vdcs import grants
 from oned.sources import SYSTEM
 from oned.template import Template, Vector
 

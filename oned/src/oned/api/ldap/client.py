@@ -11,7 +11,7 @@ from typing import Any
 import structlog
 
 from oned.config import ldap
-from oned.resources.directory_users import Entry, normalize
+from oned.resources.accounts.directory_users import Entry, normalize
 
 with warnings.catch_warnings():
     warnings.simplefilter("ignore", DeprecationWarning)  # ldap3 uses old names of pyasn1

@@ -28,8 +28,8 @@ from oned.model.calls import failures
 from oned.model.calls.failures import Failure, internal_error
 from oned.model.calls.registry import Method
 from oned.model.tables.levels import Level
-from oned.resources import directory_users
-from oned.resources.directory_users import Account, Entry
+from oned.resources.accounts import directory_users
+from oned.resources.accounts.directory_users import Account, Entry
 from oned.transactions.changes import Changes
 from oned.transactions.facts import Current
 

@@ -17,7 +17,7 @@ from oned.resources.datastores import model as datastores
 from oned.resources.hosts import model as hosts
 from oned.resources.images import model as images
 from oned.resources.networks.model import Network
-from oned.resources.templates import VmTemplate
+from oned.resources.templates.vm_templates import VmTemplate
 from oned.resources.vms.model import Vm
 
 _EVERYONES = (-2, -1, -1)

@@ -10,7 +10,7 @@ from oned.console import problems
 from oned.console.selection import Selection
 from oned.console.views.base import Json, View
 from oned.console.views.pools import POOLS
-from oned.resources.maintenance import SILENCE_SECONDS_MAX
+from oned.resources.zone.maintenance import SILENCE_SECONDS_MAX
 
 ELECTIONS_SHOWN = 12
 _INTERVAL_SECONDS = 0.1

@@ -13,8 +13,8 @@ from oned.model.access.callers import ONEADMIN
 from oned.model.accounts import vlans
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import CORE_DRIVER, LDAP_DRIVER, WORKING_DRIVERS, User
-from oned.resources.vdcs import grants
-from oned.resources.vdcs.model import Vdc
+from oned.resources.accounts.vdcs import grants
+from oned.resources.accounts.vdcs.model import Vdc
 
 
 def convert(space: Workspace) -> None:

@@ -11,11 +11,11 @@ from oned.importing.workspace import WAIT, Workspace
 from oned.model.calls.failures import Failure
 from oned.model.common import checks
 from oned.model.vm_states import State
-from oned.resources import backup_settings
-from oned.resources.backupjobs import attributes
-from oned.resources.backupjobs.model import BackupJob
 from oned.resources.datastores import Datastore
 from oned.resources.images import Image
+from oned.resources.settings import backup_settings
+from oned.resources.vm_sets.backupjobs import attributes
+from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules.model import JOB_SCHEDULES
 from oned.template.schema import Schema

@@ -7,9 +7,9 @@ from oned.importing.bodies import Element
 from oned.importing.steps import vm_attributes
 from oned.importing.workspace import Workspace
 from oned.resources.documents import Document
-from oned.resources.network_templates import NetworkTemplate
 from oned.resources.networks.drivers import VN_MAD
-from oned.resources.templates import VmTemplate
+from oned.resources.templates.network_templates import NetworkTemplate
+from oned.resources.templates.vm_templates import VmTemplate
 
 _EDIT = "Change the template before you instantiate it."
 

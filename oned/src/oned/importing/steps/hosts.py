@@ -15,16 +15,16 @@ from oned.importing.findings import Severity
 from oned.importing.workspace import Workspace
 from oned.model.calls.failures import Failure
 from oned.model.common import checks
-from oned.resources import host_settings
-from oned.resources.activation import old_settings
 from oned.resources.clusters import DEFAULT, Cluster, Member
 from oned.resources.datastores import Datastore
-from oned.resources.dedication_settings import Settings
 from oned.resources.hosts import methods
 from oned.resources.hosts.inventory import INVENTORIES
 from oned.resources.hosts.model import DISABLED, DRIVERS, ERROR, INIT, MONITORED, OFFLINE, Host
 from oned.resources.networks.model import Network
-from oned.resources.vm_settings import defaults
+from oned.resources.settings import host_settings
+from oned.resources.settings.dedication_settings import Settings
+from oned.resources.settings.vm_settings import defaults
+from oned.resources.zone.activation import old_settings
 from oned.template import Template, warnings
 from oned.template.schema import Schema
 

@@ -11,9 +11,9 @@ from oned.importing.workspace import Workspace
 from oned.model.common import checks
 from oned.resources.networks.model import Network
 from oned.resources.networks.router_ports import PORTS
+from oned.resources.vm_sets.vrouters import interfaces
+from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vmgroups.model import VmGroup
-from oned.resources.vrouters import interfaces
-from oned.resources.vrouters.model import VirtualRouter
 
 
 def read(space: Workspace, leases: Leases) -> None:

@@ -20,11 +20,11 @@ from oned.resources.networks.drivers import DRIVERS
 from oned.resources.networks.model import Network
 from oned.resources.networks.router_ports import PORTS
 from oned.resources.secgroups.model import SecurityGroup
+from oned.resources.vm_sets.vrouters import interfaces
+from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vmgroups.model import MEMBERS, NOWHERE, VmGroup
 from oned.resources.vms import file_images, hardware, membership, nic_links, nics
 from oned.resources.vms.model import Vm
-from oned.resources.vrouters import interfaces
-from oned.resources.vrouters.model import VirtualRouter
 
 _CONTEXT_FILE = re.compile(r"(\S+):'([^']*)'")
 

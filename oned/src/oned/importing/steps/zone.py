@@ -18,8 +18,8 @@ from oned.model.pools.reference_sets import REFERENCES
 from oned.model.tables import attributes, counters
 from oned.model.tables.entry import Statement
 from oned.model.zones import DISABLED, ENABLED, LOCAL_ZONE, Zone
+from oned.resources.accounts.vdcs.grants import GRANTS
 from oned.resources.catalogue import MODELS
-from oned.resources.vdcs.grants import GRANTS
 from oned.resources.vms.schedules.model import SCHEDULES
 from oned.storage.bootstrap import bootstrap_change
 

@@ -11,11 +11,11 @@ from oned.model.calls.registry import Registry, boolean, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import authorship, checks, ownership, sealing, verbs
 from oned.model.tables.levels import Level
-from oned.resources import templates
 from oned.resources.apps import files
 from oned.resources.markets import app_texts, attributes
 from oned.resources.markets.model import APPS_MAX, App, AppState, AppType, Marketplace
 from oned.resources.markets.records import APPS
+from oned.resources.templates import vm_templates
 from oned.template import Template, types
 
 FROM_TEMPLATE = "FROM_TEMPLATE"
@@ -85,10 +85,10 @@ def _check_author(call: Call, app: App) -> None:
     """Only an administrator's privileged values get into an app, perhaps from a VM template."""
     source, suspect = Template(), authorship.Values()
     if (oid := checks.optional(app.template, FROM_TEMPLATE, types.Integer(), None)) is not None:
-        original = call.load_authorized(templates.VmTemplate, oid, Right.USE, lock=False)
+        original = call.load_authorized(vm_templates.VmTemplate, oid, Right.USE, lock=False)
         source = original.template
-        if not templates.AUTHORSHIP.is_trusted(call, original):
-            suspect = templates.AUTHORSHIP.find(call, original)
+        if not vm_templates.AUTHORSHIP.is_trusted(call, original):
+            suspect = vm_templates.AUTHORSHIP.find(call, original)
         app.template.remove(FROM_TEMPLATE)
     if suspect and (found := suspect & app_texts.AUTHORSHIP.find(call, app)):
         raise unauthorized(

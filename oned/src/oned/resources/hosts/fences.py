@@ -1,7 +1,7 @@
 """The stored state of a host from the decision to fence it until it is back in service.
 
 While a host has this row it gets no placements, and its orders are held back.
-``oned.resources.fencing`` makes the decisions.
+``oned.resources.reactions.fencing`` makes the decisions.
 """
 
 from __future__ import annotations

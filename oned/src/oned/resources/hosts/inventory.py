@@ -17,8 +17,8 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
-from oned.resources.dedication_settings import Settings, short_address
 from oned.resources.hosts.model import Host
+from oned.resources.settings.dedication_settings import Settings, short_address
 
 NODES_MAX = 64
 _ADDRESS = re.compile(r"[0-9a-f]{4,8}:[0-9a-f]{2}:[01][0-9a-f]\.[0-7]")

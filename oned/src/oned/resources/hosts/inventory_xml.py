@@ -11,10 +11,10 @@ from oned.agent.inventory import Device, Node
 from oned.model.calls.call import Call
 from oned.model.pools import xml
 from oned.resources.clusters import Cluster
-from oned.resources.dedication_settings import FIELDS, Settings
 from oned.resources.hosts import inventory
 from oned.resources.hosts.inventory import BOOKINGS, INVENTORIES, BookingRow, Occupancy
 from oned.resources.hosts.model import NO_INVENTORY
+from oned.resources.settings.dedication_settings import FIELDS, Settings
 from oned.template import Template
 
 _FREE, _ISOLATED = -1, -2

@@ -1,4 +1,4 @@
-"""The methods of hosts; ``oned.resources.topology`` has those that also change their VMs."""
+"""The methods of hosts; ``oned.resources.reactions.cluster_changes`` has those that also change their VMs."""
 
 from __future__ import annotations
 
@@ -13,11 +13,12 @@ from oned.model.calls.failures import internal_error
 from oned.model.calls.registry import Registry, integer, string
 from oned.model.common import verbs
 from oned.model.common.resource import Resource
-from oned.resources import clusters, dedication_settings, ha_settings, host_settings
+from oned.resources import clusters
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.hosts import fences, inventory, inventory_xml, records, reports
 from oned.resources.hosts.model import DISABLED, INIT, MONITORED, OFFLINE, Host
-from oned.resources.vm_settings import defaults
+from oned.resources.settings import dedication_settings, ha_settings, host_settings
+from oned.resources.settings.vm_settings import defaults
 from oned.template import Template, types
 
 _STATUS = {1: DISABLED, 2: OFFLINE}

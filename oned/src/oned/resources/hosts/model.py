@@ -22,8 +22,8 @@ from oned.model.pools.objects import Kind, PoolObject
 from oned.model.pools.xml import Body
 from oned.model.tables.orders import DUMMY, SSH, Target
 from oned.resources.clusters import Cluster
-from oned.resources.dedication_settings import VMS_THREAD
-from oned.resources.host_settings import RESERVED
+from oned.resources.settings.dedication_settings import VMS_THREAD
+from oned.resources.settings.host_settings import RESERVED
 from oned.template import types
 
 INIT, MONITORED, ERROR, DISABLED, OFFLINE = 0, 2, 3, 4, 8

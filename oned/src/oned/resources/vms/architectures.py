@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from oned.model.calls.failures import action_error
 from oned.resources.hosts import Host
-from oned.resources.vm_settings.fields import ARM
+from oned.resources.settings.vm_settings.fields import ARM
 from oned.resources.vms import hardware
 from oned.resources.vms.model import Vm
 

@@ -8,9 +8,9 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error, internal_error
 from oned.model.common import checks
-from oned.resources.backupjobs.model import BackupJob
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import fences
+from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms import callers, lifecycle, transitions
 from oned.resources.vms.backups import images, moves, rows, settings, storing
 from oned.resources.vms.backups.rows import BACKUPS, Backup

@@ -12,7 +12,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import unauthorized
 from oned.model.common.ownership import CHOWNED
 from oned.model.tables.levels import Level
-from oned.resources.backupjobs.model import BackupJob
+from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.model import Vm
 
 

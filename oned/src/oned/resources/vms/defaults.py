@@ -9,8 +9,8 @@ from oned.model.tables.levels import Level
 from oned.model.zones import Zone
 from oned.resources.clusters import Cluster
 from oned.resources.hosts import Host
-from oned.resources.vm_settings import fields, io_limits
-from oned.resources.vm_settings.defaults import PINNED, SINGLES, VECTORS
+from oned.resources.settings.vm_settings import fields, io_limits
+from oned.resources.settings.vm_settings.defaults import PINNED, SINGLES, VECTORS
 from oned.resources.vms import hardware
 from oned.resources.vms.model import Vm
 

@@ -10,7 +10,7 @@ from lxml.etree import _Element as Node
 
 from oned.agent.protocol import Disk, Machine
 from oned.resources.networks import bandwidth
-from oned.resources.vm_settings import io_limits
+from oned.resources.settings.vm_settings import io_limits
 from oned.resources.vms import addresses, disks, hardware, nic_links, volumes
 from oned.resources.vms.addresses import Address, Layout
 from oned.resources.vms.model import Vm

@@ -18,8 +18,8 @@ from uuid import UUID
 
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
-from oned.resources.vm_settings import fields
-from oned.resources.vm_settings.defaults import PINNED
+from oned.resources.settings.vm_settings import fields
+from oned.resources.settings.vm_settings.defaults import PINNED
 from oned.resources.vms import attributes
 from oned.resources.vms.model import Vm
 from oned.template import Template, Vector

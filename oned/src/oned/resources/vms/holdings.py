@@ -14,11 +14,11 @@ from oned.model.common.usage import Usage, charge, refund
 from oned.model.pools import objects
 from oned.model.tables.levels import Level
 from oned.resources.hosts.model import Capacity
+from oned.resources.vm_sets.vrouters import interfaces
 from oned.resources.vms import volumes
 from oned.resources.vms.dedicated import pci
 from oned.resources.vms.disks import total_mb
 from oned.resources.vms.model import Vm
-from oned.resources.vrouters import interfaces
 
 _REFERENCES = (
     ("DISK", "IMAGE", "RVMS"),

@@ -15,8 +15,8 @@ from lxml import etree
 from lxml.etree import _Element as Node
 
 from oned.model.common import checks
-from oned.resources.vm_settings import fields
-from oned.resources.vm_settings.defaults import PINNED
+from oned.resources.settings.vm_settings import fields
+from oned.resources.settings.vm_settings.defaults import PINNED
 from oned.resources.vms import addresses, disks, firmware, hardware
 from oned.resources.vms.addresses import Address, Layout
 from oned.resources.vms.model import Vm

@@ -24,8 +24,8 @@ from oned.model.pools.objects import Kind, PoolObject
 from oned.model.pools.xml import Body
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
-from oned.resources import backup_settings
 from oned.resources.images import snapshot_tree
+from oned.resources.settings import backup_settings
 from oned.template import Template
 
 

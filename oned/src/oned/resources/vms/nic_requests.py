@@ -15,10 +15,10 @@ from oned.resources.networks import filtering, links, ranges
 from oned.resources.networks.filtering import FILTERS, GROUPS
 from oned.resources.networks.model import Network
 from oned.resources.secgroups.model import SecurityGroup
+from oned.resources.vm_sets.vrouters import interfaces
 from oned.resources.vms import hardware, nic_links, nics
 from oned.resources.vms.attributes.security import INHERITED, NONE
 from oned.resources.vms.model import Vm
-from oned.resources.vrouters import interfaces
 from oned.template.types import Integer
 
 Items = Mapping[str, str]

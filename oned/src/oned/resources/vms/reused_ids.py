@@ -9,8 +9,8 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.common import checks
 from oned.model.tables.levels import Level
-from oned.resources import backup_settings
-from oned.resources.backupjobs.model import BackupJob
+from oned.resources.settings import backup_settings
+from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms import hardware, transitions
 from oned.resources.vms.attributes.schedules import SNAPSHOT_ACTIONS
 from oned.resources.vms.model import Vm

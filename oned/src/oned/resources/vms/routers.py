@@ -10,9 +10,9 @@ from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.resources.networks import definitions
 from oned.resources.networks.router_ports import PORTS
+from oned.resources.vm_sets.vrouters import interfaces
+from oned.resources.vm_sets.vrouters.model import VM_ATTRIBUTES
 from oned.resources.vms.model import Vm
-from oned.resources.vrouters import interfaces
-from oned.resources.vrouters.model import VM_ATTRIBUTES
 from oned.template.types import MAC
 
 

@@ -9,8 +9,9 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, internal_error
 from oned.model.common import checks, sealing
-from oned.resources import ha_settings, images
+from oned.resources import images
 from oned.resources.datastores import Datastore
+from oned.resources.settings import ha_settings
 from oned.resources.vms import (
     attributes,
     context,

@@ -1,1 +1,1 @@
-"""Virtual routers as they are stored. Their methods need VMs, and are in ``vrouter_methods``."""
+"""The methods of virtual routers. Their stored form is in ``oned.resources.vm_sets``."""

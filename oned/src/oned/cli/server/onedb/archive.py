@@ -16,8 +16,8 @@ from oned.cli.server.onedb.group import F, onedb, scratch_option
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
 from oned.errors import StorageError
-from oned.resources.restores.future import Footprint
-from oned.resources.restores.precautions import Findings
+from oned.resources.zone.restores.future import Footprint
+from oned.resources.zone.restores.precautions import Findings
 from oned.server.restoring import Outcome
 from oned.storage.archive import moments, replay
 from oned.storage.archive.catalog import History, Run

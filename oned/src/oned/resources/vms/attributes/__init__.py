@@ -15,9 +15,9 @@ from pkgutil import iter_modules
 from oned.model.calls.call import Call
 from oned.model.common import checks
 from oned.model.tables.levels import Level
-from oned.resources.ha_settings import POLICY
 from oned.resources.networks.attributes import LINK
-from oned.resources.vm_settings.fields import is_off
+from oned.resources.settings.ha_settings import POLICY
+from oned.resources.settings.vm_settings.fields import is_off
 from oned.resources.vms.attributes.core import (
     CORE,
     CPUS_MAX,

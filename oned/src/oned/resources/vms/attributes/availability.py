@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from oned.resources import ha_settings
+from oned.resources.settings import ha_settings
 from oned.resources.vms.attributes.topic import Topic
 from oned.template import types
 from oned.template.schema import lenient

@@ -1,6 +1,6 @@
 """BACKUP_CONFIG. That of a new VM moves to its element BACKUPS."""
 
-from oned.resources.backup_settings import FIELDS
+from oned.resources.settings.backup_settings import FIELDS
 from oned.resources.vms.attributes.topic import Topic
 from oned.template.schema import Schema
 

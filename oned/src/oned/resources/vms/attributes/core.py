@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from oned.resources.networks.attributes import LINK
-from oned.resources.vm_settings import fields
+from oned.resources.settings.vm_settings import fields
 from oned.resources.vms.attributes.topic import Topic
 from oned.template.schema import Fields, Schema
 from oned.template.types import (

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from oned.config.restricted import BANDWIDTH_LIMITS, FILTERS
-from oned.resources.dedication_settings import SHORT_ADDRESS, PciId
-from oned.resources.vm_settings.fields import OrOff
+from oned.resources.settings.dedication_settings import SHORT_ADDRESS, PciId
+from oned.resources.settings.vm_settings.fields import OrOff
 from oned.resources.vms.attributes.core import CORE, VCPUS_MAX
 from oned.resources.vms.attributes.level3 import REFUSED
 from oned.resources.vms.attributes.topic import Topic

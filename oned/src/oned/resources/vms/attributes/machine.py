@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from oned.resources.vm_settings import fields, fragments, io_limits
-from oned.resources.vm_settings.fields import OrOff
+from oned.resources.settings.vm_settings import fields, fragments, io_limits
+from oned.resources.settings.vm_settings.fields import OrOff
 from oned.resources.vms.attributes.topic import Topic
 from oned.template.types import BOOLEAN, Pattern
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from oned.resources.vm_settings.fields import OrOff
+from oned.resources.settings.vm_settings.fields import OrOff
 from oned.resources.vms.attributes.topic import Topic
 from oned.template.types import BadValue, Type, bare
 

@@ -20,9 +20,10 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error
 from oned.model.common import checks
 from oned.model.pools.xml import Body
-from oned.resources import backup_settings, images
-from oned.resources.backup_settings import NO_BACKUPS, Backups
+from oned.resources import images
 from oned.resources.networks import filtering
+from oned.resources.settings import backup_settings
+from oned.resources.settings.backup_settings import NO_BACKUPS, Backups
 from oned.resources.vms import attributes, context, disks, file_images, hardware, nic_requests
 from oned.resources.vms.attributes.security import INHERITED
 from oned.resources.vms.dedicated import numa, pci

@@ -13,9 +13,9 @@ from oned.model.pools import objects
 from oned.model.pools.reference_sets import REFERENCES
 from oned.model.tables.orders import DUMMY
 from oned.resources import datastores
-from oned.resources.backup_settings import INCREMENTS_MAX, NO_DISKS
 from oned.resources.datastores import Datastore
 from oned.resources.images import Image, State, Type, backups, files
+from oned.resources.settings.backup_settings import INCREMENTS_MAX, NO_DISKS
 from oned.resources.vms.backups import contents, settings
 from oned.resources.vms.backups.rows import BACKUPS, Backup
 from oned.resources.vms.model import Vm

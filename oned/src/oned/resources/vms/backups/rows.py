@@ -9,7 +9,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import dated
 from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
-from oned.resources.backupjobs.model import VMS, BackupJob
+from oned.resources.vm_sets.backupjobs.model import VMS, BackupJob
 from oned.resources.vms.backups import moves
 from oned.resources.vms.model import Vm
 

@@ -9,7 +9,7 @@ from oned.model.calls.failures import Failure, action_error, internal_error
 from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
-from oned.resources.backup_settings import FIELDS, NO_DISKS
+from oned.resources.settings.backup_settings import FIELDS, NO_DISKS
 from oned.resources.vms import disks, volumes
 from oned.resources.vms.attributes.backups import SCHEMA
 from oned.resources.vms.model import Vm

@@ -15,11 +15,11 @@ from oned.model.calls.failures import Failure
 from oned.model.pools import objects
 from oned.model.tables import orders
 from oned.model.tables.orders import OpenOrder, Target
-from oned.resources.backupjobs.model import BackupJob
 from oned.resources.datastores import Datastore, repositories
 from oned.resources.images import Image, State, backups, files
 from oned.resources.images.backups import DISCARD, MERGE, PRUNE, STORE
 from oned.resources.images.increments import Increment
+from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms import callers, transitions
 from oned.resources.vms.backups import images, rows
 from oned.resources.vms.backups.rows import BACKUPS, REQUESTERS, Backup

@@ -8,8 +8,8 @@ from typing import Any, NamedTuple
 
 from oned.model.calls.call import Call
 from oned.model.vm_states import State
-from oned.resources.backupjobs.model import DEFAULT_PRIORITY, BackupJob
 from oned.resources.hosts import fences
+from oned.resources.vm_sets.backupjobs.model import DEFAULT_PRIORITY, BackupJob
 from oned.resources.vms.lifecycle.placements import Role
 
 _BEGUN = """

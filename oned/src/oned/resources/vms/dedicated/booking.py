@@ -14,10 +14,10 @@ from oned.model.calls.failures import action_error
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
 from oned.resources.clusters import Cluster
-from oned.resources.dedication_settings import Settings, is_for_pinned_vms
 from oned.resources.hosts import inventory
 from oned.resources.hosts.inventory import BOOKINGS, Booking, BookingRow, Occupancy
 from oned.resources.hosts.model import Host
+from oned.resources.settings.dedication_settings import Settings, is_for_pinned_vms
 from oned.resources.vms import storing
 from oned.resources.vms.dedicated import fitting, numa, pci
 from oned.resources.vms.model import Vm

@@ -8,8 +8,8 @@ from typing import NamedTuple
 from oned.agent.inventory import Device
 from oned.model.calls.failures import action_error, internal_error
 from oned.model.common import checks
-from oned.resources.dedication_settings import has_ids, short_address
 from oned.resources.hosts.inventory import device_items
+from oned.resources.settings.dedication_settings import has_ids, short_address
 from oned.resources.vms import addresses, hardware
 from oned.resources.vms.attributes.dedicated import PCI_IDS
 from oned.resources.vms.model import Vm

@@ -11,7 +11,7 @@ from oned.agent.protocol import Machine
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
-from oned.resources.vm_settings import io_limits
+from oned.resources.settings.vm_settings import io_limits
 from oned.resources.vms import addresses, device_xml, disks, hardware
 from oned.resources.vms.addresses import Layout
 from oned.resources.vms.device_xml import Drive, add, add_address

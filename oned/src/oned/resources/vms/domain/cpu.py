@@ -7,7 +7,12 @@ from math import gcd
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.resources.clusters import Cluster
-from oned.resources.vm_settings.fields import CPU_FEATURES, CPU_MODEL, CPU_MODES, is_arm_cpu
+from oned.resources.settings.vm_settings.fields import (
+    CPU_FEATURES,
+    CPU_MODEL,
+    CPU_MODES,
+    is_arm_cpu,
+)
 from oned.resources.vms import hardware
 from oned.resources.vms.device_xml import add
 from oned.resources.vms.domain.builder import Domain

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from oned.model.common.checks import is_yes
-from oned.resources.vm_settings import fragments
+from oned.resources.settings.vm_settings import fragments
 from oned.resources.vms import hardware
 from oned.resources.vms.domain.builder import Domain
 

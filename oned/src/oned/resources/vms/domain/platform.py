@@ -6,7 +6,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common.checks import is_yes
 from oned.model.tables.levels import Level
-from oned.resources.vm_settings.fields import ARM, EMULATOR
+from oned.resources.settings.vm_settings.fields import ARM, EMULATOR
 from oned.resources.vms import hardware
 from oned.resources.vms.device_xml import add
 from oned.resources.vms.domain.builder import Domain

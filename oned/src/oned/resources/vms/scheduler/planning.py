@@ -8,10 +8,10 @@ from contextlib import suppress
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error
-from oned.resources import cluster_plans
-from oned.resources.cluster_plans import Action
 from oned.resources.clusters import Cluster
 from oned.resources.hosts.model import Capacity, Host
+from oned.resources.settings import cluster_plans
+from oned.resources.settings.cluster_plans import Action
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Role
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import choice, demands, plans

@@ -15,8 +15,10 @@ from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer
 from oned.model.pools import xml
 from oned.model.vm_states import State
-from oned.resources import cluster_plans
-from oned.resources.cluster_plans import (
+from oned.resources.clusters import Cluster
+from oned.resources.hosts.model import MONITORED, Host
+from oned.resources.settings import cluster_plans
+from oned.resources.settings.cluster_plans import (
     ACTIONS,
     APPLYING,
     DONE,
@@ -27,8 +29,6 @@ from oned.resources.cluster_plans import (
     Action,
     Plan,
 )
-from oned.resources.clusters import Cluster
-from oned.resources.hosts.model import MONITORED, Host
 from oned.resources.vms import affinity, lifecycle, transitions
 from oned.resources.vms.dedicated import booking
 from oned.resources.vms.migration.tables import ROUTES

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from oned.resources.hosts.model import Host
-from oned.resources.vm_settings.fields import ARM, EMULATOR
+from oned.resources.settings.vm_settings.fields import ARM, EMULATOR
 from oned.resources.vms import firmware, hardware
 from oned.resources.vms.model import Vm
 

@@ -1,0 +1,128 @@
+"""Creates the account of an LDAP user, and keeps its groups in step with the directory."""
+
+from __future__ import annotations
+
+import re
+from typing import NamedTuple
+from urllib.parse import quote
+
+from oned.model.access import rules
+from oned.model.access.callers import ONEADMIN
+from oned.model.accounts import disclosure, users
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import LDAP_DRIVER, User
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import UNAUTHENTICATED, Code, Failure
+from oned.model.tables.entry import Reader
+from oned.resources.accounts import acls, administrators
+
+
+class Entry(NamedTuple):
+    """A user whom the directory has verified.
+
+    Attributes:
+        groups: normalized DNs.
+        is_group_admin: None if the directory does not manage this role.
+    """
+
+    dn: str
+    groups: frozenset[str]
+    is_group_admin: bool | None
+    mapping_key: str
+    default_gid: int | None
+
+
+class Account(NamedTuple):
+    """The wanted state of a user; ``administered`` is None if those roles stay as they are."""
+
+    name: str
+    dn: str
+    gids: frozenset[int]
+    administered: frozenset[int] | None
+
+
+def normalize(dn: str) -> str:
+    return ",".join(part.strip() for part in re.split(r"(?<!\\),", dn.lower()))
+
+
+def map_groups(reader: Reader, name: str, entry: Entry) -> Account | None:
+    """Return the account for an entry, or None if it belongs to no group."""
+    key = entry.mapping_key.upper()
+    rows = reader.rows("SELECT body FROM group_pool WHERE instr(body, ?)", (f"<{key}>",))
+    gids = frozenset(
+        group.oid
+        for group in (Group.parse(str(body)) for (body,) in rows)
+        for dn in group.template.values(key)
+        if isinstance(dn, str) and normalize(dn) in entry.groups
+    )
+    administered = {None: None, True: gids, False: frozenset[int]()}[entry.is_group_admin]
+    if not gids and entry.default_gid is not None and Group.load(reader, entry.default_gid):
+        gids = frozenset({entry.default_gid})
+    return Account(name, entry.dn, gids, administered) if gids else None
+
+
+def is_current(reader: Reader, account: Account) -> bool:
+    user = users.by_name(reader, account.name)
+    if user is None or user.oid == ONEADMIN:  # whose groups never change
+        return user is not None
+    if user.groups != account.gids:
+        return False
+    groups = filter(None, (Group.load(reader, gid) for gid in user.groups))
+    wanted = account.administered
+    return wanted is None or wanted == {it.oid for it in groups if user.oid in it.admins}
+
+
+def synchronize(call: Call, account: Account) -> bool:
+    """Write the user, its groups and its roles in one log entry."""
+    user = users.by_name(call.reader, account.name)
+    if user and user.driver != LDAP_DRIVER:
+        raise Failure(Code.AUTHENTICATION, UNAUTHENTICATED)
+    if is_current(call.reader, account):
+        return False
+    with Draft(call) as draft:
+        groups = [draft.edit(Group, gid) for gid in sorted(account.gids)]
+        user = draft.update(user) if user else _create(draft, account, groups[0])
+        if user.gid not in account.gids:
+            user.gid, user.gname = groups[0].oid, groups[0].name
+        if account.gids - user.groups:
+            # A group's administrator may have made the account and a token in advance.
+            user.tokens = []
+        _set_roles(draft, user, account)
+        for gid in sorted(user.groups - account.gids):
+            draft.edit(Group, gid).remove_user(user.oid)
+        user.groups = set(account.gids)
+        for group in groups:
+            group.users.add(user.oid)
+    return True
+
+
+def _create(draft: Draft, account: Account, group: Group) -> User:
+    user = User(
+        gid=group.oid,
+        gname=group.name,
+        name=account.name,
+        groups=set(account.gids),
+        password=quote(account.dn, safe="=,"),
+        driver=LDAP_DRIVER,
+    )
+    user.template.set(disclosure.TOKEN_PASSWORD, draft.call.fresh)
+    user.uid = draft.insert(user).oid
+    return user
+
+
+def _set_roles(draft: Draft, user: User, account: Account) -> None:
+    """Change all roles at once, because they share one access rule."""
+    groups = [draft.edit(Group, gid) for gid in sorted(user.groups | account.gids)]
+    old = frozenset(it.oid for it in groups if user.oid in it.admins)
+    new = old & account.gids if account.administered is None else account.administered
+    for group in groups:
+        (group.admins.add if group.oid in new else group.admins.discard)(user.oid)
+    before, after = (
+        dict.fromkeys(it for gid in sorted(gids) for it in administrators.rules_of(user.oid, gid))
+        for gids in (old, new)
+    )
+    acls.add_missing(draft, tuple(rule for rule in after if rule not in before))
+    for rule in before:
+        if rule not in after and (stored := draft.call.rules.equal_to(rule)):
+            draft.delete(rules.ROWS, stored.oid)

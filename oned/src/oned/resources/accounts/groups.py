@@ -1,0 +1,108 @@
+"""Groups, their quotas, and the VLANs that their members may ask for."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from oned.errors import TemplateError
+from oned.model.access.permissions import Right
+from oned.model.accounts import preferences, vlans
+from oned.model.accounts import quotas as quota_state
+from oned.model.accounts.groups import Group
+from oned.model.calls.access import create
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error
+from oned.model.calls.registry import Registry, integer, string, template
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import joins, quotas, verbs
+from oned.model.common.quotas import Limits
+from oned.model.common.resource import Resource, system_stays
+from oned.resources.accounts.vdcs import grants
+
+
+@dataclass(frozen=True, slots=True)
+class _LimitsAndVlans(Limits):
+    """What is shown with a group: its quotas, then the rules of its VLANs."""
+
+    def in_info(self, call: Call, oid: int) -> str:
+        rules = vlans.RULES.body(call.reader, oid) or vlans.none(oid)
+        return f"{self.own(call, oid)}{rules}{self.at_end(call)}"
+
+    def in_list(self, call: Call, oids: Sequence[int]) -> list[str]:
+        stored = vlans.RULES.read_all(call.reader, oids)
+        limits = Limits.in_list(self, call, oids)
+        return [
+            own + (stored.get(oid) or vlans.none(oid))
+            for oid, own in zip(oids, limits, strict=True)
+        ]
+
+    def cascade(self, draft: Draft, oid: int) -> None:
+        Limits.cascade(self, draft, oid)
+        draft.delete(vlans.RULES, oid)
+
+
+def _delete_blocker(call: Call, group: Group) -> str | None:
+    return system_stays(call, group) or (
+        f"Group {group.oid} is not empty." if group.users else None
+    )
+
+
+RESOURCE: Resource[Group] = Resource(
+    noun="group",
+    model=Group,
+    schema=preferences.GROUP,
+    update_right=Right.ADMIN,
+    delete_right=Right.ADMIN,
+    self_id=lambda call: call.caller.gid,
+    delete_blocker=_delete_blocker,
+    side_table=_LimitsAndVlans(quota_state.GROUPS),
+)
+
+MIGRATION = joins.migration(Group)
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods of groups."""
+    registry.write(
+        "one.group.allocate",
+        _allocate,
+        string("name"),
+        rights=verbs.needed(Right.CREATE, Group.KIND),
+        summary="Create a group",
+    )
+    verbs.register_info(registry, RESOURCE)
+    verbs.register_pool_info(registry, RESOURCE)
+    verbs.register_update(registry, RESOURCE)
+    verbs.register_delete(registry, RESOURCE)
+    quotas.register(registry, RESOURCE, quota_state.GROUPS)
+    with registry.since(vlans.RULES.level):
+        registry.write(
+            "one.group.vlan",
+            _set_vlans,
+            *(integer("id"), template("template")),
+            rights=verbs.needed(Right.ADMIN, Group.KIND),
+            summary="Say which VLANs the members of a group may ask for",
+        )
+
+
+def _allocate(call: Call, name: str) -> int:
+    call.authorize(create(Group.KIND))
+    verbs.check_free_name(call, RESOURCE, name, also_forbidden=" ")
+    with Draft(call) as draft:
+        group = draft.insert(Group(name=name, gname=name))
+        group.gid = group.oid
+        grants.welcome(draft, group.oid)
+    return group.oid
+
+
+def _set_vlans(call: Call, oid: int, given: TemplateArgument) -> int:
+    call.load_authorized(Group, oid, Right.ADMIN)
+    try:
+        rules = vlans.written(oid, given.read())
+    except (TemplateError, vlans.VlanError) as error:
+        raise action_error(str(error)) from None
+    with Draft(call) as draft:
+        draft.put(vlans.RULES, vlans.RULES.row(oid, rules))
+    return oid

@@ -1,0 +1,96 @@
+"""Which groups a user is in; one of them is its primary group."""
+
+from __future__ import annotations
+
+from oned.model.access.callers import ONEADMIN
+from oned.model.access.permissions import Right
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
+from oned.model.calls.access import needs
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft, save
+from oned.model.calls.failures import action_error, internal_error, wrong_parameter
+from oned.model.calls.registry import Registry, integer
+from oned.resources.accounts import administrators
+
+DRIVER_MANAGED = frozenset({"ldap", "saml"})
+"""Drivers that say themselves which groups a user is in."""
+
+
+def register(registry: Registry) -> None:
+    """Declare the three methods."""
+    for name, handler, summary in (
+        ("chgrp", _chgrp, "Change a user's primary group"),
+        ("addgroup", _add_group, "Make a user a member of another group"),
+        ("delgroup", _delete_group, "Take a user out of a group"),
+    ):
+        registry.write(
+            f"one.user.{name}",
+            handler,
+            *(integer("id"), integer("group_id")),
+            rights=("MANAGE USER", "MANAGE GROUP"),
+            summary=summary,
+        )
+
+
+def _chgrp(call: Call, oid: int, gid: int) -> int:
+    if gid < 0:
+        raise wrong_parameter("Wrong group ID")
+    user = call.load(User, oid)
+    if user.driver in DRIVER_MANAGED and gid not in user.groups:
+        raise wrong_parameter(f"Groups cannot be manually managed for auth driver {user.driver}")
+    group = call.load(Group, gid)
+    if oid == ONEADMIN:
+        raise internal_error(
+            f"user [{ONEADMIN}] {user.name} cannot be moved outside of the group"
+            f" [{ONEADMIN}] oneadmin"
+        )
+    # To see a group is no right to join it.
+    right = Right.USE if gid in user.groups else Right.MANAGE
+    call.authorize(needs(Right.MANAGE, user, User.KIND), needs(right, group, Group.KIND))
+    if user.gid == gid:
+        return oid
+    old_gid, user.gid, user.gname = user.gid, gid, group.name
+    with Draft(call) as draft:
+        draft.update(group).users.add(oid)
+        # A user keeps the old group only if the new one was a secondary one already.
+        if draft.update(user).add_group(gid):
+            _leave(draft, user, old_gid)
+    return oid
+
+
+def _leave(draft: Draft, user: User, gid: int) -> None:
+    draft.update(user).groups.discard(gid)
+    if group := Group.load(draft.call.reader, gid):
+        if user.oid in group.admins:
+            administrators.revoke(draft, gid, user.oid)
+        draft.update(group).remove_user(user.oid)
+
+
+def _for_membership(call: Call, oid: int, gid: int) -> tuple[User, Group]:
+    user = call.load(User, oid)
+    if user.driver in DRIVER_MANAGED:
+        raise action_error(f"Groups cannot be manually managed for auth driver {user.driver}")
+    group = call.load(Group, gid)
+    call.authorize(needs(Right.MANAGE, user, User.KIND), needs(Right.MANAGE, group, Group.KIND))
+    return user, group
+
+
+def _add_group(call: Call, oid: int, gid: int) -> int:
+    user, group = _for_membership(call, oid, gid)
+    if not user.add_group(gid):
+        raise action_error("User is already in this group")
+    group.users.add(oid)
+    save(call, user, group)
+    return oid
+
+
+def _delete_group(call: Call, oid: int, gid: int) -> int:
+    user, _group = _for_membership(call, oid, gid)
+    if gid not in user.groups:
+        raise action_error("User is not part of this group")
+    if gid == user.gid:
+        raise action_error("Cannot remove user from the primary group")
+    with Draft(call) as draft:
+        _leave(draft, user, gid)
+    return oid

@@ -1,0 +1,126 @@
+"""Adds and removes the access rules of VDCs.
+
+Each rule is recorded with its reason. So it is removed even if oned.conf has changed since, and it
+stays while another VDC or resource of the group needs it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from typing import NamedTuple
+
+from oned.config import Config
+from oned.model.access import rules
+from oned.model.access.acl import ALL, CLUSTER, GROUP, INDIVIDUAL, ObjectType, Rule
+from oned.model.access.permissions import Right
+from oned.model.calls.draft import Draft
+from oned.model.pools.reference_sets import REFERENCES, Reference
+from oned.model.tables.entry import Statement
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+from oned.resources.accounts import acls
+from oned.resources.accounts.vdcs.model import ALL_RESOURCES, DEFAULT, MEMBERS, Member, Vdc
+from oned.template import Template
+
+(GROUPS,) = Vdc.KIND.relations
+
+
+class Grant(NamedTuple):
+    """A rule that a group has because of one resource in one VDC."""
+
+    group_id: int
+    vdc_id: int
+    member_type: int
+    zone_id: int
+    member_id: int
+    resource: int
+    rights: int
+
+    def rule(self) -> Rule:
+        return Rule(GROUP | self.group_id, self.resource, self.rights, INDIVIDUAL | self.zone_id)
+
+    def reason(self) -> tuple[int, ...]:
+        return self.vdc_id, self.member_type, self.zone_id, self.member_id
+
+
+GRANTS = Table("vdc_grants", Grant, key=6, level=Level.OPERATIONS)
+
+
+def _rights(config: Config, kind: ObjectType) -> dict[ObjectType, str]:
+    given, types = config.group_rights, (ObjectType.HOST, ObjectType.NET, ObjectType.DATASTORE)
+    if kind is ObjectType.CLUSTER:
+        return dict(zip(types, (given.hosts, given.networks, given.datastores), strict=True))
+    return {kind: (given.host, given.network, given.datastore)[types.index(kind)]}
+
+
+def wanted(config: Config, vdc: Vdc, gid: int) -> Iterator[Grant]:
+    """Yield the rules that a VDC gives one of its groups."""
+    for kind in MEMBERS:
+        selector = CLUSTER if kind is ObjectType.CLUSTER else INDIVIDUAL
+        for member in sorted(vdc.members(kind)):
+            objects = ALL if member.oid == ALL_RESOURCES else selector | member.oid
+            for target, names in _rights(config, kind).items():
+                if rights := sum(it.value for it in Right if it.name in names.split("+")):
+                    yield Grant(gid, vdc.oid, kind.value, *member, target.value | objects, rights)
+
+
+def update(draft: Draft, vdc: Vdc, gids: Iterable[int]) -> None:
+    """Give these groups the rules for what they have gained in a VDC, and remove the others."""
+    call = draft.call
+    reasons = {(vdc.oid, kind.value, *it) for kind in MEMBERS for it in vdc.members(kind)}
+    for gid in gids:
+        is_member, held = gid in vdc.groups, GRANTS.find(call.reader, group_id=gid)
+        kept = {it for it in held if it.vdc_id != vdc.oid or (is_member and it.reason() in reasons)}
+        known = {it.reason() for it in kept}
+        due = wanted(call.config, vdc, gid) if is_member else ()
+        added = [it for it in due if it.reason() not in known]
+        for grant in added:
+            draft.put(GRANTS, grant, is_new=True)
+        acls.add_missing(draft, dict.fromkeys(it.rule() for it in added))
+        needed = {it.rule() for it in (*kept, *added)}
+        for grant in sorted(set(held) - kept):
+            draft.replace(GRANTS, grant[:-1], grant, None)
+            if grant.rule() not in needed and (rule := call.rules.equal_to(grant.rule())):
+                draft.replace(rules.ROWS, (rule.oid,), rules.row(rule), None)
+
+
+def forget(draft: Draft, gids: Iterable[int], kind: ObjectType, member: Member) -> None:
+    """Drop the grants of a deleted resource. Its rules are deleted with it."""
+    for gid in gids:
+        for grant in GRANTS.find(draft.call.reader, group_id=gid):
+            if grant.reason()[1:] == (kind.value, *member):
+                draft.delete(GRANTS, *grant[:-1])
+
+
+def welcome(draft: Draft, gid: int) -> None:
+    """Add a new group to the default VDC. A zone without VDCs gives it the same rules."""
+    if draft.call.has(Vdc.KIND.level):
+        vdc = draft.edit(Vdc, DEFAULT)
+        vdc.groups.add(gid)
+        update(draft, vdc, [gid])
+    elif draft.call.has(Level.VMS):  # otherwise it gets its rules when the level is raised
+        acls.add_missing(draft, group_rules(draft.call.config, gid))
+
+
+def _default(config: Config) -> Vdc:
+    text = Template.parse('DESCRIPTION="New groups join this VDC and get access to its resources."')
+    everything = Member(config.federation.zone_id, ALL_RESOURCES)
+    return Vdc(oid=DEFAULT, name="default", clusters={everything}, template=text)
+
+
+def group_rules(config: Config, gid: int) -> list[Rule]:
+    """Return the rules that the default VDC gives a group, until that VDC is changed."""
+    return [each.rule() for each in wanted(config, _default(config), gid)]
+
+
+def first_rows(
+    config: Config, gids: Iterable[int], exists: Callable[[Rule], object]
+) -> Iterator[Statement]:
+    """Create the default VDC with the groups that already have all its rules. No rule changes."""
+    vdc = _default(config)
+    yield vdc.insert()
+    for gid in gids:
+        grants = list(wanted(config, vdc, gid))
+        if all(exists(each.rule()) for each in grants):
+            yield REFERENCES.insert(Reference(GROUPS, DEFAULT, gid))
+            yield from map(GRANTS.insert, grants)

@@ -1,0 +1,179 @@
+"""``one.vdc.*``."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from oned.model.access.permissions import Right
+from oned.model.accounts.groups import Group
+from oned.model.calls.access import AccessCheck, create, needs
+from oned.model.calls.call import Call
+from oned.model.calls.draft import DELETED, Draft
+from oned.model.calls.failures import internal_error
+from oned.model.calls.registry import Parameter, Registry, Type, integer, template
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import sealing, verbs
+from oned.model.common.resource import SYSTEM_IDS, Resource, at_most
+from oned.model.pools.objects import NO_OID, PoolObject
+from oned.model.pools.reference_sets import REFERENCES
+from oned.model.tables import rows
+from oned.model.zones import Zone
+from oned.resources.accounts.vdcs import grants
+from oned.resources.accounts.vdcs.model import ALL_RESOURCES, DEFAULT, MEMBERS, Member, Vdc
+from oned.resources.clusters import Cluster
+from oned.resources.datastores.model import Datastore
+from oned.resources.hosts.model import Host
+from oned.resources.networks import Network
+from oned.template import Template
+
+PAIRS_MAX = 1024
+"""Groups times resources in one VDC. One log entry may have to remove the rules of all pairs."""
+
+_MODELS: tuple[type[PoolObject], ...] = (Cluster, Host, Datastore, Network)
+_ALL = rows.search(Vdc.KIND.table, "SELECT oid FROM vdc_pool")
+_WITH_TEXT = rows.search(Vdc.KIND.table, "SELECT oid FROM vdc_pool WHERE instr(body, ?)")
+
+
+def _delete_blocker(_call: Call, vdc: Vdc) -> str | None:
+    return f"System VDCs (ID < {SYSTEM_IDS}) cannot be deleted." if vdc.oid < SYSTEM_IDS else None
+
+
+def _cascade(draft: Draft, vdc: Vdc) -> None:
+    gids = list(vdc.groups)
+    for gid in gids:
+        vdc.groups.discard(gid)
+        draft.delete(REFERENCES, grants.GROUPS, vdc.oid, gid)
+    grants.update(draft, vdc, gids)
+
+
+RESOURCE: Resource[Vdc] = Resource(
+    noun="vdc",
+    model=Vdc,
+    delete_right=Right.ADMIN,
+    delete_blocker=_delete_blocker,
+    cascade=_cascade,
+    quota=at_most(512 * 1024),
+)
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods of VDCs."""
+    registry.write(
+        "one.vdc.allocate",
+        _allocate,
+        *(template("template", secret=True), Parameter("cluster_id", Type.INT, default=-1)),
+        rights=verbs.needed(Right.CREATE, Vdc.KIND),
+        summary="Create a VDC; as in OpenNebula, the cluster has no effect",
+    )
+    verbs.register_info(registry, RESOURCE)
+    verbs.register_pool_info(registry, RESOURCE)
+    verbs.register_update(registry, RESOURCE)
+    verbs.register_rename(registry, RESOURCE)
+    verbs.register_delete(registry, RESOURCE)
+    for verb, summary in (("add", "Add a {} to a VDC"), ("del", "Remove a {} from a VDC")):
+        registry.write(
+            f"one.vdc.{verb}group",
+            partial(_change_group, adds=verb == "add"),
+            *(integer("id"), integer("group_id")),
+            rights=("ADMIN VDC", "ADMIN GROUP"),
+            summary=summary.format("group"),
+        )
+        for model in _MODELS:
+            noun = model.KIND.root.lower()
+            registry.write(
+                f"one.vdc.{verb}{noun}",
+                partial(_change_member, model=model, adds=verb == "add"),
+                *(integer("id"), integer("zone_id"), integer(f"{noun}_id")),
+                rights=("ADMIN VDC", "ADMIN ZONE", *verbs.needed(Right.ADMIN, model.KIND)),
+                summary=f"{summary.format(model.KIND.word)}; {ALL_RESOURCES} stands for all",
+            )
+
+
+def _allocate(call: Call, given: TemplateArgument, _cluster_id: int) -> int:
+    new = given.accept()
+    call.authorize(create(Vdc.KIND))
+    verbs.check_restricted(call, RESOURCE, new)
+    vdc = Vdc(name=new.get("NAME"), template=new)
+    verbs.check_free_name(call, RESOURCE, vdc.name)
+    new.remove("NAME")
+    with Draft(call) as draft:
+        sealing.seal(draft, Vdc.KIND, new, old=Template())
+        RESOURCE.quota(call, vdc.uid, NO_OID)(vdc)
+        return draft.insert(vdc).oid
+
+
+def _change_group(call: Call, oid: int, gid: int, *, adds: bool) -> int:
+    vdc, group = call.load(Vdc, oid), call.load(Group, gid)
+    call.authorize(needs(Right.ADMIN, vdc, Vdc.KIND), needs(Right.ADMIN, group, Group.KIND))
+    if adds == (gid in vdc.groups):
+        raise internal_error(
+            f"Group {gid} is {'already' if adds else 'not'} assigned to the VDC {oid}"
+        )
+    if adds:
+        vdc.groups.add(gid)
+        if oid != DEFAULT:  # it takes every new group too
+            _check_size(vdc)
+    else:
+        vdc.groups.discard(gid)
+    with Draft(call) as draft:
+        grants.update(draft, draft.update(vdc), [gid])
+    return oid
+
+
+def _change_member(
+    call: Call, oid: int, zone_id: int, member_id: int, *, model: type[PoolObject], adds: bool
+) -> int:
+    vdc, zone, kind = call.load(Vdc, oid), call.load(Zone, zone_id), model.KIND
+    call.authorize(
+        needs(Right.ADMIN, vdc, Vdc.KIND),
+        needs(Right.ADMIN, zone, Zone.KIND),
+        AccessCheck(Right.ADMIN, kind.type)
+        if member_id == ALL_RESOURCES
+        else needs(Right.ADMIN, call.load(model, member_id), kind),
+    )
+    member, members = Member(zone_id, member_id), vdc.members(kind.type)
+    if adds == (member in members):
+        raise internal_error(
+            f"{kind.type.name} {member_id} from Zone {zone_id} is {'already' if adds else 'not'}"
+            " assigned to the VDC"
+        )
+    if adds:
+        if member_id == ALL_RESOURCES:
+            members -= {each for each in members if each.zone_id == zone_id}
+        members.add(member)
+        _check_size(vdc)
+    else:
+        members.remove(member)
+    with Draft(call) as draft:
+        grants.update(draft, draft.update(vdc), vdc.groups)
+    return oid
+
+
+def _check_size(vdc: Vdc) -> None:
+    if max(len(vdc.groups), 1) * sum(len(vdc.members(kind)) for kind in MEMBERS) > PAIRS_MAX:
+        raise internal_error(
+            f"A VDC has {PAIRS_MAX} pairs of a group and a resource at most. Add clusters instead"
+            " of single resources, or use another VDC"
+        )
+
+
+@DELETED.of(Group)
+def _remove_group(draft: Draft, group: Group) -> None:
+    """Its rules are deleted with it."""
+    if draft.call.has(Vdc.KIND.level):
+        for (oid,) in draft.call.reader.rows(*_ALL()):
+            draft.delete(REFERENCES, grants.GROUPS, oid, group.oid)
+        for grant in draft.find(grants.GRANTS, group_id=group.oid):
+            draft.delete(grants.GRANTS, *grant[:-1])
+
+
+def _remove_member(draft: Draft, deleted: PoolObject) -> None:
+    member, kind = Member(draft.call.zone_id, deleted.oid), deleted.KIND
+    for (oid,) in draft.call.reader.rows(*_WITH_TEXT(member.to_xml(kind.root))):
+        vdc = draft.edit(Vdc, int(oid or 0))
+        vdc.members(kind.type).discard(member)
+        grants.forget(draft, vdc.groups, kind.type, member)
+
+
+for _model in _MODELS:
+    DELETED.of(_model)(_remove_member)

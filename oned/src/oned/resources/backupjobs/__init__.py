@@ -1,5 +1,0 @@
-"""Backup jobs. ``oned.resources.backupjob_methods`` is their API.
-
-model       what is stored
-attributes  its template
-"""

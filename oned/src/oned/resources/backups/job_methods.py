@@ -1,0 +1,174 @@
+"""``one.backupjob.*``."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from oned.model.access.permissions import Right
+from oned.model.calls.access import create
+from oned.model.calls.call import Call
+from oned.model.calls.draft import UPDATED, Draft, save
+from oned.model.calls.failures import action_error, unauthorized
+from oned.model.calls.registry import Registry, integer, template
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import checks, footprint, ownership, verbs
+from oned.model.common.resource import Resource
+from oned.resources.backups.job_runs import members, schedules
+from oned.resources.vm_sets.backupjobs import attributes
+from oned.resources.vm_sets.backupjobs.attributes import PRIORITY
+from oned.resources.vm_sets.backupjobs.model import DEFAULT_PRIORITY, BackupJob
+from oned.resources.vms import callers
+from oned.resources.vms.attributes.schedules import NAME
+from oned.template import Template, Vector
+
+KIND = BackupJob.KIND
+SIZE_MAX = 256 * 1024
+"""Of a job: each step of a run writes all of it to the log."""
+
+
+def _updated(call: Call, job: BackupJob, _former: Template) -> None:
+    """Move PRIORITY to the body. Clients may send the job's scheduled actions back."""
+    priority = checks.optional(job.template, "PRIORITY", PRIORITY, job.priority)
+    if priority > max(job.priority, DEFAULT_PRIORITY) and not call.caller.is_admin:
+        raise unauthorized(call.caller.uid, f"A PRIORITY above {DEFAULT_PRIORITY} needs oneadmin")
+    own = set(map(str, job.sched_actions))
+    if any(checks.given(it) and it.get("ID") not in own for it in job.template.vectors(NAME)):
+        raise action_error(f"An update cannot add a {NAME}: use one.backupjob.schedadd")
+    job.priority = priority
+    for name in ("PRIORITY", NAME):
+        job.template.remove(name)
+    attributes.complete(job.template)
+    callers.keep_group(call, job)
+
+
+@UPDATED.of(BackupJob)
+def _follow_template(draft: Draft, job: BackupJob) -> None:
+    members.follow(draft, job, draft.call.load(BackupJob, job.oid).template)
+
+
+def _cascade(draft: Draft, job: BackupJob) -> None:
+    members.leave(draft, job, job.vms)
+    schedules.delete(draft, job, *job.sched_actions)
+
+
+def _shown(call: Call, oid: int, body: str) -> str:
+    if "<SCHED_ACTIONS><ID>" not in body:
+        return body
+    head, end, rest = body.rpartition("</TEMPLATE>")
+    return f"{head}{schedules.to_xml(call, oid)}{end}{rest}"
+
+
+RESOURCE: Resource[BackupJob] = Resource(
+    noun="backupjob",
+    model=BackupJob,
+    schema=attributes.SCHEMA,
+    after_update=_updated,
+    cascade=_cascade,
+    quota=footprint.within(KIND, SIZE_MAX),
+    show=_shown,
+)
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods of backup jobs."""
+    given, action = template("template"), integer("sched_id")
+    with registry.since(KIND.level):
+        registry.write(
+            "one.backupjob.allocate",
+            _allocate,
+            given,
+            rights=verbs.needed(Right.CREATE, KIND),
+            summary="Create a backup job; also needs MANAGE on its VMs, and USE on its datastore",
+        )
+        for verb, handler, parameters, summary in (
+            ("backup", _acting(members.run), (), "Queue the backups of a job's VMs"),
+            ("cancel", _acting(members.cancel), (), "Cancel the backups that wait or run"),
+            ("retry", _acting(members.retry), (), "Queue the backups that have failed"),
+            ("priority", _prioritize, (integer("priority"),), "0 to 99; from 50 on it needs ADMIN"),
+            ("schedadd", _add_action, (given,), "Schedule a backup job"),
+            ("schedupdate", _update_action, (action, given), "Change a scheduled action"),
+            ("scheddelete", _delete_action, (action,), "Delete a scheduled action"),
+        ):
+            registry.write(
+                f"one.backupjob.{verb}",
+                handler,
+                *(integer("id"), *parameters),
+                rights=verbs.needed(Right.MANAGE, KIND),
+                summary=summary,
+            )
+        verbs.register_info(registry, RESOURCE)
+        verbs.register_filtered_pool_info(registry, RESOURCE)
+        verbs.register_update(registry, RESOURCE)
+        verbs.register_rename(registry, RESOURCE)
+        verbs.register_delete(registry, RESOURCE)
+        ownership.register_chmod(registry, RESOURCE)
+        ownership.register_chown(registry, RESOURCE)
+        ownership.register_lock(registry, RESOURCE)
+
+
+def _allocate(call: Call, given: TemplateArgument) -> int:
+    call.authorize(create(KIND))
+    new = given.accept()
+    job, vectors = call.own(BackupJob(name=new.get("NAME"), template=new)), new.vectors(NAME)
+    verbs.check_free_name(call, RESOURCE, job.name)
+    for name in ("NAME", NAME):
+        new.remove(name)
+    checks.accept(attributes.SCHEMA, new)
+    _updated(call, job, Template())
+    check_quota = RESOURCE.quota(call, job.uid, job.oid)
+    with Draft(call) as draft:
+        members.follow(draft, draft.insert(job), Template())
+        for number, vector in enumerate(filter(checks.given, vectors)):
+            with checks.within(f"{NAME} {number}"):
+                schedules.write(draft, job, schedules.allocate(draft, job), vector)
+        check_quota(job)
+    return job.oid
+
+
+def _load(draft: Draft, oid: int) -> BackupJob:
+    return draft.update(draft.call.load_authorized(BackupJob, oid, Right.MANAGE))
+
+
+def _acting(act: Callable[[Draft, BackupJob], None]) -> Callable[[Call, int], int]:
+    def handler(call: Call, oid: int) -> int:
+        with Draft(call) as draft:
+            act(draft, _load(draft, oid))
+        return oid
+
+    return handler
+
+
+def _prioritize(call: Call, oid: int, priority: int) -> int:
+    right = Right.ADMIN if priority >= DEFAULT_PRIORITY else Right.MANAGE
+    job = call.load_authorized(BackupJob, oid, right)
+    if not PRIORITY.least <= priority <= PRIORITY.most:
+        raise action_error(f"Wrong priority value. It must be from 0 to {PRIORITY.most}")
+    job.priority = priority
+    save(call, job)
+    return oid
+
+
+def _add_action(call: Call, oid: int, given: TemplateArgument) -> int:
+    with Draft(call) as draft:
+        callers.keep_group(call, job := _load(draft, oid))
+        return schedules.write(draft, job, schedules.allocate(draft, job), _vector(given))
+
+
+def _update_action(call: Call, oid: int, sched_id: int, given: TemplateArgument) -> int:
+    with Draft(call) as draft:
+        callers.keep_group(call, job := _load(draft, oid))
+        return schedules.write(draft, job, schedules.find(draft, job, sched_id), _vector(given))
+
+
+def _delete_action(call: Call, oid: int, sched_id: int) -> int:
+    with Draft(call) as draft:
+        job = _load(draft, oid)
+        schedules.delete(draft, job, schedules.find(draft, job, sched_id).id)
+    return sched_id
+
+
+def _vector(given: TemplateArgument) -> Vector:
+    vectors = given.accept().vectors(NAME)
+    if len(vectors) != 1:
+        raise action_error(f"{'More than one' if vectors else 'No'} {NAME} attribute in template")
+    return vectors[0]

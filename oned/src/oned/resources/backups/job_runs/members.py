@@ -1,0 +1,134 @@
+"""The VMs of a backup job, and its runs."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+from functools import cache
+
+from oned.model.access.permissions import Right
+from oned.model.calls.access import needs
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Failure, action_error, internal_error, not_found
+from oned.model.common import checks
+from oned.resources.backups.job_runs import survey
+from oned.resources.backups.job_runs.survey import Member
+from oned.resources.datastores import Datastore
+from oned.resources.vm_sets.backupjobs.attributes import DATASTORE_ID
+from oned.resources.vm_sets.backupjobs.model import VMS, BackupJob
+from oned.resources.vms import backup_queue, callers
+from oned.resources.vms.backups import moves, rows
+from oned.resources.vms.backups.rows import BACKUPS, Backup
+from oned.resources.vms.model import Vm
+from oned.template import Template
+
+
+def follow(draft: Draft, job: BackupJob, former: Template) -> None:
+    """Add and remove VMs after a change of the template, if the caller may use what it names."""
+    call, before, after = draft.call, set(VMS.read(former.get("BACKUP_VMS"), ())), set(job.vms)
+    _join(draft, job, after - before)
+    leave(draft, job, before - after)
+    if job.template.get("DATASTORE_ID") != former.get("DATASTORE_ID"):
+        _check_datastore(call, job)
+
+
+def leave(draft: Draft, job: BackupJob, vms: Collection[int]) -> None:
+    """Take VMs out of a job. Their backups that have begun continue."""
+    for oid in sorted(vms):
+        rows.leave(draft, job, oid)
+    found = survey.members(draft.call, job, vms)
+    moves.request(draft, {oid: it.size for oid, it in found.items() if it.job == job.oid}, -1)
+
+
+def run(draft: Draft, job: BackupJob) -> None:
+    """Queue the backups of all VMs. Those that have ended leave the job."""
+    if job.is_running:
+        raise action_error("Unable to execute Backup Job, pending backups in progress")
+    found = survey.members(draft.call, job, job.vms)
+    if ended := {oid for oid, it in found.items() if it.has_ended}:
+        leave(draft, job, ended)
+        job.template.set("BACKUP_VMS", VMS.format(tuple(it for it in job.vms if it not in ended)))
+    job.updated_vms, job.last_backup_time = set(), draft.call.now
+    _enqueue(draft, job, job.vms, found)
+
+
+def retry(draft: Draft, job: BackupJob) -> None:
+    failed = [oid for oid in job.vms if oid in job.error_vms]
+    _enqueue(draft, job, failed, survey.members(draft.call, job, failed))
+
+
+def cancel(draft: Draft, job: BackupJob) -> None:
+    for oid in sorted(job.outdated_vms | job.backing_up_vms):
+        if (backup := draft.get(BACKUPS, oid)) and backup.job == job.oid:
+            backup_queue.cancel(draft, backup)
+    job.outdated_vms, job.backing_up_vms = set(), set()
+
+
+def _join(draft: Draft, job: BackupJob, vms: set[int]) -> None:
+    call = draft.call
+    found = survey.members(call, job, vms)
+    # Clients create jobs before their VMs. Each run checks the rights of the job's owner.
+    if (absent := vms - found.keys()) and call.caller.uid != job.uid and not call.caller.is_admin:
+        raise not_found(Vm.KIND.word, min(absent))
+
+    @cache
+    def refusals_of(oid: int) -> Callable[[Member], Failure | None]:
+        other = BackupJob.load(call.reader, oid)
+        return _refusals(call, other.uid, other.egid) if other else _refusals(call, -1, -1)
+
+    for oid, member in found.items():
+        if refusal := member.refusal(call, call.caller):
+            raise refusal
+        # A job that can no longer back a VM up does not keep it from another.
+        if member.job not in (-1, job.oid) and not refusals_of(member.job)(member):
+            raise internal_error(
+                f"Unable to add VM {oid} to Backup Job {job.oid}. It's already in Backup Job"
+                f" {member.job}"
+            )
+    moves.request(draft, {oid: it.size for oid, it in found.items()}, job.oid)
+
+
+def _enqueue(
+    draft: Draft, job: BackupJob, vms: Collection[int], found: Mapping[int, Member]
+) -> None:
+    call, egid = draft.call, callers.group_for(draft.call, job)
+    if is_narrowed := egid != job.egid:
+        _check_datastore(call, job)
+    job.error_vms = set()
+    job.template.remove("ERROR")
+    reset, store = int(checks.is_yes(job.template, "RESET")), _datastore(job)
+    refusal_of, errors = _refusals(call, job.uid, egid), dict[int, str]()
+    for oid in vms:
+        if (member := found.get(oid)) is None:
+            errors[oid] = not_found(Vm.KIND.word, oid).text
+        # Nobody else can use the place of a VM in this job. Its turn shows the refusal on the VM.
+        elif (is_narrowed or member.job != job.oid) and (refusal := refusal_of(member)):
+            errors[oid] = refusal.text
+        elif draft.get(BACKUPS, oid):
+            errors[oid] = "Another backup of it is in progress"
+        else:
+            rows.put(draft, Backup(oid, store, reset, job.oid, draft.new_id(BACKUPS.name)))
+    if errors:
+        job.error_vms = set(errors)
+        rows.record(draft, job, *errors.popitem())
+
+
+def _refusals(call: Call, uid: int, egid: int) -> Callable[[Member], Failure | None]:
+    """Return a function that says why a job's owner may not manage a VM."""
+    try:
+        owner = callers.caller(call, uid, egid)
+    except Failure as failure:
+        reason = failure
+        return lambda _member: reason
+    return lambda member: member.refusal(call, owner)
+
+
+def _check_datastore(call: Call, job: BackupJob) -> None:
+    if found := Datastore.load(call.reader, _datastore(job)):
+        call.authorize(needs(Right.USE, found, Datastore.KIND))
+        if not found.is_backup:
+            raise action_error("DATASTORE_ID: Datastore needs to be of type BACKUP")
+
+
+def _datastore(job: BackupJob) -> int:
+    return DATASTORE_ID.read(job.template.get("DATASTORE_ID"), -1)

@@ -1,0 +1,76 @@
+"""The scheduled actions of backup jobs. One log entry starts a run and marks its action as done."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error, dated, internal_error
+from oned.model.common import checks
+from oned.resources.backups.job_runs import members
+from oned.resources.vm_sets.backupjobs.model import BackupJob
+from oned.resources.vms.attributes.schedules import ACTIONS_MAX, BACKUP, NAME
+from oned.resources.vms.schedules import reading, recurrence
+from oned.resources.vms.schedules.model import JOB_SCHEDULES, SCHEDULES, ScheduledAction
+
+
+def allocate(draft: Draft, job: BackupJob) -> ScheduledAction:
+    """Return an empty action for ``write``. At the limit, it replaces the oldest finished one."""
+    if len(job.sched_actions) >= ACTIONS_MAX:
+        finished = [it for it in draft.find(JOB_SCHEDULES, vm=job.oid) if not it.is_pending]
+        if not finished:
+            raise action_error(f"A backup job has {ACTIONS_MAX} pending scheduled actions at most")
+        delete(draft, job, finished[0].id)
+    return ScheduledAction(job.oid, draft.new_id(SCHEDULES.name) - 1, BACKUP)
+
+
+def find(draft: Draft, job: BackupJob, sched_id: int) -> ScheduledAction:
+    if (found := draft.get(JOB_SCHEDULES, job.oid, sched_id)) is None:
+        raise internal_error(f"{NAME} with id = {sched_id} doesn't exist")
+    return found
+
+
+def write(draft: Draft, job: BackupJob, old: ScheduledAction, vector: Mapping[str, str]) -> int:
+    """Store an action with the vector's items. A relative TIME counts from now."""
+    if vector.get("ACTION", "").strip().lower() not in ("", BACKUP):
+        raise internal_error(f"The ACTION of a backup job is always {BACKUP}")
+    now = draft.call.now
+    new = reading.read(old, checks.given(vector, without=("ARGS",)), now, now)
+    job.sched_actions.add(new.id)
+    draft.put(JOB_SCHEDULES, new)
+    return new.id
+
+
+def delete(draft: Draft, job: BackupJob, *ids: int) -> None:
+    for each in sorted(ids):
+        job.sched_actions.discard(each)
+        draft.delete(JOB_SCHEDULES, job.oid, each)
+
+
+def to_xml(call: Call, oid: int) -> str:
+    actions = JOB_SCHEDULES.find(call.reader, vm=oid)
+    return "".join(each.to_xml(BackupJob.KIND.root) for each in actions)
+
+
+def run_due(call: Call, oid: int) -> None:
+    """Start one run for all due actions. While the last run continues, they stay due."""
+    actions = JOB_SCHEDULES.find(call.reader, vm=oid)
+    if not (due := [each for each in actions if each.is_due(call.now)]):
+        return
+    job = call.load(BackupJob, oid)
+    expired = [each for each in due if recurrence.has_expired(each, call.now)]
+    due = [each for each in due if each not in expired]
+    if job.is_running and not expired and all(each.message for each in due):
+        return
+    with Draft(call) as draft:
+        for each in expired:
+            draft.put(JOB_SCHEDULES, recurrence.skipped(each, call.now))
+        message = dated("The last run has not ended yet", call.now) if job.is_running else ""
+        if due and not (message or job.read_only):
+            members.run(draft, draft.update(job))
+        for each in due:
+            new = (
+                each._replace(message=message) if message else recurrence.after_run(each, call.now)
+            )
+            draft.put(JOB_SCHEDULES, new)

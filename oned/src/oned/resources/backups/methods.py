@@ -1,0 +1,142 @@
+"""``one.vm.backup``, ``one.vm.backupcancel`` and ``one.image.restore``."""
+
+from __future__ import annotations
+
+from oned.agent.backups.protocol import RestoreImage
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error, internal_error
+from oned.model.calls.registry import Parameter, Registry, Type, integer, template
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import checks, verbs
+from oned.model.tables.levels import Level
+from oned.resources import datastores
+from oned.resources.datastores import Datastore
+from oned.resources.images import Image, backups, creation, files
+from oned.resources.images import Type as ImageType
+from oned.resources.templates import vm_copies
+from oned.resources.vms import backup_queue, lifecycle
+from oned.resources.vms.backups import blueprint, contents
+from oned.resources.vms.backups.rows import BACKUPS
+from oned.resources.vms.model import Vm
+from oned.resources.vms.operations.backup import BackUp
+from oned.template import Vector, types
+from oned.template.schema import Schema
+
+_ID = types.Integer(-1)
+_OPTIONS = Schema(
+    {
+        "NAME": types.TEXT,
+        **dict.fromkeys(("NO_IP", "NO_NIC"), types.BOOLEAN),
+        **dict.fromkeys(("INCREMENT_ID", "DISK_ID"), _ID),
+    },
+    closed=True,
+)
+
+
+def register(registry: Registry) -> None:
+    """Declare them."""
+    rights = verbs.needed(Right.ADMIN, Vm.KIND)
+    with registry.since(Level.OPERATIONS):
+        registry.write(
+            "one.vm.backup",
+            _back_up,
+            *(integer("id"), Parameter("datastore_id", Type.INT, default=-1)),
+            Parameter("reset", Type.BOOLEAN, default=False),
+            rights=rights,
+            summary="Back up a VM; also needs USE DATASTORE. reset begins a new chain",
+        )
+        registry.write(
+            "one.vm.backupcancel",
+            _cancel,
+            integer("id"),
+            rights=rights,
+            summary="Cancel the backup of a virtual machine",
+        )
+        registry.write(
+            "one.image.restore",
+            _restore,
+            *(integer("id"), integer("datastore_id"), template("options")),
+            rights=verbs.needed(Right.USE, Image.KIND),
+            summary="Create a VM template and images from a backup, with the rights for those",
+        )
+
+
+def _back_up(call: Call, oid: int, datastore_id: int, reset: bool) -> int:
+    with Draft(call) as draft:
+        vm = draft.update(call.load_authorized(Vm, oid, lifecycle.right(call, "backup")))
+        backup_queue.request(draft, vm, datastore_id, reset=reset)
+        lifecycle.start(draft, vm, BackUp())
+    return oid
+
+
+def _cancel(call: Call, oid: int) -> int:
+    call.load_authorized(Vm, oid, lifecycle.right(call, "backup"))
+    if (backup := BACKUPS.get(call.reader, oid)) is None:
+        raise internal_error(f"Could not cancel backup for VM {oid}, no backup in progress")
+    with Draft(call) as draft:
+        backup_queue.cancel(draft, backup, f"Cancelled by {call.caller.uname}")
+    return oid
+
+
+def _restore(call: Call, oid: int, datastore_id: int, given: TemplateArgument) -> str:
+    if not call.load_authorized(Image, oid, Right.USE).is_backup:
+        raise action_error("Can only restore images of type BACKUP")
+    datastore = call.load_authorized(Datastore, datastore_id, Right.USE)
+    checks.review(call, _OPTIONS, options := given.accept())
+    increment, only = (_ID.read(options.get(name), -1) for name in ("INCREMENT_ID", "DISK_ID"))
+    backup = backups.load_readable(call, oid, increment)
+    _check(backup, datastore, only)
+    chain = backups.chain(backup, increment)
+    saved, disk_ids = contents.describe(call, backup, chain[-1]["source"])
+    if only >= 0 and only not in disk_ids:
+        raise action_error(f"Cannot restore disk {only}, it is not part of the backup")
+    name, made = options.get("NAME") or f"{backups.saved_vm(backup)}-{chain[-1]['source']}", {}
+    with Draft(call) as draft:
+        for disk in saved.spec.vectors("DISK"):
+            if (number := int(disk["DISK_ID"])) in disk_ids and only in (-1, number):
+                image = _new_image(f"{name}-disk-{number}", disk, backup, datastore)
+                if blueprint.is_system(call, saved.vm, disk):
+                    image.type = ImageType.OS
+                creation.insert_copy(draft, image, draft.edit(Image, oid), datastore_id)
+                work = RestoreImage(
+                    action="restore-image",
+                    path=image.source,
+                    format=image.format,
+                    size_mb=image.size,
+                    disk=f"disk.{number}",
+                    repository=backups.repository(call, backup),
+                    chain=chain,
+                )
+                files.order(draft, image, datastores.required_target(call, datastore), work)
+                made[number] = image.oid
+        template_id = -1
+        if only < 0:
+            has_nics, has_ips = (not checks.is_yes(options, it) for it in ("NO_NIC", "NO_IP"))
+            built = blueprint.build(draft, saved.vm, made, has_nics=has_nics, has_ips=has_ips)
+            template_id = vm_copies.insert(draft, saved.vm, name, built)
+    return " ".join(map(str, (template_id, *made.values())))
+
+
+def _check(backup: Image, datastore: Datastore, only: int) -> None:
+    if datastore.type != datastores.Type.IMAGE_DS:
+        raise action_error("Destination can be only an image datastore")
+    if backups.is_dummy(backup) and not datastore.is_dummy:
+        raise action_error(f"Backup {backup.oid} is from a dummy host, and has no data")
+    if only < 0 and checks.is_yes(backup.template, "BACKUP_SELECTED_DISKS"):
+        raise action_error("Cannot restore a VM from a selected disk backup. Give a DISK_ID")
+
+
+def _new_image(name: str, disk: Vector, backup: Image, datastore: Datastore) -> Image:
+    is_raw = datastore.backend.has_pool or disk.get("FORMAT", disk.get("DRIVER")) == "raw"
+    image = Image(
+        name=name,
+        type=ImageType.DATABLOCK,
+        format="raw" if is_raw else "qcow2",
+        size=int(disk["SIZE"]),
+    )
+    image.template.set("FROM_BACKUP_DS", str(backup.datastore_id))
+    if prefix := disk.get("DEV_PREFIX"):
+        image.template.set("DEV_PREFIX", prefix)
+    return image

@@ -1,0 +1,1 @@
+"""Data migrations that only the databases of earlier releases need."""

@@ -1,0 +1,1 @@
+"""Decisions that reach several resources when a host answers, fails or changes its cluster."""

@@ -1,0 +1,131 @@
+"""The orders by which other hosts power a host off, or change Ceph's blocklist.
+
+An order that is no longer wanted is never just dropped, since it may still arrive. A ``withdraw``
+replaces it, and the executor's journal rejects it from then on.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from oned.agent.protocol import Result, Work
+from oned.model.calls import ordering
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.common import sealing
+from oned.model.tables import orders
+from oned.model.tables.orders import OpenOrder
+from oned.resources.hosts import fences
+from oned.resources.hosts.fences import POWER_OFF, Fence, Job
+from oned.resources.hosts.model import Host
+from oned.resources.settings import ha_settings
+
+WITHDRAW = "withdraw"
+
+ORDER_SECONDS = 60
+VALID_SECONDS = 120
+"""After this time an executor refuses to power a host off, even if it has lost its journal."""
+RETRY_SECONDS_MAX = 60
+
+
+def aim(draft: Draft, fence: Fence, job: Job, action: str) -> None:
+    """Give a job another action, or none."""
+    if job.action != action:
+        _withdraw(draft, fence, job)
+        job.action, job.is_done, job.must_drain = action, False, job is fence.blocklist
+        job.failures, job.retry_at, job.error = 0, 0, ""
+
+
+def leave_lost_executors(draft: Draft, fence: Fence, job: Job, silent: Collection[int]) -> None:
+    """Withdraw the order of an executor that is silent, and forget those that are off."""
+    reader = draft.call.reader
+    if (oid := job.executor) is not None:
+        if oid in silent or fences.load(reader, oid) or not Host.load(reader, oid):
+            _withdraw(draft, fence, job)
+    for oid in list(job.withdrawing):
+        if fences.is_off(reader, oid) or not Host.load(reader, oid):
+            job.withdrawing.remove(oid)
+            draft.delete(orders.ROWS, _name(fence.host_id, job.name, oid))
+        elif oid in silent and fence.is_returning:
+            job.error = f"Host {oid} must confirm that it has dropped its order, or be fenced"
+
+
+def attempt(draft: Draft, fence: Fence, job: Job, executors: Sequence[int]) -> None:
+    """Give the job to the next executor, if it is due."""
+    call = draft.call
+    job.must_drain &= bool(job.withdrawing)
+    is_due = job.action and not job.is_done and call.now >= job.retry_at
+    if not is_due or job.executor is not None or job.must_drain:
+        return
+    if not (free := [oid for oid in executors if oid not in job.withdrawing]):
+        job.error = f"{job.action}: No other host of the cluster answers"
+        return
+    executor = call.load(Host, free[job.failures % len(free)])
+    # A dummy host would report success for anything.
+    own = call.view(Host, fence.host_id).target
+    if not (own and executor.target and own.driver == executor.target.driver):
+        return
+    work: Work = (
+        {"host": fence.host_id, "expires": call.now + VALID_SECONDS}
+        if job.action == POWER_OFF
+        else {"clusters": fence.clusters, "addresses": fence.addresses}
+    )
+    job.executor = executor.oid
+    _order(draft, fence, job, executor.target, {"action": job.action, **work})
+
+
+def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
+    """Record the result of an order, unless it was finished or withdrawn meanwhile."""
+    name = _name(sent.oid, sent.purpose, sent.host_id)
+    stored, fence = draft.get(orders.ROWS, name), fences.load(draft.call.reader, sent.oid)
+    if not (fence and stored and OpenOrder.parse(stored.body).order["id"] == sent.order["id"]):
+        return
+    draft.delete(orders.ROWS, name)
+    (job,) = (each for each in fence.jobs if each.name == sent.purpose)
+    if sent.order["work"]["action"] == WITHDRAW:
+        job.withdrawing.remove(sent.host_id)
+    elif result["outcome"] == "done":
+        job.executor, job.is_done, job.error = None, True, ""
+    else:
+        job.retry_at = draft.call.now + min(job.failures**2, RETRY_SECONDS_MAX)
+        job.executor, job.failures = None, job.failures + 1
+        job.error = f"{job.action} on {sent.target.host}: {result['message']}"
+    fences.save(draft, fence)
+
+
+def with_device(call: Call, work: Work) -> Work:
+    """Add the agent and its decrypted options, which are not stored in the order."""
+    template = call.load(Host, work["host"]).template.copy()
+    sealing.unseal(call, Host.KIND, template)
+    options = {
+        name.lower(): it for name, it in dict(template.vector("FENCE_OPTIONS") or {}).items()
+    }
+    options |= {key: it for name, key in ha_settings.OPTIONS.items() if (it := template.get(name))}
+    return {**work, "agent": template.get("FENCE_AGENT"), "options": options}
+
+
+def _withdraw(draft: Draft, fence: Fence, job: Job) -> None:
+    if job.executor is not None:
+        stored = draft.get(orders.ROWS, _name(fence.host_id, job.name, job.executor))
+        assert stored is not None
+        _order(draft, fence, job, OpenOrder.parse(stored.body).target, {"action": WITHDRAW})
+        job.withdrawing.append(job.executor)
+        job.executor = None
+
+
+def _order(draft: Draft, fence: Fence, job: Job, target: orders.Target, work: Work) -> None:
+    assert job.executor is not None
+    row = ordering.build(
+        draft,
+        draft.call.view(Host, fence.host_id),
+        target,
+        work,
+        created=fence.jobs.index(job),  # separate subjects, so that the jobs run side by side
+        timeout_seconds=ORDER_SECONDS,
+        purpose=job.name,
+    )._replace(host_id=job.executor)
+    draft.put(orders.ROWS, row.row(_name(fence.host_id, job.name, job.executor)))
+
+
+def _name(host_id: int, job: str, executor: int) -> str:
+    return f"{orders.name(Host.KIND.root, host_id)}@{executor}/{job}"

@@ -1,0 +1,88 @@
+"""``one.host.fenced`` and ``one.cluster.ha``, which OpenNebula does not have."""
+
+from __future__ import annotations
+
+from oned.agent.protocol import UNSAFE_LOCKS
+from oned.model.access.permissions import Right
+from oned.model.calls import access
+from oned.model.calls.call import Call
+from oned.model.calls.draft import RENAMED, Draft
+from oned.model.calls.failures import action_error
+from oned.model.calls.registry import Registry, integer
+from oned.model.common import verbs
+from oned.model.pools import xml
+from oned.resources.clusters import Cluster
+from oned.resources.hosts import fences
+from oned.resources.hosts.model import OFFLINE, Host
+from oned.resources.reactions.fencing import headroom, phases
+from oned.resources.vms.failover import policy
+from oned.template.types import BOOLEAN
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods."""
+    with registry.since(fences.FENCES.level):
+        registry.write(
+            "one.host.fenced",
+            _fenced,
+            integer("id"),
+            rights=verbs.needed(Right.ADMIN, Host.KIND),
+            summary="Confirm that a host is powered off (not in OpenNebula)",
+        )
+    with registry.since(Cluster.KIND.level):
+        registry.read(
+            "one.cluster.ha",
+            _availability,
+            integer("id"),
+            rights=verbs.needed(Right.USE, Cluster.KIND),
+            summary="Whether a cluster can lose any one host, as XML (not in OpenNebula)",
+        )
+
+
+def _fenced(call: Call, oid: int) -> int:
+    host = call.load_authorized(Host, oid, Right.ADMIN)
+    has_failed = host.template.get("ERROR") and oid not in call.reader.observed.hosts
+    if not (has_failed or host.state == OFFLINE):
+        raise action_error(
+            f"Host [{oid}] still counts as reachable, and its VMs may be running. Power it off,"
+            " and wait until 'onehost show' reports the lost connection"
+        )
+    with Draft(call) as draft:
+        phases.declare_off(draft, draft.update(host))
+    return oid
+
+
+@RENAMED.of(Host)
+def _refuse_rename(draft: Draft, host: Host) -> None:
+    # Orders are held back by the name of their host.
+    if fences.load(draft.call.reader, host.oid):
+        raise action_error(f"Host [{host.oid}] is fenced, and cannot be renamed until it is back")
+
+
+def _availability(call: Call, oid: int) -> str:
+    cluster = call.load_authorized(Cluster, oid, Right.USE)
+    if not call.has(fences.FENCES.level):
+        return "<HA/>"
+    hosts = Host.load_all(call.reader, cluster.hosts)
+    left = headroom.without_room(call, oid, hosts)
+    summary = {
+        "POLICY": policy.of_cluster(call, oid),
+        "BLOCKLIST": BOOLEAN.format(policy.allows_blocklist(call, oid)),
+        "CAN_LOSE_A_HOST": BOOLEAN.format(not any(left.values())),
+    }
+    records = [
+        xml.record(
+            "HOST",
+            {
+                "ID": host.oid,
+                "NAME": host.name,
+                "VMS": len(host.vms),
+                "WITHOUT_ROOM": left[host.oid],
+                **{name: host.template.get(name) for name in ("FENCE_AGENT", "FENCE_STATE")},
+                "UNSAFE_LOCKS": BOOLEAN.format(UNSAFE_LOCKS in host.template.get("WARNING")),
+            },
+        )
+        for host in hosts
+        if not access.refusal(call.caller, access.needs(Right.USE, host, Host.KIND), call.rules)
+    ]
+    return f"<HA>{xml.record('SUMMARY', summary)}{''.join(records)}</HA>"

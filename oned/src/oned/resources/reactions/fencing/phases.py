@@ -1,0 +1,136 @@
+"""Takes a host from the decision to fence it to its return. Any leader can continue."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from typing import NamedTuple
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.tables.orders import OpenOrder
+from oned.resources.hosts import fences, records
+from oned.resources.hosts.fences import BLOCK, FENCES, POWER_OFF, UNBLOCK, Fence, Phase
+from oned.resources.hosts.model import ERROR, INIT, OFFLINE, Host
+from oned.resources.reactions.fencing import jobs
+from oned.resources.vms import blocklist
+from oned.resources.vms.failover import policy, returning
+from oned.resources.vms.lifecycle.run import INTERPOSED, RETIRE
+from oned.resources.vms.model import Vm
+
+BLOCKLIST_AFTER_SECONDS = 3
+"""The fence agent's head start. A management controller often dies with its host."""
+
+
+class Contact(NamedTuple):
+    """The leader's connections, as they concern one host.
+
+    Attributes:
+        answers: the host sends reports.
+        may_fence: it has been silent for long enough, and the leader trusts its own network.
+        executors: the other hosts of its cluster that are in service and answer.
+        silent: all hosts that do not answer.
+    """
+
+    answers: bool
+    may_fence: bool
+    executors: Sequence[int]
+    silent: Collection[int]
+
+
+def advance(call: Call, host_id: int, contact: Contact) -> None:
+    """Take the next step for a host that is silent or fenced, if there is one."""
+    host, fence = Host.load(call.reader, host_id), fences.load(call.reader, host_id)
+    if host is None or not call.has(FENCES.level):
+        return
+    may_fence = contact.may_fence and host.state != OFFLINE
+    if may_fence and (fence is None or fence.is_returning) and _is_worth_fencing(call, host):
+        fence = fence or Fence(host_id, host.name, call.now)
+        fence.is_returning, fence.since = False, call.now
+    if fence is None:
+        return
+    with Draft(call) as draft:
+        is_released = contact.answers and _bring_back(draft, host, fence)
+        if may_fence and not fence.is_returning:
+            _isolate(draft, host, fence)
+        for job in fence.jobs:
+            jobs.leave_lost_executors(draft, fence, job, contact.silent)
+            if is_released if job.action == UNBLOCK else may_fence:
+                jobs.attempt(draft, fence, job, contact.executors)
+        is_unblocked = not fence.clusters or fence.blocklist.has_done(UNBLOCK)
+        if is_released and is_unblocked and not any(job.has_orders for job in fence.jobs):
+            _put_in_service(draft, host_id)
+        else:
+            fences.save(draft, fence)
+
+
+def declare_off(draft: Draft, host: Host) -> None:
+    """Record an administrator's word that a host is off."""
+    fence = fences.load(draft.call.reader, host.oid) or Fence(host.oid, host.name, draft.call.now)
+    fence.is_declared, fence.is_returning = True, False
+    jobs.aim(draft, fence, fence.power, "")
+    fences.save(draft, fence)
+
+
+def may_send(row: OpenOrder, phase: Phase | None) -> bool:
+    """Whether a host in this phase gets an order. One that counts as off must start no guest."""
+    action = row.order["work"]["action"]
+    is_clean_up = action == "release" and row.purpose in (RETIRE, INTERPOSED)
+    return phase is None or action == jobs.WITHDRAW or (phase is Phase.RETURNING and is_clean_up)
+
+
+def _is_worth_fencing(call: Call, host: Host) -> bool:
+    if host.template.get("FENCE_AGENT"):
+        return any(policy.would_move(call, call.view(Vm, oid), host) for oid in sorted(host.vms))
+    return bool(_saved_by_blocklist(call, host))
+
+
+def _saved_by_blocklist(call: Call, host: Host) -> list[Vm]:
+    if not (
+        policy.allows_blocklist(call, host.cluster_id) and records.own_addresses(call, host.oid)
+    ):
+        return []
+    vms = (call.view(Vm, oid) for oid in sorted(host.vms))
+    return [
+        it for it in vms if policy.would_move(call, it, host) and policy.accepts_blocklist(call, it)
+    ]
+
+
+def _isolate(draft: Draft, host: Host, fence: Fence) -> None:
+    call, has_agent = draft.call, bool(host.template.get("FENCE_AGENT"))
+    if fence.phase is Phase.FENCED:
+        return
+    jobs.aim(draft, fence, fence.power, POWER_OFF if has_agent else "")
+    has_head_start = has_agent and call.now < fence.since + BLOCKLIST_AFTER_SECONDS
+    if has_head_start or fence.blocklist.action == BLOCK:
+        return
+    if vms := _saved_by_blocklist(call, host):
+        for cluster in (each for vm in vms for each in blocklist.clusters(call, vm)):
+            if cluster not in fence.clusters:
+                fence.clusters.append(cluster)
+        fence.addresses = sorted({*fence.addresses, *records.own_addresses(call, host.oid)})
+        jobs.aim(draft, fence, fence.blocklist, BLOCK)
+
+
+def _bring_back(draft: Draft, host: Host, fence: Fence) -> bool:
+    """Have a host that answers destroy its old domains. Return whether it has confirmed that."""
+    begin_return(draft, host, fence)
+    return not returning.order_clean_up(draft, fence) and returning.is_released(draft, host)
+
+
+def begin_return(draft: Draft, host: Host, fence: Fence) -> None:
+    """Stop counting a host as off. If it is silent after all, it is fenced anew."""
+    if not fence.is_returning:
+        job = fence.blocklist
+        if job.action == BLOCK and (job.is_done or job.has_orders):
+            fence.disconnected = sorted(host.vms)
+        fence.is_returning, fence.is_declared = True, False
+        jobs.aim(draft, fence, fence.power, "")
+        jobs.aim(draft, fence, job, UNBLOCK if fence.clusters else "")
+
+
+def _put_in_service(draft: Draft, host_id: int) -> None:
+    draft.delete(FENCES, host_id)
+    host = draft.edit(Host, host_id)
+    fences.show(host, None)
+    if host.state == ERROR:
+        host.state = INIT  # asks for a new report

@@ -1,0 +1,90 @@
+"""Decisions on what is sent to hosts, and on what they answer."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from oned.agent.protocol import TOKEN_FILE, Order, Result
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.common import sealing
+from oned.model.pools import xml
+from oned.model.tables import orders
+from oned.model.tables.orders import OpenOrder
+from oned.resources import apps, images
+from oned.resources.datastores import repositories
+from oned.resources.hosts.fences import POWER_OFF
+from oned.resources.hosts.model import Host
+from oned.resources.images import adoption, backups, snapshots
+from oned.resources.markets import keys
+from oned.resources.markets.model import App
+from oned.resources.reactions.fencing import jobs
+from oned.resources.vms import gate_tokens
+from oned.resources.vms.backups import storing
+from oned.resources.vms.lifecycle import engine
+from oned.resources.vms.model import Vm
+from oned.template import Attribute, Template, Vector
+
+_FINISHERS = {Vm.KIND.root: engine.finish, Host.KIND.root: jobs.finish}
+_IMAGE_FINISHERS = {
+    **dict.fromkeys(snapshots.PURPOSES, snapshots.finish),
+    **dict.fromkeys(backups.PURPOSES, storing.finish),
+    adoption.PURPOSE: adoption.finish,
+}
+
+
+def finish(call: Call, sent: OpenOrder, result: Result) -> None:
+    """Close an order; the result of one that was finished or replaced changes nothing."""
+    finish_all(call, [(sent, result)])
+
+
+def finish_all(call: Call, answered: Sequence[tuple[OpenOrder, Result]]) -> None:
+    """Close several orders in one entry."""
+    with Draft(call) as draft:
+        for sent, result in answered:
+            message = xml.printable(result.get("message", result["outcome"]))
+            close = _FINISHERS.get(sent.kind, _finish_image)
+            close(draft, sent, {**result, "message": message})
+
+
+def _finish_image(draft: Draft, sent: OpenOrder, result: Result) -> None:
+    stored = draft.get(orders.ROWS, orders.name(sent.kind, sent.oid))
+    if stored and (row := OpenOrder.parse(stored.body)).order["id"] == sent.order["id"]:
+        draft.delete(orders.ROWS, stored.name)
+        apply = _IMAGE_FINISHERS.get(row.purpose, images.finish)
+        (apps.finish if row.kind == App.KIND.root else apply)(draft, row, result)
+
+
+def copy_account(call: Call, row: OpenOrder) -> tuple[int, int]:
+    """Owner and datastore of an order's image: a hanging datastore must not hold up another."""
+    if row.kind == App.KIND.root:
+        app = call.load(App, row.oid)
+        return app.uid, call.load(images.Image, app.origin_id).datastore_id
+    image = call.load(images.Image, row.oid)
+    return image.uid, image.datastore_id
+
+
+def decrypted(call: Call, order: Order) -> Order:
+    """An order as its host needs it: in the log, the secrets of a context are encrypted.
+
+    Raises:
+        Failure: it has some, and this server does not have the zone's key.
+    """
+    work = order["work"]
+    if work["action"] == POWER_OFF:
+        return {**order, "work": jobs.with_device(call, work)}
+    if "bucket" in work:
+        return {**order, "work": keys.for_host(call, work)}
+    if "repository" in work:
+        repository = repositories.with_password(call, work["repository"])
+        return {**order, "work": {**work, "repository": repository}}
+    if "context" not in work:
+        return order
+    template = Template.stored([Attribute("CONTEXT", Vector(work["context"]))])
+    sealing.unseal(call, Vm.KIND, template)
+    context = dict(template.vector("CONTEXT") or {})
+    oid = int(work["machine"]["domain"].removeprefix("one-"))
+    vm = Vm.load(call.reader, oid) if "TOKEN" in context else None
+    if vm and (token := gate_tokens.token(call, vm)):
+        context[TOKEN_FILE] = token
+    return {**order, "work": {**work, "context": context}}

@@ -1,0 +1,1 @@
+"""Attributes that several resources share, such as those that a host inherits from its cluster."""

@@ -1,0 +1,1 @@
+"""Templates of VMs and networks, from which tenants instantiate them."""

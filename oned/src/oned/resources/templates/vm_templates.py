@@ -1,0 +1,387 @@
+"""VM templates: any attributes, most of which are checked only when a VM is created from them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import ClassVar
+
+from oned.model.access.acl import ObjectType
+from oned.model.access.callers import ONEADMIN
+from oned.model.access.permissions import Right
+from oned.model.calls.access import create, needs
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Code, Failure, action_error, internal_error, unauthorized
+from oned.model.calls.registry import Parameter, Registry, Type, Where, integer, string, template
+from oned.model.calls.slices import Steps
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import (
+    acting,
+    authorship,
+    checks,
+    dangling,
+    footprint,
+    ownership,
+    restrictions,
+    sealing,
+    verbs,
+)
+from oned.model.common.authorship import Authorship
+from oned.model.common.lists import Stream
+from oned.model.common.resource import Resource
+from oned.model.pools.elements import ID, LOCK, NAME, OWNER, PERMISSIONS, TEMPLATE, number
+from oned.model.pools.objects import NO_OID, Kind, PoolObject
+from oned.model.tables.levels import Level
+from oned.resources import images
+from oned.resources.images import Image
+from oned.resources.markets import app_texts
+from oned.resources.markets.model import App, Marketplace
+from oned.resources.templates import template_details
+from oned.resources.vms import allocation, attributes, client_saves, disks, spec
+from oned.resources.vms.model import Vm
+from oned.resources.vms.origin import Origin
+from oned.resources.vms.scheduler import explanation
+from oned.template import Template, Vector
+
+KIND = Kind(
+    type=ObjectType.TEMPLATE,
+    root="VMTEMPLATE",
+    elements=(ID, *OWNER, NAME, LOCK, PERMISSIONS, number("regtime"), TEMPLATE),
+    taken_by="TEMPLATE",
+    per_owner=True,
+    has_sizes=True,
+    called="virtual machine template",
+    stored_in="template_pool",
+    configured_as="VM",
+    level=Level.VMS,
+)
+
+DRY_RUN_EXTRA_MAX = 64 * 1024
+"""A call that only reads parses its template without a pause."""
+
+_NAMING_IMAGE = ("IMAGE", "IMAGE_UNAME", "IMAGE_UID", "OPENNEBULA_MANAGED")
+
+
+@dataclass(slots=True, kw_only=True)
+class VmTemplate(PoolObject):
+    """A VM template."""
+
+    KIND: ClassVar[Kind] = KIND
+
+    regtime: int
+
+
+def _check_limits(given: Template) -> None:
+    if len(given.to_xml()) > spec.SIZE_MAX:
+        raise internal_error(f"A {KIND.word} has {spec.SIZE_MAX >> 10} KiB at most")
+    if len(given.vectors("DISK")) > attributes.DISKS_MAX:
+        raise internal_error(f"Too many DISK attributes: a VM has {attributes.DISKS_MAX} at most")
+
+
+def _check_user_inputs(call: Call, new: Template, old: Template) -> None:
+    """Refuse new user inputs that would set a restricted attribute.
+
+    Clients send the answers with the rights of whoever instantiates, who may be an administrator.
+    """
+    added = authorship.user_inputs(call, new) - authorship.user_inputs(call, old)
+    if added and not call.caller.is_admin:
+        name = authorship.first(added).partition("/")[2]
+        raise unauthorized(call.caller.uid, f"USER_INPUTS includes a restricted attribute {name}")
+
+
+def _updated(call: Call, found: VmTemplate, old: Template) -> None:
+    _check_limits(found.template)
+    _check_user_inputs(call, found.template, old)
+    spec.check_template(found.template, old)
+    sealing.check_own(call, KIND, found.template, old=old)
+
+
+def _is_trusted_owner(found: VmTemplate) -> bool:
+    """Release 0.3 ran host paths only for the user oneadmin, and the rest also for its group."""
+    has_paths = authorship.host_paths(found.template)
+    return found.uid == ONEADMIN or (found.gid == ONEADMIN and not has_paths)
+
+
+AUTHORSHIP: Authorship[VmTemplate] = Authorship(
+    lambda call, found: authorship.of_vm_template(call, found.template), _is_trusted_owner
+)
+RESOURCE: Resource[VmTemplate] = Resource(
+    noun="template",
+    model=VmTemplate,
+    before_update=lambda call, found, new: client_saves.tidy(call, new, found.template),
+    after_update=_updated,
+    quota=partial(footprint.limit, KIND),
+    authorship=AUTHORSHIP,
+)
+
+
+def _flag(name: str) -> Parameter:
+    return Parameter(name, Type.BOOLEAN, default=False)
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods of VM templates."""
+    use, manage = verbs.needed(Right.USE, KIND), verbs.needed(Right.MANAGE, KIND)
+    extra = Parameter("extra", Type.STRING, default="", secret=True, is_template=True)
+    registry.write(
+        "one.template.allocate",
+        _allocate,
+        template("template", secret=True),
+        Parameter("app_id", Type.INT, default=NO_OID),
+        rights=verbs.needed(Right.CREATE, KIND),
+        summary="Create a VM template; app_id is the app that its text is from (not in OpenNebula)",
+    )
+    registry.write(
+        "one.template.instantiate",
+        _instantiate,
+        *(integer("id"), string("name"), _flag("hold"), extra, _flag("persistent")),
+        rights=use,
+        summary="Create a VM from a template, or from a persistent copy of it and its images",
+    )
+    registry.read(
+        "one.template.dryrun",
+        _dry_run,
+        *(integer("id"), string("name"), Parameter("extra", Type.STRING, default="", secret=True)),
+        _flag("persistent"),
+        where=Where.LEADER,
+        rights=use,
+        summary="Fail like instantiate, or say where the VM would go, as XML (not in OpenNebula)",
+    )
+    registry.write(
+        "one.template.clone",
+        _clone,
+        *(integer("id"), string("name"), _flag("recursive")),
+        rights=(*use, *verbs.needed(Right.CREATE, KIND)),
+        summary="Copy a VM template; if recursive, its images too",
+    )
+    registry.write(
+        "one.template.delete",
+        _delete,
+        *(integer("id"), _flag("recursive")),
+        rights=manage,
+        summary="Delete a VM template; if recursive, also those of its images that can be deleted",
+    )
+    registry.write(
+        "one.template.chmod",
+        _chmod,
+        *(integer("id"), *ownership.BITS, _flag("recursive")),
+        rights=manage,
+        summary="Change the permissions of a VM template; if recursive, of its images too",
+    )
+    registry.read(
+        "one.template.info",
+        _info,
+        *(integer("id"), _flag("extended"), verbs.DECRYPT),
+        rights=use,
+        summary="One VM template as XML; if extended, with the details of its images and networks",
+    )
+    verbs.register_filtered_pool_info(registry, RESOURCE)
+    verbs.register_update(registry, RESOURCE)
+    verbs.register_rename(registry, RESOURCE)
+    ownership.register_chown(registry, RESOURCE)
+    ownership.register_lock(registry, RESOURCE)
+
+
+def _allocate(call: Call, given: TemplateArgument, app_id: int = NO_OID) -> int:
+    new = given.accept()
+    call.authorize(create(KIND))
+    vouched = Template() if app_id == NO_OID else _vouched_by_app(call, app_id, new)
+    _check_user_inputs(call, new, vouched)
+    sealing.check_own(call, KIND, new, old=Template())
+    for path in restrictions.added(call, verbs.restricted(call, KIND), new, vouched):
+        raise unauthorized(call.caller.uid, f"VM Template includes a restricted attribute {path}")
+    is_copied = authorship.of_vm_template(call, new) <= authorship.of_vm_template(call, vouched)
+    spec.check_template(new, vouched)
+    with Draft(call) as draft:
+        made = insert(draft, new.get("NAME"), new, is_trusted=call.caller.is_admin or is_copied)
+    return made.oid
+
+
+def _vouched_by_app(call: Call, oid: int, new: Template) -> Template:
+    """Return an app's template if an administrator wrote it. Refuse a user's privileged values."""
+    app = call.load_authorized(App, oid, Right.USE)
+    text = app_texts.vm_template(app)
+    if app_texts.AUTHORSHIP.is_trusted(call, app):
+        # The apps of a public marketplace are an administrator's only once one exports them.
+        market = Marketplace.load(call.reader, app.market_id)
+        return text if market and market.is_writable else Template()
+    if suspect := app_texts.privileged(call, text) & app_texts.privileged(call, new):
+        raise unauthorized(
+            call.caller.uid,
+            f"App {oid} sets the restricted attribute {authorship.first(suspect)}, which no"
+            " administrator wrote. If you trust it, create the template with onetemplate create",
+        )
+    return Template()
+
+
+def insert(draft: Draft, name: str, new: Template, *, is_trusted: bool) -> VmTemplate:
+    """Create a template of the caller, from text whose restricted attributes are checked.
+
+    ``is_trusted`` says that an administrator wrote its other privileged values.
+    """
+    call = draft.call
+    call.authorize(create(KIND))
+    verbs.check_free_name(call, RESOURCE, name)
+    check_quota = RESOURCE.quota(call, call.caller.uid, NO_OID)
+    new.remove("NAME")
+    _check_limits(new)
+    sealing.seal(draft, KIND, new, old=Template())
+    made = draft.insert(call.own(VmTemplate(name=name, regtime=call.now, template=new)))
+    check_quota(made)
+    AUTHORSHIP.record(draft, made, is_trusted=is_trusted)
+    return made
+
+
+def _clone(call: Call, oid: int, name: str, recursive: bool) -> int:
+    source = call.load(VmTemplate, oid)
+    call.authorize(needs(Right.USE, source, KIND), create(KIND))
+    with Draft(call) as draft:
+        made = insert(draft, name, source.template, is_trusted=AUTHORSHIP.is_trusted(call, source))
+        if recursive:
+            _clone_images(draft, made, source.uid, persistent=False)
+    return made.oid
+
+
+def _clone_images(draft: Draft, made: VmTemplate, uid: int, *, persistent: bool) -> None:
+    """Give a template its own images; those that it names are by default of user ``uid``."""
+    given = made.template.vectors("DISK")
+    made.template.remove("DISK")
+    for position, disk in enumerate(given):
+        values = dict(disk)
+        if disks.has_image(disk):
+            original = images.find(draft.call, disk, uid)
+            wanted = original.type != images.Type.CDROM if persistent else None
+            clone = images.clone(
+                draft, original.oid, f"{made.name}-disk-{position}", persistent=wanted
+            )
+            values = checks.given(disk, without=_NAMING_IMAGE) | {"IMAGE_ID": str(clone.oid)}
+        made.template.add("DISK", Vector(values))
+
+
+def _instantiate(  # noqa: PLR0917  # the parameters of the API
+    call: Call, oid: int, name: str, hold: bool, given: TemplateArgument, persistent: bool
+) -> int:
+    return _create_vm(call, oid, name, given, hold=hold, persistent=persistent).oid
+
+
+def _dry_run(call: Call, oid: int, name: str, extra: str, persistent: bool) -> Stream:
+    if len(extra) > DRY_RUN_EXTRA_MAX:
+        raise action_error(f"The extra template has {DRY_RUN_EXTRA_MAX >> 10} KiB at most")
+
+    def create(own: Call) -> Steps[Vm]:
+        given = TemplateArgument.parse(extra)
+        vm = _create_vm(own.again(), oid, name, given, hold=False, persistent=persistent)
+        yield len(vm.body())
+        return vm
+
+    return explanation.explain(call, call.sliced("VM", create))
+
+
+def _create_vm(
+    call: Call, oid: int, name: str, given: TemplateArgument, *, hold: bool, persistent: bool
+) -> Vm:
+    source = call.load_authorized(VmTemplate, oid, Right.USE)
+    if is_for_routers(source):
+        raise action_error("Virtual router templates cannot be instantiated")
+    origin = merge(call, source, given)
+    if checks.is_yes(origin.template, "VROUTER"):
+        origin.warnings.append("VROUTER of the template is ignored: only YES marks a router")
+    with for_owner(call, source), Draft(call) as draft:
+        if persistent:
+            stored = replace(source, template=origin.template)
+            is_trusted = AUTHORSHIP.after_edit(call, stored, source)
+            called = name or f"{source.name}-copy"
+            source = insert(draft, called, source.template, is_trusted=is_trusted)
+            _clone_images(draft, source, call.caller.uid, persistent=True)
+        return create_vm(draft, source, name, origin, hold=hold)
+
+
+def is_for_routers(source: VmTemplate) -> bool:
+    return source.template.get("VROUTER").upper() == "YES"
+
+
+def merge(call: Call, source: VmTemplate, given: TemplateArgument) -> Origin:
+    """Check extra attributes, and add them to a loaded template that will not be stored."""
+    new, extra = source.template, given.accept()
+    origin = Origin(Template.stored(new), is_trusted=AUTHORSHIP.is_trusted(call, source))
+    acting.check_stored(call, source, extra, is_trusted=origin.is_trusted)
+    if not origin.is_trusted and authorship.is_of_administrators(source):
+        _check_answers(call, new, extra)
+    template_details.drop_original_sizes(call, extra, source.uid)
+    verbs.check_restricted_over(call, KIND, extra, new)
+    _check_user_inputs(call, extra, new)
+    sealing.check_own(call, KIND, extra, old=new)
+    new.merge(extra)
+    return origin
+
+
+def _check_answers(call: Call, stored: Template, extra: Template) -> None:
+    """Clients trust the user inputs of a template by its owner, who may not have written them."""
+    for path, _ in authorship.user_inputs(call, stored):
+        if (name := path.partition("/")[2]) in extra:
+            raise unauthorized(
+                call.caller.uid,
+                f"A user wrote {path} of this template, which would set {name} with your rights",
+            )
+
+
+@contextmanager
+def for_owner(call: Call, source: VmTemplate) -> Iterator[None]:
+    """Act for the AS_UID and AS_GID of a merged template, which that owner must be able to use."""
+    with acting.as_owner(call, acting.take_owner(call, source.template)):
+        call.authorize(needs(Right.USE, source, KIND))
+        yield
+
+
+def create_vm(draft: Draft, source: VmTemplate, name: str, origin: Origin, *, hold: bool) -> Vm:
+    new = source.template.copy()
+    new.set("NAME", name)
+    new.set("TEMPLATE_NAME", source.name)
+    new.set("TEMPLATE_ID", str(source.oid))
+    try:
+        return allocation.allocate(draft, new, hold=hold, origin=origin)
+    except Failure as failure:
+        if failure.code is not Code.INTERNAL:
+            raise
+        text = f"Error allocating a new {KIND.word}. {failure.text}"
+        raise Failure(Code.ALLOCATE, text) from None
+
+
+def _image_ids(call: Call, found: VmTemplate) -> list[int]:
+    """Those that exist, each once."""
+    oids = set()
+    for disk in filter(disks.has_image, found.template.vectors("DISK")):
+        with suppress(Failure):
+            oids.add(images.find(call, disk, found.uid).oid)
+    return sorted(oids)
+
+
+def _delete(call: Call, oid: int, recursive: bool) -> int:
+    found = call.load_authorized(VmTemplate, oid, Right.MANAGE)
+    with Draft(call) as draft:
+        verbs.remove(draft, RESOURCE, found)
+        for image_id in _image_ids(call, found) if recursive else ():
+            with suppress(Failure):  # one that is in use, or not the caller's, stays
+                images.delete(draft, image_id)
+    return oid
+
+
+def _chmod(call: Call, oid: int, *arguments: int) -> int:
+    *bits, recursive = arguments
+    with Draft(call) as draft:
+        found = draft.edit(VmTemplate, oid)
+        ownership.set_permissions(call, found, bits)
+        for image_id in _image_ids(call, found) if recursive else ():
+            ownership.set_permissions(call, draft.edit(Image, image_id), bits)
+    return oid
+
+
+def _info(call: Call, oid: int, extended: bool, decrypt: bool) -> str:
+    found = call.load_authorized(VmTemplate, oid, Right.USE, lock=False)
+    if extended:
+        template_details.extend(call, found.template, found.uid)
+    body = dangling.shown(call, VmTemplate, found.body())
+    return sealing.shown(call, VmTemplate, body, clear=decrypt)

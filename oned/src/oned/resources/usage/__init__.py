@@ -1,0 +1,1 @@
+"""What VMs and hosts have used: monitoring, accounting and showback."""

@@ -1,0 +1,158 @@
+"""``one.vmpool.accounting``: the history records of a period, each with the VM of its time."""
+
+# ruff: noqa: S608  # conditions are built from constants and numbers
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import closing
+from typing import Any
+
+from oned.model.calls import access
+from oned.model.calls.call import Call
+from oned.model.calls.failures import action_error, wrong_parameter
+from oned.model.calls.registry import Registry, integer
+from oned.model.common import lists, sealing
+from oned.model.common.lists import Parts, Stream
+from oned.model.tables import rows
+from oned.resources.usage.accounting import tracking
+from oned.resources.vms import ledger
+from oned.resources.vms.ledger import LEDGER, NEVER, Account
+from oned.resources.vms.model import Vm
+
+NO_LIMIT = -1
+
+SORTED_MAX = 50_000
+"""For more records than this, the table is scanned in batches: sorting would block the server."""
+
+_BATCH = 500
+_RUN_CHARACTERS = 128 * 1024
+_SCALES = f"json_each('{list(range(ledger.OPEN_SCALE + 1))}')"
+_FIRST_TIME = rows.loose(
+    LEDGER.name,
+    f"SELECT min((SELECT min(stime) FROM vm_accounting WHERE scale = value)) FROM {_SCALES}",
+)
+_READ = """SELECT each.*, CASE etime WHEN 0 THEN (SELECT body FROM vm_pool WHERE oid = vm)
+ELSE summary END FROM vm_accounting AS each WHERE oid = ?"""
+
+
+def register(registry: Registry) -> None:
+    """Declare the method."""
+    with registry.since(LEDGER.level):
+        registry.read(
+            "one.vmpool.accounting",
+            _accounting,
+            *(integer("filter"), integer("start_time"), integer("end_time")),
+            summary="History records of virtual machines that overlap a period, as XML",
+        )
+
+
+def require_complete(call: Call) -> None:
+    """Refuse a call while records from before the upgrade are missing."""
+    if not tracking.MIGRATION.is_done(call):
+        raise action_error(
+            f"Accounting is available once the data migration {tracking.MIGRATION.name} is complete"
+        )
+
+
+def first_time(call: Call) -> int:
+    """Return the start of the oldest record, or the present time."""
+    return int(call.reader.rows(*_FIRST_TIME())[0][0] or call.now)
+
+
+class Selection:
+    """The records that match a pool filter: the caller's own, and those of VMs that they may use.
+
+    Raises:
+        Failure: the filter is invalid, or the ledger is incomplete.
+    """
+
+    def __init__(self, call: Call, flag: int) -> None:
+        require_complete(call)
+        self._reader = call.reader
+        self._filter = lists.by_filter(call, flag)
+        usable = access.visible(call.caller, Vm.KIND, call.rules, call.reader)
+        own = access.visible(call.caller, Vm.KIND, call.rules, call.reader, only_own=True)
+        self._visible = usable
+        if usable.sql:
+            self._visible = access.Condition(
+                f"{own.sql} OR EXISTS (SELECT 1 FROM vm_pool INDEXED BY vm_pool_access"
+                f" WHERE oid = vm AND ({usable.sql}))",
+                own.parameters + usable.parameters,
+            )
+        self._uid = call.caller.uid if flag == lists.MINE else flag
+
+    def overlapping(self, start: int, end: int) -> Iterator[list[tuple[Account, Vm]]]:
+        """Yield a period's records by VM and sequence, in short runs that may be empty."""
+        matching = (
+            "SELECT oid FROM vm_accounting NOT INDEXED"
+            " WHERE oid IN (SELECT value FROM json_each(?))"
+            " AND stime < ? AND (etime = 0 OR etime > ?)"
+            f" AND ({self._filter.sql or 1}) AND ({self._visible.sql or 1}) ORDER BY oid"
+        )
+        values = end, start, *self._filter.parameters, *self._visible.parameters
+        for keys in self._candidates(start, end):
+            run, size = list[tuple[Account, Vm]](), 0
+            for key in self._reader.rows(matching, (json.dumps(keys), *values)):
+                row: Any = next(iter(self._reader.rows(_READ, key)), None)
+                if row is None:  # It was purged while an earlier run was sent.
+                    continue
+                run.append((Account(*row[:-1]), Vm.parse(row[-1])))
+                if (size := size + len(row[-1])) >= _RUN_CHARACTERS:
+                    yield run
+                    run, size = [], 0
+            yield run
+
+    def imported_bills(self, month: int) -> Iterator[str]:
+        """Yield the matching bills of a month that an import has brought."""
+        matching = (
+            "SELECT body FROM showback_imported WHERE month = ?"
+            f" AND ({self._filter.sql or 1}) AND ({self._visible.sql or 1}) ORDER BY vm"
+        )
+        values = month, *self._filter.parameters, *self._visible.parameters
+        with closing(self._reader.scan(matching, values)) as found:
+            yield from (str(body) for (body,) in found)
+
+    def _candidates(self, start: int, end: int) -> Iterator[list[int]]:
+        owner = f"uid = {self._uid} AND" if self._uid >= 0 else ""
+        keys = self._keys(
+            f"SELECT oid FROM {_SCALES} CROSS JOIN vm_accounting WHERE {owner} scale = value"
+            " AND stime > ? - (1 << value) AND stime < ? LIMIT ?",
+            *(start, end, SORTED_MAX + 1),
+        )
+        if len(keys) <= SORTED_MAX:
+            yield from (keys[at : at + _BATCH] for at in range(0, len(keys), _BATCH))
+            return
+        following, keys = "SELECT oid FROM vm_accounting WHERE oid > ? ORDER BY oid LIMIT ?", [-1]
+        while keys := self._keys(following, keys[-1], _BATCH):
+            yield keys
+
+    def _keys(self, sql: str, *parameters: int) -> list[int]:
+        return sorted([int(key or 0) for (key,) in self._reader.rows(sql, parameters)])
+
+
+def _accounting(call: Call, flag: int, start: int, end: int) -> Stream:
+    if min(start, end) < NO_LIMIT:
+        raise wrong_parameter("A time must be in seconds since 1970, or -1 for no limit")
+    if end == NO_LIMIT:
+        end = NEVER
+    if end < start:
+        raise wrong_parameter("The end time is before the start time")
+    selection = Selection(call, flag)
+
+    def parts() -> Parts:
+        for run in selection.overlapping(start, end):
+            yield "".join([_render(call, *each) for each in run])
+
+    return Stream("HISTORY_RECORDS", parts)
+
+
+def _render(call: Call, row: Account, vm: Vm) -> str:
+    record = vm.current_history
+    summary = ledger.summarize(vm, None)
+    summary.spec.set("TM_MAD_SYSTEM", record.tm_mad)  # OpenNebula's schema requires it
+    body = sealing.shown(call, Vm, summary.body())
+    if traffic := row.traffic or ("" if row.etime else ledger.traffic(call, record)):
+        body = body.replace("<MONITORING/>", f"<MONITORING>{traffic}</MONITORING>", 1)
+    return f"{record.to_xml().removesuffix('</HISTORY>')}{body}</HISTORY>"

@@ -1,5 +1,0 @@
-"""Virtual data centers: they give groups access to clusters, hosts, datastores and networks."""
-
-from oned.resources.vdcs.methods import register
-
-__all__ = ["register"]

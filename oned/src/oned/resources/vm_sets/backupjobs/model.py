@@ -1,0 +1,85 @@
+"""A backup job as it is stored."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import ClassVar
+
+from oned.model.access.acl import ObjectType
+from oned.model.pools.elements import (
+    EGID,
+    ID,
+    LOCK,
+    NAME,
+    OWNER,
+    PERMISSIONS,
+    TEMPLATE,
+    ids,
+    number,
+)
+from oned.model.pools.objects import Kind, PoolObject
+from oned.model.tables.levels import Level
+from oned.resources.settings.backup_settings import FIELDS
+from oned.template import types
+
+DEFAULT_PRIORITY = 50
+VMS = types.ListOf(types.Integer(), ",", most=1024)
+"""The type of BACKUP_VMS."""
+
+
+@dataclass(slots=True, kw_only=True)
+class BackupJob(PoolObject):
+    """A list of VMs that are backed up with the same settings.
+
+    Attributes:
+        outdated_vms: those that wait for their turn in the current run.
+    """
+
+    KIND: ClassVar[Kind] = Kind(
+        type=ObjectType.BACKUPJOB,
+        root="BACKUPJOB",
+        elements=(
+            *(ID, *OWNER, NAME, LOCK, PERMISSIONS, number("priority")),
+            *(number("last_backup_time"), number("last_backup_duration"), ids("sched_actions")),
+            *(ids("updated_vms"), ids("outdated_vms"), ids("backing_up_vms"), ids("error_vms")),
+            *(TEMPLATE, EGID),
+        ),
+        taken_by="BACKUP JOB",
+        per_owner=True,
+        has_sizes=True,
+        called="backup job",
+        level=Level.OPERATIONS,
+    )
+
+    priority: int = DEFAULT_PRIORITY
+    last_backup_time: int = 0
+    last_backup_duration: int = 0
+    sched_actions: set[int] = field(default_factory=set)
+    updated_vms: set[int] = field(default_factory=set)
+    outdated_vms: set[int] = field(default_factory=set)
+    backing_up_vms: set[int] = field(default_factory=set)
+    error_vms: set[int] = field(default_factory=set)
+    egid: int = -1
+
+    @property
+    def vms(self) -> tuple[int, ...]:
+        """In the order of their backups. Some may not exist."""
+        return tuple(dict.fromkeys(VMS.read(self.template.get("BACKUP_VMS"), ())))
+
+    @property
+    def settings(self) -> dict[str, str]:
+        """The items that it writes into the BACKUP_CONFIG of its VMs."""
+        return {name: self.template.get(name) for name in FIELDS if name in self.template}
+
+    @property
+    def is_running(self) -> bool:
+        return bool(self.outdated_vms or self.backing_up_vms)
+
+    @property
+    def is_sequential(self) -> bool:
+        return self.template.get("EXECUTION").upper() != "PARALLEL"
+
+    def forget(self, vm: int) -> None:
+        """Remove a VM from the four lists."""
+        for each in (self.updated_vms, self.outdated_vms, self.backing_up_vms, self.error_vms):
+            each.discard(vm)

@@ -1,0 +1,1 @@
+"""Virtual routers as they are stored. Their methods need VMs, and are in ``vrouter_methods``."""

@@ -1,0 +1,121 @@
+"""Adds and removes the NICs of a virtual router, with their floating leases and quota usage.
+
+A floating address stays leased until the last VM has lost that NIC, even if the router is deleted.
+Otherwise another tenant could get an address that a guest still answers for.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping
+
+from oned.model.access.acl import ObjectType
+from oned.model.access.permissions import Right
+from oned.model.calls.access import needs
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import internal_error, referenced
+from oned.model.common import checks, references, usage
+from oned.model.pools import objects
+from oned.resources.networks import holders, leases
+from oned.resources.networks.model import Network
+from oned.resources.networks.router_ports import PORTS, ROUTER, Port
+from oned.resources.vm_sets.vrouters.model import VirtualRouter
+from oned.template import Template, Vector
+
+Items = Mapping[str, str]
+
+ROUTER_NIC_ID = "VROUTER_NIC_ID"
+"""In a VM's NIC. Its own NIC_ID differs if the VM was created after a detach."""
+
+UNCOUNTED = "VROUTER_UNCOUNTED"
+"""In a VM's NIC that takes no lease, once the quota leaves it out. Release 0.3 counted it."""
+
+_LEASE = ("AR_ID", "MAC", "IP", "IP6", "IP6_LINK", "IP6_ULA", "IP6_GLOBAL")
+DERIVED = (ROUTER_NIC_ID, UNCOUNTED, "PCI_ID", *(f"VROUTER_{key}" for key in _LEASE))
+"""Never taken from users: they decide which addresses a guest may send from."""
+
+
+def add(draft: Draft, router: VirtualRouter, given: Items) -> Vector:
+    """Add a validated NIC to a router of the draft, but not to its VMs."""
+    call, nic = draft.call, checks.given(given, without=DERIVED)
+    if nic.get("NETWORK_MODE") == "auto":
+        raise internal_error("Virtual Router is incompatible with auto mode")
+    if "NETWORK" not in nic and "NETWORK_ID" not in nic:
+        raise internal_error("A NIC of a virtual router needs NETWORK or NETWORK_ID")
+    # As in OpenNebula, a bare name means the caller's network if there is one.
+    own = objects.named(call.reader, Network.KIND, nic.get("NETWORK", ""), call.caller.uid)
+    uid = router.uid if own is None else call.caller.uid
+    with referenced():
+        network = draft.edit(Network, references.find_id(call, Network.KIND, nic, uid))
+    call.authorize(needs(Right.USE, network, Network.KIND))
+    number = max((int(it["NIC_ID"]) for it in router.nics), default=-1) + 1
+    nic |= {"NIC_ID": str(number), "NETWORK": network.name, "NETWORK_ID": str(network.oid)}
+    if checks.is_yes(nic, "FLOATING_IP"):
+        lease = leases.take(draft, network, holders.of(ObjectType.VROUTER, router.oid), nic)
+        leased = {**lease.range.address(lease.offset), "AR_ID": str(lease.range.id)}
+        nic = checks.given(nic, without=_LEASE)
+        nic |= {f"VROUTER_{key}": leased[key] for key in _LEASE if key in leased}
+    elif checks.is_yes(nic, "FLOATING_ONLY"):
+        raise internal_error("FLOATING_ONLY needs FLOATING_IP = YES")
+    usage.charge(draft, router.uid, router.gid, quota_usage([nic]))
+    draft.put(PORTS, port(router.oid, nic))
+    router.template.add("NIC", added := Vector(nic))
+    return added
+
+
+def quota_usage(nics: Iterable[Items]) -> usage.Usage:
+    keys = (("NETWORK", it["NETWORK_ID"], "LEASES") for it in nics if "VROUTER_AR_ID" in it)
+    return {**Counter(keys)}
+
+
+def for_vm(nic: Items) -> dict[str, str]:
+    return checks.given(nic, without=("NIC_ID",)) | {ROUTER_NIC_ID: nic["NIC_ID"]}
+
+
+def takes_no_lease(nic: Items) -> bool:
+    return "VROUTER_AR_ID" in nic and checks.is_yes(nic, "FLOATING_ONLY")
+
+
+def is_counted(nic: Items) -> bool:
+    """Whether a VM's NIC counts in the quota LEASES."""
+    return not (UNCOUNTED in nic and takes_no_lease(nic))
+
+
+def uncounted(nic: Items) -> dict[str, str]:
+    return {**nic, UNCOUNTED: "YES"} if takes_no_lease(nic) else dict(nic)
+
+
+def port(router_id: int, nic: Items, vm: int = ROUTER) -> Port:
+    number = nic["NIC_ID" if vm == ROUTER else ROUTER_NIC_ID]
+    return Port(int(nic["NETWORK_ID"]), router_id, int(number), vm)
+
+
+def attached(draft: Draft, router: VirtualRouter) -> list[Vector]:
+    """Return the NICs that are not being detached."""
+    return [nic for nic in router.nics if draft.get(PORTS, *port(router.oid, nic))]
+
+
+def release(draft: Draft, router_id: int, nic: Items, vm: int = ROUTER) -> None:
+    """Record that the router or a VM has given up a NIC. The last one to do so removes it."""
+    own = port(router_id, nic, vm)
+    draft.delete(PORTS, *own)
+    if draft.find(PORTS, network_id=own.network_id, router_id=router_id, nic_id=own.nic_id):
+        return
+    if leased := {key: nic[f"VROUTER_{key}"] for key in _LEASE if f"VROUTER_{key}" in nic}:
+        floating = leased | {"NETWORK_ID": nic["NETWORK_ID"]}
+        leases.release(draft, holders.of(ObjectType.VROUTER, router_id), floating)
+    if router := edit(draft, router_id):
+        usage.refund(draft, router.uid, router.gid, quota_usage([nic]))
+        replace(router.template, [it for it in router.nics if int(it["NIC_ID"]) != own.nic_id])
+
+
+def edit(draft: Draft, oid: int) -> VirtualRouter | None:
+    """None if the router is deleted; its VMs take a moment longer."""
+    exists = objects.exists(draft.call.reader, VirtualRouter.KIND, oid)
+    return draft.edit(VirtualRouter, oid) if exists else None
+
+
+def replace(template: Template, vectors: Iterable[Items], name: str = "NIC") -> None:
+    template.remove(name)
+    for each in vectors:
+        template.add(name, Vector(each))

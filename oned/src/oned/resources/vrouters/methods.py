@@ -1,0 +1,272 @@
+"""``one.vrouter.*``. Each call changes the router and all of its VMs in one log entry."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from oned.model.access.permissions import Right
+from oned.model.calls import long_changes
+from oned.model.calls.access import create, needs
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Code, Failure, action_error, internal_error
+from oned.model.calls.registry import Parameter, Registry, Type, integer, string, template
+from oned.model.calls.slices import Steps
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import checks, footprint, ownership, usage, verbs
+from oned.model.common.resource import Resource
+from oned.model.pools.objects import NO_OID
+from oned.model.vm_states import State
+from oned.resources.templates import vm_templates
+from oned.resources.vm_sets.vrouters import interfaces
+from oned.resources.vm_sets.vrouters.model import SCHEMA, VM_ATTRIBUTES, VMS_MAX, VirtualRouter
+from oned.resources.vms import allocation, attributes, lifecycle, spec
+from oned.resources.vms.model import Vm
+from oned.resources.vms.operations.delete import Delete
+from oned.resources.vms.operations.nic_attach import AttachNic
+from oned.resources.vms.operations.nic_detach import DetachNic
+from oned.resources.vms.operations.terminate import Terminate
+from oned.template import Template
+from oned.template.attributes import NAMES_MAX
+
+SIZE_MAX = 64 * 1024
+
+DEVICES_MAX = 64
+"""Disks and interfaces of all VMs that one call creates, if those are several."""
+
+_KIND = VirtualRouter.KIND
+_ENDING = (State.EPILOG, State.CLEANUP_DELETE)
+
+
+def _validator(call: Call, uid: int, oid: int) -> Callable[[VirtualRouter], None]:
+    check_quota = footprint.limit(_KIND, call, uid, oid)
+
+    def check(router: VirtualRouter) -> None:
+        if len(router.template.to_xml()) > SIZE_MAX:
+            raise internal_error(f"A virtual router has {SIZE_MAX >> 10} KiB at most")
+        if len(router.nics) > attributes.NICS_MAX:
+            raise internal_error(f"A virtual router has {attributes.NICS_MAX} NICs at most")
+        check_quota(router)
+
+    return check
+
+
+def _change_vms(draft: Draft, router: VirtualRouter, change: Callable[[Vm], None]) -> Steps[None]:
+    return long_changes.for_each(
+        draft.call, Vm, router.vms, lambda vm: change(draft.edit(Vm, vm.oid))
+    )
+
+
+def _locked_vm(call: Call, router: VirtualRouter) -> str | None:
+    for vm in Vm.load_all(call.reader, router.vms):
+        if vm.lock and vm.lock.blocks(Right.MANAGE):
+            return f"Its VM {vm.oid} is locked."
+    return None
+
+
+def _tear_down(draft: Draft, router: VirtualRouter) -> Steps[None]:
+    def end(vm: Vm) -> None:
+        if vm.lifecycle_state not in _ENDING:
+            draft.call.authorize(needs(lifecycle.right(draft.call, "terminate"), vm, Vm.KIND))
+            terminate = Terminate(hard=True)
+            operation = terminate if lifecycle.accepts(draft, vm, terminate) else Delete()
+            cause = f"virtual router {router.oid} deleted by {draft.call.caller.uname}"
+            lifecycle.start(draft, vm, operation, cause=cause)
+
+    for nic in draft.update(router).nics:
+        interfaces.release(draft, router.oid, nic)
+    yield from _change_vms(draft, router, end)
+    usage.refund(draft, router.uid, router.gid, interfaces.quota_usage(router.nics))
+
+
+RESOURCE: Resource[VirtualRouter] = Resource(
+    noun="vrouter",
+    model=VirtualRouter,
+    schema=SCHEMA,
+    before_update=lambda _call, router, new: interfaces.replace(new, router.nics),
+    quota=_validator,
+    usage=lambda router: interfaces.quota_usage(router.nics),
+    delete_blocker=_locked_vm,
+    cascade=_tear_down,
+)
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods of virtual routers."""
+    text = template("template", secret=True)
+    instances = (
+        *(integer("count"), integer("template_id"), string("name")),
+        *(Parameter("hold", Type.BOOLEAN), template("extra", secret=True)),
+    )
+    owner, both = (integer("user_id"), integer("group_id")), "a virtual router and its VMs"
+    with registry.since(_KIND.level):
+        registry.write(
+            "one.vrouter.allocate",
+            _allocate,
+            text,
+            rights=verbs.needed(Right.CREATE, _KIND),
+            summary="Create a virtual router, and lease its floating addresses",
+        )
+        long = long_changes.method
+        for verb, handler, parameters, summary in (
+            ("instantiate", _instantiate, instances, "Create VMs of a virtual router"),
+            ("attachnic", long(_attach), [text], f"Add a NIC to {both}"),
+            ("detachnic", long(_detach), [integer("nic_id")], f"Remove a NIC from {both}"),
+            ("chmod", long(_chmod), ownership.BITS, f"Change the permissions of {both}"),
+            ("chown", long(_chown), owner, f"Give {both} to another user or group"),
+        ):
+            registry.write(
+                f"one.vrouter.{verb}",
+                handler,
+                *(integer("id"), *parameters),
+                rights=verbs.needed(Right.MANAGE, _KIND),
+                summary=summary,
+            )
+        verbs.register_info(registry, RESOURCE)
+        verbs.register_filtered_pool_info(registry, RESOURCE)
+        verbs.register_update(registry, RESOURCE)
+        verbs.register_rename(registry, RESOURCE)
+        verbs.register_delete(registry, RESOURCE, is_long=True)
+        ownership.register_lock(registry, RESOURCE)
+
+
+def _take_nics(call: Call, given: Template) -> list[dict[str, str]]:
+    """Remove the NICs from a template, and check them like those of a VM."""
+    vm = Vm(name="", stime=call.now, template=Template.stored(given.attributes("NIC")))
+    given.remove("NIC")
+    verbs.check_restricted(call, allocation.RESOURCE, vm.template, called="NIC")
+    call.warn(*attributes.validate(vm, Template()))
+    return attributes.take(vm, "NIC")
+
+
+def _allocate(call: Call, given: TemplateArgument) -> int:
+    new = given.accept()
+    call.authorize(create(_KIND))
+    verbs.check_free_name(call, RESOURCE, name := new.get("NAME"))
+    checks.accept(SCHEMA, new)
+    new.remove("NAME")
+    with Draft(call) as draft:
+        router = draft.insert(call.own(VirtualRouter(name=name, template=new)))
+        for nic in _take_nics(call, new):
+            interfaces.add(draft, router, nic)
+        _validator(call, router.uid, NO_OID)(router)
+    return router.oid
+
+
+def _instantiate(  # noqa: PLR0917  # the parameters of the API
+    call: Call,
+    oid: int,
+    count: int,
+    template_id: int,
+    name: str,
+    hold: bool,
+    extra: TemplateArgument,
+) -> int:
+    router = call.load_authorized(VirtualRouter, oid, Right.MANAGE)
+    if not 0 <= count <= VMS_MAX - len(router.vms):
+        raise action_error(f"Cannot add {count} VMs: a virtual router has 0 to {VMS_MAX}")
+    if template_id == NO_OID and (template_id := router.default_template_id) == NO_OID:
+        raise action_error(
+            "A template ID was not provided, and the virtual router does not have a default one"
+        )
+    source = call.load_authorized(vm_templates.VmTemplate, template_id, Right.USE)
+    if not vm_templates.is_for_routers(source):
+        raise action_error("Only virtual router templates are allowed. Set VROUTER = YES")
+    origin = replace(vm_templates.merge(call, source, extra), fixed=router.vm_attributes())
+    with Draft(call) as draft:
+        draft.update(router).template.set("TEMPLATE_ID", str(template_id))
+        _prepare(draft, router, source.template)
+        _check_count(count, source.template)
+        with vm_templates.for_owner(call, source):
+            for index in range(count):
+                called = (name or f"vr-{router.name[:100]}-%i").replace("%i", str(index))
+                router.vms.add(vm_templates.create_vm(draft, source, called, origin, hold=hold).oid)
+    return oid
+
+
+def _check_count(count: int, new: Template) -> None:
+    """One call creates no more than about as much as the largest single VM."""
+    devices = sum(len(new.vectors(name)) for name in ("DISK", "NIC", "NIC_ALIAS", "PCI"))
+    sizes = (devices, DEVICES_MAX), (new.count(), NAMES_MAX), (len(new.to_xml()), spec.SIZE_MAX)
+    if count > (most := max(min(limit // max(size, 1) for size, limit in sizes), 1)):
+        raise action_error(
+            f"One call creates {most} VMs of this size at most. Add the others with further calls"
+        )
+
+
+def _prepare(draft: Draft, router: VirtualRouter, new: Template) -> None:
+    """Give a VM template the router's NICs, if it has any, and drop what only routers may set."""
+    for name in VM_ATTRIBUTES:
+        new.remove(name)
+    for name in ("NIC", "NIC_DEFAULT", "NIC_ALIAS", "PCI"):
+        if own := [checks.given(it, without=interfaces.DERIVED) for it in new.vectors(name)]:
+            interfaces.replace(new, own, name)
+    if nics := interfaces.attached(draft, router):
+        interfaces.replace(new, map(interfaces.for_vm, nics))
+
+
+def _attach(call: Call, oid: int, given: TemplateArgument) -> Steps[None]:
+    router, new = call.load_authorized(VirtualRouter, oid, Right.MANAGE), given.accept()
+    if "NIC_ALIAS" in new:
+        raise action_error("Alias can't be attached to virtual router.")
+    nics = _take_nics(call, new)
+    if len(nics) != 1 or len(new):
+        raise action_error("The template must contain one NIC attribute, and nothing else")
+
+    def attach(vm: Vm) -> None:
+        if vm.lifecycle_state not in _ENDING:
+            _hotplug(draft, vm, AttachNic(interfaces.for_vm(nic)))
+
+    try:
+        nic = interfaces.add(draft := Draft(call), draft.update(router), nics[0])
+        _validator(call, router.uid, oid)(router)
+        yield from _change_vms(draft, router, attach)
+        yield from draft.commit_in_steps()
+    except Failure as failure:
+        if failure.code is Code.INTERNAL:
+            raise action_error(failure.text) from None
+        raise
+
+
+def _detach(call: Call, oid: int, nic_id: int) -> Steps[None]:
+    router = call.load_authorized(VirtualRouter, oid, Right.MANAGE)
+    nic = next((it for it in router.nics if it["NIC_ID"] == str(nic_id)), None)
+    if nic is None:
+        raise action_error(f"NIC with NIC_ID {nic_id} does not exist.")
+
+    def detach(vm: Vm) -> None:
+        is_ending = vm.lifecycle_state in (State.SHUTDOWN, *_ENDING)
+        for own in vm.spec.vectors("NIC"):
+            if own.get(interfaces.ROUTER_NIC_ID) == str(nic_id) and not is_ending:
+                _hotplug(draft, vm, DetachNic(nic_id=int(own["NIC_ID"])))
+
+    interfaces.release(draft := Draft(call), draft.update(router).oid, nic)
+    yield from _change_vms(draft, router, detach)
+    yield from draft.commit_in_steps()
+
+
+def _hotplug(draft: Draft, vm: Vm, operation: lifecycle.Operation) -> None:
+    draft.call.authorize(needs(lifecycle.right(draft.call, "nic-attach"), vm, Vm.KIND))
+    if not lifecycle.accepts(draft, vm, operation):
+        raise action_error(
+            f"Could not change the NICs of VM {vm.oid}, wrong state {vm.lifecycle_state.name}."
+            " All VMs of the router must be running or powered off"
+        )
+    lifecycle.start(draft, vm, operation)
+
+
+def _chmod(call: Call, oid: int, *bits: int) -> Steps[None]:
+    draft = Draft(call)
+    ownership.set_permissions(call, router := draft.edit(VirtualRouter, oid), bits)
+    yield from _change_vms(draft, router, lambda vm: ownership.set_permissions(call, vm, bits))
+    yield from draft.commit_in_steps()
+
+
+def _chown(call: Call, oid: int, uid: int, gid: int) -> Steps[None]:
+    def hand_over(vm: Vm) -> None:
+        ownership.set_owner(draft, allocation.RESOURCE, vm.oid, uid, gid)
+
+    router = ownership.set_owner(draft := Draft(call), RESOURCE, oid, uid, gid)
+    yield from long_changes.for_each(call, Vm, router.vms, hand_over)
+    yield from draft.commit_in_steps()

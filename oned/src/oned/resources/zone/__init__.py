@@ -1,0 +1,1 @@
+"""The zone itself: its servers, its database, and its activation after an import or restore."""

@@ -1,0 +1,248 @@
+"""Names the settings of OpenNebula that would stop applying, for the dry run and the survey.
+
+They are in the templates of hosts and clusters, and in the files of its drivers.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from shlex import quote
+from typing import NamedTuple
+
+import yaml
+
+from oned.config.restricted import IO_LIMITS
+from oned.errors import TemplateError
+from oned.model.common import checks
+from oned.resources.datastores import Datastore
+from oned.resources.networks import links
+from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH, OPTIONS
+from oned.resources.networks.model import Network
+from oned.resources.settings.vm_settings.defaults import SINGLES, VECTORS
+from oned.template import Template, Vector
+from oned.template.types import bare, is_off
+
+KVM, NETWORK, KVMRC, CEPH = "vmm_exec_kvm.conf", "OpenNebulaNetwork.conf", "kvmrc", "ceph.conf"
+IN_ETC = {KVM: "vmm_exec"}
+IN_REMOTES = {NETWORK: "etc/vnm", KVMRC: "etc/vmm/kvm", CEPH: "etc/datastore/ceph"}
+"""The directory of each file, below /etc/one and /var/lib/one/remotes."""
+HOOKS = tuple(f"vnm/*/{step}.d/*" for step in ("pre", "post", "clean"))
+"""Scripts below /var/lib/one/remotes that run for each NIC."""
+FILE_BYTES = 64 << 10
+
+_SHIPPED_KVM = Template.parse(
+    """
+    EMULATOR = /usr/bin/qemu-kvm-one  MEMORY_SLOTS = 16  MEMORY_TUNE_OFFSET = 256
+    Q35_ROOT_PORTS = 16  Q35_NUMA_PCIE = yes
+    OS = [ARCH = x86_64, MACHINE = q35]  OS = [ARCH = aarch64, MACHINE = virt]
+    FEATURES = [PAE = no, ACPI = yes, APIC = no, HYPERV = no, GUEST_AGENT = yes,
+        VIRTIO_SCSI_QUEUES = auto, IOTHREADS = 0]
+    DISK = [DRIVER = raw, CACHE = none, DISCARD = unmap, UID_MAP = 100000, GID_MAP = 100000]
+    NIC = [MODEL = virtio, VIRTIO_QUEUES = auto]
+    """
+)
+_OF_EACH_VERSION = ("HYPERV_OPTIONS", "HYPERV_TIMERS", "SPICE_OPTIONS", "OVMF_UEFIS")
+_SHIPPED_NETWORK = {
+    "vlan_mtu": "1500",
+    "vxlan_mode": "multicast",
+    "vxlan_mc": "239.0.0.0",
+    "vxlan_ttl": "16",
+    "vxlan_mtu": "1500",
+    "vxlan_tep": "dev",
+    "keep_empty_bridge": "false",
+}
+_SHIPPED_VARIABLES = frozenset(
+    {
+        *("LANG=C", "LIBVIRT_URI=qemu:///system", "QEMU_PROTOCOL=qemu+ssh", "LIBVIRT_MD_KEY=one"),
+        *("SHUTDOWN_TIMEOUT=180", "SYNC_TIME=yes", "FORCE_DESTROY=yes", "VIRSH_RETRIES=3"),
+        *("VIRSH_TIMEOUT=60", "CLEANUP_MEMORY_ON_STOP=no", "DEFAULT_ATTACH_CACHE=none"),
+        *("DEFAULT_ATTACH_DISCARD=unmap", "DEFAULT_ATTACH_NIC_MODEL=virtio", "POOL_NAME=one"),
+        *("OVMF_NVRAM=/usr/share/OVMF/OVMF_VARS.fd", "STAGING_DIR=/var/tmp", "RBD_FORMAT=2"),
+        *("DD_BLOCK_SIZE=64k", "CEPH_TRASH=no"),
+    }
+)
+_OF_PACKAGES = ("LIBVIRT_MD_URI", "VIRTIOFSD_BINARY_PATH")
+_VARIABLE = re.compile(r"^[ \t]*(?:export +)?([A-Z][A-Z0-9_]*)=(.*)", re.MULTILINE)
+
+_FILTERS = "Set FILTER_MAC_SPOOFING and FILTER_IP_SPOOFING in the networks instead"
+_PASSWORDS = "Give each VM with a console its own GRAPHICS/PASSWD with 'onevm updateconf'"
+_PROTECTIONS = {
+    "NIC/FILTER": ("guests would lose this filter", _FILTERS),
+    "GRAPHICS/PASSWD": ("consoles would lose this password", _PASSWORDS),
+    "GRAPHICS/RANDOM_PASSWD": ("consoles would lose their passwords", _PASSWORDS),
+}
+_NO_DEFAULTS = ("VCPU", "VCPU_MAX", "MEMORY_SLOTS", "EMULATOR_CPUS", "Q35_ROOT_PORTS")
+_CHECK = "Check that your VMs can do without."
+
+
+class Concern(NamedTuple):
+    """With ``is_loss``, guests would lose a protection, a limit, a connection or a disk."""
+
+    problem: str
+    action: str
+    is_loss: bool = False
+
+
+class Cloud(NamedTuple):
+    """The objects that can take over a setting.
+
+    Attributes:
+        defaults: for each host, its own template, its cluster's and the zone's.
+        networks: read once at most.
+    """
+
+    zone: Template
+    defaults: Collection[Sequence[Template]]
+    networks: Iterable[Network]
+    datastores: Collection[Datastore]
+
+
+def of_template(template: Template, command: str) -> Iterator[Concern]:
+    """Judge the defaults for VMs in a host or cluster, which ``command`` changes."""
+    values = dict(_values(template))
+    yield from _protections(values, f"'{command}'")
+    if unused := [it for it in _NO_DEFAULTS if it in values]:
+        yield Concern(f"VMs take no {', '.join(unused)} from it here", _CHECK)
+
+
+def of_files(files: Mapping[str, str], cloud: Cloud) -> Iterator[tuple[str, Concern]]:
+    """Compare the texts of the drivers' files, by name, with those that OpenNebula ships."""
+    readers = {KVM: _kvm, NETWORK: _network, KVMRC: _variables, CEPH: _variables}
+    for name, text in sorted(files.items()):
+        try:
+            yield from ((name, it) for it in readers[name](text, cloud))
+        except (TemplateError, yaml.YAMLError, ValueError, RecursionError):
+            yield name, Concern("It cannot be read", "Compare it with the default yourself.")
+
+
+def of_hooks(paths: Iterable[str]) -> Iterator[Concern]:
+    if listed := ", ".join(sorted(set(paths))):
+        action = "Do their work in the hosts' own configuration, or in a hook of libvirt."
+        yield Concern(f"These scripts will no longer run for NICs: {listed:.600}", action)
+
+
+def _values(template: Template) -> Iterator[tuple[str, str]]:
+    """Yield the values that are not empty, with paths such as NIC/FILTER."""
+    for name, value, _ in template:
+        items = value.items() if isinstance(value, Vector) else [("", value)]
+        yield from ((f"{name}/{key}".rstrip("/"), bare(it)) for key, it in items if bare(it))
+
+
+def _protections(values: Mapping[str, str], remover: str) -> Iterator[Concern]:
+    for path, (effect, advice) in _PROTECTIONS.items():
+        if path in values and (path == "GRAPHICS/PASSWD" or not is_off(values[path])):
+            problem = f"{path} is no default here, so {effect} at their next boot"
+            yield Concern(problem, f"{advice}. Then remove it with {remover}.", is_loss=True)
+
+
+def _kvm(text: str, cloud: Cloud) -> Iterator[Concern]:
+    shipped = {(path, it.lower()) for path, it in _values(_SHIPPED_KVM)}
+    found = _values(Template.parse(text, literal=True))
+    return _defaults({path: it for path, it in found if (path, it.lower()) not in shipped}, cloud)
+
+
+def _defaults(changed: Mapping[str, str], cloud: Cloud) -> Iterator[Concern]:
+    yield from _protections(changed, "an editor")
+    wanted: defaultdict[str, dict[str, str]] = defaultdict(dict)
+    unused = []
+    for path, value in changed.items():
+        name, _, key = path.partition("/")
+        if path in _PROTECTIONS or name in _OF_EACH_VERSION:
+            continue
+        if not (key in VECTORS.get(name, ()) or path in SINGLES):
+            unused.append(path)
+        elif not all(any(_has(it, name, key) for it in each) for each in cloud.defaults):
+            wanted[name][key] = value
+    for name, items in wanted.items():
+        line = Template()
+        line.set(name, items.get("") or Vector({**(cloud.zone.vector(name) or {}), **items}))
+        action = f"To keep it, run: {_update(line, 'onezone update 0')}"
+        is_limit = not items.keys().isdisjoint(IO_LIMITS)
+        yield Concern(f"Its {name} is a default for all VMs", action, is_limit)
+    if unused:
+        yield Concern(f"These settings have no effect here: {', '.join(unused)}", _CHECK)
+
+
+def _has(template: Template, name: str, key: str) -> bool:
+    return key in (template.vector(name) or ()) if key else name in template
+
+
+def _update(line: Template, command: str) -> str:
+    return f"echo {quote(' '.join(line.to_text().split()))} | {command} --append"
+
+
+def _variables(text: str, cloud: Cloud) -> Iterator[Concern]:
+    found = {name: it.partition(" #")[0].strip("\"' \t") for name, it in _VARIABLE.findall(text)}
+    changed = {
+        name: it
+        for name, it in found.items()
+        if it and name not in _OF_PACKAGES and f"{name}={it}" not in _SHIPPED_VARIABLES
+    }
+    if pool := changed.pop("POOL_NAME", ""):
+        for each in cloud.datastores:
+            if each.backend.has_pool and not each.template.get("POOL_NAME"):
+                problem = f"Datastore {each.oid} takes its pool from it"
+                action = f"Set POOL_NAME={pool} with 'onedatastore update {each.oid}'."
+                yield Concern(problem, action, is_loss=True)
+    paths = {f"DEFAULT_ATTACH_{it}": f"DISK/{it}" for it in IO_LIMITS}
+    paths["DEFAULT_ATTACH_NIC_FILTER"] = "NIC/FILTER"
+    yield from _defaults({paths.get(name, name): it for name, it in changed.items()}, cloud)
+
+
+def _network(text: str, cloud: Cloud) -> Iterator[Concern]:
+    given = _options(yaml.safe_load(text))
+    conf = {
+        key: _word(given[key])
+        for key, shipped in _SHIPPED_NETWORK.items()
+        if _word(given.get(key)).lower() not in ("", shipped)
+    }
+    nested = {it.upper(): _options(given.get(it)) for it in ("ip_link_conf", "ovs_bridge_conf")}
+    lacking: defaultdict[str, list[int]] = defaultdict(list)
+    for network in cloud.networks if conf or any(nested.values()) else ():
+        if not network.read_only and (line := _lacking(network, conf, nested)):
+            lacking[_update(line, "onevnet update ID")].append(network.oid)
+    for command, oids in lacking.items():
+        problem = f"Hosts would connect these networks differently: {', '.join(map(str, oids))}"
+        yield Concern(problem, f"For each ID, run: {command}", is_loss=True)
+    if unused := [it for it in ("ip_bridge_conf", "bridge_conf", "tproxy") if given.get(it)]:
+        yield Concern(f"These settings have no effect here: {', '.join(unused)}", _CHECK)
+
+
+def _lacking(
+    network: Network, conf: Mapping[str, str], nested: Mapping[str, Mapping[str, object]]
+) -> Template:
+    """Return the attributes with which a network keeps the settings that it does not override."""
+    line = Template()
+    for link in links.by_range(network).values():
+        driver = DRIVERS[link["VN_MAD"]]
+        own = {it.lower() for it in link} | ({"vlan_mtu", "vxlan_mtu"} if "MTU" in link else set())
+        wanted: dict[str, Mapping[str, object]] = {}
+        if driver.uplink:
+            prefixes = (f"{driver.uplink}_", "keep_")
+            used = {key: it for key, it in conf.items() if key.startswith(prefixes)}
+            wanted["CONF"] = checks.given(used, without=own)
+            wanted["IP_LINK_CONF"] = nested["IP_LINK_CONF"]
+        if driver.bridge_type == OPEN_VSWITCH:
+            wanted["OVS_BRIDGE_CONF"] = nested["OVS_BRIDGE_CONF"]
+        for name, options in wanted.items():
+            present = OPTIONS.read(link.get(name, ""), dict[str, str]())
+            if options.keys() - present.keys():
+                line.set(
+                    name, OPTIONS.format({k: _word(it) for k, it in options.items()} | present)
+                )
+    return line
+
+
+def _options(document: object) -> dict[str, object]:
+    """Ruby's symbols begin with a colon."""
+    if not isinstance(document, dict | None):
+        raise ValueError("not a mapping")  # noqa: TRY004
+    return {str(key).lstrip(":"): it for key, it in (document or {}).items()}
+
+
+def _word(value: object) -> str:
+    if isinstance(value, dict | list):
+        raise ValueError("not a plain value")  # noqa: TRY004
+    return "" if value is None else str(value).lower() if isinstance(value, bool) else str(value)

@@ -1,0 +1,323 @@
+"""Checks, without changing anything, that OpenNebula has stopped and left what the database says.
+
+Each old front-end, host and storage host runs a shell script that only reads. A line of its output
+is a word and a value.
+"""
+
+from __future__ import annotations
+
+import re
+from base64 import b64decode
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from posixpath import basename
+from shlex import quote
+from typing import Literal, TypedDict, cast
+
+from oned.agent.protocol import Query
+from oned.model.calls.call import Call
+from oned.model.calls.failures import Failure
+from oned.model.pools import xml
+from oned.model.tables import counters, rows
+from oned.model.tables.orders import DUMMY, SSH, Target
+from oned.model.vm_states import State
+from oned.model.zones import Zone
+from oned.resources import datastores
+from oned.resources.clusters import Cluster
+from oned.resources.datastores import Datastore
+from oned.resources.hosts.model import Host
+from oned.resources.networks.model import Network
+from oned.resources.secgroups import enforcement
+from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement
+from oned.resources.zone.activation import old_settings, vm_files
+from oned.resources.zone.activation.old_settings import Concern
+
+_HOSTS = rows.loose("host_pool", "SELECT body FROM host_pool ORDER BY oid")
+_DATASTORES = rows.loose("datastore_pool", "SELECT oid FROM datastore_pool")
+_NETWORKS = rows.loose("network_pool", "SELECT body FROM network_pool ORDER BY oid")
+_LIVE_VMS = rows.loose(
+    "vm_pool", "SELECT oid FROM vm_pool INDEXED BY vm_pool_access WHERE state != ?"
+)
+
+_DAEMONS = r"""
+export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin"
+list() { ls -A -- "$2/" | sed "s/^/$1 /"; }
+processes=$(ps -eo pid=,args=) || echo "missing ps"
+echo "$processes" | grep -E 'oned|onemonitord|monitord-client' | cut -c1-300 | sed 's/^/process /'
+# OneZone's own unit has the same name.
+unit=$(systemctl show --property=UnitFileState,ExecStart opennebula.service)
+case $unit in *" serve"*) ;; *UnitFileState=enabled*) echo "unit enabled" ;; esac
+"""
+_PYTHON = "command -v python3 >/dev/null || echo 'missing python3'\n"
+_DOMAINS = """\
+domains=$(virsh -q -c qemu:///system list --name </dev/null) || echo 'missing libvirt'
+for name in $domains; do echo "domain $name"; done
+"""
+_NFT = 'sudo -n -l "$(command -v nft)" -f - </dev/null >/dev/null || echo "missing nft"\n'
+# The host's own policy for unknown keys applies, but ssh adds them only to the first file.
+_LOGIN = """\
+known=$(ssh -G -- {host} </dev/null | sed -n 's/^userknownhostsfile //p' | grep -vx none)
+ssh -n -oBatchMode=yes -oConnectTimeout=5 -oControlPath=none -oUpdateHostKeys=no \\
+    -oUserKnownHostsFile="/dev/null $known" -- {host} true || echo refused {host}
+"""
+_SETTINGS = """\
+[ ! -f {path} ] || echo "file {name} $(head -c {size} {path} | base64 | tr -d '\\n')"
+"""
+_HOOKS = """\
+[ ! -d {remotes} ] || (cd {remotes} && for it in {patterns}; do
+    [ ! -f "$it" ] || [ ! -x "$it" ] || echo "hook $it"
+done)
+"""
+_END = "echo end\n"
+
+_ON_HOSTS = "/var/tmp/one"  # noqa: S108 (where OpenNebula copies its drivers)
+_MISSING = {
+    "ps": "Install procps there",
+    "python3": "Install python3 there",
+    "libvirt": "Check that 'virsh -c qemu:///system list' works there as oneadmin",
+    "nft": "Security groups need it: install nftables, and let oneadmin run 'sudo nft -f -'",
+}
+_IMAGE_FILE = re.compile(r"[0-9a-f]{32}")
+_DOMAIN = re.compile(r"one-([0-9]{1,9})")
+_IMPORT_AGAIN = "The database was copied before OpenNebula had stopped: import it again"
+
+
+class Survey(TypedDict):
+    """The query. Its result has the ``outputs`` and the ``errors`` by machine."""
+
+    query: Literal["survey"]
+    scripts: dict[str, str]
+
+
+@dataclass
+class Verdict:
+    """``problems`` prevent the activation; ``notes`` do not."""
+
+    problems: list[str] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+
+
+def run(call: Call, front_ends: Sequence[str], skipped: Collection[str]) -> Verdict:
+    """Ask all machines but the ``skipped`` ones, which the administrator knows to be off."""
+    survey = _Survey(call, front_ends, skipped)
+    scripts = survey.scripts()
+    query = cast("Query", Survey(query="survey", scripts=scripts))
+    result = call.reader.ask(Target(SSH, ""), query) if scripts else None
+    details = result.get("details", {}) if result else {}
+    for name in scripts:
+        output = details.get("outputs", {}).get(name, "")
+        if output.endswith("end\n"):
+            survey.read(name, output)
+        else:
+            reason = details.get("errors", {}).get(name, "Its shell gave no answer.")
+            survey.problem(f"{name} cannot be checked. {reason} If it is off, add: --skip {name}")
+    survey.judge()
+    return survey.verdict
+
+
+class _Survey:
+    def __init__(self, call: Call, front_ends: Sequence[str], skipped: Collection[str]) -> None:
+        self.verdict = Verdict()
+        self._call, self._skipped = call, skipped
+        self._front_ends = [it for it in front_ends if it not in skipped]
+        hosts = [Host.parse(str(body)) for (body,) in call.reader.rows(*_HOSTS())]
+        self._all_hosts = [it for it in hosts if not it.read_only]
+        self._hosts = {it.oid: it.name for it in hosts if it.target and it.vm_mad != DUMMY}
+        live = call.reader.rows(*_LIVE_VMS(State.DONE.value[0]))
+        self._live = {int(oid or 0) for (oid,) in live}
+        oids = [int(oid or 0) for (oid,) in call.reader.rows(*_DATASTORES())]
+        found = Datastore.load_all(call.reader, oids)
+        self._datastores = {
+            it.oid: it for it in found if not (it.read_only or it.is_dummy or it.is_backup)
+        }
+        self._placements = {it.vm: it for it in PLACEMENTS.find(call.reader)}
+        self._lines: dict[str, defaultdict[str, list[str]]] = {}
+        self._keepers = {it.bridge for it in self._datastores.values() if it.storage_host}
+        if self._hosts and not front_ends:
+            self.problem("The old front-ends are unknown. Name each one with --front-end HOST")
+        known = {*front_ends, *self._hosts.values(), *self._keepers}
+        for name in sorted(set(skipped) - known):
+            self.problem(f"{name} is neither a host nor an old front-end, so it cannot be skipped")
+
+    def problem(self, text: str) -> None:
+        self.verdict.problems.append(xml.printable(text))
+
+    def scripts(self) -> dict[str, str]:
+        parts: defaultdict[str, str] = defaultdict(str)
+        filtered = set(enforcement.hosts(self._call.reader))
+        for oid, name in self._hosts.items():
+            parts[name] += _PYTHON + _DOMAINS + _NFT * (oid in filtered) + vm_files.SCRIPT
+            if not self._front_ends:  # Each host has a copy of the drivers.
+                parts[name] += _drivers(_ON_HOSTS)
+        places: defaultdict[tuple[str, int], list[int]] = defaultdict(list)
+        for each in self._on_hosts():
+            places[each.hostname, each.ds_id].append(each.vm)
+        for (name, oid), vms in sorted(places.items()):
+            parts[name] += _listing(datastore := self._datastores[oid])
+            parts[name] += f"disks {quote(datastore.base_path)} {' '.join(map(str, vms))}\n"
+        for name in self._front_ends:
+            parts[name] += _drivers("/var/lib/one/remotes")
+            for oid in sorted({it.ds_id for it in self._on_front_ends()}):
+                parts[name] += _listing(self._datastores[oid])
+        for datastore in self._datastores.values():
+            if datastore.storage_host:
+                for name in {datastore.bridge, *self._front_ends}:
+                    parts[name] += _listing(datastore)
+        for name in sorted(self._keepers):
+            others = (it for it in self._front_ends if it != name)
+            parts[name] += _PYTHON + "".join(_LOGIN.format(host=quote(it)) for it in others)
+        return {it: _DAEMONS + parts[it] + _END for it in sorted(parts) if it not in self._skipped}
+
+    def read(self, name: str, output: str) -> None:
+        lines = self._lines[name] = defaultdict(list)
+        for line in output.splitlines():
+            word, _, value = line.partition(" ")
+            lines[word].append(value.strip())
+
+    def judge(self) -> None:
+        for name, lines in self._lines.items():
+            for text in _daemons(name, lines["process"], is_enabled=bool(lines["unit"])):
+                self.problem(text)
+            for program in sorted(set(lines["missing"]) & _MISSING.keys()):
+                self.problem(f"{name} cannot use {program}. {_MISSING[program]}")
+        self._check_domains()
+        self._check_directories()
+        self._check_datastores()
+        self._check_vms()
+        self._check_settings()
+        self.verdict.notes += [f"{name} was not checked" for name in sorted(self._skipped)]
+
+    def _on_hosts(self) -> Iterator[Placement]:
+        for each in self._placements.values():
+            if each.host_id in self._hosts and each.ds_id in self._datastores:
+                yield each
+
+    def _on_front_ends(self) -> Iterator[Placement]:
+        for each in self._placements.values():
+            if each.is_stored and (datastore := self._datastores.get(each.ds_id)):
+                if not datastore.backend.is_central:
+                    yield each
+
+    def _check_domains(self) -> None:
+        last = counters.last_oid(self._call.reader, "vm_pool")
+        for host_id, name in self._hosts.items():
+            domains = self._lines[name]["domain"] if name in self._lines else []
+            for oid in (int(it[1]) for it in map(_DOMAIN.fullmatch, domains) if it):
+                if (home := self._placements.get(oid)) and home.host_id == host_id:
+                    continue
+                if oid in self._live or oid > last:
+                    self.problem(f"VM {oid} runs on {name}, where it should not. {_IMPORT_AGAIN}")
+                else:
+                    self.verdict.notes.append(f"{name} runs one-{oid}, a VM that has ended")
+
+    def _check_directories(self) -> None:
+        listed: dict[tuple[str, int], set[str]] = {}
+        for each in self._on_hosts():
+            if (key := (each.hostname, each.ds_id)) not in listed:
+                listed[key] = self._entries(*key)
+            if each.hostname in self._lines and str(each.vm) not in listed[key]:
+                self.problem(
+                    f"{each.hostname} has no directory {self._datastores[each.ds_id].base_path}/"
+                    f"{each.vm}. Mount the datastore, or import again if the VM has moved. To go"
+                    f" on without it: onevm recover --delete-db {each.vm}"
+                )
+        checked = [it for it in self._front_ends if it in self._lines]
+        for each in self._on_front_ends() if checked else ():
+            if not any(str(each.vm) in self._lines[it][str(each.ds_id)] for it in checked):
+                self.verdict.notes.append(
+                    f"No front-end has the files of VM {each.vm}. Its adoption fails unless its"
+                    f" storage host has them in {self._datastores[each.ds_id].base_path}/{each.vm}"
+                )
+
+    def _check_datastores(self) -> None:
+        fetchers = set(self._keepers) if any(self._on_front_ends()) else set()
+        for oid, datastore in self._datastores.items():
+            if not datastore.images:
+                continue
+            try:
+                datastores.required_target(self._call, datastore)
+            except Failure as failure:
+                self.problem(failure.text)
+            if keeper := datastore.storage_host:
+                old = {it for name in self._front_ends for it in self._entries(name, oid)}
+                if count := len(
+                    list(filter(_IMAGE_FILE.fullmatch, old - self._entries(keeper, oid)))
+                ):
+                    fetchers.add(keeper)
+                    self.verdict.notes.append(
+                        f"{keeper} will fetch {count} of datastore {oid}'s images"
+                    )
+        for keeper in sorted(fetchers & self._lines.keys()):
+            for name in self._lines[keeper]["refused"]:
+                self.problem(
+                    f"{keeper} must fetch files from {name}, but cannot log in there. Run as"
+                    f" oneadmin on {keeper}: ssh-copy-id {name}"
+                )
+
+    def _check_vms(self) -> None:
+        targets = dict(it.partition(" ")[::2] for it in self._said("disk"))
+        work = partial(vm_files.check, oids=sorted(self._live), targets=targets)
+        for text in self._call.sliced("disks", work):
+            self.problem(text)
+
+    def _check_settings(self) -> None:
+        call, hosts = self._call, self._all_hosts
+        clusters = {it.cluster_id: call.view(Cluster, it.cluster_id) for it in hosts}
+        for holder in (*clusters.values(), *hosts):
+            command = f"one{holder.KIND.word} update {holder.oid}"
+            for each in old_settings.of_template(holder.template, command):
+                self._concern(f"{holder.KIND.word.title()} {holder.oid}", each)
+        files = {
+            name: b64decode(text).decode(errors="replace")
+            for name, _, text in (it.partition(" ") for it in self._said("file"))
+        }
+        zone = call.view(Zone, call.zone_id).template
+        cloud = old_settings.Cloud(
+            zone=zone,
+            defaults=[(it.template, clusters[it.cluster_id].template, zone) for it in hosts],
+            networks=(Network.parse(str(body)) for (body,) in call.reader.rows(*_NETWORKS())),
+            datastores=self._datastores.values(),
+        )
+        for name, each in old_settings.of_files(files, cloud):
+            self._concern(name, each)
+        for each in old_settings.of_hooks(self._said("hook")):
+            self._concern("Network drivers", each)
+
+    def _concern(self, subject: str, concern: Concern) -> None:
+        lines = self.verdict.problems if concern.is_loss else self.verdict.notes
+        lines.append(xml.printable(f"{subject}: {concern.problem}. {concern.action}"))
+
+    def _said(self, word: str) -> list[str]:
+        return [value for lines in self._lines.values() for value in lines[word]]
+
+    def _entries(self, name: str, datastore: int) -> set[str]:
+        return set(self._lines[name][str(datastore)]) if name in self._lines else set()
+
+
+def _listing(datastore: Datastore) -> str:
+    return f"list {datastore.oid} {quote(datastore.base_path)}\n"
+
+
+def _drivers(remotes: str) -> str:
+    folders = {name: f"/etc/one/{it}" for name, it in old_settings.IN_ETC.items()}
+    folders |= {name: f"{remotes}/{it}" for name, it in old_settings.IN_REMOTES.items()}
+    files = "".join(
+        _SETTINGS.format(name=name, path=f"{it}/{name}", size=old_settings.FILE_BYTES)
+        for name, it in folders.items()
+    )
+    return files + _HOOKS.format(remotes=remotes, patterns=" ".join(old_settings.HOOKS))
+
+
+def _daemons(name: str, processes: list[str], *, is_enabled: bool) -> Iterator[str]:
+    stop = "sudo systemctl disable --now opennebula"
+    for pid, program, *arguments in (it.split() for it in processes if len(it.split()) > 1):
+        # OneZone's oned is a script, so its program is Python.
+        if basename(program) in ("oned", "onemonitord"):
+            yield f"OpenNebula's {basename(program)} runs on {name}. Run there: {stop}"
+            is_enabled = False
+        elif any(it.endswith("/monitord-client.rb") for it in arguments[:2]):
+            yield f"OpenNebula's monitoring probe runs on {name}. Run there: kill {pid}"
+    if is_enabled:
+        yield f"OpenNebula would start again when {name} boots. Run there: {stop}"

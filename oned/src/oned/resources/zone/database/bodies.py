@@ -1,0 +1,95 @@
+"""``one.zone.bodies`` and ``one.zone.setbody``: objects as they are stored."""
+
+from __future__ import annotations
+
+import json
+from contextlib import closing
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error, not_found, wrong_parameter
+from oned.model.calls.registry import Registry, integer, string
+from oned.model.pools import objects
+from oned.model.pools.objects import PoolObject
+from oned.model.tables import repairs
+from oned.model.zones import Zone
+from oned.resources.vms import holdings
+from oned.resources.vms.model import Vm
+from oned.resources.zone.database import access, editing
+
+PAGE_CHARACTERS = 256 * 1024
+
+_SYNONYMS = {"vnet": "network", "vntemplate": "vn_template"}
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods."""
+    registry.read(
+        "one.zone.bodies",
+        _bodies,
+        *(string("object"), integer("start"), integer("end")),
+        rights=access.RIGHTS,
+        summary="A page of stored objects, as JSON pairs of ID and XML (not in OpenNebula)",
+    )
+    registry.write(
+        "one.zone.setbody",
+        _set_body,
+        *(string("object"), integer("id"), string("digest"), string("xml", secret=True)),
+        when_disabled=True,
+        rights=access.RIGHTS,
+        summary="Replace a stored object, and answer 0 if its digest differs (not in OpenNebula)",
+    )
+
+
+def _model(name: str) -> type[PoolObject]:
+    known = {table.removesuffix("_pool"): model for table, model in editing.models().items()}
+    known |= {synonym: known.pop(stored) for synonym, stored in _SYNONYMS.items()}
+    if model := known.get(name.strip().lower()):
+        return model
+    raise wrong_parameter(
+        f"Object type '{name[:64]}' not supported. Use one of {', '.join(sorted(known))}"
+    )
+
+
+def _bodies(call: Call, name: str, start: int, end: int) -> str:
+    access.authorize(call)
+    sql = f"SELECT oid, body FROM {_model(name).KIND.table} WHERE oid BETWEEN ? AND ? ORDER BY oid"  # noqa: S608
+    page, size = [], 0
+    with closing(call.reader.scan(sql, (start, end))) as found:
+        for row in found:
+            page.append(row)
+            if (size := size + len(str(row[1]))) >= PAGE_CHARACTERS:
+                break
+    return json.dumps(page)
+
+
+def _set_body(call: Call, name: str, oid: int, digest: str, text: str) -> int:
+    access.authorize(call)
+    model = _model(name)
+    if (stored := objects.read_body(call.reader, model.KIND, oid)) is None:
+        raise not_found(model.KIND.word, oid)
+    if repairs.digest([stored[1]]) != digest:
+        return 0
+    with editing.checked(f"{model.KIND.word} {oid}"), Draft(call) as draft:
+        found = editing.build(call, model, root := editing.parse(text))
+        if found.oid != oid:
+            raise action_error("The ID of an object cannot change")
+        if path := editing.first_lost(model.KIND, root, found):
+            raise action_error(f"{path} cannot be stored with this value, or is computed")
+        _check(call, found)
+        draft.update(found)
+        access.renew_token(draft)
+    return 1
+
+
+def _check(call: Call, found: PoolObject) -> None:
+    kind = found.KIND
+    if not found.name:
+        raise ValueError("it lacks NAME")
+    taken = objects.named(call.reader, kind, found.name, found.uid) if kind.taken_by else None
+    if taken not in (None, found.oid):
+        raise action_error(f"NAME is already taken by {kind.taken_by} {taken}")
+    if isinstance(found, Vm):
+        holdings.usage(found)  # Every operation reads these values.
+    if isinstance(found, Zone) and found.servers != call.load(Zone, found.oid).servers:
+        raise action_error("Change the servers of a zone with onezone server-add and server-del")

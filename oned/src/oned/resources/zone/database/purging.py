@@ -1,0 +1,240 @@
+"""``one.zone.purge``: deletes old data, one bounded batch at a time.
+
+Accounting has rows of its own, from which showback is computed when it is read. They outlast a
+VM and its history, so that no bill changes, and are deleted only by whole months.
+"""
+
+# ruff: noqa: S608  # the statements are made of constants
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Sequence
+from typing import NamedTuple
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import wrong_parameter
+from oned.model.calls.registry import Registry, integer, string
+from oned.model.common import verbs
+from oned.model.pools import xml
+from oned.model.tables import counters, rows, series
+from oned.model.tables.series import HISTORY, LOG, Series
+from oned.model.vm_states import State
+from oned.resources.usage.accounting import records, showback
+from oned.resources.vms import ledger
+from oned.resources.vms.allocation import RESOURCE
+from oned.resources.vms.ledger import LEDGER
+from oned.resources.vms.model import HistoryRecord, Vm
+from oned.resources.zone.database import access
+
+VMS_MAX = 64
+ROWS_MAX = 512
+"""A batch looks at no more VMs than the former, and deletes about as many rows as the latter."""
+
+LOG_LINES_KEPT = 20
+END = -1
+
+_IN_USE = (
+    *((table, "vm") for table in ("placements", "operations", "host_leftovers")),
+    *((table, "vm") for table in ("resched_marks", "guest_commands", "vm_backups")),
+    ("backupjob_moves", "vm"),
+    ("network_updates", "vm_id"),
+)
+"""While a VM has one of these rows, the leader has work left that reads it."""
+
+# Untracked, so that calls do not wait for batches. A VM is read again before it is deleted.
+_VMS = rows.loose(
+    Vm.KIND.table,
+    "SELECT oid, state FROM vm_pool INDEXED BY vm_pool_access"
+    " WHERE oid BETWEEN ? AND ? ORDER BY oid LIMIT ?",
+)
+_BUSY = rows.loose(
+    Vm.KIND.table,
+    " UNION ".join(
+        f"SELECT {vm} FROM {table} WHERE {vm} BETWEEN ?1 AND ?2" for table, vm in _IN_USE
+    ),
+)
+_ACCOUNTS = rows.loose(
+    LEDGER.name, "SELECT oid, etime FROM vm_accounting WHERE oid >= ? ORDER BY oid LIMIT ?"
+)
+_NUMBER = re.compile(r"-?[0-9]{1,18}")
+_TIME = re.compile(r"<TIME>([0-9]+)<")
+
+
+class Batch(NamedTuple):
+    """The key at which the next batch begins, or ``END``, and the number of things deleted."""
+
+    following: int
+    deleted: int
+
+
+class Period(NamedTuple):
+    """In seconds since 1970, without its end."""
+
+    start: int
+    end: int
+
+    def has(self, time: int) -> bool:
+        return self.start <= time < self.end
+
+
+_ALWAYS = Period(-(2**63), 2**63)
+
+
+def _vms(call: Call, first: int, last: int) -> tuple[list[tuple[int, bool]], int]:
+    """Return some VMs, each with whether it is done, and the ID at which to continue."""
+    found = call.reader.rows(*_VMS(first, last, VMS_MAX))
+    vms = [(int(oid or 0), state == State.DONE.value[0]) for oid, state in found]
+    return vms, vms[-1][0] + 1 if len(vms) == VMS_MAX else END
+
+
+def _oldest(call: Call, of: Series, oid: int, *, kept: int) -> Iterator[tuple[int, str]]:
+    """Yield a VM's rows from the oldest on, without the newest ``kept``."""
+    between = f"FROM {of.table} WHERE oid >= ? AND oid <= ? ORDER BY oid"
+    newest = rows.loose(of.table, f"SELECT oid {between} DESC LIMIT 1 OFFSET ?")
+    page = rows.loose(of.table, f"SELECT oid, body {between} LIMIT ?")
+    first = series.key(oid, 0)
+    for (last,) in call.reader.rows(*newest(first, series.key(oid + 1, 0) - 1, kept)):
+        while found := call.reader.rows(*page(first, last, VMS_MAX)):
+            yield from ((int(key or 0), str(body)) for key, body in found)
+            first = int(found[-1][0] or 0) + 1
+
+
+class _Deletions:
+    """Deletes rows of a VM's series until the batch is full."""
+
+    def __init__(self, draft: Draft) -> None:
+        self._draft = draft
+        self.rows = {HISTORY: 0, LOG: 0}
+
+    def delete(
+        self,
+        of: Series,
+        oid: int,
+        period: Period = _ALWAYS,
+        kept: int = 0,
+        times: Callable[[str], Sequence[int]] = lambda _body: (0,),
+    ) -> bool:
+        """Return whether all rows within the period are gone."""
+        for key, body in _oldest(self._draft.call, of, oid, kept=kept):
+            if max(span := times(body)) >= period.end:
+                break
+            if min(span) >= period.start:
+                if sum(self.rows.values()) >= ROWS_MAX:
+                    return False
+                self._draft.clear(of.rows, key)
+                self.rows[of] += 1
+        return True
+
+
+def done_vms(draft: Draft, period: Period, first: int, last: int) -> Batch:
+    """Delete the VMs that ended in a period. A VM with many rows loses these first."""
+    call, deletions, count = draft.call, _Deletions(draft), 0
+    vms, following = _vms(call, first, last)
+    busy = {oid for (oid,) in call.reader.rows(*_BUSY(first, vms[-1][0]))} if vms else set()
+    for oid in (oid for oid, is_done in vms if is_done and oid not in busy):
+        vm = call.load(Vm, oid)
+        if vm.lifecycle_state is State.DONE and period.has(vm.etime):
+            if not (deletions.delete(LOG, oid) and deletions.delete(HISTORY, oid)):
+                return Batch(oid, count)
+            _close_account(draft, vm)
+            verbs.remove(draft, RESOURCE, vm)
+            count += 1
+    return Batch(following, count)
+
+
+def _close_account(draft: Draft, vm: Vm) -> None:
+    """An edit of the VM's state may have left its last record open, which reads the VM."""
+    if vm.record and draft.get(LEDGER, series.key(vm.oid, vm.record.seq)):
+        vm.record.close(vm.etime or draft.call.now)
+        ledger.close(draft, vm.record)
+
+
+def _record_times(body: str) -> tuple[int, int]:
+    record = HistoryRecord.parse(body)
+    return record.stime, record.etime
+
+
+def _line_times(body: str) -> list[int]:
+    return [int(time) for time in _TIME.findall(body)[:1]] or [0]
+
+
+def _prune(deletions: _Deletions, oid: int, period: Period) -> bool:
+    # The last record is in the VM's body, so one row makes two.
+    is_pruned = deletions.delete(HISTORY, oid, period, 1, _record_times)
+    return is_pruned and deletions.delete(LOG, oid, period, LOG_LINES_KEPT, _line_times)
+
+
+def history(draft: Draft, period: Period, first: int, last: int) -> Batch:
+    """Delete the history records and log lines of a period, except for each VM's newest."""
+    deletions = _Deletions(draft)
+    vms, following = _vms(draft.call, first, last)
+    unfinished = (oid for oid, _ in vms if not _prune(deletions, oid, period))
+    return Batch(next(unfinished, following), deletions.rows[HISTORY])
+
+
+def history_by_creation(draft: Draft, period: Period, first: int, last: int) -> Batch:
+    """As ``history``, at any age, for the VMs that were created in a period and are not done."""
+    deletions = _Deletions(draft)
+    vms, following = _vms(draft.call, first, last)
+    live = (oid for oid, is_done in vms if not is_done)
+    chosen = (oid for oid in live if period.has(draft.call.load(Vm, oid).stime))
+    unfinished = (oid for oid in chosen if not _prune(deletions, oid, _ALWAYS))
+    return Batch(next(unfinished, following), deletions.rows[HISTORY])
+
+
+def accounting(draft: Draft, period: Period, first: int, _last: int) -> Batch:
+    """Delete the months that are over at the period's end, and the records that ended in them."""
+    before = showback.forget(draft, min(period.end, draft.call.now))
+    if bills := showback.forget_imported(draft, before, ROWS_MAX):
+        return Batch(first, bills)
+    found = draft.call.reader.rows(*_ACCOUNTS(first, ROWS_MAX))
+    ended = [key for key, etime in found if 0 < int(etime or 0) <= before]
+    for key in ended:
+        draft.clear(LEDGER, key)
+    return Batch(int(found[-1][0] or 0) + 1 if len(found) == ROWS_MAX else END, len(ended))
+
+
+KINDS = {
+    "done": done_vms,
+    "history": history,
+    "history-by-creation": history_by_creation,
+    "accounting": accounting,
+}
+
+
+def purge(call: Call, kind: str, period: Period, first: int, last: int = counters.OID_MAX) -> Batch:
+    """Decide the batch that begins at the key ``first``. It is harmless to repeat one."""
+    records.require_complete(call)  # That migration reads the history.
+    with Draft(call) as draft:
+        return KINDS[kind](draft, period, first, last)
+
+
+def register(registry: Registry) -> None:
+    """Declare the method."""
+    registry.write(
+        "one.zone.purge",
+        _purge,
+        *(string("data"), string("from"), string("until"), string("cursor"), integer("vm_id")),
+        when_disabled=True,
+        rights=access.RIGHTS,
+        summary="Delete a batch of old data, and answer where to continue (not in OpenNebula)",
+    )
+
+
+def _purge(call: Call, kind: str, start: str, end: str, cursor: str, vm_id: int) -> str:  # noqa: PLR0917
+    access.authorize(call)
+    if kind not in KINDS:
+        raise wrong_parameter(f"The data to purge must be one of {', '.join(KINDS)}")
+    # XML-RPC's integers end in 2038, and are too small for the keys of a series.
+    if not all(map(_NUMBER.fullmatch, (start, end, cursor or "0"))):
+        raise wrong_parameter("Times must be seconds since 1970, and the cursor that of an answer")
+    if (period := Period(int(start), int(end))).start > period.end:
+        raise wrong_parameter("The end time is before the start time")
+    if KINDS[kind] is accounting and (period.start > 0 or vm_id >= 0):
+        raise wrong_parameter("Accounting is purged for all VMs, and from its beginning")
+    keys = (call.load(Vm, vm_id).oid,) * 2 if vm_id >= 0 else (int(cursor or 0), counters.OID_MAX)
+    batch = purge(call, kind, period, *keys)
+    cursor = "" if batch.following == END else str(batch.following)
+    return xml.record("PURGE", {"cursor": cursor, "count": batch.deleted})

@@ -1,0 +1,111 @@
+"""The references that do not keep their target from being deleted, and are not removed with it.
+
+All others are refused, counted or cleaned up by their own resource.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from functools import partial
+from itertools import islice
+
+from oned.model.access.permissions import Right
+from oned.model.calls import access
+from oned.model.calls.call import Call
+from oned.model.calls.failures import Failure
+from oned.model.common import dangling, references
+from oned.model.pools import objects
+from oned.model.pools.objects import Kind, PoolObject
+from oned.model.tables import rows
+from oned.resources.clusters import Cluster
+from oned.resources.datastores import Datastore
+from oned.resources.hosts.model import Host
+from oned.resources.images import Image
+from oned.resources.networks.filtering import GROUPS, GROUPS_MAX
+from oned.resources.networks.model import Network
+from oned.resources.secgroups.model import SecurityGroup
+from oned.resources.templates.network_templates import NetworkTemplate
+from oned.resources.templates.vm_templates import VmTemplate
+from oned.resources.vm_sets.backupjobs.model import BackupJob
+from oned.resources.vm_sets.vrouters.model import VirtualRouter
+from oned.resources.vmgroups.model import VmGroup
+from oned.resources.vms.model import Vm
+
+_GROUPS = {GROUPS: SecurityGroup.KIND}
+_NIC = {"NETWORK_ID": Network.KIND, **_GROUPS}
+_BY_ID: dict[tuple[type[PoolObject], str], Mapping[str, Kind]] = {
+    (BackupJob, "backupjob"): {"DATASTORE_ID": Datastore.KIND},
+    (Datastore, "datastore"): {"COMPATIBLE_SYS_DS": Datastore.KIND},
+    (Network, "vn"): _GROUPS,
+    (NetworkTemplate, "vntemplate"): {"CLUSTER_IDS": Cluster.KIND, **_GROUPS},
+    (SecurityGroup, "secgroup"): {"NETWORK_ID": Network.KIND},
+    (VirtualRouter, "vrouter"): {"TEMPLATE_ID": VmTemplate.KIND, **_NIC},
+    (Vm, "vm"): {"VMGROUP_ID": VmGroup.KIND},
+    (VmGroup, "vmgroup"): dict.fromkeys(("HOST_AFFINED", "HOST_ANTI_AFFINED"), Host.KIND),
+    (VmTemplate, "template"): {"IMAGE_ID": Image.KIND, "VMGROUP_ID": VmGroup.KIND, **_NIC},
+}
+"""The attributes and items that have IDs, for each resource."""
+_BY_NAME = (
+    ("DISK", "IMAGE", Image.KIND),
+    ("NIC", "NETWORK", Network.KIND),
+    ("NIC_ALIAS", "NETWORK", Network.KIND),
+    ("VMGROUP", "VMGROUP", VmGroup.KIND),
+)
+"""The vectors of a VM template that may have a name and its owner instead."""
+
+_VALUES_MAX = 1024
+"""Of one attribute in one object. Further ones are not checked."""
+_VECTORS_MAX = 32
+_ID = re.compile(r"(?<![-0-9])[0-9]{1,10}(?![0-9])")
+_ITEM = re.compile(r"<(\w{1,16})><!\[CDATA\[([^<]{1,128})\]\]>")
+_MISSING = "SELECT value FROM json_each(?) WHERE value NOT IN (SELECT oid FROM {}) ORDER BY 1"
+
+
+def _by_id(named: Mapping[str, Kind], call: Call, body: str) -> Iterator[str]:
+    for name, kind in named.items():
+        # A network of 0.2 names the default security group, which comes with level 4.
+        if f"<{name}>" not in body or not call.has(kind.level):
+            continue
+        values = re.finditer(rf"<{name}>(?:<!\[CDATA\[)?([-0-9, ]{{1,400}})[]<]", body)
+        texts = {each[1] for each in islice(values, _VALUES_MAX)}
+        if not (ids := sorted({int(it) for text in texts for it in _ID.findall(text)})):
+            continue
+        query = rows.loose(kind.table, _MISSING.format(kind.table))
+        for (oid,) in call.reader.rows(*query(str(ids))):
+            yield f"{name} has {kind.word} {oid}, which does not exist"
+        if name == GROUPS and not call.caller.is_admin:
+            yield from _forbidden(call, ids[:GROUPS_MAX])
+
+
+def _forbidden(call: Call, groups: list[int]) -> Iterator[str]:
+    """A NIC needs the right to use each of its groups, also those of its network."""
+    for oid in groups:
+        if found := objects.read_body(call.reader, SecurityGroup.KIND, oid):
+            wanted = access.needs(Right.USE, found[0], SecurityGroup.KIND)
+            if access.refusal(call.caller, wanted, call.rules):
+                yield f"{GROUPS} has security group {oid}, which you may not use"
+
+
+def _by_name(call: Call, body: str) -> Iterator[str]:
+    """A name without an owner depends on the instantiating user, so it is not checked."""
+    for vector, key, kind in _BY_NAME:
+        for number, text in enumerate(body.split(f"<{vector}>", _VECTORS_MAX)[1:]):
+            items = dict(_ITEM.findall(text.partition(f"</{vector}>")[0]))
+            if name := items.get(key) or items.get(f"{key}_NAME"):
+                try:
+                    if f"{key}_UID" in items or f"{key}_UNAME" in items:
+                        references.find_id(call, kind, {**items, key: name}, call.caller.uid)
+                except Failure:
+                    yield f"{vector} {number} names {kind.word} {name}, which does not exist"
+
+
+def _of_template(call: Call, body: str) -> Iterator[str]:
+    yield from _by_id(_BY_ID[VmTemplate, "template"], call, body)
+    yield from _by_name(call, body)
+
+
+for (_model, _noun), _named in _BY_ID.items():
+    dangling.declare(
+        _model, _noun, _of_template if _model is VmTemplate else partial(_by_id, _named)
+    )

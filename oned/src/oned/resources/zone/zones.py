@@ -1,0 +1,202 @@
+"""Zones, and the servers of this one.
+
+A server is added as a learner and becomes a voter automatically once it has caught up: the zone's
+row and the member set change in one log entry.
+"""
+
+from __future__ import annotations
+
+from oned.errors import TemplateError
+from oned.model import zones
+from oned.model.access.permissions import Right
+from oned.model.calls.access import create
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft, save
+from oned.model.calls.effects import SendSnapshot, StepDown
+from oned.model.calls.failures import Code, Failure, action_error, internal_error
+from oned.model.calls.registry import Registry, boolean, integer, template
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import checks, verbs
+from oned.model.common.resource import Resource, system_stays
+from oned.model.tables import counters, recognition
+from oned.model.tables.attributes import ROWS
+from oned.model.zones import Zone
+from oned.raft.types import Configuration, Role, ServerId
+from oned.resources.settings.host_settings import ONLY_FOR_CLUSTERS
+from oned.resources.settings.vm_settings import defaults
+from oned.template import Template, types
+from oned.template.schema import Schema
+
+_SERVER = Schema(
+    dict.fromkeys(("NAME", "ENDPOINT", "ENDPOINT_PEER"), types.TEXT), guarded=("ENDPOINT_PEER",)
+)
+
+
+def _check_servers(call: Call, zone: Zone, new: Template) -> None:
+    """A template may repeat the zone's servers, but cannot add or change one."""
+    for value in new.values("SERVER"):
+        if isinstance(value, str) or not any(
+            checks.given(value).items() <= server.items() for server in zone.servers.values()
+        ):
+            call.warn("SERVER has no effect here: use onezone server-add and server-del.")
+
+
+RESOURCE: Resource[Zone] = Resource(
+    noun="zone",
+    model=Zone,
+    schema=Schema({"ENDPOINT": types.Pattern(r"\S+", "a URL"), **ONLY_FOR_CLUSTERS}),
+    before_update=_check_servers,
+    after_update=defaults.check_delegated,
+    delete_right=Right.ADMIN,
+    delete_blocker=system_stays,
+    normalize_template=Zone.normalize_template,
+    show=lambda _call, _oid, body: zones.shown(body),
+)
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods of zones."""
+    registry.write(
+        "one.zone.allocate",
+        _allocate,
+        template("template"),
+        rights=verbs.needed(Right.CREATE, Zone.KIND),
+        summary="Create a zone",
+    )
+    registry.write(
+        "one.zone.enable",
+        _enable,
+        *(integer("id"), boolean("enable")),
+        when_disabled=True,
+        rights=verbs.needed(Right.ADMIN, Zone.KIND),
+        summary="Let this zone take changes, or no longer",
+    )
+    for name, handler, parameter, summary in (
+        ("addserver", _add_server, template("template"), "Add a server to this zone"),
+        ("delserver", _delete_server, integer("server_id"), "Remove a server from this zone"),
+        (
+            *("resetserver", _reset_server, integer("server_id")),
+            "Send a server of this zone a fresh snapshot",
+        ),
+    ):
+        registry.write(
+            f"one.zone.{name}",
+            handler,
+            *(integer("id"), parameter),
+            rights=verbs.needed(Right.ADMIN, Zone.KIND),
+            summary=summary,
+        )
+    verbs.register_info(registry, RESOURCE)
+    verbs.register_pool_info(registry, RESOURCE)
+    verbs.register_update(registry, RESOURCE)
+    verbs.register_rename(registry, RESOURCE)
+    verbs.register_delete(registry, RESOURCE)
+
+
+def _allocate(call: Call, given: TemplateArgument) -> int:
+    if call.config.federation.mode != "MASTER":
+        raise Failure(
+            Code.ALLOCATE,
+            "Error allocating a new zone. New zones can only be created at federation master",
+        )
+    template = given.accept()
+    call.authorize(create(Zone.KIND))
+    name = template.get("NAME")
+    verbs.check_free_name(call, RESOURCE, name)
+    checks.accept(RESOURCE.schema, template)
+    if not template.get("ENDPOINT"):
+        raise internal_error("ENDPOINT not present in template.")
+    template.remove("NAME")
+    with Draft(call) as draft:
+        zone = draft.insert(Zone(name=name, template=template))
+        _check_servers(call, zone, template)
+        zone.normalize_template()
+    return zone.oid
+
+
+def _require_own(call: Call, oid: int, text: str) -> None:
+    if oid != call.zone_id:
+        raise action_error(text)
+
+
+def _obtain(call: Call, oid: int) -> Zone:
+    return call.load_authorized(Zone, oid, Right.ADMIN)
+
+
+def _enable(call: Call, oid: int, enable: bool) -> int:
+    _require_own(call, oid, "Enable/disable mode have to be set through the target zone endpoints")
+    zone = _obtain(call, oid)
+    state = zones.ENABLED if enable else zones.DISABLED
+    if zone.state != state:
+        zone.state = state
+        save(call, zone)
+    return oid
+
+
+def _add_server(call: Call, oid: int, given: TemplateArgument) -> int:
+    _require_own(call, oid, "Servers have to be added through the target zone endpoints")
+    zone = _obtain(call, oid)
+    try:
+        text = given.read()
+        Schema({"SERVER": _SERVER}, once=("SERVER",)).check(text)
+        vector = text.vector("SERVER")
+    except TemplateError as error:
+        raise action_error(str(error)) from None
+    if vector is None:
+        raise action_error("SERVER not found in template")
+    # The command line sends every attribute, those that were not given as empty ones.
+    attributes = {name: value for name, value in vector.items() if value and name != "ID"}
+    fault = zones.server_fault(attributes, zone)
+    if fault:
+        raise action_error(fault)
+    configuration = call.servers.configuration()
+    with Draft(call) as draft:
+        server_id = draft.new_id(counters.ZONE_SERVER)
+        draft.update(zone).add_server(server_id, attributes)
+    first = call.servers.status().role is Role.SOLO and not configuration.members
+    member = zones.member(server_id, attributes, voter=first)
+    call.configuration = configuration.with_member(member)
+    return oid
+
+
+def _delete_server(call: Call, oid: int, number: int) -> int:
+    _require_own(call, oid, "Servers have to be deleted through the target zone endpoints")
+    server_id = ServerId(number)
+    zone = _obtain(call, oid)
+    if server_id not in zone.servers:
+        raise action_error("SERVER not found in zone")
+    status = call.servers.status()
+    configuration = call.servers.configuration()
+    if not (status.role is Role.LEADER and status.server_id == server_id):
+        with Draft(call) as draft:
+            del draft.update(zone).servers[server_id]
+            draft.put(ROWS, recognition.with_key(recognition.read(call.reader), call.fresh))
+        call.configuration = _without(configuration, server_id)
+        return oid
+    if not configuration.voters - {server_id}:
+        raise action_error("The last server of a zone that votes cannot be deleted")
+    # A leader that removed itself would stop in the middle of its own change.
+    call.effect = StepDown(
+        "Server was not deleted: it leads the zone, and no other server could take over"
+    )
+    return oid
+
+
+def _without(configuration: Configuration, server_id: ServerId) -> Configuration | None:
+    """The member set after a deletion; None when it does not change."""
+    return configuration.without(server_id) if configuration.get(server_id) else None
+
+
+def _reset_server(call: Call, oid: int, number: int) -> int:
+    _require_own(call, oid, "Servers have to be deleted through the target zone endpoints")
+    zone = _obtain(call, oid)
+    server_id = ServerId(number)
+    if server_id not in zone.servers:
+        raise action_error("SERVER not found in zone")
+    if call.servers.status().server_id == server_id:
+        raise action_error(
+            f"Server {number} leads the zone: the other servers get its database, and it gets none"
+        )
+    if call.servers.configuration().get(server_id):
+        call.effect = SendSnapshot(server_id)
+    return oid
