@@ -19,7 +19,8 @@ from oned.resources.catalogue import MIGRATIONS, MODELS
 from oned.resources.datastores import model as datastores
 from oned.resources.images import model as images
 from oned.resources.markets import model as markets
-from oned.resources.vms import actions, lifecycle
+from oned.resources.vms import lifecycle
+from oned.resources.vms.methods import actions
 from oned.resources.vms.model import HistoryRecord
 from oned.storage import tables
 

@@ -14,7 +14,8 @@ from lab.hostlab import openvswitch
 from lab.hostlab.processes import LabError
 from oned.agent.protocol import Nic, Order
 from oned.resources.networks.drivers import DRIVERS, OPEN_VSWITCH
-from oned.resources.vms import nic_links, work
+from oned.resources.vms.lifecycle import work
+from oned.resources.vms.network import nic_links
 from proof.orders import Vm
 from tests.cloud.contract_hosts import Host, RealHost, SimulatedHost, do, send
 

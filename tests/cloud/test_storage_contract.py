@@ -13,7 +13,7 @@ from lab.hostlab.lab import Lab
 from oned.agent import storage
 from oned.agent.protocol import Order
 from oned.resources.datastores.backends import BY_TM_MAD, Backend
-from oned.resources.vms import volumes
+from oned.resources.vms.storage import volumes
 from proof.orders import DATASTORES, Subject, Vm, disk
 from tests.cloud.contract_hosts import do, send
 from tests.cloud.storage_hosts import (

@@ -12,7 +12,7 @@ import pytest
 from lab.hostlab import guests
 from lab.hostlab.processes import run
 from oned import agent
-from oned.resources.vms import work
+from oned.resources.vms.lifecycle import work
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(500)]
 

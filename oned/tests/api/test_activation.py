@@ -18,7 +18,7 @@ from oned.model.tables import orders
 from oned.model.tables.orders import OpenOrder
 from oned.resources.hooks.queue import QUEUE
 from oned.resources.reactions import results
-from oned.resources.vms import work
+from oned.resources.vms.lifecycle import work
 from oned.resources.vms.model import Vm
 from oned.resources.zone.activation import batches
 from oned.storage import tables

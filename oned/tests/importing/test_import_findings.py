@@ -10,7 +10,7 @@ from oned.config import parse_config
 from oned.importing.staging import SourceError
 from oned.model.calls.failures import Failure
 from oned.resources.hooks.model import Hook
-from oned.resources.vms import monitoring
+from oned.resources.vms.guest import monitoring
 
 
 def on_lxc(cloud):

@@ -12,8 +12,8 @@ from oned.model.tables import attributes, orders
 from oned.model.tables.orders import OpenOrder
 from oned.resources.images import Image
 from oned.resources.reactions import results
-from oned.resources.vms import imported as adoption
-from oned.resources.vms import work
+from oned.resources.vms.adoption import imported as adoption
+from oned.resources.vms.lifecycle import work
 from oned.resources.vms.model import Vm
 from oned.resources.zone.activation import batches, vm_files
 

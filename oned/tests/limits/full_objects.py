@@ -28,10 +28,11 @@ from oned.resources.secgroups.rules import NETWORK_RULES_MAX, RULES_MAX
 from oned.resources.vm_sets.vrouters.model import VMS_MAX
 from oned.resources.vmgroups import methods as vmgroups
 from oned.resources.vmgroups import rules as roles
-from oned.resources.vms import affinity, spec
+from oned.resources.vms import affinity
 from oned.resources.vms.attributes.core import DISKS_MAX, NICS_MAX
 from oned.resources.vms.attributes.interfaces import ALIASES_MAX
 from oned.resources.vms.attributes.schedules import ACTIONS_MAX
+from oned.resources.vms.definition import spec
 from oned.resources.vrouters import methods
 from oned.template.attributes import NAMES_MAX
 from oned.transactions.holds import CHANGE_MAX

@@ -13,8 +13,8 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.orders import OpenOrder
 from oned.resources.images import Image
 from oned.resources.reactions import results
-from oned.resources.vms import backup_queue
-from oned.resources.vms.backups.turns import Turns
+from oned.resources.vms.backups.queue_order import Turns
+from oned.resources.vms.methods import backup_queue
 from oned.resources.vms.model import Vm
 
 VAULT = 100

@@ -6,7 +6,7 @@ from decisions import ALICE, ONEADMIN, Known, new_call
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.pools.encryption import AttributeCipher
 from oned.resources.catalogue import LATEST
-from oned.resources.vms import work
+from oned.resources.vms.lifecycle import work
 from oned.resources.vms.model import HistoryRecord, Vm
 from oned.template import Template
 

@@ -12,9 +12,9 @@ from oned.model.access.callers import Caller
 from oned.model.calls.failures import Failure
 from oned.resources.backups.job_runs import schedules
 from oned.resources.vm_sets.backupjobs.model import BackupJob
-from oned.resources.vms import due_actions
 from oned.resources.vms.backups import moves
 from oned.resources.vms.backups.rows import BACKUPS
+from oned.resources.vms.methods import due_actions
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules.model import JOB_SCHEDULES
 

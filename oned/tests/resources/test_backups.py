@@ -12,8 +12,8 @@ from oned.model.calls.failures import Failure
 from oned.model.vm_states import State
 from oned.resources.catalogue import all_methods
 from oned.resources.reactions import results
-from oned.resources.vms import due_actions
 from oned.resources.vms.backups.rows import BACKUPS
+from oned.resources.vms.methods import due_actions
 
 S3 = "RESTIC_BACKEND=S3 RESTIC_S3_BUCKET=b RESTIC_S3_ACCESS_KEY_ID=k RESTIC_S3_SECRET_ACCESS_KEY=s"
 FIRST = 3

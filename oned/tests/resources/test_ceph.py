@@ -16,8 +16,9 @@ from oned.resources.datastores import Datastore, measurements
 from oned.resources.hosts.model import ERROR, MONITORED, Host
 from oned.resources.images import Image
 from oned.resources.reactions import results
-from oned.resources.vms import blocklist, volumes, work
+from oned.resources.vms.lifecycle import work
 from oned.resources.vms.model import Vm
+from oned.resources.vms.storage import blocklist, volumes
 
 LOCAL, IMAGES, CEPH, SHARED = 0, 100, 101, 102
 SETTINGS = 'TM_MAD=ceph DISK_TYPE=RBD CEPH_HOST="mon1 [fd00::1]:3300" CEPH_USER=libvirt'

@@ -10,7 +10,7 @@ from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.levels import Level
 from oned.resources.images import Image
-from oned.resources.vms import security
+from oned.resources.vms.network import security
 
 BACKUPS = "NAME=backups TYPE=BACKUP_DS DS_MAD=dummy TM_MAD=dummy"
 

@@ -10,7 +10,7 @@ from storage_zone import configure
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.levels import Level
-from oned.resources.vms import hardware
+from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 
 

@@ -14,7 +14,8 @@ from oned.model.calls.failures import Code, Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore
-from oned.resources.vms import display, work
+from oned.resources.vms.lifecycle import work
+from oned.resources.vms.methods import display
 from oned.resources.vms.model import Vm
 
 NICS = """NIC=[NETWORK_ID=0, NAME=main] NIC_ALIAS=[NETWORK_ID=0, PARENT=main]

@@ -10,7 +10,7 @@ from inventory import Inventory
 from lab.hostlab import guests
 from lab.hostlab.lab import temporary
 from lab.processes import wait_until
-from oned.resources.vms import addresses
+from oned.resources.vms import bus_addresses
 from oned.template import Vector
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(180)]
@@ -93,7 +93,7 @@ def test_storing_the_addresses_of_a_vm_of_release_0_2_moves_no_device(lab, machi
         del system["HARDWARE_VERSION"]
         vm.spec.set("OS", Vector(system))
         before = zone.work(vm)["xml"]
-        addresses.store(vm, addresses.current(vm))
+        bus_addresses.store(vm, bus_addresses.current(vm))
         after = zone.work(vm)["xml"]
     assert 'type="pci"' not in before
     assert ('type="pci"' in after) == (machine == "pc" or "e1000]" not in devices)

@@ -14,7 +14,8 @@ from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.networks import Network
 from oned.resources.settings import dedication_settings
-from oned.resources.vms import allocation, attributes
+from oned.resources.vms import attributes
+from oned.resources.vms.definition import allocation
 from oned.resources.vms.model import Vm
 from oned.template import Template
 from oned.template.schema import Schema

@@ -4,9 +4,9 @@ import pytest
 from test_fencing import CEPH, LOCAL, SHARED, A, B, C, Zone, parse
 from test_hotplug import DELETE, RECREATE
 
-from oned.resources.vms.failover import evacuation
+from oned.resources.vms.ha import evacuation
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
-from oned.resources.vms.migration.tables import ROUTES
+from oned.resources.vms.steps.migration.tables import ROUTES
 
 recoveries = pytest.mark.parametrize(("recovery", "end"), [(DELETE, "DONE"), (RECREATE, "PENDING")])
 

@@ -20,8 +20,8 @@ from oned.resources.hosts.model import MONITORED, Host
 from oned.resources.reactions import results
 from oned.resources.reactions.fencing import phases
 from oned.resources.reactions.fencing.silence import Silence
-from oned.resources.vms import monitoring
-from oned.resources.vms.failover import autostart, evacuation
+from oned.resources.vms.guest import monitoring
+from oned.resources.vms.ha import autostart, evacuation
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import rescheduling
 

@@ -6,8 +6,8 @@ from test_life_cycle import Cloud
 from oned.controller.drivers import dummy
 from oned.model.calls.failures import Failure
 from oned.model.vm_states import State
-from oned.resources.vms import guest_commands
-from oned.resources.vms.guest_commands import RUNNING
+from oned.resources.vms.guest import guest_commands
+from oned.resources.vms.guest.guest_commands import RUNNING
 
 ENDED = {
     "outcome": "done",

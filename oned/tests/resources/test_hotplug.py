@@ -12,7 +12,7 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.orders import OpenOrder
 from oned.model.vm_states import State
 from oned.resources.reactions import results
-from oned.resources.vms import work
+from oned.resources.vms.lifecycle import work
 from oned.resources.vms.model import Vm
 
 DATA, SCRATCH = "DISK=[IMAGE=data, DEV_PREFIX=vd]", "DISK=[TYPE=fs, SIZE=10]"

@@ -11,9 +11,9 @@ from oned.model.tables import orders
 from oned.model.vm_states import State
 from oned.resources.images import Image
 from oned.resources.reactions import results
-from oned.resources.vms import monitoring
+from oned.resources.vms.guest import monitoring
 from oned.resources.vms.lifecycle.store import OPERATIONS
-from oned.resources.vms.migration.tables import ROUTES
+from oned.resources.vms.steps.migration.tables import ROUTES
 
 parse = TemplateArgument.parse
 

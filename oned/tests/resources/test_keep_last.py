@@ -7,7 +7,7 @@ import pytest
 from backup_zone import INCREMENTAL, VAULT, Backups, text
 from decisions import ALICE, METHODS, ONEADMIN
 
-from oned.resources.vms import due_actions
+from oned.resources.vms.methods import due_actions
 
 FIRST = 3
 BOB = replace(ALICE, uid=3, uname="bob")

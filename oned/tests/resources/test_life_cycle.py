@@ -17,9 +17,9 @@ from oned.resources.datastores import Datastore, measurements
 from oned.resources.hosts import Host, reports
 from oned.resources.images import Image
 from oned.resources.reactions import results
-from oned.resources.vms import halts, monitoring
+from oned.resources.vms.guest import halts, monitoring
+from oned.resources.vms.guest.monitoring import WATCHED
 from oned.resources.vms.model import Vm
-from oned.resources.vms.monitoring import WATCHED
 from oned.resources.vms.scheduler import scheduling
 
 SMALL = "CPU=0.5\nMEMORY=128\nGRAPHICS=[TYPE=vnc]\n"

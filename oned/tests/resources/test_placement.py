@@ -13,9 +13,9 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.observed import Observed
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import MONITORED, Host
-from oned.resources.vms import vnc_ports
+from oned.resources.vms.attributes.requirements.patterns import Budget, Pattern
+from oned.resources.vms.capacity import vnc_ports
 from oned.resources.vms.model import Vm
-from oned.resources.vms.requirements.patterns import Budget, Pattern
 from oned.resources.vms.scheduler import scheduling
 from oned.resources.vms.scheduler.backlog import Backlog
 

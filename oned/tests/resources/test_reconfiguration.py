@@ -10,7 +10,7 @@ from oned.model.calls.failures import Code, Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.vm_states import State
 from oned.resources.hosts import Host
-from oned.resources.vms import written
+from oned.resources.vms.definition import spellings
 from oned.resources.vms.model import Vm
 
 parse = TemplateArgument.parse
@@ -140,7 +140,7 @@ def test_bad_input_changes_nothing(zone, arguments, code, message):
 @pytest.mark.parametrize("how", [REPLACE, APPEND])
 def test_a_client_may_send_back_the_whole_template(zone, how):
     before = zone.shown("TEMPLATE//*")
-    call(zone, "updateconf", written.restore(Vm.load(zone, 0)).spec.to_text(), how)
+    call(zone, "updateconf", spellings.restore(Vm.load(zone, 0)).spec.to_text(), how)
     assert (zone.state(), zone.shown("TEMPLATE//*")) == (State.RUNNING, before)
 
 

@@ -13,7 +13,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.tables import attributes
 from oned.resources.hosts.fences import Phase
-from oned.resources.vms import due_actions
+from oned.resources.vms.methods import due_actions
 from oned.resources.vms.model import Vm
 from oned.resources.zone.restores import guests, holds, precautions
 from oned.resources.zone.restores.future import Future

@@ -12,8 +12,8 @@ from oned.model.calls.failures import Failure
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.images import Image
-from oned.resources.vms import hardware
 from oned.resources.vms.backups import contents
+from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 
 BACKUP = 3

@@ -13,8 +13,8 @@ from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
-from oned.resources.vms import actions, due_actions
 from oned.resources.vms.attributes.schedules import ACTIONS_MAX, SCHEMA, SNAPSHOT_ACTIONS
+from oned.resources.vms.methods import actions, due_actions
 from oned.resources.vms.schedules import reading, recurrence
 from oned.resources.vms.schedules.model import OWNER, SCHEDULES, Repeat, ScheduledAction
 

@@ -14,7 +14,7 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.levels import Level
 from oned.resources.secgroups import enforcement, shares, vm_rules
 from oned.resources.secgroups.compiled import Compiler
-from oned.resources.vms import closed_nics
+from oned.resources.vms.network import closed_nics
 
 parse = TemplateArgument.parse
 

@@ -11,7 +11,7 @@ from oned.model.calls.failures import Code, Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.orders import OpenOrder
 from oned.model.vm_states import State
-from oned.resources.vms.snapshots import checks
+from oned.resources.vms.steps.snapshots import checks
 
 SYSTEM, PERSISTENT, CDROM, VOLATILE = range(4)
 DATA_IMAGE, NEW_IMAGE = 2, 3

@@ -9,7 +9,8 @@ from storage_zone import configure
 
 from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore
-from oned.resources.vms import volumes, work
+from oned.resources.vms.lifecycle import work
+from oned.resources.vms.storage import volumes
 
 
 def thick(zone, text):

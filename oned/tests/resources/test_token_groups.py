@@ -10,7 +10,7 @@ from scheduling_zone import Zone, parse
 from oned.model.accounts.users import User
 from oned.model.calls.failures import Failure
 from oned.model.tables.levels import Level
-from oned.resources.vms import gate_tokens
+from oned.resources.vms.contextualization import gate_tokens
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import scheduling
 

@@ -8,7 +8,8 @@ from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables import orders
 from oned.model.vm_states import State
-from oned.resources.vms import actions, monitoring
+from oned.resources.vms.guest import monitoring
+from oned.resources.vms.methods import actions
 
 parse = TemplateArgument.parse
 

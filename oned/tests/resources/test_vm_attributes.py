@@ -10,7 +10,7 @@ from lxml import etree
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.vm_states import State
-from oned.resources.vms import holdings
+from oned.resources.vms.capacity import demand
 from oned.resources.vms.model import Vm
 from oned.template import Template, Vector
 
@@ -88,7 +88,7 @@ def test_sizes_take_units_and_cpu_is_exact(inventory):
     assert [spec.get("CPU"), spec.get("MEMORY")] == ["0.125", "2048"]
     assert spec.vector("DISK")["SIZE"] == "1536"
     assert domain(inventory, vm).xpath("//@vram") == ["32768"]
-    assert holdings.capacity(vm).cpu == 13
+    assert demand.capacity(vm).cpu == 13
 
 
 @pytest.mark.parametrize(

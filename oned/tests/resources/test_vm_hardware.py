@@ -14,7 +14,7 @@ from oned.config import parse_config
 from oned.model.calls.failures import Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.hosts import Host
-from oned.resources.vms import firmware
+from oned.resources.vms.machine import firmware
 from oned.resources.vms.model import Vm
 from oned.template import Vector
 

@@ -12,10 +12,10 @@ from oned.model.tables import orders
 from oned.model.tables.levels import Level
 from oned.resources.hosts.model import MONITORED, Host
 from oned.resources.reactions import results
-from oned.resources.vms.migration.tables import MARKS, ROUTES
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import rescheduling
 from oned.resources.vms.scheduler.offers import Offers
+from oned.resources.vms.steps.migration.tables import MARKS, ROUTES
 
 FAILURE, SUCCESS, RETRY, DELETE = range(4)
 

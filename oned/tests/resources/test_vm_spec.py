@@ -7,7 +7,8 @@ from lxml import etree
 from oned.model.calls.failures import Code, Failure
 from oned.model.calls.template_argument import TemplateArgument
 from oned.resources.images import Image
-from oned.resources.vms import spec, work
+from oned.resources.vms.definition import spec
+from oned.resources.vms.lifecycle import work
 
 MARKETPLACE = """
 CONTEXT=[NETWORK=YES, SSH_PUBLIC_KEY="$USER[SSH_PUBLIC_KEY]", TOKEN=NO]

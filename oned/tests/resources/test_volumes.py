@@ -10,7 +10,7 @@ from oned.model.tables.levels import Level
 from oned.resources import datastores
 from oned.resources.datastores import Datastore, measurements
 from oned.resources.hosts import Host, reports
-from oned.resources.vms import work
+from oned.resources.vms.lifecycle import work
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import scheduling
 

@@ -33,7 +33,7 @@ MUTANTS = (
     Mutant(
         "lease-not-released",
         "A VM that is done has no leases.",
-        (Edit("oned.resources.vms.spec", "    nics.release(draft, vm)\n", ""),),
+        (Edit("oned.resources.vms.definition.spec", "    nics.release(draft, vm)\n", ""),),
         runs=CLOUD,
     ),
     Mutant(

@@ -48,7 +48,11 @@ MUTANTS = (
     Mutant(
         "rbd-blocklist-covers-files",
         "The blocklist counts only for VMs whose writable disks are all on Ceph.",
-        (Edit("oned.resources.vms.blocklist", " and all(map(disks.is_cdrom, others))", ""),),
+        (
+            Edit(
+                "oned.resources.vms.storage.blocklist", " and all(map(disks.is_cdrom, others))", ""
+            ),
+        ),
         runs="oned/tests/resources/test_ceph.py::test_the_blocklist_needs_all_writable_disks",
     ),
 )

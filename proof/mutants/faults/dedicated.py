@@ -23,7 +23,7 @@ MUTANTS = (
     Mutant(
         "checkpoint-on-unbooked-cpus",
         "A guest that keeps its memory is booked on the CPUs that its XML names.",
-        (Edit("oned.resources.vms.dedicated.booking", "if fixed:", "if False:"),),
+        (Edit("oned.resources.vms.capacity.dedicated.booking", "if fixed:", "if False:"),),
         runs=f"{_TEST}_saved_memory_needs_the_same_cpus",
     ),
     Mutant(

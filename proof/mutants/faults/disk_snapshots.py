@@ -30,7 +30,13 @@ MUTANTS = (
     Mutant(
         "snapshots-not-migrated",
         "Disk snapshots move with their VM.",
-        (Edit("oned.resources.vms.snapshots.records", "not volumes.is_in_place(disk)", "False"),),
+        (
+            Edit(
+                "oned.resources.vms.steps.snapshots.records",
+                "not volumes.is_in_place(disk)",
+                "False",
+            ),
+        ),
         runs="disk-snapshots-migrate",
     ),
     Mutant(
@@ -42,7 +48,7 @@ MUTANTS = (
     Mutant(
         "discarded-snapshots-stay-listed",
         "An image does not list snapshots that were deleted with its VM.",
-        (Edit("oned.resources.vms.snapshots.records", "number >= first_new", "False"),),
+        (Edit("oned.resources.vms.steps.snapshots.records", "number >= first_new", "False"),),
         runs="disk-snapshots-discarded",
     ),
     Mutant(

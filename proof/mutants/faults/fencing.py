@@ -48,7 +48,7 @@ MUTANTS = (
     Mutant(
         "blocklist-counts-for-files",
         "The blocklist fences only VMs whose writable disks are all on Ceph.",
-        (Edit("oned.resources.vms.failover.policy", " and blocklist.covers(call, vm)", ""),),
+        (Edit("oned.resources.vms.ha.policy", " and blocklist.covers(call, vm)", ""),),
         runs=f"{_TEST}_the_blocklist_stays_until_the_old_domains_are_gone",
     ),
     Mutant(

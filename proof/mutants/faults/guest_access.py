@@ -5,7 +5,7 @@ from __future__ import annotations
 from proof.mutants.mutant import Edit, Mutant
 
 _COMMANDS = "oned.agent.actions.guest_commands"
-_RUNNING = "oned.resources.vms.due_actions"
+_RUNNING = "oned.resources.vms.methods.due_actions"
 
 MUTANTS = (
     Mutant(
@@ -41,7 +41,11 @@ MUTANTS = (
     Mutant(
         "tunnel-without-a-lease",
         "A tunnel leads only to an address that its VM has leased.",
-        (Edit("oned.resources.vms.tunnels", "if not _is_leased(call, vm, nic):", "if False:"),),
+        (
+            Edit(
+                "oned.resources.vms.guest.tunnels", "if not _is_leased(call, vm, nic):", "if False:"
+            ),
+        ),
         runs="oned/tests/api/test_tunnels.py::test_a_tunnel_ends_with_its_rights_or_lease",
     ),
 )

@@ -77,7 +77,7 @@ MUTANTS = (
     Mutant(
         "target-discarded-under-the-old-epoch",
         "An order has the epoch of the placement that it is about.",
-        (Edit("oned.resources.vms.migration.move", ", on=lambda self: self._spare", ""),),
+        (Edit("oned.resources.vms.steps.migration.move", ", on=lambda self: self._spare", ""),),
         runs="live-migrate-disks-recalled:shared",
     ),
     Mutant(

@@ -14,7 +14,7 @@ MUTANTS = (
     Mutant(
         "keep-last-without-rights",
         "KEEP_LAST deletes only what its users may delete.",
-        (Edit("oned.resources.vms.backups.storing", "for user in users):", "for user in ()):"),),
+        (Edit("oned.resources.vms.backups.transfer", "for user in users):", "for user in ()):"),),
         runs=SERIES,
     ),
     Mutant(
@@ -22,7 +22,7 @@ MUTANTS = (
         "The copy of a VM has no security group that was detached from it.",
         (
             Edit(
-                "oned.resources.vms.security",
+                "oned.resources.vms.network.security",
                 "if instead else set(offered)",
                 "if False else set(offered)",
             ),

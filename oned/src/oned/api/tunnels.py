@@ -25,7 +25,7 @@ from oned.constants import TUNNEL_ERROR_HEADER
 from oned.errors import StorageError
 from oned.model.access.callers import Caller
 from oned.model.calls import failures
-from oned.resources.vms.tunnels import Destination, Wanted, resolve
+from oned.resources.vms.guest.tunnels import Destination, Wanted, resolve
 from oned.transactions.facts import Current
 from oned.transactions.streams import Stream, StreamError
 from oned.transactions.turns import Work

@@ -13,7 +13,7 @@ from oned.console.views.vms import user_inputs
 from oned.errors import TemplateError
 from oned.model.access.callers import ONEADMIN
 from oned.model.calls.failures import Code, Failure, wrong_parameter
-from oned.resources.vms import actions as vm_actions
+from oned.resources.vms.methods import actions as vm_actions
 from oned.template import Template
 
 ENABLE, DISABLE = 0, 1

@@ -22,7 +22,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import Code, Failure, wrong_parameter
 from oned.model.common.lists import Stream
 from oned.resources.accounts.logouts import LOGOUTS
-from oned.resources.vms import views
+from oned.resources.vms.methods import views
 from oned.transactions.facts import Current
 from oned.transactions.turns import Work, pause
 

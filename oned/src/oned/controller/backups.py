@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import asyncio
 
-from oned.resources.vms import backup_queue
 from oned.resources.vms.backups import moves
+from oned.resources.vms.backups.queue_order import Turns
 from oned.resources.vms.backups.rows import BACKUPS
-from oned.resources.vms.backups.turns import Turns
+from oned.resources.vms.methods import backup_queue
 from oned.transactions.changes import Changes
 
 PAUSE_SECONDS = 0.25

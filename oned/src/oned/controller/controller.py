@@ -40,12 +40,12 @@ from oned.resources.images import Image
 from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.backups.moves import MOVES
 from oned.resources.vms.backups.rows import BACKUPS
-from oned.resources.vms.guest_commands import RUNNING
-from oned.resources.vms.migration.tables import MARKS
+from oned.resources.vms.guest.guest_commands import RUNNING
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import scheduling
 from oned.resources.vms.scheduler.offers import Offers
 from oned.resources.vms.schedules.model import JOB_SCHEDULES, SCHEDULES
+from oned.resources.vms.steps.migration.tables import MARKS
 from oned.transactions.changes import Changes
 
 _HOSTS, _DATASTORES, _VMS = Host.KIND.table, Datastore.KIND.table, Vm.KIND.table

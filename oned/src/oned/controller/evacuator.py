@@ -8,8 +8,8 @@ import structlog
 
 from oned.errors import NotLeader
 from oned.model.calls.failures import Failure
-from oned.resources.vms import monitoring
-from oned.resources.vms.failover import evacuation
+from oned.resources.vms.guest import monitoring
+from oned.resources.vms.ha import evacuation
 from oned.resources.vms.scheduler import rescheduling
 from oned.resources.vms.scheduler.offers import Offers
 from oned.transactions.changes import Changes

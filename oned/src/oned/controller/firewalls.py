@@ -29,7 +29,7 @@ from oned.resources.secgroups.model import (
     Ports,
     SecurityGroup,
 )
-from oned.resources.vms import closed_nics
+from oned.resources.vms.network import closed_nics
 from oned.transactions.changes import Changes
 from oned.transactions.turns import pause
 

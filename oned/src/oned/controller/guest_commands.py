@@ -7,8 +7,8 @@ from functools import partial
 
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
-from oned.resources.vms import guest_commands
-from oned.resources.vms.guest_commands import RUNNING
+from oned.resources.vms.guest import guest_commands
+from oned.resources.vms.guest.guest_commands import RUNNING
 from oned.transactions.changes import Changes
 
 POLL_SECONDS = (0.25, 5.0)

@@ -21,8 +21,8 @@ from oned.resources.datastores import Datastore, measurements
 from oned.resources.hosts import inventory, records, reports
 from oned.resources.hosts.model import INIT, OFFLINE, Host
 from oned.resources.usage import sampling
-from oned.resources.vms import halts, monitoring
-from oned.resources.vms.failover import autostart
+from oned.resources.vms.guest import halts, monitoring
+from oned.resources.vms.ha import autostart
 from oned.resources.vms.model import Vm
 from oned.transactions.changes import Changes
 

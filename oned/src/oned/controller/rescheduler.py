@@ -9,10 +9,10 @@ import structlog
 from oned.controller.scheduler import PAUSE_FACTOR
 from oned.errors import NotLeader
 from oned.model.calls.failures import Failure
-from oned.resources.vms.migration.tables import MARKS
 from oned.resources.vms.scheduler import rescheduling
 from oned.resources.vms.scheduler.offers import Offers
 from oned.resources.vms.scheduler.window import Window
+from oned.resources.vms.steps.migration.tables import MARKS
 from oned.transactions.changes import Changes
 
 PAUSE_SECONDS = (0.25, 10.0)

@@ -13,7 +13,7 @@ from oned.errors import NotLeader
 from oned.model.calls.call import Call
 from oned.model.tables.table import Table
 from oned.resources.catalogue import all_methods
-from oned.resources.vms import due_actions
+from oned.resources.vms.methods import due_actions
 from oned.resources.vms.schedules.model import SCHEDULES, ScheduledAction
 from oned.transactions.changes import Changes
 

@@ -23,7 +23,7 @@ from oned.model.calls.failures import Code, Failure
 from oned.model.calls.registry import Registry
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common.verbs import APPEND, REPLACE
-from oned.resources.vms import gate_tokens
+from oned.resources.vms.contextualization import gate_tokens
 from oned.resources.vms.model import Vm
 from oned.transactions.facts import Current
 from oned.transactions.slicing import LongWork

@@ -14,7 +14,7 @@ from oned.model.calls.failures import Failure
 from oned.model.calls.registry import Registry
 from oned.model.calls.slices import SLICE, Unfinished
 from oned.resources.networks import Network
-from oned.resources.vms import views as vms
+from oned.resources.vms.methods import views as vms
 from oned.resources.vms.model import Vm
 from oned.transactions.slicing import LongWork
 from oned.transactions.turns import pause

@@ -14,7 +14,8 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error
 from oned.resources.templates.vm_templates import VmTemplate
-from oned.resources.vms import lifecycle, tunnels
+from oned.resources.vms import lifecycle
+from oned.resources.vms.guest import tunnels
 from oned.resources.vms.lifecycle import store
 from oned.resources.vms.lifecycle.rights import rights
 from oned.resources.vms.model import Vm

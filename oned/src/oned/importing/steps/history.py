@@ -16,8 +16,8 @@ from oned.model.pools import xml
 from oned.model.tables import series
 from oned.model.vm_states import State
 from oned.resources.usage.accounting.showback import IMPORTED, ImportedBill
-from oned.resources.vms import ledger
-from oned.resources.vms.ledger import LEDGER, Account
+from oned.resources.vms.history import ledger
+from oned.resources.vms.history.ledger import LEDGER, Account
 from oned.resources.vms.model import HistoryRecord, Vm
 from oned.template import Template
 

@@ -12,12 +12,14 @@ from oned.resources.datastores import Datastore
 from oned.resources.datastores.backends import BY_TM_MAD
 from oned.resources.hosts.inventory import BOOKINGS, Booking, BookingRow, Cell
 from oned.resources.hosts.model import DRIVERS, Host
-from oned.resources.vms import hardware, storing, vnc_ports, volumes
 from oned.resources.vms.attributes.dedicated import PCI_IDS
-from oned.resources.vms.dedicated import pci
+from oned.resources.vms.capacity import vnc_ports
+from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.lifecycle import level3
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
+from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
+from oned.resources.vms.storage import stored_files, volumes
 
 _NO_HOST = -2
 
@@ -25,10 +27,10 @@ _NO_HOST = -2
 def place(space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
     """Give a VM that has not ended the placement of its last history record, if that applies."""
     _name_selectors(vm)
-    if vm.lifecycle_state in storing.STORED and not storing.is_stored(vm):
-        is_stopped = vm.lifecycle_state is storing.STORED[0]
-        vm.current_history.action = storing.STOP if is_stopped else storing.UNDEPLOY
-    if not (vm.lifecycle_state.is_on_host or storing.is_stored(vm)):
+    if vm.lifecycle_state in stored_files.STORED and not stored_files.is_stored(vm):
+        is_stopped = vm.lifecycle_state is stored_files.STORED[0]
+        vm.current_history.action = stored_files.STOP if is_stopped else stored_files.UNDEPLOY
+    if not (vm.lifecycle_state.is_on_host or stored_files.is_stored(vm)):
         return
     at = vm.current_history
     datastore = space.held(Datastore).get(at.ds_id)

@@ -16,12 +16,14 @@ from oned.importing.workspace import WAIT, Part, Workspace
 from oned.model.calls.draft import Draft
 from oned.model.vm_states import ACTIVE, State
 from oned.resources.images import Image
-from oned.resources.vms import holdings, imported, storing
+from oned.resources.vms.adoption import imported
+from oned.resources.vms.capacity import demand
 from oned.resources.vms.model import Vm
+from oned.resources.vms.storage import stored_files
 
 _STEADY = (
     *(State.PENDING, State.HOLD, State.RUNNING, State.UNKNOWN, State.POWEROFF, State.SUSPENDED),
-    *storing.STORED,
+    *stored_files.STORED,
 )
 _STATES = {each.value: each for each in State}
 _CHANGE = (
@@ -80,7 +82,7 @@ class VmConverter:
     def _check(self, space: Workspace, vm: Vm) -> None:
         _check_state(space, vm)
         state = vm.lifecycle_state
-        if vm.record is None and (state.is_on_host or state in storing.STORED):
+        if vm.record is None and (state.is_on_host or state in stored_files.STORED):
             raise ValueError("it has no history record")
         if vm.oid in self._wild:
             action = f"Release it with 'onevm recover --delete-db {vm.oid}'."
@@ -105,7 +107,7 @@ class VmConverter:
         if vm.read_only:  # The scheduler must pass it by.
             vm.resched = 0
             vm.state = State.HOLD.value[0] if state is State.PENDING else vm.state
-        space.charge(vm, holdings.usage(vm))
+        space.charge(vm, demand.usage(vm))
 
 
 def _read(body: str) -> Vm:

@@ -17,7 +17,7 @@ from oned.resources.datastores.model import DISABLED, Type
 from oned.resources.images import attributes as image_attributes
 from oned.resources.images import model as images
 from oned.resources.images.model import Image, State
-from oned.resources.vms import imported_disks
+from oned.resources.vms.adoption import imported_disks
 
 _MOVE = "Change it, or move its images and VMs to another datastore and delete it."
 _SETTLED = (State.READY, State.USED, State.DISABLED, State.ERROR, State.USED_PERS)

@@ -14,7 +14,8 @@ from oned.importing import bodies
 from oned.model.calls.failures import Failure
 from oned.model.common import checks
 from oned.resources.networks import attributes as network_attributes
-from oned.resources.vms import attributes, written
+from oned.resources.vms import attributes
+from oned.resources.vms.definition import spellings
 from oned.resources.vms.model import Vm
 from oned.template import Attribute, Template
 from oned.template.schema import Schema
@@ -66,7 +67,7 @@ def normalize(vm: Vm, secrets: tuple[str, ...]) -> list[Fault]:
         elif fault := _other_fault(name, spec):
             faults.append(fault)
     if respelt:
-        written.record(vm, Template.stored(respelt), secrets)
+        spellings.record(vm, Template.stored(respelt), secrets)
     return faults
 
 

@@ -23,8 +23,11 @@ from oned.resources.secgroups.model import SecurityGroup
 from oned.resources.vm_sets.vrouters import interfaces
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
 from oned.resources.vmgroups.model import MEMBERS, NOWHERE, VmGroup
-from oned.resources.vms import file_images, hardware, membership, nic_links, nics
+from oned.resources.vms.lifecycle import group_membership
+from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
+from oned.resources.vms.network import nic_links, nics
+from oned.resources.vms.storage import file_images
 
 _CONTEXT_FILE = re.compile(r"(\S+):'([^']*)'")
 
@@ -142,7 +145,7 @@ class References:
                     bodies.replace(vm.spec, "NIC", own)
 
     def _vm_group(self, vm: Vm) -> None:
-        member = membership.of(vm)
+        member = group_membership.of(vm)
         if member and member.group_id in self._space.held(VmGroup):
             host_id = vm.current_history.hid if vm.lifecycle_state.is_on_host else NOWHERE
             self._draft.put(MEMBERS, member._replace(host_id=host_id))

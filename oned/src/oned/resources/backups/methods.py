@@ -16,9 +16,10 @@ from oned.resources.datastores import Datastore
 from oned.resources.images import Image, backups, creation, files
 from oned.resources.images import Type as ImageType
 from oned.resources.templates import vm_copies
-from oned.resources.vms import backup_queue, lifecycle
+from oned.resources.vms import lifecycle
 from oned.resources.vms.backups import blueprint, contents
 from oned.resources.vms.backups.rows import BACKUPS
+from oned.resources.vms.methods import backup_queue
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations.backup import BackUp
 from oned.template import Vector, types

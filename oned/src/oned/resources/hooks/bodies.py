@@ -18,7 +18,7 @@ from oned.resources.hosts.methods import RESOURCE as HOSTS
 from oned.resources.images.model import RESOURCE as IMAGES
 from oned.resources.markets.methods import RESOURCE as MARKETS
 from oned.resources.networks.methods import RESOURCE as NETWORKS
-from oned.resources.vms import display
+from oned.resources.vms.methods import display
 from oned.resources.vms.model import Vm
 
 SUBSCRIBER = replace(SERVER, uid=NO_OID)

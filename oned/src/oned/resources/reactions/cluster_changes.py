@@ -12,7 +12,7 @@ from oned.model.calls.slices import Steps
 from oned.model.common import footprint
 from oned.resources.clusters import DEFAULT, Cluster
 from oned.resources.hosts import Host
-from oned.resources.vms import holdings
+from oned.resources.vms.capacity import demand
 from oned.resources.vms.lifecycle import Role, store
 from oned.resources.vms.model import Vm
 
@@ -49,7 +49,7 @@ def _update_vms(draft: Draft, host: Host) -> Steps[None]:
 
     def update(vm: Vm) -> None:
         draft.update(vm)
-        with store.editing(draft, vm) as run, holdings.recounted(draft, vm, check=False):
+        with store.editing(draft, vm) as run, demand.recounted(draft, vm, check=False):
             for placement in (each for each in run.placements if each.host_id == host.oid):
                 run.revise(placement._replace(hostname=host.name, cluster_id=host.cluster_id))
                 if placement.role == Role.HOME:

@@ -19,8 +19,8 @@ from oned.resources.images import adoption, backups, snapshots
 from oned.resources.markets import keys
 from oned.resources.markets.model import App
 from oned.resources.reactions.fencing import jobs
-from oned.resources.vms import gate_tokens
-from oned.resources.vms.backups import storing
+from oned.resources.vms.backups import transfer
+from oned.resources.vms.contextualization import gate_tokens
 from oned.resources.vms.lifecycle import engine
 from oned.resources.vms.model import Vm
 from oned.template import Attribute, Template, Vector
@@ -28,7 +28,7 @@ from oned.template import Attribute, Template, Vector
 _FINISHERS = {Vm.KIND.root: engine.finish, Host.KIND.root: jobs.finish}
 _IMAGE_FINISHERS = {
     **dict.fromkeys(snapshots.PURPOSES, snapshots.finish),
-    **dict.fromkeys(backups.PURPOSES, storing.finish),
+    **dict.fromkeys(backups.PURPOSES, transfer.finish),
     adoption.PURPOSE: adoption.finish,
 }
 

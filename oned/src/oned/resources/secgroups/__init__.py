@@ -1,4 +1,4 @@
-"""Security groups. ``oned.resources.vms.security`` puts them on NICs.
+"""Security groups. ``oned.resources.vms.network.security`` puts them on NICs.
 
 model        a group, and the rows that say who uses and enforces it
 rules        reads RULE attributes

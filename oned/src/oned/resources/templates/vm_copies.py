@@ -16,10 +16,11 @@ from oned.model.common import authorship, checks, sealing, verbs
 from oned.model.tables.levels import Level
 from oned.resources.templates import vm_templates
 from oned.resources.templates.vm_templates import VmTemplate
-from oned.resources.vms import hardware, lifecycle
+from oned.resources.vms import lifecycle
 from oned.resources.vms.backups import blueprint
+from oned.resources.vms.contextualization.variables import Variables
+from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.variables import Variables
 from oned.template import Template, Vector
 from oned.template.types import Integer
 from oned.template.user_inputs import UserInput

@@ -40,10 +40,12 @@ from oned.resources.images import Image
 from oned.resources.markets import app_texts
 from oned.resources.markets.model import App, Marketplace
 from oned.resources.templates import template_details
-from oned.resources.vms import allocation, attributes, client_saves, disks, spec
+from oned.resources.vms import attributes
+from oned.resources.vms.definition import allocation, client_saves, spec
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
 from oned.resources.vms.scheduler import explanation
+from oned.resources.vms.storage import disks
 from oned.template import Template, Vector
 
 KIND = Kind(

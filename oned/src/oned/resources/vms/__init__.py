@@ -24,19 +24,18 @@ from importlib import import_module
 from pkgutil import iter_modules
 
 from oned.model.calls.registry import Registry
-from oned.resources.vms import (
+from oned.resources.vms import operations
+from oned.resources.vms.methods import (
     actions,
     group_methods,
     idle_updates,
-    migration_methods,
     nic_methods,
-    operations,
     progress,
     schedule_methods,
     security_methods,
     views,
 )
-from oned.resources.vms.scheduler import explanation, plans
+from oned.resources.vms.scheduler import explanation, migration_methods, plans
 
 _OPERATIONS = [
     import_module(each.name)

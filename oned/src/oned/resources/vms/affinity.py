@@ -15,9 +15,9 @@ from oned.model.vm_states import State
 from oned.resources.hosts.model import MONITORED, Host
 from oned.resources.vmgroups.model import MEMBERS, NOWHERE, Member, VmGroup
 from oned.resources.vmgroups.rules import AFFINED, ANTI_AFFINED, Rules
-from oned.resources.vms import membership
-from oned.resources.vms.migration.tables import MARKS
+from oned.resources.vms.lifecycle import group_membership
 from oned.resources.vms.model import Vm
+from oned.resources.vms.steps.migration.tables import MARKS
 
 FOLLOWERS_MAX, FOLLOWERS_SIZE_MAX = 64, 1 << 20
 """The affined VMs, and their characters, for which a placement looks ahead."""
@@ -88,7 +88,9 @@ def load(
         moves: it leaves its host, and affined VMs that must leave too do not hold it back.
         planned: the targets of migrations that have not begun, by VM id.
     """
-    if not (own := membership.of(vm)) or not (group := VmGroup.load(call.reader, own.group_id)):
+    if not (own := group_membership.of(vm)) or not (
+        group := VmGroup.load(call.reader, own.group_id)
+    ):
         return None
     if not group.find_role("NAME", own.role):  # deleted during a dry run
         return None

@@ -21,7 +21,8 @@ from oned.model.vm_states import State
 from oned.resources.templates import vm_templates
 from oned.resources.vm_sets.vrouters import interfaces
 from oned.resources.vm_sets.vrouters.model import SCHEMA, VM_ATTRIBUTES, VMS_MAX, VirtualRouter
-from oned.resources.vms import allocation, attributes, lifecycle, spec
+from oned.resources.vms import attributes, lifecycle
+from oned.resources.vms.definition import allocation, spec
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations.delete import Delete
 from oned.resources.vms.operations.nic_attach import AttachNic

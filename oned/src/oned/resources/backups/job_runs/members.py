@@ -16,9 +16,10 @@ from oned.resources.backups.job_runs.survey import Member
 from oned.resources.datastores import Datastore
 from oned.resources.vm_sets.backupjobs.attributes import DATASTORE_ID
 from oned.resources.vm_sets.backupjobs.model import VMS, BackupJob
-from oned.resources.vms import backup_queue, callers
+from oned.resources.vms import callers
 from oned.resources.vms.backups import moves, rows
 from oned.resources.vms.backups.rows import BACKUPS, Backup
+from oned.resources.vms.methods import backup_queue
 from oned.resources.vms.model import Vm
 from oned.template import Template
 

@@ -15,7 +15,7 @@ from oned.resources.clusters import Cluster
 from oned.resources.hosts import fences
 from oned.resources.hosts.model import OFFLINE, Host
 from oned.resources.reactions.fencing import headroom, phases
-from oned.resources.vms.failover import policy
+from oned.resources.vms.ha import policy
 from oned.template.types import BOOLEAN
 
 

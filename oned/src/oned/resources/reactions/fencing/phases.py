@@ -12,10 +12,10 @@ from oned.resources.hosts import fences, records
 from oned.resources.hosts.fences import BLOCK, FENCES, POWER_OFF, UNBLOCK, Fence, Phase
 from oned.resources.hosts.model import ERROR, INIT, OFFLINE, Host
 from oned.resources.reactions.fencing import jobs
-from oned.resources.vms import blocklist
-from oned.resources.vms.failover import policy, returning
+from oned.resources.vms.ha import policy, returning
 from oned.resources.vms.lifecycle.run import INTERPOSED, RETIRE
 from oned.resources.vms.model import Vm
+from oned.resources.vms.storage import blocklist
 
 BLOCKLIST_AFTER_SECONDS = 3
 """The fence agent's head start. A management controller often dies with its host."""

@@ -1,4 +1,4 @@
-"""Accounting and showback, from the rows of ``oned.resources.vms.ledger``.
+"""Accounting and showback, from the rows of ``oned.resources.vms.history.ledger``.
 
 tracking  updates the ledger with every write of a VM
 records   finds the records of a period

@@ -17,8 +17,8 @@ from oned.model.common import lists, sealing
 from oned.model.common.lists import Parts, Stream
 from oned.model.tables import rows
 from oned.resources.usage.accounting import tracking
-from oned.resources.vms import ledger
-from oned.resources.vms.ledger import LEDGER, NEVER, Account
+from oned.resources.vms.history import ledger
+from oned.resources.vms.history.ledger import LEDGER, NEVER, Account
 from oned.resources.vms.model import Vm
 
 NO_LIMIT = -1

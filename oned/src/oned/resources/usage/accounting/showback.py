@@ -22,7 +22,7 @@ from oned.model.tables import attributes, rows
 from oned.model.tables.table import Table
 from oned.resources.usage.accounting import records
 from oned.resources.usage.accounting.records import NO_LIMIT, Selection
-from oned.resources.vms.ledger import LEDGER, NEVER, Account
+from oned.resources.vms.history.ledger import LEDGER, NEVER, Account
 from oned.resources.vms.model import Vm
 from oned.template import types
 

@@ -8,8 +8,8 @@ from oned.model.calls.draft import WRITTEN, Draft
 from oned.model.calls.migrations import Migration
 from oned.model.tables import rows, series
 from oned.model.tables.levels import Level
-from oned.resources.vms import ledger, transitions
-from oned.resources.vms.ledger import LEDGER
+from oned.resources.vms.history import ledger, transitions
+from oned.resources.vms.history.ledger import LEDGER
 from oned.resources.vms.model import HistoryRecord, Vm
 
 _CHOWN, _RESIZE = 31, 35

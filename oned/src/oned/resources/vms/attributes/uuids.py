@@ -1,4 +1,4 @@
-"""The UUID that a guest sees. ``oned.resources.vms.uuids`` keeps it unique."""
+"""The UUID that a guest sees. ``oned.resources.vms.machine.uuids`` keeps it unique."""
 
 from __future__ import annotations
 

@@ -24,10 +24,14 @@ from oned.resources import images
 from oned.resources.networks import filtering
 from oned.resources.settings import backup_settings
 from oned.resources.settings.backup_settings import NO_BACKUPS, Backups
-from oned.resources.vms import attributes, context, disks, file_images, hardware, nic_requests
+from oned.resources.vms import attributes
 from oned.resources.vms.attributes.security import INHERITED
-from oned.resources.vms.dedicated import numa, pci
+from oned.resources.vms.capacity.dedicated import numa, pci
+from oned.resources.vms.contextualization import context
+from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
+from oned.resources.vms.network import nic_requests
+from oned.resources.vms.storage import disks, file_images
 from oned.template import Template, Vector, warnings
 
 _OF_SERVER = re.compile(

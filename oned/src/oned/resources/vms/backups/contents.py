@@ -14,9 +14,9 @@ from oned.model.tables.levels import Level
 from oned.resources.datastores import repositories
 from oned.resources.images import Image, backups
 from oned.resources.images.model import BACKUP_DISKS
-from oned.resources.vms import disks
 from oned.resources.vms.backups.blueprint import Saved
 from oned.resources.vms.model import Vm
+from oned.resources.vms.storage import disks
 
 
 def record(call: Call, image: Image, saved: Iterable[Mapping[str, str]]) -> None:

@@ -10,10 +10,10 @@ from oned.model.common import checks
 from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.resources.settings.backup_settings import FIELDS, NO_DISKS
-from oned.resources.vms import disks, volumes
 from oned.resources.vms.attributes.backups import SCHEMA
 from oned.resources.vms.model import Vm
 from oned.resources.vms.origin import Origin
+from oned.resources.vms.storage import disks, volumes
 from oned.template import Template, Vector
 
 NAME = "BACKUP_CONFIG"

@@ -19,13 +19,14 @@ from lxml import etree
 from oned.agent.protocol import Machine
 from oned.model.calls.call import Call
 from oned.resources.hosts import Host
-from oned.resources.vms import addresses, device_xml
-from oned.resources.vms.defaults import Defaults
-from oned.resources.vms.device_xml import Drive, add
+from oned.resources.vms import bus_addresses
+from oned.resources.vms.domain import device_xml
 from oned.resources.vms.domain.builder import Domain
 from oned.resources.vms.domain.buses import boot_disks, check_disk
+from oned.resources.vms.domain.device_xml import Drive, add
 from oned.resources.vms.domain.hyperv import drop_hyperv_if_emulated
 from oned.resources.vms.domain.raw import merge, needs_validation
+from oned.resources.vms.machine.defaults import Defaults
 from oned.resources.vms.model import Vm
 
 __all__ = ["boot_disks", "build_xml", "check", "check_disk", "needs_validation"]
@@ -50,7 +51,9 @@ def build_xml(call: Call, vm: Vm, machine: Machine, drives: list[Drive]) -> str:
     add(root, "uuid", machine["uuid"])
     add(root, "title", " ".join(vm.name.split()))
     host = call.view(Host, vm.current_history.hid)
-    domain = Domain(call, vm, host, machine, drives, addresses.layout(vm), Defaults(call, vm), root)
+    domain = Domain(
+        call, vm, host, machine, drives, bus_addresses.layout(vm), Defaults(call, vm), root
+    )
     for extend in (*_BUILDERS, *_FINISHERS):
         extend(domain)
     merge(domain)

@@ -9,9 +9,9 @@ from lxml.etree import _Element as Node
 from oned.agent.protocol import Machine
 from oned.model.calls.call import Call
 from oned.resources.hosts import Host
-from oned.resources.vms.addresses import Layout
-from oned.resources.vms.defaults import Defaults
-from oned.resources.vms.device_xml import Drive, add
+from oned.resources.vms.bus_addresses import Layout
+from oned.resources.vms.domain.device_xml import Drive, add
+from oned.resources.vms.machine.defaults import Defaults
 from oned.resources.vms.model import Vm
 
 _SPARE_SLOTS = range(30, 7, -1)

@@ -12,12 +12,15 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
 from oned.resources.settings.vm_settings import io_limits
-from oned.resources.vms import addresses, device_xml, disks, hardware
-from oned.resources.vms.addresses import Layout
-from oned.resources.vms.device_xml import Drive, add, add_address
+from oned.resources.vms import bus_addresses
+from oned.resources.vms.bus_addresses import Layout
+from oned.resources.vms.domain import device_xml
 from oned.resources.vms.domain.builder import Domain
-from oned.resources.vms.hardware import section
+from oned.resources.vms.domain.device_xml import Drive, add, add_address
+from oned.resources.vms.machine import hardware
+from oned.resources.vms.machine.hardware import section
 from oned.resources.vms.model import Vm
+from oned.resources.vms.storage import disks
 
 _CONTROLLER = re.compile(r"(sata|usb|virtio-serial)([0-9])")
 
@@ -84,16 +87,16 @@ def _add_drives(
 
 def _add_controllers(devices: Node, vm: Vm, layout: Layout) -> None:
     """Also declares what libvirt would add itself, or that would move into a detached slot."""
-    if addresses.has_scsi(layout):
+    if bus_addresses.has_scsi(layout):
         devices.append(device_xml.build_scsi_controller(vm, layout))
-    if ports := addresses.root_ports(vm, layout):
+    if ports := bus_addresses.root_ports(vm, layout):
         add(devices, "controller", type="pci", index=0, model="pcie-root")
         for index in range(1, ports + 1):
             add(devices, "controller", type="pci", index=index, model="pcie-root-port")
     for key, address in layout.items():
-        if key == addresses.BALLOON:
+        if key == bus_addresses.BALLOON:
             add_address(add(devices, "memballoon", model="virtio"), vm, address)
         elif found := _CONTROLLER.fullmatch(key):
-            model = "qemu-xhci" if key == addresses.USB else None
+            model = "qemu-xhci" if key == bus_addresses.USB else None
             node = add(devices, "controller", type=found[1], index=found[2], model=model)
             add_address(node, vm, address)

@@ -6,9 +6,9 @@ from decimal import Decimal
 from math import ceil
 
 from oned.resources.hosts import Host
-from oned.resources.vms import sizing
-from oned.resources.vms.device_xml import add
+from oned.resources.vms.capacity import sizing
 from oned.resources.vms.domain.builder import Domain
+from oned.resources.vms.domain.device_xml import add
 
 _SHARES = {"1": (1024, 262_144), "2": (100, 10_000)}
 """By version of cgroups: the weight of one CPU, and the highest."""

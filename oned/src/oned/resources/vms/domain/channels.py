@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from oned.resources.vms import hardware
-from oned.resources.vms.device_xml import add
 from oned.resources.vms.domain.builder import Domain
+from oned.resources.vms.domain.device_xml import add
+from oned.resources.vms.machine import hardware
 
 
 def build(domain: Domain) -> None:

@@ -13,9 +13,9 @@ from oned.resources.settings.vm_settings.fields import (
     CPU_MODES,
     is_arm_cpu,
 )
-from oned.resources.vms import hardware
-from oned.resources.vms.device_xml import add
 from oned.resources.vms.domain.builder import Domain
+from oned.resources.vms.domain.device_xml import add
+from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 
 

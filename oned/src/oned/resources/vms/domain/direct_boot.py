@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
-from oned.resources.vms import file_images
-from oned.resources.vms.device_xml import add
 from oned.resources.vms.domain.builder import Domain
-from oned.resources.vms.hardware import section
+from oned.resources.vms.domain.device_xml import add
+from oned.resources.vms.machine.hardware import section
 from oned.resources.vms.model import Vm
+from oned.resources.vms.storage import file_images
 
 
 def check(_call: Call, vm: Vm) -> None:

@@ -5,10 +5,11 @@ from __future__ import annotations
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common.checks import is_yes
-from oned.resources.vms import addresses, hardware
-from oned.resources.vms.device_xml import add, add_address
+from oned.resources.vms import bus_addresses
 from oned.resources.vms.domain.builder import Domain
-from oned.resources.vms.hardware import section
+from oned.resources.vms.domain.device_xml import add, add_address
+from oned.resources.vms.machine import hardware
+from oned.resources.vms.machine.hardware import section
 from oned.resources.vms.model import Vm
 
 _VIRTIO_OPTIONS = ("IOMMU", "ATS")
@@ -45,7 +46,7 @@ def finish(domain: Domain) -> None:
     vm, devices = domain.vm, domain.devices
     if section(vm, "GRAPHICS").get("TYPE") != "SPICE" or hardware.is_legacy(vm):
         return
-    if addresses.SERIAL not in domain.layout:
+    if bus_addresses.SERIAL not in domain.layout:
         domain.place_on_root_bus(add(devices, "controller", type="virtio-serial", index=0))
     channel = add(devices, "channel", type="spicevmc")
     add(channel, "target", type="virtio", name="com.redhat.spice.0")

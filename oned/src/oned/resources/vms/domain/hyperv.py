@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from oned.model.common.checks import is_yes
 from oned.resources.settings.vm_settings import fragments
-from oned.resources.vms import hardware
 from oned.resources.vms.domain.builder import Domain
+from oned.resources.vms.machine import hardware
 
 _ENABLED = (
     *("relaxed", "vapic", "vpindex", "runtime", "synic", "stimer"),

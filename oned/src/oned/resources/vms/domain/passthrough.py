@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
-from oned.resources.vms import addresses
-from oned.resources.vms.dedicated import pci
-from oned.resources.vms.device_xml import add, add_address
+from oned.resources.vms import bus_addresses
+from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.domain.builder import Domain
+from oned.resources.vms.domain.device_xml import add, add_address
 from oned.resources.vms.model import Vm
 
 
 def check(_call: Call, vm: Vm) -> None:
-    names = {addresses.name("PCI", device) for device in vm.spec.vectors("PCI")}
-    if names and not names <= addresses.current(vm).keys():
+    names = {bus_addresses.name("PCI", device) for device in vm.spec.vectors("PCI")}
+    if names and not names <= bus_addresses.current(vm).keys():
         raise internal_error("The VM has no free PCI slot. Disks with DEV_PREFIX=sd share one")
 
 
@@ -30,4 +30,4 @@ def build(domain: Domain) -> None:
         else:
             node = add(domain.devices, "hostdev", mode="subsystem", type="pci", managed="yes")
         add(add(node, "source"), "address", **source)
-        add_address(node, domain.vm, domain.layout.get(addresses.name("PCI", device)))
+        add_address(node, domain.vm, domain.layout.get(bus_addresses.name("PCI", device)))

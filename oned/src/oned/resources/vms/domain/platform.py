@@ -7,9 +7,9 @@ from oned.model.calls.failures import internal_error
 from oned.model.common.checks import is_yes
 from oned.model.tables.levels import Level
 from oned.resources.settings.vm_settings.fields import ARM, EMULATOR
-from oned.resources.vms import hardware
-from oned.resources.vms.device_xml import add
 from oned.resources.vms.domain.builder import Domain
+from oned.resources.vms.domain.device_xml import add
+from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 
 

@@ -12,9 +12,9 @@ from lxml.etree import _Element as Node
 from oned.model.calls.call import Call
 from oned.model.common import checks
 from oned.resources.settings.vm_settings import fragments
-from oned.resources.vms import hardware
-from oned.resources.vms.defaults import Defaults
 from oned.resources.vms.domain.builder import Domain
+from oned.resources.vms.machine import hardware
+from oned.resources.vms.machine.defaults import Defaults
 from oned.resources.vms.model import Vm
 from oned.template.types import Choice
 

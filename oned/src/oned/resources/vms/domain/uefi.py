@@ -6,9 +6,9 @@ from oned.agent.facets.tpms import tpm_socket
 from oned.model.calls.call import Call
 from oned.model.calls.failures import internal_error
 from oned.model.common import checks
-from oned.resources.vms import firmware, hardware
-from oned.resources.vms.device_xml import add
 from oned.resources.vms.domain.builder import Domain
+from oned.resources.vms.domain.device_xml import add
+from oned.resources.vms.machine import firmware, hardware
 from oned.resources.vms.model import Vm
 from oned.template.types import Unsupported
 

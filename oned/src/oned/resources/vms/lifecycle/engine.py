@@ -17,7 +17,7 @@ from oned.model.calls.failures import Failure, action_error
 from oned.model.pools import xml
 from oned.model.tables.orders import OpenOrder
 from oned.model.vm_states import State
-from oned.resources.vms import hardware, holdings
+from oned.resources.vms.capacity import demand
 from oned.resources.vms.lifecycle import store
 from oned.resources.vms.lifecycle.declaration import (
     KINDS,
@@ -31,6 +31,7 @@ from oned.resources.vms.lifecycle.declaration import (
 )
 from oned.resources.vms.lifecycle.placements import Role
 from oned.resources.vms.lifecycle.run import COMMAND_SECONDS, INTERPOSED, RETIRE, OpenOperation, Run
+from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 
 
@@ -179,7 +180,7 @@ def abandon_interrupted(run: Run) -> None:
 def transition(run: Run, cause: str, *, check: bool = False) -> Iterator[None]:
     """Account for the changes in the block, and log them. ``check`` enforces the quotas."""
     state, orders = run.state, dict(run.orders)
-    with holdings.recounted(run.draft, run.vm, check=check):
+    with demand.recounted(run.draft, run.vm, check=check):
         yield
     if run.has(Role.HOME):
         run.resize_home()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from oned.model.tables.orders import OpenOrder
 from oned.model.vm_states import State
-from oned.resources.vms import holdings, vnc_ports
+from oned.resources.vms.capacity import demand, vnc_ports
 from oned.resources.vms.lifecycle.placements import Placement, Role
 from oned.resources.vms.lifecycle.run import OpenOperation, Run
 from oned.resources.vms.model import Vm
@@ -34,7 +34,7 @@ def placement(vm: Vm) -> Placement:
     at = vm.current_history
     return Placement(
         *(vm.oid, 0, Role.HOME.value, at.hid, at.hostname, at.cid, at.vm_mad, at.ds_id, at.tm_mad),
-        *(*holdings.capacity(vm), vnc_ports.port_of(vm) or 0),
+        *(*demand.capacity(vm), vnc_ports.port_of(vm) or 0),
     )
 
 

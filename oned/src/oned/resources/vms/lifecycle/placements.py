@@ -12,7 +12,7 @@ from oned.model.tables.orders import Target
 from oned.model.tables.table import Table
 from oned.resources.hosts.inventory import BOOKINGS, BookingRow
 from oned.resources.hosts.model import DRIVERS, Capacity, Host
-from oned.resources.vms import vnc_ports
+from oned.resources.vms.capacity import vnc_ports
 from oned.resources.vms.model import HistoryRecord
 
 

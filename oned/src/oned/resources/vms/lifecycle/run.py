@@ -16,8 +16,10 @@ from oned.resources.datastores import Datastore
 from oned.resources.hosts import fences
 from oned.resources.hosts.model import MONITORED, Capacity, Host
 from oned.resources.vmgroups.model import NOWHERE
-from oned.resources.vms import holdings, membership, storing, transitions, vnc_ports, volumes, work
-from oned.resources.vms.dedicated import booking
+from oned.resources.vms.capacity import demand, vnc_ports
+from oned.resources.vms.capacity.dedicated import booking
+from oned.resources.vms.history import transitions
+from oned.resources.vms.lifecycle import group_membership, work
 from oned.resources.vms.lifecycle.placements import (
     PLACEMENTS,
     Placement,
@@ -26,6 +28,7 @@ from oned.resources.vms.lifecycle.placements import (
     rebook,
 )
 from oned.resources.vms.model import Vm
+from oned.resources.vms.storage import stored_files, volumes
 
 COMMAND_SECONDS = 300
 
@@ -200,7 +203,7 @@ class Run:
         if role is Role.HOME:
             port = vnc_ports.assign(draft, vm, host.oid)
         else:
-            holdings.check_cluster_quota(draft, vm, host.cluster_id)
+            demand.check_cluster_quota(draft, vm, host.cluster_id)
             port = there.port if there else vnc_ports.assign_second(draft, vm, host.oid)
         epoch = draft.new_id(PLACEMENTS.name) if self.call.has(PLACEMENTS.level) else 0
         new = Placement(
@@ -252,7 +255,7 @@ class Run:
         if placement.is_stored:
             directory = placement.directory or wanted["machine"]["directory"]
             wanted["machine"].update(directory=directory, is_stored=True, nics=[])
-            hostname = placement.hostname or storing.working_host(self.call, self.vm)
+            hostname = placement.hostname or stored_files.working_host(self.call, self.vm)
             placement = placement._replace(hostname=hostname)
         row = ordering.build(
             self.draft,
@@ -277,7 +280,7 @@ class Run:
     def resize_home(self) -> None:
         """Book the VM's present size on its host."""
         home = self.placement(Role.HOME)
-        if not home.is_stored and holdings.capacity(self.vm) != home.booked:
+        if not home.is_stored and demand.capacity(self.vm) != home.booked:
             needs = self._needs(self.call.view(Datastore, home.ds_id))
             self.revise(home._replace(**needs._asdict()))
 
@@ -294,7 +297,7 @@ class Run:
 
     def _needs(self, datastore: Datastore) -> Capacity:
         disk_mb = volumes.host_mb(self.vm.spec.vectors("DISK"), datastore)
-        return holdings.capacity(self.vm)._replace(disk_mb=disk_mb)
+        return demand.capacity(self.vm)._replace(disk_mb=disk_mb)
 
     def book(self, placements: list[Placement]) -> None:
         """Replace all placements, and book the difference on their hosts."""
@@ -310,7 +313,7 @@ class Run:
         """Record the VM's hosts in its VM group."""
         hosts = {each.role: each.host_id for each in self.active}
         home, target = hosts.get(Role.HOME, NOWHERE), hosts.get(Role.TARGET, NOWHERE)
-        membership.locate(self.draft, self.vm, home, target)
+        group_membership.locate(self.draft, self.vm, home, target)
 
     def move_in(self) -> None:
         """Show a new home in the VM's history and GRAPHICS."""

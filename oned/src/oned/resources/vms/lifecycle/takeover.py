@@ -12,7 +12,7 @@ from oned.agent.protocol import Work
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
 from oned.resources.hosts.records import LEFTOVERS, Leftover
-from oned.resources.vms import work
+from oned.resources.vms.lifecycle import work
 from oned.resources.vms.lifecycle.declaration import COPY_SECONDS
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement, Role
 from oned.resources.vms.lifecycle.run import INTERPOSED, Run

@@ -14,12 +14,25 @@ from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore, ceph
-from oned.resources.vms import hardware, imported, imported_disks, storing, volumes, work
-from oned.resources.vms.lifecycle import COMMIT, FAIL, Kind, Next, Operation, Role, Run, step, store
+from oned.resources.vms.adoption import imported, imported_disks
+from oned.resources.vms.lifecycle import (
+    COMMIT,
+    FAIL,
+    Kind,
+    Next,
+    Operation,
+    Role,
+    Run,
+    step,
+    store,
+    work,
+)
 from oned.resources.vms.lifecycle.run import OpenOperation
+from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.snapshots import records
 from oned.resources.vms.steps import power, storage
+from oned.resources.vms.steps.snapshots import records
+from oned.resources.vms.storage import stored_files, volumes
 
 NAME = "adopt"
 _SECONDS = 7 * 24 * 3600
@@ -32,7 +45,13 @@ class Adopt(Operation):
 
     KIND = Kind(
         NAME,
-        begins_in=(*power.UP, State.POWEROFF, State.SUSPENDED, *storing.STORED, *imported.WAITING),
+        begins_in=(
+            *power.UP,
+            State.POWEROFF,
+            State.SUSPENDED,
+            *stored_files.STORED,
+            *imported.WAITING,
+        ),
         checks_quota=False,
         refusal="VM {vm} has not been adopted from OpenNebula yet. See 'onevm show {vm}'",
     )
@@ -125,7 +144,7 @@ def _obstacle(run: Run) -> str:
 
 
 def _is_saved(run: Run) -> bool:
-    return run.began_in is State.SUSPENDED or storing.has_memory(run.vm)
+    return run.began_in is State.SUSPENDED or stored_files.has_memory(run.vm)
 
 
 def _pooled_checkpoint(run: Run) -> Location | None:
@@ -148,10 +167,10 @@ def _disk(run: Run, disk: Mapping[str, str]) -> Disk:
 def _choose_storage_host(run: Run) -> None:
     """OpenNebula keeps these files on its front-end. Without a storage host, a host gets them."""
     home = run.placement(Role.HOME)._replace(hostname="", directory="")
-    if storage.needs_keeper(run, keeps_memory=storing.has_memory(run.vm)):
+    if storage.needs_keeper(run, keeps_memory=stored_files.has_memory(run.vm)):
         try:
-            home = storage.kept_by(run, home, storing.keeper(run.call, run.vm))
+            home = storage.kept_by(run, home, stored_files.keeper(run.call, run.vm))
         except Failure:
             home = storage.kept_by(run, home, run.call.view(Datastore, home.ds_id))
-            home = home._replace(hostname=storing.working_host(run.call, run.vm))
+            home = home._replace(hostname=stored_files.working_host(run.call, run.vm))
     run.revise(home)

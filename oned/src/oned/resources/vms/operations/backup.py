@@ -11,8 +11,7 @@ from oned.agent.protocol import Result, Work
 from oned.model.calls.failures import Failure
 from oned.model.vm_states import State
 from oned.resources.images import Image
-from oned.resources.vms import volumes, work
-from oned.resources.vms.backups import images, rows, settings, storing
+from oned.resources.vms.backups import images, rows, settings, transfer
 from oned.resources.vms.backups.rows import BACKUPS, Backup
 from oned.resources.vms.lifecycle import (
     ABORT,
@@ -24,8 +23,10 @@ from oned.resources.vms.lifecycle import (
     Run,
     create,
     step,
+    work,
 )
 from oned.resources.vms.lifecycle.declaration import Outcome
+from oned.resources.vms.storage import volumes
 
 COPY_SECONDS = 48 * 3600
 SHOWN_SECONDS = 300
@@ -104,7 +105,7 @@ class BackUp(_Copy):
             return self.cancel(run, run.problem)
         if "size_mb" in result:
             host = run.placement(Role.HOME).target
-            storing.begin(run.draft, backup, host, self.staging(run), result["size_mb"])
+            transfer.begin(run.draft, backup, host, self.staging(run), result["size_mb"])
             return self.linger
         run.log("W", "The changes since the last backup are not known, so this is a full one")
         images.release(run.draft, backup)

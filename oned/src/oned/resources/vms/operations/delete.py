@@ -15,7 +15,7 @@ from oned.resources.vms.lifecycle import (
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps import power, teardown
 from oned.resources.vms.steps.teardown import PLACED, UNPLACED, Teardown
-from oned.resources.vms.storing import STORED
+from oned.resources.vms.storage.stored_files import STORED
 
 _HISTORY_ACTION = 13
 

@@ -8,7 +8,7 @@ from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
-from oned.resources.vms import defaults, domain, volumes, work
+from oned.resources.vms import domain
 from oned.resources.vms.lifecycle import (
     COMMIT,
     COPY_SECONDS,
@@ -19,8 +19,11 @@ from oned.resources.vms.lifecycle import (
     Role,
     Run,
     step,
+    work,
 )
+from oned.resources.vms.machine import defaults
 from oned.resources.vms.steps import power, teardown
+from oned.resources.vms.storage import volumes
 
 
 class Deploy(Operation):

@@ -7,7 +7,6 @@ from oned.model.calls.call import Call
 from oned.model.calls.registry import Registry, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.vm_states import State
-from oned.resources.vms.hotplug import devices, methods, orders
 from oned.resources.vms.lifecycle import (
     ABORT,
     COMMIT,
@@ -20,6 +19,7 @@ from oned.resources.vms.lifecycle import (
     step,
 )
 from oned.resources.vms.origin import Origin
+from oned.resources.vms.steps.hotplug import devices, methods, orders
 from oned.template import Vector
 
 _STATE = {State.RUNNING: State.HOTPLUG, State.POWEROFF: State.HOTPLUG_PROLOG_POWEROFF}

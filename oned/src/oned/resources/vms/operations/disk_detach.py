@@ -7,9 +7,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer
 from oned.model.vm_states import State
-from oned.resources.vms import volumes
 from oned.resources.vms.backups import settings as backups
-from oned.resources.vms.hotplug import devices, methods, orders
 from oned.resources.vms.lifecycle import (
     ABORT,
     COMMIT,
@@ -20,7 +18,9 @@ from oned.resources.vms.lifecycle import (
     Run,
     step,
 )
-from oned.resources.vms.snapshots import records
+from oned.resources.vms.steps.hotplug import devices, methods, orders
+from oned.resources.vms.steps.snapshots import records
+from oned.resources.vms.storage import volumes
 
 _STATE = {State.RUNNING: State.HOTPLUG, State.POWEROFF: State.HOTPLUG_EPILOG_POWEROFF}
 _HISTORY_ACTION = 22

@@ -8,13 +8,13 @@ from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer, string
 from oned.model.vm_states import State
 from oned.resources.images.attributes import SIZE
-from oned.resources.vms import disks
 from oned.resources.vms.backups import settings as backups
-from oned.resources.vms.hotplug.methods import start
 from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Run, right, step
 from oned.resources.vms.model import Vm
-from oned.resources.vms.snapshots import checks, methods, records
-from oned.resources.vms.snapshots.change import DiskChange
+from oned.resources.vms.steps.hotplug.methods import start
+from oned.resources.vms.steps.snapshots import checks, methods, records
+from oned.resources.vms.steps.snapshots.change import DiskChange
+from oned.resources.vms.storage import disks
 
 _STATE = {
     State.RUNNING: State.DISK_RESIZE,

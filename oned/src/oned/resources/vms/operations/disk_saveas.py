@@ -11,11 +11,11 @@ from oned.model.vm_states import State
 from oned.resources import images
 from oned.resources.images import Image, creation
 from oned.resources.vms import lifecycle
-from oned.resources.vms.hotplug import devices
 from oned.resources.vms.lifecycle import COPY_SECONDS, Kind, Next, Run, step
 from oned.resources.vms.model import Vm
-from oned.resources.vms.snapshots import methods
-from oned.resources.vms.snapshots.change import DiskChange
+from oned.resources.vms.steps.hotplug import devices
+from oned.resources.vms.steps.snapshots import methods
+from oned.resources.vms.steps.snapshots.change import DiskChange
 
 _STATE = {
     State.RUNNING: State.HOTPLUG_SAVEAS,

@@ -8,13 +8,14 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer, string
 from oned.model.vm_states import State
-from oned.resources.vms import disks, lifecycle
+from oned.resources.vms import lifecycle
 from oned.resources.vms.backups import settings as backups
-from oned.resources.vms.hotplug import devices
 from oned.resources.vms.lifecycle import ABORT, COMMIT, COPY_SECONDS, Kind, Next, Run, step
 from oned.resources.vms.model import Vm
-from oned.resources.vms.snapshots import checks, methods, records
-from oned.resources.vms.snapshots.change import DiskChange
+from oned.resources.vms.steps.hotplug import devices
+from oned.resources.vms.steps.snapshots import checks, methods, records
+from oned.resources.vms.steps.snapshots.change import DiskChange
+from oned.resources.vms.storage import disks
 
 _RIGHT = "disk-snapshot"
 _CREATING = {

@@ -15,9 +15,12 @@ from oned.model.calls.registry import Parameter, Registry, Type, integer, string
 from oned.model.common import verbs
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
-from oned.resources.vms import guest_commands, hardware, lifecycle, spec, work
-from oned.resources.vms.guest_commands import NAME, RUNNING, RunningCommand
-from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step
+from oned.resources.vms import lifecycle
+from oned.resources.vms.definition import spec
+from oned.resources.vms.guest import guest_commands
+from oned.resources.vms.guest.guest_commands import NAME, RUNNING, RunningCommand
+from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step, work
+from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 from oned.template import Vector
 

@@ -7,10 +7,11 @@ from oned.agent.protocol import Result, Work
 from oned.model.calls.failures import action_error
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
-from oned.resources.vms import file_images, firmware
 from oned.resources.vms.lifecycle import COPY_SECONDS, FAIL, Kind, Next, Role, Run, step
-from oned.resources.vms.migration import orders
-from oned.resources.vms.migration.move import Move
+from oned.resources.vms.machine import firmware
+from oned.resources.vms.steps.migration import orders
+from oned.resources.vms.steps.migration.move import Move
+from oned.resources.vms.storage import file_images
 
 _REASON = 2
 """The ACTION of the history record."""

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from oned.agent.protocol import Result, Work
 from oned.model.vm_states import State
-from oned.resources.vms import work
-from oned.resources.vms.lifecycle import COPY_SECONDS, FAIL, Kind, Next, Role, Run, step
-from oned.resources.vms.migration import orders
-from oned.resources.vms.migration.move import Move
+from oned.resources.vms.lifecycle import COPY_SECONDS, FAIL, Kind, Next, Role, Run, step, work
 from oned.resources.vms.operations import suspend
 from oned.resources.vms.steps import power
+from oned.resources.vms.steps.migration import orders
+from oned.resources.vms.steps.migration.move import Move
 
 SAVE, POWEROFF, POWEROFF_HARD = MODES = range(3)
 """How a running guest is stopped: the ``type`` of one.vm.migrate."""

@@ -10,10 +10,13 @@ from oned.model.calls.draft import Draft
 from oned.model.vm_states import State
 from oned.resources.networks import Network, bandwidth, updates
 from oned.resources.networks.updates import ERROR, MARKS, UPDATED, UPDATING
-from oned.resources.vms import hardware, lifecycle, nic_links, nics, storing, work
-from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step
+from oned.resources.vms import lifecycle
+from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step, work
+from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
+from oned.resources.vms.network import nic_links, nics
 from oned.resources.vms.steps.teardown import UNPLACED
+from oned.resources.vms.storage import stored_files
 from oned.template import Vector
 
 _HISTORY_ACTION = 51
@@ -24,7 +27,7 @@ class UpdateNetwork(Operation):
 
     KIND = Kind(
         "network-update",
-        begins_in=(*UNPLACED, *storing.STORED, State.POWEROFF, State.SUSPENDED, State.RUNNING),
+        begins_in=(*UNPLACED, *stored_files.STORED, State.POWEROFF, State.SUSPENDED, State.RUNNING),
         checks_quota=False,
     )
 

@@ -5,8 +5,7 @@ from __future__ import annotations
 from oned.agent.protocol import Result, Work
 from oned.model.calls.failures import referenced
 from oned.model.vm_states import State
-from oned.resources.vms import context
-from oned.resources.vms.hotplug import devices, orders
+from oned.resources.vms.contextualization import context
 from oned.resources.vms.lifecycle import (
     ABORT,
     COMMIT,
@@ -17,6 +16,7 @@ from oned.resources.vms.lifecycle import (
     Run,
     step,
 )
+from oned.resources.vms.steps.hotplug import devices, orders
 from oned.template import Vector
 
 _HISTORY_ACTIONS = {"NIC": 23, "NIC_ALIAS": 46}

@@ -7,9 +7,8 @@ from oned.model.calls.call import Call
 from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer
 from oned.model.vm_states import State
-from oned.resources.vms import context, routers
-from oned.resources.vms.dedicated import pci
-from oned.resources.vms.hotplug import devices, methods, orders
+from oned.resources.vms.capacity.dedicated import pci
+from oned.resources.vms.contextualization import context
 from oned.resources.vms.lifecycle import (
     ABORT,
     COMMIT,
@@ -19,7 +18,9 @@ from oned.resources.vms.lifecycle import (
     Run,
     step,
 )
+from oned.resources.vms.network import routers
 from oned.resources.vms.operations import pci_devices
+from oned.resources.vms.steps.hotplug import devices, methods, orders
 
 _HISTORY_ACTION, _ALIAS_HISTORY_ACTION = 24, 47
 

@@ -15,11 +15,13 @@ from oned.model.common import checks, verbs
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.networks import bandwidth
-from oned.resources.vms import attributes, lifecycle, nic_links, storing, work
-from oned.resources.vms.hotplug import devices, methods
-from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step
+from oned.resources.vms import attributes, lifecycle
+from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step, work
 from oned.resources.vms.model import Vm
+from oned.resources.vms.network import nic_links
+from oned.resources.vms.steps.hotplug import devices, methods
 from oned.resources.vms.steps.teardown import UNPLACED
+from oned.resources.vms.storage import stored_files
 from oned.template import Vector
 
 _HISTORY_ACTION = 51
@@ -30,7 +32,7 @@ class UpdateNic(Operation):
 
     KIND = Kind(
         "nic-update",
-        begins_in=(*UNPLACED, *storing.STORED, State.POWEROFF, State.SUSPENDED, State.RUNNING),
+        begins_in=(*UNPLACED, *stored_files.STORED, State.POWEROFF, State.SUSPENDED, State.RUNNING),
     )
 
     nic_id: int

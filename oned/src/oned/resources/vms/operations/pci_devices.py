@@ -7,8 +7,8 @@ from oned.model.calls.failures import action_error, referenced
 from oned.model.calls.registry import Registry, integer, template
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.vm_states import State
-from oned.resources.vms.hotplug import devices, methods
 from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Operation, Run
+from oned.resources.vms.steps.hotplug import devices, methods
 from oned.template import Vector
 
 _OFF = (State.POWEROFF, State.UNDEPLOYED)

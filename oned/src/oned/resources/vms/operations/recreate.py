@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
-from oned.resources.vms import holdings
+from oned.resources.vms.capacity import demand
 from oned.resources.vms.lifecycle import (
     COMMIT,
     Kind,
@@ -14,7 +14,7 @@ from oned.resources.vms.lifecycle import (
 )
 from oned.resources.vms.steps import power, teardown
 from oned.resources.vms.steps.teardown import PLACED, Teardown
-from oned.resources.vms.storing import STORED
+from oned.resources.vms.storage.stored_files import STORED
 
 _HISTORY_ACTION = 14
 _ENDING = (
@@ -42,7 +42,7 @@ class Recreate(Teardown):
             return COMMIT
         if run.began_in in _ENDING:
             # Leaving a host is never refused, so it may have taken these quotas unchecked.
-            holdings.check_running_quota(run.draft, run.vm)
+            demand.check_running_quota(run.draft, run.vm)
         run.set_reason(_HISTORY_ACTION)
         return self.tear_down(run)
 

@@ -8,7 +8,7 @@ from oned.model.calls.failures import action_error
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Host
-from oned.resources.vms import spec, storing, work
+from oned.resources.vms.definition import spec
 from oned.resources.vms.lifecycle import (
     ABORT,
     COMMIT,
@@ -20,15 +20,17 @@ from oned.resources.vms.lifecycle import (
     Role,
     Run,
     step,
+    work,
 )
 from oned.resources.vms.operations import suspend
 from oned.resources.vms.steps import power, storage
+from oned.resources.vms.storage import stored_files
 
 
 class Resubmit(Operation):
     """Let the scheduler find a host for a stopped or undeployed VM."""
 
-    KIND = Kind("resubmit", storing.STORED, (State.PENDING,), {"resume": {}})
+    KIND = Kind("resubmit", stored_files.STORED, (State.PENDING,), {"resume": {}})
 
     def begin(self, run: Run) -> Next:
         spec.set_automatic_requirements(run.vm, sorted(spec.clusters(run.call, run.vm) or ()))
@@ -56,9 +58,11 @@ class _Return(Operation):
     def begin(self, run: Run) -> Next:
         call, vm = run.call, run.vm
         host, datastore = call.view(Host, self.host_id), call.view(Datastore, self.datastore_id)
-        if reason := storing.host_refusal(vm, host) or storing.datastore_refusal(vm, datastore):
+        if reason := stored_files.host_refusal(vm, host) or stored_files.datastore_refusal(
+            vm, datastore
+        ):
             raise action_error(reason)
-        self.has_checkpoint = storing.has_memory(vm)
+        self.has_checkpoint = stored_files.has_memory(vm)
         self.former_directory = work.machine(call, vm)["directory"]
         run.revise(run.placement(Role.HOME)._replace(role=Role.SOURCE.value))
         run.place(Role.HOME, host, datastore)
@@ -141,7 +145,7 @@ class _Return(Operation):
             works.append(Arrival(action="discard", machine=machine, migration=self.migration))
         storage.move_back(run)
         run.retire(Role.SOURCE, *works)
-        run.set_reason(storing.STOP if self.has_checkpoint else storing.UNDEPLOY)
+        run.set_reason(stored_files.STOP if self.has_checkpoint else stored_files.UNDEPLOY)
         run.vm.current_history.close(run.call.now)
         return State.STOPPED if self.has_checkpoint else State.UNDEPLOYED
 

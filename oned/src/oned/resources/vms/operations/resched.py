@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from oned.model.vm_states import State
 from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Operation, Run
-from oned.resources.vms.migration.tables import MARKS, Mark
+from oned.resources.vms.steps.migration.tables import MARKS, Mark
 
 
 class Resched(Operation):

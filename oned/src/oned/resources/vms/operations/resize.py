@@ -16,15 +16,28 @@ from oned.model.common import checks, verbs
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.hosts import Host
-from oned.resources.vms import attributes, deployment, domain, lifecycle, sizing, storing, work
-from oned.resources.vms.allocation import RESOURCE
-from oned.resources.vms.dedicated import numa
+from oned.resources.vms import attributes, domain, lifecycle
+from oned.resources.vms.capacity import sizing
+from oned.resources.vms.capacity.dedicated import numa
+from oned.resources.vms.capacity.sizing import Size
+from oned.resources.vms.definition.allocation import RESOURCE
 from oned.resources.vms.domain import capacity
-from oned.resources.vms.hotplug.orders import UNPLUG_SECONDS
-from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Role, Run, step
+from oned.resources.vms.lifecycle import (
+    ABORT,
+    COMMIT,
+    Kind,
+    Next,
+    Operation,
+    Role,
+    Run,
+    deployment,
+    step,
+    work,
+)
 from oned.resources.vms.model import Vm
-from oned.resources.vms.sizing import Size
+from oned.resources.vms.steps.hotplug.orders import UNPLUG_SECONDS
 from oned.resources.vms.steps.teardown import UNPLACED
+from oned.resources.vms.storage import stored_files
 from oned.template import Template
 from oned.template.schema import Fault, Schema
 from oned.template.types import Number
@@ -47,7 +60,7 @@ class Resize(Operation):
 
     def begin(self, run: Run) -> Next:
         vm, is_live = run.vm, run.began_in is State.RUNNING
-        if storing.has_memory(vm):
+        if stored_files.has_memory(vm):
             raise action_error("Cannot resize a VM that is resuming from state STOPPED")
         if self.new == self.old:
             return COMMIT

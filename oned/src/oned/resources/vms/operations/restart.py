@@ -7,7 +7,6 @@ import re
 from oned.agent.protocol import Result, Work
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
-from oned.resources.vms import work
 from oned.resources.vms.lifecycle import (
     COMMIT,
     FAIL,
@@ -18,6 +17,7 @@ from oned.resources.vms.lifecycle import (
     Run,
     step,
     takeover,
+    work,
 )
 from oned.resources.vms.steps import power, teardown
 

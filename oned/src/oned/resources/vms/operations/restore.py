@@ -13,12 +13,12 @@ from oned.model.tables.levels import Level
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
 from oned.resources.images import Image, backups
-from oned.resources.vms import volumes, work
 from oned.resources.vms.backups import contents, settings
-from oned.resources.vms.hotplug import devices
-from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step
+from oned.resources.vms.lifecycle import ABORT, COMMIT, Kind, Next, Operation, Run, step, work
 from oned.resources.vms.operations.backup import COPY_SECONDS
-from oned.resources.vms.snapshots import checks, methods
+from oned.resources.vms.steps.hotplug import devices
+from oned.resources.vms.steps.snapshots import checks, methods
+from oned.resources.vms.storage import volumes
 from oned.template import Vector
 
 _HISTORY_ACTION = 60

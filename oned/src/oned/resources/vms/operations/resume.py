@@ -5,7 +5,7 @@ from __future__ import annotations
 from oned.agent.protocol import Result, Work
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
-from oned.resources.vms import halts, work
+from oned.resources.vms.guest import halts
 from oned.resources.vms.lifecycle import (
     ABORT,
     COMMIT,
@@ -14,6 +14,7 @@ from oned.resources.vms.lifecycle import (
     Operation,
     Run,
     step,
+    work,
 )
 from oned.resources.vms.steps import power
 

@@ -6,9 +6,17 @@ from oned.agent.actions.checkpoint import Checkpoint, Verb
 from oned.agent.protocol import Result, Work
 from oned.model.calls.call import Call
 from oned.model.vm_states import State
-from oned.resources.vms import work
-from oned.resources.vms.dedicated import pci
-from oned.resources.vms.lifecycle import COMMIT, COPY_SECONDS, Kind, Next, Operation, Run, step
+from oned.resources.vms.capacity.dedicated import pci
+from oned.resources.vms.lifecycle import (
+    COMMIT,
+    COPY_SECONDS,
+    Kind,
+    Next,
+    Operation,
+    Run,
+    step,
+    work,
+)
 from oned.resources.vms.model import Vm
 
 _SUSPEND, _RESUME = 10, 11

@@ -11,7 +11,7 @@ from oned.model.calls.failures import action_error
 from oned.model.calls.registry import Registry, integer, string
 from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
-from oned.resources.vms import disks, firmware, reused_ids, volumes, work
+from oned.resources.vms.definition import reused_ids
 from oned.resources.vms.lifecycle import (
     ABORT,
     COMMIT,
@@ -21,9 +21,12 @@ from oned.resources.vms.lifecycle import (
     Operation,
     Run,
     step,
+    work,
 )
+from oned.resources.vms.machine import firmware
 from oned.resources.vms.model import Vm
-from oned.resources.vms.snapshots import checks, methods, records
+from oned.resources.vms.steps.snapshots import checks, methods, records
+from oned.resources.vms.storage import disks, volumes
 from oned.template import Vector
 
 _RIGHT = "snapshot"

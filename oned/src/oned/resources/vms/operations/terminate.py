@@ -5,7 +5,6 @@ from __future__ import annotations
 from oned.agent.protocol import Result, Work
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
-from oned.resources.vms import volumes, work
 from oned.resources.vms.lifecycle import (
     ABORT,
     COMMIT,
@@ -16,11 +15,13 @@ from oned.resources.vms.lifecycle import (
     Role,
     Run,
     step,
+    work,
 )
-from oned.resources.vms.snapshots import records
 from oned.resources.vms.steps import power, teardown
+from oned.resources.vms.steps.snapshots import records
 from oned.resources.vms.steps.teardown import PLACED, UNPLACED, Teardown
-from oned.resources.vms.storing import STORED
+from oned.resources.vms.storage import volumes
+from oned.resources.vms.storage.stored_files import STORED
 
 _HISTORY_ACTIONS = {False: 27, True: 28}
 _FAILED = tuple(it for it in PLACED if it.is_failure and it is not State.PROLOG_FAILURE)

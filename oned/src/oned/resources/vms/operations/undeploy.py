@@ -5,8 +5,7 @@ from __future__ import annotations
 from oned.agent.actions.stored_files import Reserve
 from oned.agent.protocol import Result, Work
 from oned.model.vm_states import State
-from oned.resources.vms import storing, work
-from oned.resources.vms.dedicated import pci
+from oned.resources.vms.capacity.dedicated import pci
 from oned.resources.vms.lifecycle import (
     ABORT,
     COMMIT,
@@ -18,9 +17,11 @@ from oned.resources.vms.lifecycle import (
     Role,
     Run,
     step,
+    work,
 )
 from oned.resources.vms.operations import suspend
 from oned.resources.vms.steps import power, storage
+from oned.resources.vms.storage import stored_files
 
 
 class _Leave(Operation):
@@ -34,7 +35,7 @@ class _Leave(Operation):
         self.has_checkpoint = run.began_in is State.SUSPENDED
         self.is_running = run.began_in.counts_as_running
         if not run.has(Role.TARGET):
-            storage.plan(run, keeps_memory=reason == storing.STOP)
+            storage.plan(run, keeps_memory=reason == stored_files.STOP)
         return self.reserve if run.placement(Role.TARGET).directory else self._proceed(run)
 
     def halt(self) -> Next:
@@ -144,7 +145,7 @@ class Stop(_Leave):
 
     def begin(self, run: Run) -> Next:
         pci.check_memory_can_be_saved(run.vm)
-        return self.plan(run, storing.STOP)
+        return self.plan(run, stored_files.STOP)
 
     reserve = _Leave.reserve.shown_as(
         {State.RUNNING: State.SAVE_STOP, State.SUSPENDED: State.EPILOG_STOP}
@@ -190,7 +191,7 @@ class Undeploy(_Leave):
 
     def begin(self, run: Run) -> Next:
         is_hard = self.hard and run.began_in is not State.POWEROFF
-        return self.plan(run, storing.UNDEPLOY_HARD if is_hard else storing.UNDEPLOY)
+        return self.plan(run, stored_files.UNDEPLOY_HARD if is_hard else stored_files.UNDEPLOY)
 
     reserve = _Leave.reserve.shown_as(
         dict.fromkeys((*power.UP, State.SHUTDOWN_UNDEPLOY), State.SHUTDOWN_UNDEPLOY)

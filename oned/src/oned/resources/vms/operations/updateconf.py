@@ -12,10 +12,13 @@ from oned.model.calls.template_argument import TemplateArgument
 from oned.model.common import verbs
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
-from oned.resources.vms import configuration, hardware, lifecycle, storing
-from oned.resources.vms.hotplug import orders
+from oned.resources.vms import lifecycle
+from oned.resources.vms.definition import configuration
 from oned.resources.vms.lifecycle import COMMIT, Kind, Next, Operation, Run, step, store
+from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
+from oned.resources.vms.steps.hotplug import orders
+from oned.resources.vms.storage import stored_files
 
 _STATES = (
     *("PENDING", "HOLD", "CLONING", "CLONING_FAILURE", "RUNNING", "POWEROFF", "UNDEPLOYED"),
@@ -65,7 +68,7 @@ def _update(call: Call, oid: int, given: TemplateArgument, how: int) -> int:
     vm = call.load_authorized(Vm, oid, lifecycle.right(call, "updateconf"))
     if how not in (verbs.REPLACE, verbs.APPEND):
         raise wrong_parameter("Wrong update type")
-    state = State.STOPPED if storing.has_memory(vm) else vm.lifecycle_state.without_backup
+    state = State.STOPPED if stored_files.has_memory(vm) else vm.lifecycle_state.without_backup
     if state.name not in _STATES:
         raise internal_error(f"configuration cannot be updated in state {state.name}")
     context = hardware.section(vm, "CONTEXT")

@@ -12,15 +12,19 @@ from oned.model.calls.failures import Failure
 from oned.model.common import usage
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import Capacity
-from oned.resources.vms import affinity, architectures, holdings, spec, storing, vnc_ports, volumes
-from oned.resources.vms.dedicated import booking
-from oned.resources.vms.failover import evacuation
+from oned.resources.vms import affinity
+from oned.resources.vms.capacity import demand, vnc_ports
+from oned.resources.vms.capacity.dedicated import booking
+from oned.resources.vms.definition import spec
+from oned.resources.vms.ha import evacuation
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Role, last_booking
+from oned.resources.vms.machine import architectures
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import owners, software
 from oned.resources.vms.scheduler.choice import DatastoreOffer, Request
 from oned.resources.vms.scheduler.offers import Offers
 from oned.resources.vms.scheduler.screening import DATASTORES, HOSTS, RANKS, Screening
+from oned.resources.vms.storage import stored_files, volumes
 
 
 def build_request(
@@ -46,7 +50,7 @@ def build_request(
     quota = cache(partial(_quota_refusal, call, vm)) if checks_quota else None
     # After a host failure, restarting some of the affined VMs is better than restarting none.
     followers = group.followers if group and not evacuation.has_fenced_home(call, vm) else []
-    own = holdings.capacity(vm)
+    own = demand.capacity(vm)
 
     def refusal(oid: int) -> str:
         host = offers.hosts[oid]
@@ -69,11 +73,11 @@ def build_request(
         can_resume_on=lambda host: (
             offers.hosts[host].vm_mad == vm.current_history.vm_mad
             if moves
-            else not storing.host_refusal(vm, offers.hosts[host])
+            else not stored_files.host_refusal(vm, offers.hosts[host])
         ),
         refusal=refusal,
         hardware_refusal=lambda host: hardware(offers.hosts[host]),
-        group_needs=_total(own, *map(holdings.capacity, followers)) if followers else None,
+        group_needs=_total(own, *map(demand.capacity, followers)) if followers else None,
         networks=cache(screening.networks.choose) if screening.networks else lambda _cluster: (),
     )
 
@@ -85,7 +89,7 @@ def _total(*needs: Capacity) -> Capacity:
 def _quota_refusal(call: Call, vm: Vm, cluster: int) -> str:
     if vm.lifecycle_state.is_on_host and vm.current_history.cid == cluster:
         return ""
-    amounts = holdings.usage(vm).items()
+    amounts = demand.usage(vm).items()
     added = {("VM", str(cluster), key[2]): it for key, it in amounts if key[:2] == ("VM", "")}
     try:
         usage.charge(Draft(call), vm.uid, vm.gid, added)
@@ -104,7 +108,7 @@ def datastores(vm: Vm, screening: Screening, found: Iterable[Datastore]) -> list
             screening.accepts(DATASTORES, it.oid),
             volumes.refusal(vm, it),
             it.oid == vm.current_history.ds_id
-            if storing.is_stored(vm)
+            if stored_files.is_stored(vm)
             else has_own_rank or volumes.is_native(vm, it),
             it.has_own_space and not volumes.host_mb(vm.spec.vectors("DISK"), it),
             screening.score(it),

@@ -18,9 +18,12 @@ from oned.model.common import checks
 from oned.model.pools import xml
 from oned.resources.networks import views
 from oned.resources.networks.model import Network
-from oned.resources.vms import context, holdings, nics, spec
+from oned.resources.vms.attributes.requirements.expressions import Attributes
+from oned.resources.vms.capacity import demand
+from oned.resources.vms.contextualization import context
+from oned.resources.vms.definition import spec
 from oned.resources.vms.model import Vm
-from oned.resources.vms.requirements.expressions import Attributes
+from oned.resources.vms.network import nics
 from oned.resources.vms.scheduler import owners, scoring
 from oned.resources.vms.scheduler.choice import Connections, NoPlacement
 from oned.resources.vms.scheduler.offers import stored_ids
@@ -113,7 +116,7 @@ def _match(
 
 def connect(draft: Draft, vm: Vm, connections: Connections) -> None:
     """Take the leases with the rights and quotas of the VM's owner, and complete its context."""
-    with owners.acting_for(draft.call, vm), holdings.recounted(draft, vm, check=True):
+    with owners.acting_for(draft.call, vm), demand.recounted(draft, vm, check=True):
         for number, network_id in connections:
             context.add_nic(draft, vm, nics.connect(draft, vm, number, network_id))
 

@@ -29,13 +29,14 @@ from oned.resources.settings.cluster_plans import (
     Action,
     Plan,
 )
-from oned.resources.vms import affinity, lifecycle, transitions
-from oned.resources.vms.dedicated import booking
-from oned.resources.vms.migration.tables import ROUTES
+from oned.resources.vms import affinity, lifecycle
+from oned.resources.vms.capacity.dedicated import booking
+from oned.resources.vms.history import transitions
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations.live_migrate import LiveMigrate
 from oned.resources.vms.scheduler import rescheduling
 from oned.resources.vms.scheduler.offers import stored_ids
+from oned.resources.vms.steps.migration.tables import ROUTES
 
 _NOT_READY = {
     None: "Plan is not ready: there is none. Optimizing creates one if a migration would help",

@@ -11,15 +11,16 @@ from oned.model.calls.failures import action_error
 from oned.model.pools import xml
 from oned.model.vm_states import State
 from oned.resources.hosts.model import MONITORED, Host
-from oned.resources.vms import affinity, lifecycle, migration_methods, transitions
-from oned.resources.vms.failover import evacuation
-from oned.resources.vms.migration.tables import MARKS, ROUTES
+from oned.resources.vms import affinity, lifecycle
+from oned.resources.vms.ha import evacuation
+from oned.resources.vms.history import transitions
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations.migrate import SAVE
-from oned.resources.vms.scheduler import demands
+from oned.resources.vms.scheduler import demands, migration_methods
 from oned.resources.vms.scheduler.choice import NoPlacement, choose
 from oned.resources.vms.scheduler.offers import Offers
 from oned.resources.vms.scheduler.screening import Screening
+from oned.resources.vms.steps.migration.tables import MARKS, ROUTES
 
 
 def busy_hosts(call: Call) -> set[int]:

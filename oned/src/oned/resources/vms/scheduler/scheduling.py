@@ -17,18 +17,14 @@ from oned.model.tables.entry import Reader
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.hosts.model import MONITORED, Host
-from oned.resources.vms import (
-    affinity,
-    allocation,
-    deployment,
-    membership,
-    nics,
-    transitions,
-    vnc_ports,
-    volumes,
-)
-from oned.resources.vms.dedicated import booking
+from oned.resources.vms import affinity
+from oned.resources.vms.capacity import vnc_ports
+from oned.resources.vms.capacity.dedicated import booking
+from oned.resources.vms.definition import allocation
+from oned.resources.vms.history import transitions
+from oned.resources.vms.lifecycle import deployment, group_membership
 from oned.resources.vms.model import Vm
+from oned.resources.vms.network import nics
 from oned.resources.vms.scheduler import demands, networks
 from oned.resources.vms.scheduler.choice import (
     NoPlacement,
@@ -37,6 +33,7 @@ from oned.resources.vms.scheduler.choice import (
 )
 from oned.resources.vms.scheduler.offers import Offers
 from oned.resources.vms.scheduler.screening import Screening, requirements
+from oned.resources.vms.storage import volumes
 
 WAITING = (State.PENDING.value[0], State.CLONING.value[0])
 """The values of STATE in which the scheduler looks at a VM."""
@@ -106,7 +103,7 @@ class Batch:
             ):
                 return False
             self._used.add(placement.host)
-            if member := membership.of(vm):
+            if member := group_membership.of(vm):
                 self._groups.add(member.group_id)
             self._ranking.book(placement.host, stores[placement.datastore].on_host(request.needs))
             self._stores[placement.datastore].debit(volumes.system_mb(vm.spec.vectors("DISK")))
@@ -121,7 +118,7 @@ class Batch:
             return False
         if self.placements and (self._screening.is_single_use or nics.unconnected(vm)):
             return False
-        member = membership.of(vm)
+        member = group_membership.of(vm)
         return member is None or member.group_id not in self._groups
 
 

@@ -6,9 +6,9 @@ from collections.abc import Generator, Iterable
 from typing import TypeAlias, TypeVar
 
 from oned.model.calls.failures import action_error
-from oned.resources.vms.requirements import expressions
-from oned.resources.vms.requirements.expressions import Attributes
-from oned.resources.vms.requirements.patterns import Budget, TooExpensive
+from oned.resources.vms.attributes.requirements import expressions
+from oned.resources.vms.attributes.requirements.expressions import Attributes
+from oned.resources.vms.attributes.requirements.patterns import Budget, TooExpensive
 from oned.template import ranks
 from oned.template.types import BadValue
 

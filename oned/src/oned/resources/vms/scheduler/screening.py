@@ -11,9 +11,9 @@ from oned.model.pools import xml
 from oned.resources.clusters import Cluster
 from oned.resources.datastores import Datastore
 from oned.resources.hosts import inventory_xml, reports
-from oned.resources.vms import nics
+from oned.resources.vms.attributes.requirements.expressions import Attributes
 from oned.resources.vms.model import Vm
-from oned.resources.vms.requirements.expressions import Attributes
+from oned.resources.vms.network import nics
 from oned.resources.vms.scheduler import scoring
 from oned.resources.vms.scheduler.choice import HostOffer
 from oned.resources.vms.scheduler.networks import Candidates

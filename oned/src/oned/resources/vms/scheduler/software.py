@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from oned.resources.hosts.model import Host
 from oned.resources.settings.vm_settings.fields import ARM, EMULATOR
-from oned.resources.vms import firmware, hardware
+from oned.resources.vms.machine import firmware, hardware
 from oned.resources.vms.model import Vm
 
 

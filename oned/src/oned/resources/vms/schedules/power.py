@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from oned.model.calls.draft import Draft
 from oned.model.vm_states import State
-from oned.resources.vms import transitions
+from oned.resources.vms.history import transitions
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules import recurrence
 from oned.resources.vms.schedules.model import SCHEDULES, ScheduledAction

@@ -8,9 +8,11 @@ from oned.agent.actions.stored_files import Transfer
 from oned.agent.protocol import Location
 from oned.model.tables.orders import DUMMY
 from oned.resources.datastores import Datastore, is_checked
-from oned.resources.vms import firmware, holdings, storing, vnc_ports, volumes, work
-from oned.resources.vms.lifecycle import Placement, Role, Run
+from oned.resources.vms.capacity import demand, vnc_ports
+from oned.resources.vms.lifecycle import Placement, Role, Run, work
 from oned.resources.vms.lifecycle.placements import PLACEMENTS
+from oned.resources.vms.machine import firmware
+from oned.resources.vms.storage import stored_files, volumes
 
 
 def is_shared(run: Run) -> bool:
@@ -21,7 +23,7 @@ def plan(run: Run, *, keeps_memory: bool) -> None:
     """Add the stored placement as the VM's target. Refuses if its files have nowhere to go."""
     new = _renewed(run, run.placement(Role.HOME))._replace(hostname="")
     if needs_keeper(run, keeps_memory=keeps_memory):
-        new = kept_by(run, new, storing.keeper(run.call, run.vm))
+        new = kept_by(run, new, stored_files.keeper(run.call, run.vm))
     run.placements = [*run.placements, new]
 
 
@@ -44,9 +46,9 @@ def required_mb(run: Run) -> int:
     vm = run.vm
     if not is_checked(run.call, run.call.view(Datastore, vm.current_history.ds_id)):
         return 0
-    memory_mb = int(vm.spec.get("MEMORY")) if vm.current_history.action == storing.STOP else 0
+    memory_mb = int(vm.spec.get("MEMORY")) if vm.current_history.action == stored_files.STOP else 0
     snapshots_mb = sum(int(each["SYSTEM_DISK_SIZE"]) for each in vm.spec.vectors("SNAPSHOT"))
-    return holdings.capacity(vm).disk_mb + memory_mb + snapshots_mb
+    return demand.capacity(vm).disk_mb + memory_mb + snapshots_mb
 
 
 def move_in(run: Run) -> None:

@@ -6,8 +6,8 @@ from oned.agent.protocol import Result, Work
 from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
-from oned.resources.vms import spec
 from oned.resources.vms.backups import rows as backups
+from oned.resources.vms.definition import spec
 from oned.resources.vms.lifecycle import (
     COMMIT,
     FAIL,
@@ -18,9 +18,9 @@ from oned.resources.vms.lifecycle import (
     engine,
     step,
 )
-from oned.resources.vms.migration import orders
 from oned.resources.vms.model import Vm
-from oned.resources.vms.snapshots import records
+from oned.resources.vms.steps.migration import orders
+from oned.resources.vms.steps.snapshots import records
 from oned.template import Vector
 
 PLACED = tuple(state for state in State if state.is_on_host)

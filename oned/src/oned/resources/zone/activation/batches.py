@@ -11,9 +11,13 @@ from oned.model.calls.draft import Draft
 from oned.model.tables import attributes, rows
 from oned.model.vm_states import State
 from oned.resources.images import Image, adoption
-from oned.resources.vms import allocation, hardware, imported, imported_disks, lifecycle, storing
+from oned.resources.vms import lifecycle
+from oned.resources.vms.adoption import imported, imported_disks
+from oned.resources.vms.definition import allocation
+from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
 from oned.resources.vms.operations import adopt
+from oned.resources.vms.storage import stored_files
 
 OBJECTS = 16
 """In one entry."""
@@ -83,7 +87,7 @@ def _is_in_place(call: Call, image: Image) -> bool:
 def _adopt(draft: Draft, vm: Vm) -> None:
     if hardware.is_legacy(vm):  # Otherwise it was created after the import.
         lifecycle.start(draft, vm, adopt.Adopt(), cause="adopted from OpenNebula")
-    if vm.lifecycle_state is State.PENDING and not storing.is_stored(vm):
+    if vm.lifecycle_state is State.PENDING and not stored_files.is_stored(vm):
         vm.spec.remove("SUBMIT_ON_HOLD")
         if (state := allocation.readiness(draft.call, vm)) is not State.PENDING:
             allocation.submit(draft, vm, state, cause="its images are being adopted")

@@ -9,8 +9,10 @@ from oned.agent import layer_names
 from oned.model.calls.call import Call
 from oned.model.calls.slices import Steps
 from oned.resources.images import Image
-from oned.resources.vms import disks, hardware, imported, imported_disks, volumes
+from oned.resources.vms.adoption import imported, imported_disks
+from oned.resources.vms.machine import hardware
 from oned.resources.vms.model import Vm
+from oned.resources.vms.storage import disks, volumes
 
 _COST = 8192
 """Of one VM: about the length of its XML."""

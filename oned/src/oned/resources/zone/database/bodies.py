@@ -13,7 +13,7 @@ from oned.model.pools import objects
 from oned.model.pools.objects import PoolObject
 from oned.model.tables import repairs
 from oned.model.zones import Zone
-from oned.resources.vms import holdings
+from oned.resources.vms.capacity import demand
 from oned.resources.vms.model import Vm
 from oned.resources.zone.database import access, editing
 
@@ -90,6 +90,6 @@ def _check(call: Call, found: PoolObject) -> None:
     if taken not in (None, found.oid):
         raise action_error(f"NAME is already taken by {kind.taken_by} {taken}")
     if isinstance(found, Vm):
-        holdings.usage(found)  # Every operation reads these values.
+        demand.usage(found)  # Every operation reads these values.
     if isinstance(found, Zone) and found.servers != call.load(Zone, found.oid).servers:
         raise action_error("Change the servers of a zone with onezone server-add and server-del")

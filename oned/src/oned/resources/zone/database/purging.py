@@ -22,9 +22,9 @@ from oned.model.tables import counters, rows, series
 from oned.model.tables.series import HISTORY, LOG, Series
 from oned.model.vm_states import State
 from oned.resources.usage.accounting import records, showback
-from oned.resources.vms import ledger
-from oned.resources.vms.allocation import RESOURCE
-from oned.resources.vms.ledger import LEDGER
+from oned.resources.vms.definition.allocation import RESOURCE
+from oned.resources.vms.history import ledger
+from oned.resources.vms.history.ledger import LEDGER
 from oned.resources.vms.model import HistoryRecord, Vm
 from oned.resources.zone.database import access
 

@@ -8,7 +8,7 @@ from typing import NamedTuple, Self
 from oned.model.tables import counters
 from oned.model.tables.entry import Reader
 from oned.model.vm_states import State
-from oned.resources.vms import vnc_ports
+from oned.resources.vms.capacity import vnc_ports
 from oned.resources.vms.model import Vm
 
 _DONE = State.DONE.value[0]

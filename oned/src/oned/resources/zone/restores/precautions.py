@@ -17,7 +17,8 @@ from oned.resources.hosts.model import Host
 from oned.resources.hosts.records import LEFTOVERS
 from oned.resources.images import Image
 from oned.resources.reactions.fencing import phases
-from oned.resources.vms import lifecycle, transitions
+from oned.resources.vms import lifecycle
+from oned.resources.vms.history import transitions
 from oned.resources.vms.lifecycle import store
 from oned.resources.vms.lifecycle.declaration import is_idle
 from oned.resources.vms.lifecycle.run import INTERPOSED, RETIRE

@@ -11,8 +11,8 @@ from oned.model.tables import attributes, rows
 from oned.resources.networks import leases, ranges
 from oned.resources.networks.lease_rows import LeaseEditor
 from oned.resources.networks.model import Network
-from oned.resources.vms import vnc_ports
-from oned.resources.vms.vnc_ports import UNKNOWN
+from oned.resources.vms.capacity import vnc_ports
+from oned.resources.vms.capacity.vnc_ports import UNKNOWN
 
 _PORTS = rows.loose(
     attributes.TABLE, "SELECT name, body FROM system_attributes WHERE name BETWEEN ? AND ?"

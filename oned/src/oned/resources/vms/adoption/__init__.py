@@ -1,0 +1,1 @@
+"""Completes a VM that was imported from OpenNebula, so that operations can work on it."""

@@ -1,0 +1,147 @@
+"""Gives a VM of OpenNebula the items that our operations rely on."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from typing import Protocol, TypeVar
+
+from oned.agent.actions.adoption import Findings
+from oned.model.calls.draft import Draft
+from oned.model.common import checks
+from oned.model.pools.objects import PoolObject
+from oned.model.vm_states import State
+from oned.resources.clusters import Cluster
+from oned.resources.datastores import Datastore
+from oned.resources.datastores.backends import BY_TM_MAD
+from oned.resources.images import Image
+from oned.resources.vms.adoption import imported_disks, imported_hardware
+from oned.resources.vms.domain import cpu
+from oned.resources.vms.machine import firmware, hardware
+from oned.resources.vms.model import Vm
+from oned.resources.vms.steps.snapshots import records
+from oned.resources.vms.storage import stored_files
+from oned.template import Vector
+
+T = TypeVar("T", bound=PoolObject)
+
+WAITING = (State.PENDING, State.HOLD)
+_WITH_MEMORY = (State.RUNNING, State.UNKNOWN, State.SUSPENDED, State.STOPPED)
+_REQUIRED = {"DISK": ("TARGET",), "NIC": ("AR_ID", "MAC", "BRIDGE", "VN_MAD")}
+
+
+class View(Protocol):
+    """Finds an image or a datastore, as ``Call.view`` does."""
+
+    def __call__(self, model: type[T], oid: int, /) -> T: ...
+
+
+def is_deployed(vm: Vm) -> bool:
+    """Whether the VM has files."""
+    state = vm.lifecycle_state
+    return state.is_on_host or state in stored_files.STORED or stored_files.is_stored(vm)
+
+
+def update(vm: Vm, view: View) -> None:
+    """Add the items that a VM from an earlier version of OpenNebula lacks."""
+    _replace(vm, "DISK", [disk for disk, _, _ in _disks(vm, view)])
+    _replace(
+        vm, "SNAPSHOT", [{"SYSTEM_DISK_SIZE": "0", **it} for it in vm.spec.vectors("SNAPSHOT")]
+    )
+    _replace(vm, "NIC", [{"NAME": f"NIC{it['NIC_ID']}", **it} for it in vm.spec.vectors("NIC")])
+
+
+def _replace(vm: Vm, name: str, vectors: list[dict[str, str]]) -> None:
+    if vectors != [dict(it) for it in vm.spec.vectors(name)]:
+        vm.spec.remove(name)
+        for items in vectors:
+            vm.spec.add(name, Vector(items))
+
+
+def _disks(vm: Vm, view: View) -> Iterator[tuple[dict[str, str], Image | None, Datastore | None]]:
+    """Yield each updated DISK, with its image and the datastore of that."""
+    for disk in vm.spec.vectors("DISK"):
+        image = view(Image, int(disk["IMAGE_ID"])) if "IMAGE_ID" in disk else None
+        home = view(Datastore, image.datastore_id) if image else None
+        yield imported_disks.updated(disk, image), image, home
+
+
+def obstacles(vm: Vm, view: View | None = None) -> Iterator[tuple[str, str]]:
+    """Yield why a VM cannot be adopted, and what to do about it under OpenNebula.
+
+    Without a ``view``, its disks are not compared with their datastores.
+    """
+    if firmware.tpm_model(vm) and vm.lifecycle_state in _WITH_MEMORY:
+        yield "It has a TPM, whose state only libvirt has while it runs", "Power it off."
+    nics = [it for it in vm.spec.vectors("NIC") if "NETWORK_ID" in it]
+    for name, vectors in (("DISK", vm.spec.vectors("DISK")), ("NIC", nics)):
+        for items in vectors:
+            if missing := [key for key in _REQUIRED[name] if key not in items]:
+                problem = f"{name} {items[f'{name}_ID']} has no {missing[0]}"
+                yield problem, "Add it with 'onedb update-body vm'."
+    if vm.lifecycle_state in _WITH_MEMORY and any("TARGET" not in it for it in nics):
+        yield "A NIC has no TARGET, so the name of its tap is unknown", "Power it off."
+    if "SNAPSHOT" in vm.spec and any(_has_layers(vm, it) for it in vm.spec.vectors("DISK")):
+        yield "It has both disk snapshots and system snapshots", "Delete one of the two kinds."
+    if view and is_deployed(vm):
+        system = view(Datastore, vm.current_history.ds_id)
+        for disk, _, home in _disks(vm, view):
+            yield from imported_disks.obstacles(disk, home, system)
+
+
+def _has_layers(vm: Vm, disk: Mapping[str, str]) -> bool:
+    is_qcow2 = imported_disks.updated(disk, None)["FORMAT"] == "qcow2"
+    has_snapshots = bool(records.tree(vm, int(disk["DISK_ID"])).ids)
+    return disk.get("TM_MAD") != "ssh" and is_qcow2 and has_snapshots
+
+
+def complete(draft: Draft, vm: Vm, *, is_deployed: bool) -> None:
+    """Add what follows from the database. ``apply`` adds what only the host knows."""
+    view = draft.call.view
+    hardware.mark_imported(vm, draft.call.fresh)
+    update(vm, view)
+    own = [dict(it) for it in vm.spec.vectors("NIC")]
+    for nic in (it for it in own if "AR_ID" in it):
+        nic.setdefault("TARGET", f"one-{vm.oid}-{nic['NIC_ID']}")
+    _replace(vm, "NIC", own)
+    if not is_deployed:
+        return
+    record, disks = vm.current_history, list(_disks(vm, view))
+    system = view(Datastore, record.ds_id)
+    if BY_TM_MAD.get(record.tm_mad) != system.backend:
+        record.tm_mad = system.tm_mad
+    for disk, image, home in disks:
+        imported_disks.bind(disk, vm.oid, image, home, system)
+    _replace(vm, "DISK", [checks.given(disk) for disk, _, _ in disks])
+    for disk, _, _ in disks:
+        if "PERSISTENT" in disk:
+            _update_image(draft, vm, disk)
+
+
+def _update_image(draft: Draft, vm: Vm, disk: dict[str, str]) -> None:
+    """Here a persistent image has the format, size and snapshots of its disk at all times."""
+    disk_id, image = int(disk["DISK_ID"]), draft.edit(Image, int(disk["IMAGE_ID"]))
+    image.format = disk.get("FORMAT", image.format)
+    original = {"ORIGINAL_NEXT_SNAPSHOT": str(image.snapshots.next_id or "")}
+    records.edit(vm, "DISK", disk_id, ORIGINAL_SIZE=str(image.size), **original)
+    records.set_size(draft, vm, disk_id, int(disk["SIZE"]))
+    if disk_id in vm.snapshots:
+        records.set_tree(draft, vm, disk_id, vm.snapshots[disk_id])
+
+
+def apply(draft: Draft, vm: Vm, found: Findings) -> None:
+    """Record what the host has found."""
+    for disk in vm.spec.vectors("DISK"):
+        disk_id, device = int(disk["DISK_ID"]), disk["TARGET"]
+        if known := found.get("formats", {}).get(device):
+            records.edit(vm, "DISK", disk_id, FORMAT=known, DRIVER=known)
+            if "PERSISTENT" in disk:
+                draft.edit(Image, int(disk["IMAGE_ID"])).format = known
+        if device not in found["thin"]:
+            records.edit(vm, "DISK", disk_id, VOLUME_TYPE="")
+        tree = records.tree(vm, disk_id)
+        if (reserved := found["reserved"].get(device, -1)) >= tree.next_id:
+            records.set_tree(draft, vm, disk_id, replace(tree, next_id=reserved + 1))
+    cluster = Cluster.load(draft.call.reader, vm.current_history.cid)  # A stored VM's may be gone.
+    has_evc = cluster is not None and bool(cpu.cluster_model(cluster, vm))
+    imported_hardware.keep(vm, "".join(found["definition"]), keeps_cpu=not has_evc)

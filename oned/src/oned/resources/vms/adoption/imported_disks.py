@@ -1,0 +1,113 @@
+"""Reads the DISK of a VM of OpenNebula by its own items.
+
+A DISK keeps the drivers that created it, whatever its datastores and its image say today. And
+OpenNebula's upgrades do not rewrite VMs, so an old DISK lacks the items of later versions.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from oned.model.tables.orders import DUMMY
+from oned.resources.datastores import Datastore, ceph
+from oned.resources.datastores.backends import BY_TM_MAD
+from oned.resources.images import Image
+from oned.resources.vms.storage import disks, rbd
+from oned.template.types import bare
+
+Items = Mapping[str, str]
+
+FORMATS = ("raw", "qcow2")
+FILE_SYSTEMS = ("ext2", "ext3", "ext4", "xfs")
+_RAW = (*FILE_SYSTEMS, "btrfs", "jfs", "reiserfs", "ntfs", "vfat", "swap", "save_as")
+_TYPES = ("FILE", "CDROM", "RBD", "RBD_CDROM", "FS", "SWAP")
+_COPYING = ("ssh", "local")
+_REPLACE = "Save it with 'onevm disk-saveas' if you need its data, and detach it."
+_RELINK = "Detach it, and attach its image again, with TM_MAD_SYSTEM=ssh if that is shared."
+
+
+def read_format(text: str) -> str:
+    """Before 6.0, a format could name the file system in a raw file."""
+    text = bare(text).lower()
+    return "raw" if text in _RAW else text
+
+
+def updated(given: Items, image: Image | None) -> dict[str, str]:
+    """Return a DISK with the items that a current OpenNebula writes.
+
+    FORMAT becomes the one that its guest is started with. Without a DRIVER, that is a guess.
+    """
+    disk = dict(given)
+    if disk.setdefault("TYPE", "FILE").upper().startswith("RBD"):
+        disk["DISK_TYPE"] = "RBD"
+    written = disk.get("FORMAT", "").lower()
+    if image is None and written in FILE_SYSTEMS:
+        disk.setdefault("FS", written)
+    if found := read_format(disk.get("DRIVER") or written or (image.format if image else "raw")):
+        disk |= {"FORMAT": found, "DRIVER": found} if disk.get("DRIVER") else {"FORMAT": found}
+    if image:
+        for key, value in (("SIZE", image.size), ("DATASTORE_ID", image.datastore_id)):
+            disk.setdefault(key, str(value))
+        disk.setdefault("CLONE", "NO" if image.persistent or disks.is_cdrom(disk) else "YES")
+    # A user's PERSISTENT stays in the DISK of a clone, and 4.x set SAVE to save it as a new image.
+    if disk.get("CLONE") != "NO":
+        disk.pop("PERSISTENT", None)
+        disk |= {"SAVE": "NO"} if "SAVE" in disk else {}
+    return disk
+
+
+def was_shared(disk: Items) -> bool:
+    """Whether its file depends on its image: as a link, or as a thin clone."""
+    drivers = (disk.get("TM_MAD", ""), disk.get("TM_MAD_SYSTEM") or disk.get("TM_MAD", ""))
+    backends = [BY_TM_MAD.get(it.lower()) for it in drivers]
+    return all(it and it.is_shared for it in backends) and disk.get("LN_TARGET", "NONE") == "NONE"
+
+
+def was_link(disk: Items) -> bool:
+    """Whether its guest uses the image's own file."""
+    return was_shared(disk) and disk.get("CLONE") == "NO"
+
+
+def is_plain_cdrom(disk: Items) -> bool:
+    """Whether its file never changes and has no layers, so that a link is as good as a copy."""
+    return disks.is_cdrom(disk) and disk.get("FORMAT") == "raw"
+
+
+def obstacles(disk: Items, home: Datastore | None, system: Datastore) -> Iterator[tuple[str, str]]:
+    """Yield why an updated DISK cannot stay as it is. ``home`` is the datastore of its image."""
+    name, driver = f"DISK {disk['DISK_ID']}", disk.get("TM_MAD", system.tm_mad)
+    if DUMMY in (driver, system.tm_mad) or system.read_only or (home and home.read_only):
+        return
+    if driver.lower() not in BY_TM_MAD or disk["TYPE"].upper() not in _TYPES:
+        yield f"{name} was created with TM_MAD {driver} and TYPE {disk['TYPE']}", _REPLACE
+    elif disk.get("FORMAT", "raw") not in (("raw",) if rbd.is_pooled(disk) else FORMATS):
+        yield f"{name} is a {disk['TYPE']} disk in the format {disk['FORMAT']}", _REPLACE
+    elif home and home.backend.has_pool and disk.get("TM_MAD_SYSTEM", "").lower() in _COPYING:
+        yield f"{name} is a local copy of a Ceph image", "Save it as an image, and use that."
+    elif rbd.is_pooled(disk) != (place := home or system).backend.has_pool:
+        if home or rbd.is_pooled(disk):  # A volatile disk may be a file in a Ceph datastore, too.
+            yield f"{name} was created with another driver than {_driver_of(place)}", _REPLACE
+    elif home and was_link(disk) and not is_plain_cdrom(disk):
+        for each in (it for it in (home, system) if not it.backend.is_shared):
+            yield f"{name} is a link to its image, which {_driver_of(each)} cannot keep", _RELINK
+
+
+def _driver_of(datastore: Datastore) -> str:
+    return f"TM_MAD {datastore.tm_mad} of datastore {datastore.oid}"
+
+
+def bind(
+    disk: dict[str, str], vm_id: int, image: Image | None, home: Datastore | None, system: Datastore
+) -> None:
+    """Record what an updated DISK without obstacles is, as ``volumes.describe`` does."""
+    disk.pop("VOLUME_TYPE", None)
+    if rbd.is_pooled(disk):
+        pool = disk.get("POOL_NAME") or ceph.pool(system)
+        rbd.bind(disk, vm_id, system)
+        if image is None:
+            disk["RBD_NAME"] = f"{pool}/{disk['RBD_NAME'].partition('/')[2]}"
+    elif image and home:
+        is_shared = was_shared(disk) and home.backend.is_shared and system.backend.is_shared
+        disk["LN_TARGET"] = "NONE" if is_shared else "SYSTEM"
+        if is_shared and disk["CLONE"] == "YES" and disk.get("FORMAT") == image.format == "qcow2":
+            disk["VOLUME_TYPE"] = "THIN"  # until the host has told

@@ -1,0 +1,47 @@
+"""A VM's scheduling requirements, checked when they are set."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+
+from oned.model.calls.failures import internal_error
+from oned.model.common import checks
+from oned.resources.vms.attributes.requirements.expressions import ExpressionError, parse
+from oned.template import Template
+from oned.template.ranks import RANK
+
+_OF_HOST = "SCHED_REQUIREMENTS"
+_FORMER_NAMES = {_OF_HOST: "REQUIREMENTS", "SCHED_RANK": "RANK"}
+
+
+def resolve(new: Template, old: Template, expand: Callable[[str], str] = str) -> list[str]:
+    """Expand the expressions of ``new`` that differ from ``old``, and warn of malformed ones.
+
+    They are kept, and match nothing: ignoring one could put a VM where it must not run.
+    """
+    warnings = []
+    for name, former in _FORMER_NAMES.items():
+        if new.get(former) not in {"", old.get(former)} and not new.get(name):
+            new.set(name, new.get(former))
+            new.remove(former)
+    for name in (_OF_HOST, "SCHED_DS_REQUIREMENTS"):
+        if new.get(name) not in {"", old.get(name)}:
+            new.set(name, expand(new.get(name)))
+        if fault := _fault(name, new.get(name)):
+            warnings.append(f"{fault}. The scheduler cannot place this VM.")
+    return warnings
+
+
+def check_nic(nic: Mapping[str, str]) -> None:
+    """Refuse malformed expressions in a NIC with NETWORK_MODE = auto."""
+    if fault := _fault(_OF_HOST, nic.get(_OF_HOST, "")):
+        raise internal_error(fault)
+    checks.optional(nic, "SCHED_RANK", RANK, "")
+
+
+def _fault(name: str, text: str) -> str:
+    try:
+        parse(text)
+    except ExpressionError as error:
+        return f"Error in {name}: {error}"
+    return ""

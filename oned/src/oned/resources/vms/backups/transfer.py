@@ -1,0 +1,191 @@
+"""The second part of a backup: the orders of its image, which store it and apply KEEP_LAST."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import replace
+
+from oned.agent.backups.protocol import Merge, Store
+from oned.agent.protocol import Result
+from oned.model.access.permissions import Right
+from oned.model.calls.access import needs, refusal
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Failure
+from oned.model.pools import objects
+from oned.model.tables import orders
+from oned.model.tables.orders import OpenOrder, Target
+from oned.resources.datastores import Datastore, repositories
+from oned.resources.images import Image, State, backups, files
+from oned.resources.images.backups import DISCARD, MERGE, PRUNE, STORE
+from oned.resources.images.increments import Increment
+from oned.resources.vm_sets.backupjobs.model import BackupJob
+from oned.resources.vms import callers
+from oned.resources.vms.backups import images, rows
+from oned.resources.vms.backups.rows import BACKUPS, REQUESTERS, Backup
+from oned.resources.vms.history import transitions
+from oned.resources.vms.lifecycle import COMMIT, engine, store
+from oned.resources.vms.model import Vm
+
+
+def begin(draft: Draft, backup: Backup, host: Target, staging: str, size_mb: int) -> None:
+    """Have a host store the copy that it has made. The estimate becomes the real size."""
+    image = draft.edit(Image, backup.image)
+    images.resize(draft, image, size_mb - backup.reserved_mb)
+    rows.put(draft, backup._replace(reserved_mb=size_mb))
+    work = Store(
+        action="store-backup",
+        repository=backups.repository(draft.call, image),
+        staging=staging,
+        vm=backup.vm,
+        label=backup.label,
+        parents=backups.chain(image),
+    )
+    files.order(draft, image, host, work, STORE)
+
+
+def finish(draft: Draft, order: OpenOrder, result: Result) -> None:
+    """Apply the result of an order whose purpose is one of ``backups.PURPOSES``."""
+    image, is_done = draft.edit(Image, order.oid), result["outcome"] == "done"
+    backup = draft.get(BACKUPS, backups.saved_vm(image))
+    if order.purpose == STORE:
+        assert backup is not None
+        if source := result.get("details", {}).get("source"):
+            _add(draft, image, backup, source)
+        else:
+            _discard(draft, order, backup)
+            _give_up(draft, backup, "" if is_done else result["message"])
+            return
+    elif not is_done:
+        _log(draft, image, "W", f"{order.order['work']['action'].upper()}: {result['message']}")
+    elif order.purpose == MERGE:
+        _replace_merged(draft, image, order, result)
+    if draft.get(orders.ROWS, orders.name(order.kind, order.oid)) is None:
+        images.unlock(draft, image)
+        if backup and backup.image == image.oid:
+            rows.end(draft, backup, "")
+            _free(draft, backup.vm)
+
+
+def cancel(draft: Draft, backup: Backup, error: str | None) -> None:
+    """End a backup whose image has an order, at once. A merge is left to finish."""
+    order = orders.load(draft.call.reader, Image.KIND.root, backup.image)
+    assert order is not None
+    if order.purpose == STORE:
+        _discard(draft, order, backup)
+    rows.end(draft, backup, error if order.purpose == STORE else "")
+    _free(draft, backup.vm)
+
+
+def _add(draft: Draft, image: Image, backup: Backup, source: str) -> None:
+    image.source, image.modtime = image.source or source, draft.call.now
+    vm = _vm(draft, backup.vm) or Vm(name="", stime=0)
+    is_tracked = vm.backups.chain == image.oid  # A revert may have ended the chain meanwhile.
+    if image.increments or is_tracked:
+        number = image.increments[-1].id + 1 if image.increments else 0
+        image.increments += (Increment(number, source, backup.reserved_mb, draft.call.now),)
+        if is_tracked:
+            vm.backups = vm.backups.configured(
+                LAST_INCREMENT_ID=number, LAST_BACKUP_ID=backup.label
+            )
+    vm.backups = replace(vm.backups, images=vm.backups.images | {image.oid})
+    _log(draft, image, "I", f"{backup.reserved_mb} MB are stored in backup {image.oid}")
+    if keep := vm.backups.keep_last:
+        with suppress(Failure):  # No host can work on the datastore now: the next backup retries.
+            is_long = len(image.increments) > keep and not backups.reader(draft.call, image)
+            if is_long and _deletable(draft, vm, backup, [image]):
+                _merge(draft, image, backup.label, keep)
+            older = Image.load_all(draft.call.reader, vm.backups.images - {image.oid})
+            _delete_older(draft, _deletable(draft, vm, backup, older), keep - 1)
+
+
+def _deletable(draft: Draft, vm: Vm, backup: Backup, found: Iterable[Image]) -> list[Image]:
+    """Return the images without a lock that the VM's owner and the requester may both delete."""
+    call, unlocked = draft.call, [it for it in found if not it.lock]
+    try:
+        users = [callers.caller(call, vm.uid)]
+        if requester := draft.get(REQUESTERS, vm.oid):
+            users.append(callers.caller(call, requester.uid, requester.egid))
+        elif backup.job >= 0:
+            users.append(callers.caller(call, call.view(BackupJob, backup.job).uid))
+    except Failure as failure:
+        transitions.log(draft, vm, "W", f"KEEP_LAST deletes nothing: {failure.text}")
+        return []
+    allowed = []
+    for image in unlocked:
+        check = needs(Right.MANAGE, image, Image.KIND)
+        if not any(refusal(user, check, call.rules, is_removal=True) for user in users):
+            allowed.append(image)
+    if left := len(unlocked) - len(allowed):
+        names = " or ".join(dict.fromkeys(user.uname for user in users))
+        message = f"KEEP_LAST leaves {left} of the backups, which {names} may not delete"
+        transitions.log(draft, vm, "W", message)
+    return allowed
+
+
+def _delete_older(draft: Draft, found: list[Image], keep: int) -> None:
+    """Delete all but the newest of these images."""
+    usable = [it for it in found if it.state in (State.READY, State.LOCKED)]
+    for old in usable[: max(len(usable) - keep, 0)]:
+        image = draft.edit(Image, old.oid)
+        if image.state == State.READY and not backups.reader(draft.call, image):
+            files.delete_backup(draft, image)
+
+
+def _merge(draft: Draft, image: Image, label: str, keep: int) -> None:
+    call, label = draft.call, f"{label}ff"
+    work = Merge(
+        action="merge-backups",
+        repository=backups.repository(call, image),
+        staging=f"{repositories.scratch(call.view(Datastore, image.datastore_id))}/.merge-{label}",
+        vm=backups.saved_vm(image),
+        label=label,
+        chain=backups.chain(image, image.increments[-keep].id),
+    )
+    files.order(draft, image, backups.worker(call, image), work, MERGE)
+
+
+def _replace_merged(draft: Draft, image: Image, order: OpenOrder, result: Result) -> None:
+    merged, image.source = order.order["work"]["chain"], result["details"]["source"]
+    last, *later = image.increments[len(merged) - 1 :]
+    image.increments = (last._replace(source=image.source, size=result["size_mb"]), *later)
+    images.resize(draft, image, sum(each.size for each in image.increments) - image.size)
+    files.order(draft, image, order.target, backups.deletion(draft.call, image, merged), PRUNE)
+
+
+def _discard(draft: Draft, order: OpenOrder, backup: Backup) -> None:
+    image = draft.edit(Image, backup.image)
+    images.resize(draft, image, -backup.reserved_mb)
+    work = {**order.order["work"], "action": "discard-backup"}
+    files.order(draft, image, order.target, work, DISCARD)
+
+
+def _give_up(draft: Draft, backup: Backup, error: str) -> None:
+    """Without an error, the repository has lost a part of the chain: make a full backup."""
+    vm = _vm(draft, backup.vm)
+    if error or vm is None:
+        rows.end(draft, backup, error or "The VM no longer exists")
+    else:
+        rows.put(draft, backup.waiting()._replace(reset=1))
+        transitions.log(draft, vm, "W", f"Backup {backup.image} has lost an increment's files")
+    if error and vm:
+        transitions.explain(draft, vm, "ERROR", f"BACKUP: {error}")
+    _free(draft, backup.vm)
+
+
+def _free(draft: Draft, oid: int) -> None:
+    """End the VM's operation, if it still waits for its backup."""
+    vm = _vm(draft, oid)
+    if vm and vm.lifecycle_state.is_backup:
+        with store.editing(draft, vm) as run, engine.transition(run, "backup has ended"):
+            engine.conclude(run, COMMIT)
+
+
+def _log(draft: Draft, image: Image, severity: str, message: str) -> None:
+    if vm := _vm(draft, backups.saved_vm(image)):
+        transitions.log(draft, vm, severity, message)
+
+
+def _vm(draft: Draft, oid: int) -> Vm | None:
+    """The VM may have been terminated and purged since its disks were copied."""
+    return draft.edit(Vm, oid) if objects.exists(draft.call.reader, Vm.KIND, oid) else None

@@ -1,0 +1,107 @@
+"""Makes the booking of a placement, and tells the scheduler where that would fail.
+
+A running guest and a checkpoint both carry their domain XML to the next host. So while a VM keeps
+its memory, it needs the same nodes and CPUs there.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error
+from oned.model.tables.orders import DUMMY
+from oned.model.vm_states import State
+from oned.resources.clusters import Cluster
+from oned.resources.hosts import inventory
+from oned.resources.hosts.inventory import BOOKINGS, Booking, BookingRow, Occupancy
+from oned.resources.hosts.model import Host
+from oned.resources.settings.dedication_settings import Settings, is_for_pinned_vms
+from oned.resources.vms.capacity.dedicated import fitting, numa, pci
+from oned.resources.vms.model import Vm
+from oned.resources.vms.storage import stored_files
+
+_MAY_HAVE_CHECKPOINT = {
+    *(state for state in State if "SUSPEND" in state.name or "STOP" in state.name),
+    *(State.PROLOG_RESUME, State.SAVE_MIGRATE, State.PROLOG_MIGRATE, State.BOOT_MIGRATE),
+}
+
+
+def is_needed(vm: Vm) -> bool:
+    return numa.is_bound(vm) or "PCI" in vm.spec
+
+
+def make(draft: Draft, vm: Vm, host: Host, former: str = "", *, keeps_memory: bool = False) -> str:
+    """Return the booking for a placement; empty if the VM needs none.
+
+    Args:
+        draft: has the bookings that were made earlier in this change.
+        vm: keeps the devices that it already has on the host.
+        host: the placement's.
+        former: the booking of the placement that the VM comes from.
+        keeps_memory: its running guest moves without a reboot.
+
+    Raises:
+        Failure: the VM does not fit. Unlike capacity, this cannot be overridden.
+    """
+    if not is_needed(vm):
+        return ""
+    rows, fixed = draft.find(BOOKINGS, host_id=host.oid), _fixed(vm, former, keeps_memory)
+    try:
+        return _fit(draft.call, vm, host, rows, fixed).to_json()
+    except fitting.NoFit as reason:
+        raise action_error(
+            f"virtual machine [{vm.oid}] does not fit in host [{host.oid}]. {reason}"
+        ) from None
+
+
+def refusals(call: Call, vm: Vm, former: str, *, keeps_memory: bool) -> Callable[[Host], str]:
+    """Build the scheduler's test, which says why a host does not suit a VM. See ``make``."""
+    is_pinned, needs_booking = numa.is_pinned(vm), is_needed(vm)
+
+    def refusal(host: Host) -> str:
+        cluster = call.view(Cluster, host.cluster_id)
+        if is_for_pinned_vms(host.template, cluster.template) != is_pinned:
+            return "PIN_POLICY is not PINNED" if is_pinned else "Only pinned VMs may run"
+        if needs_booking:
+            rows = BOOKINGS.find(call.reader, host_id=host.oid)
+            try:
+                _fit(call, vm, host, rows, _fixed(vm, former, keeps_memory))
+            except fitting.NoFit as reason:
+                return str(reason)
+        return ""
+
+    return refusal
+
+
+def show(vm: Vm, text: str) -> None:
+    """Write the booking of the VM's home into its template, from which its domain is built."""
+    booking = Booking.parse(text)
+    numa.show(vm, booking.cells)
+    pci.show(vm, booking.devices)
+
+
+def _fixed(vm: Vm, former: str, keeps_memory: bool) -> Booking | None:
+    """The booking that the next host has to repeat, if any."""
+    has_memory = (
+        keeps_memory or vm.lifecycle_state in _MAY_HAVE_CHECKPOINT or stored_files.has_memory(vm)
+    )
+    return Booking.parse(former) if former and has_memory and "PCI" not in vm.spec else None
+
+
+def _fit(
+    call: Call, vm: Vm, host: Host, rows: Iterable[BookingRow], fixed: Booking | None
+) -> Booking:
+    others, wanted = {row.vm: row for row in rows}, numa.topology(vm)
+    own = Booking.parse(others.pop(vm.oid).body if vm.oid in others else "")
+    settings = Settings.read(host.template, call.view(Cluster, host.cluster_id).template)
+    if host.vm_mad == DUMMY and not settings.filters:  # It has no device of its own to protect.
+        settings = settings._replace(filters=((),))
+    free = Occupancy(inventory.load(call, host.oid), settings, others.values())
+    if fixed:
+        fitting.claim_cells(free, wanted, fixed.cells)
+        return fixed
+    devices = fitting.choose_devices(free, pci.selectors(vm), own.devices, wanted.affinity)
+    cells = fitting.choose_cells(free, wanted, {it["node"] for it in devices.values()})
+    return Booking(wanted.policy, wanted.page_kb, cells, devices)

@@ -1,0 +1,145 @@
+"""Chooses a VM's devices, nodes and CPUs from what a host has free."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+
+from oned.agent.inventory import Device, Node
+from oned.resources.hosts.inventory import Cell, Occupancy
+from oned.resources.vms.capacity.dedicated.numa import CellSize, Topology
+from oned.resources.vms.capacity.dedicated.pci import Selector
+
+_NEW = -1
+"""Stands for the VM that is being fitted."""
+
+
+class NoFit(Exception):
+    """The text says what the host lacks."""
+
+
+def choose_devices(
+    host: Occupancy, wanted: Mapping[int, Selector], held: Mapping[int, Device], node: int
+) -> dict[int, Device]:
+    """Find a device for each selector, preferably on ``node``. Those that are ``held`` stay."""
+    kept = {number: device for number, device in held.items() if number in wanted}
+    taken = {device["address"] for device in kept.values()}
+    free = sorted(host.free_devices(), key=lambda it: (it["node"] != str(node), it["address"]))
+    options = {
+        number: [it["address"] for it in free if each.matches(it) and it["address"] not in taken]
+        for number, each in wanted.items()
+        if number not in kept
+    }
+    owners: dict[str, int] = {}
+
+    def assign(number: int, visited: set[str]) -> bool:
+        """Bipartite matching: a broad selector gives way to one that has no other choice."""
+        for address in sorted(options[number], key=owners.__contains__):
+            if address not in visited:
+                visited.add(address)
+                if address not in owners or assign(owners[address], visited):
+                    owners[address] = number
+                    return True
+        return False
+
+    for number in options:
+        if not assign(number, set()):
+            raise NoFit(
+                f"Unavailable PCI devices (PCI {number}: {_shortage(host, wanted[number])})"
+            )
+    return kept | {number: host.devices[address] for address, number in owners.items()}
+
+
+def _shortage(host: Occupancy, selector: Selector) -> str:
+    if not (matching := list(filter(selector.matches, host.devices.values()))):
+        return "no match among those that PCI_FILTER and PCI_SHORT_ADDRESS allow"
+    if not any(device["group"] for device in matching):
+        return "the IOMMU is off"
+    return "all matches or their IOMMU groups are in use"
+
+
+def choose_cells(host: Occupancy, wanted: Topology, near: Collection[str]) -> tuple[Cell, ...]:
+    """Place the largest cells first: on separate nodes, ``near`` devices, then on the emptiest.
+
+    The cells are added to ``host``.
+    """
+    chosen: dict[int, Cell] = {}
+    for number, size in sorted(enumerate(wanted.cells), key=lambda it: it[1], reverse=True):
+        used = [cell.node for cell in chosen.values()]
+        chosen[number] = min(
+            _candidates(host, wanted, size),
+            key=lambda it: (
+                used.count(it.node),
+                str(it.node) not in near,
+                -host.free_kb(host.nodes[it.node], wanted.page_kb),
+            ),
+        )
+        host.add(_NEW, chosen[number], wanted.policy, wanted.page_kb)
+    return tuple(chosen[number] for number in sorted(chosen))
+
+
+def claim_cells(host: Occupancy, wanted: Topology, cells: Sequence[Cell]) -> None:
+    """Add exactly these cells to ``host``, or raise ``NoFit``."""
+    for cell in cells:
+        node = host.nodes.get(cell.node)
+        if (
+            node is None
+            or host.free_kb(node, wanted.page_kb) < cell.memory_kb
+            or set(cell.cpus).difference(*_usable(host, node, wanted.policy))
+        ):
+            raise _no_fit("unless the VM is powered off, it needs the same nodes and CPUs free")
+        host.add(_NEW, cell, wanted.policy, wanted.page_kb)
+
+
+def _candidates(host: Occupancy, wanted: Topology, size: CellSize) -> list[Cell]:
+    nodes = [node for oid, node in host.nodes.items() if wanted.affinity in (-1, oid)]
+    if not nodes:
+        raise _no_fit(f"no node {wanted.affinity}" if host.nodes else "no nodes are reported")
+    nodes = [node for node in nodes if host.free_kb(node, wanted.page_kb) >= size.memory_kb]
+    if not nodes:
+        kind = f"huge pages of {wanted.page_kb // 1024} MB" if wanted.page_kb else "memory"
+        raise _no_fit(f"not enough free {kind} in one node")
+    cells = [
+        Cell(node["id"], tuple(cpus), size.memory_kb)
+        for node in nodes
+        if (cpus := _choose_cpus(host, node, wanted, size.cpus))
+    ]
+    if not cells:
+        kind = "CPUs" if wanted.threads == 1 else f"cores with {wanted.threads} threads"
+        raise _no_fit(f"not enough free {'cores' if wanted.policy == 'CORE' else kind} in one node")
+    return cells
+
+
+def _choose_cpus(host: Occupancy, node: Node, wanted: Topology, count: int) -> list[int]:
+    """Return the CPUs in the order of the vCPUs; none if there are too few."""
+    cores = _usable(host, node, wanted.policy)
+    if wanted.policy == "NONE":
+        return sorted(cpu for core in cores for cpu in core)
+    # A guest's sibling threads are siblings on the host. Partly used cores are filled first.
+    width = 1 if wanted.policy == "CORE" else wanted.threads
+    groups = [
+        core[start : start + width]
+        for core in sorted(cores, key=len)
+        for start in range(0, len(core) - width + 1, width)
+    ]
+    groups.sort(key=lambda group: sum(len(host.pinned[cpu]) for cpu in group))
+    cpus = [cpu for group in groups for cpu in group]
+    return cpus[:count] if len(cpus) >= count else []
+
+
+def _usable(host: Occupancy, node: Node, policy: str) -> list[list[int]]:
+    """The CPUs of each core that a VM with this policy may take."""
+    cores, is_isolated = node["cores"], host.settings.is_isolated
+    if policy == "NONE":
+        return [[cpu for cpu in core if not is_isolated(cpu)] for core in cores]
+    if policy == "CORE":
+        return [
+            it[:1] for it in cores if not any(host.pinned[cpu] or is_isolated(cpu) for cpu in it)
+        ]
+    return [
+        [cpu for cpu in core if host.vacancies(core, cpu) and _NEW not in host.pinned[cpu]]
+        for core in cores
+    ]
+
+
+def _no_fit(reason: str) -> NoFit:
+    return NoFit(f"Cannot allocate NUMA topology ({reason})")

@@ -1,0 +1,102 @@
+"""A VM's CPU, vCPUs and memory, and how far they can change while it runs."""
+
+from __future__ import annotations
+
+from decimal import Decimal
+from typing import NamedTuple
+
+from oned.model.calls.failures import action_error
+from oned.model.common import checks
+from oned.resources.vms import attributes
+from oned.resources.vms.capacity.dedicated import numa
+from oned.resources.vms.machine import hardware
+from oned.resources.vms.model import Vm
+from oned.template import Vector
+
+BLOCK_MB = 128
+"""Linux adds and removes memory in blocks of this size."""
+
+
+class Size(NamedTuple):
+    cpu: Decimal
+    vcpus: int
+    memory_mb: int
+
+    def at_least(self, other: Size) -> Size:
+        return Size(
+            max(self.cpu, other.cpu),
+            max(self.vcpus, other.vcpus),
+            max(self.memory_mb, other.memory_mb),
+        )
+
+
+def size_of(vm: Vm) -> Size:
+    return Size(Decimal(vm.spec.get("CPU")), hardware.vcpus(vm), int(vm.spec.get("MEMORY")))
+
+
+def maximum(vm: Vm, name: str) -> int:
+    """Read VCPU_MAX or MEMORY_MAX; 0 if unset. A VM of release 0.2 keeps ignoring them."""
+    is_fixed = hardware.is_legacy(vm) or numa.is_bound(vm)
+    value = 0 if is_fixed else int(vm.spec.get(f"{name}_MAX") or 0)
+    if value and name == "VCPU":  # QEMU cannot add vCPUs to an aarch64 guest
+        return 0 if hardware.is_arm(vm) else min(value, attributes.VCPUS_MAX)
+    return value
+
+
+def plugs_memory(vm: Vm) -> bool:
+    """Whether memory changes by modules, and not by a balloon."""
+    return vm.spec.get("MEMORY_RESIZE_MODE") == "HOTPLUG"
+
+
+def check_live(vm: Vm, new: Size) -> None:
+    """Refuse a size that the VM's template does not allow while it runs."""
+    old, switches = size_of(vm), vm.template.vector("HOT_RESIZE") or Vector()
+    for name, switch, before, after in (
+        ("VCPU", "CPU_HOT_ADD_ENABLED", old.vcpus, new.vcpus),
+        ("MEMORY", "MEMORY_HOT_ADD_ENABLED", old.memory_mb, new.memory_mb),
+    ):
+        if before == after:
+            continue
+        if not checks.is_yes(switches, switch, default=True):
+            reason = f"HOT_RESIZE/{switch} is off"
+        elif hardware.is_legacy(vm):
+            reason = "it was created by release 0.2"
+        elif numa.is_bound(vm):
+            reason = "it is bound to NUMA nodes"
+        elif not (most := maximum(vm, name)):
+            reason = f"it has no {name}_MAX" if name == "MEMORY" else "it needs VCPU_MAX and x86"
+        elif after > most:
+            reason = f"its {name}_MAX is {most}"
+        elif name == "VCPU" and after < before and vm.current_history.vm_mad == "qemu":
+            # The emulator ejects the vCPU without a DEVICE_DELETED event, so libvirt keeps it.
+            reason = "a host with the qemu driver cannot remove vCPUs"
+        elif name == "MEMORY" and plugs_memory(vm) and (after - before) % BLOCK_MB:
+            reason = f"MEMORY_RESIZE_MODE=HOTPLUG needs steps of {BLOCK_MB} MB"
+        else:
+            continue
+        raise action_error(
+            f"Cannot set {name} to {after} while the VM runs: {reason}. Power it off first"
+        )
+
+
+def _topology(vm: Vm, vcpus: int, *, is_live: bool) -> dict[str, int]:
+    """Return the item of TOPOLOGY that changes: CORES, or SOCKETS for a running guest."""
+    found, old = hardware.section(vm, "TOPOLOGY"), hardware.vcpus(vm)
+    key = "SOCKETS" if is_live else "CORES"
+    if key not in found:
+        return {}
+    count, rest = divmod(int(found[key]) * vcpus, old)
+    if rest:
+        raise action_error(
+            "new VCPU is not multiple of the total number of threads."
+            f" With this TOPOLOGY, use a multiple of {old // int(found[key])}"
+        )
+    return {key: count}
+
+
+def apply(vm: Vm, size: Size, *, is_live: bool) -> None:
+    for key, count in _topology(vm, size.vcpus, is_live=is_live).items():
+        hardware.set_item(vm, "TOPOLOGY", key, str(count))
+    for name, old, new in zip(("CPU", "VCPU", "MEMORY"), size_of(vm), size, strict=True):
+        if old != new:
+            vm.spec.set(name, attributes.SINGLES[name].canonical(f"{Decimal(str(new)):f}"))

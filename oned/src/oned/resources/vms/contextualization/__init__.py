@@ -1,0 +1,1 @@
+"""A VM's CONTEXT: the variables, files and OneGate token that its guest gets."""

@@ -1,0 +1,179 @@
+"""A VM's CONTEXT: the variables that its guest reads from a CD-ROM."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import replace
+
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import internal_error
+from oned.model.common import checks, sealing
+from oned.resources.networks import Network
+from oned.resources.vms import attributes
+from oned.resources.vms.capacity.dedicated import pci
+from oned.resources.vms.contextualization import context_paths, gate_tokens
+from oned.resources.vms.contextualization.variables import Variables
+from oned.resources.vms.machine import hardware
+from oned.resources.vms.model import Vm
+from oned.resources.vms.network import routers
+from oned.resources.vms.origin import Origin
+from oned.resources.vms.storage import file_images
+from oned.template import Vector
+
+_OF_NIC = (
+    *("IP", "MAC", "IP6", "IP6_ULA", "EXTERNAL"),
+    *("VROUTER_IP", "VROUTER_IP6", "VROUTER_MANAGEMENT"),
+)
+_OF_NETWORK = {
+    "MASK": "NETWORK_MASK",
+    "NETWORK": "NETWORK_ADDRESS",
+    "MTU": "GUEST_MTU",
+    "IP6_GATEWAY": "GATEWAY6",
+    "IP6_PREFIX_LENGTH": "PREFIX_LENGTH",
+    **{key: key for key in ("GATEWAY", "DNS", "SEARCH_DOMAIN", "METRIC", "METHOD", "ROUTES")},
+    **{key: key for key in ("VLAN_ID", "IP6_METRIC", "IP6_METHOD")},
+}
+"""What follows ``ETHn_``, and the attribute of NIC, address range or network that it comes from."""
+
+_OF_INTERFACE = re.compile(r"ETH[0-9]+_\w+")
+
+
+def take(vm: Vm) -> dict[str, str] | None:
+    """Remove the context from the user's template; None when the VM gets no CD-ROM."""
+    vectors = vm.template.vectors("CONTEXT")
+    attributes.take(vm, "CONTEXT")
+    return attributes.VECTORS["CONTEXT"].canonical(vectors[0]) if vectors else None
+
+
+def resolve(
+    draft: Draft, vm: Vm, given: dict[str, str], variables: Variables, origin: Origin
+) -> Vector:
+    """The context with variables replaced, and the settings of each NIC if it asks for them."""
+    files = file_images.resolve_context(draft, vm, given.get("FILES_DS", ""))
+    gate = gate_tokens.grant(draft.call, vm) if checks.is_yes(given, "TOKEN") else {}
+    given = given | gate
+    variables.override_context({"FILES_DS": files, **gate})
+    with checks.within("CONTEXT"):
+        switch = {"NETWORK": variables.context_item("NETWORK")}
+        origin.warnings.extend(
+            f"CONTEXT: {it}" for it in attributes.EXPANDED_CONTEXT.warnings(switch)
+        )
+        network = network_items(draft, vm) if checks.is_yes(switch, "NETWORK") else {}
+        network |= routers.context_items(vm)
+        variables.override_context(checks.given(network))
+        resolved = Vector({key: variables.context_item(key) for key in given | network})
+        if (paths := resolved.get("FILES", "")) != hardware.section(vm, "CONTEXT").get("FILES"):
+            context_paths.check_variables(given.get("FILES", ""), paths)
+            context_paths.check(draft.call, vm, paths)
+        return resolved
+
+
+def update(draft: Draft, vm: Vm, wanted: Mapping[str, str]) -> None:
+    """Replace the context of an existing VM. Only new and changed items are expanded."""
+    old, given = hardware.section(vm, "CONTEXT"), attributes.VECTORS["CONTEXT"].canonical(wanted)
+    if not old:
+        if any(given.values()):
+            raise internal_error("Virtual machine does not have context, cannot add a new one.")
+        return
+    given |= {key: old[key] for key in ("TARGET", "DISK_ID")}
+    kept = {key: value for key, value in given.items() if old.get(key) == value}
+    clear = replace(vm, template=vm.template.copy())
+    sealing.unseal(draft.call, Vm.KIND, clear.template)
+    variables = Variables(draft, clear, given)
+    variables.override_context(kept)
+    origin = Origin(template=vm.spec)
+    resolved = resolve(draft, vm, given, variables, origin)
+    draft.call.warn(*origin.warnings)
+    overrides = {
+        key: it for key, it in given.items() if _OF_INTERFACE.fullmatch(key) and key not in kept
+    }
+    if not checks.is_yes(resolved, "NETWORK"):
+        overrides = {}
+    elif overrides and not draft.call.config.context_allow_eth_updates:
+        key = min(overrides)
+        verb = "update" if key in old else "add"
+        raise internal_error(f"Unable to {verb} {key}, update NIC to update network context")
+    vm.spec.set("CONTEXT", Vector({**resolved, **kept, **overrides}))
+
+
+def describes_nics(vm: Vm) -> bool:
+    return checks.is_yes(hardware.section(vm, "CONTEXT"), "NETWORK")
+
+
+def add_nic(draft: Draft, vm: Vm, nic: Mapping[str, str]) -> None:
+    """Add the settings of a NIC that was added to the VM. The other NICs keep theirs."""
+    if describes_nics(vm):
+        items = _items(draft, nic) if "ALIAS_ID" in nic else checks.given(_items(draft, nic))
+        _replace(vm, {**hardware.section(vm, "CONTEXT"), **items})
+
+
+def remove_nic(vm: Vm, nic: Mapping[str, str]) -> None:
+    """Remove the settings of a NIC that was removed from the VM."""
+    if describes_nics(vm):
+        prefix, items = _prefix(nic), hardware.section(vm, "CONTEXT").items()
+        _replace(vm, {key: value for key, value in items if not key.startswith(prefix)})
+
+
+def remove_pci(vm: Vm, number: int) -> None:
+    """Remove the address and network settings of a PCI device that was removed from the VM."""
+    if items := hardware.section(vm, "CONTEXT"):
+        kept = {key: it for key, it in items.items() if not key.startswith(f"PCI{number}_")}
+        vm.spec.set("CONTEXT", Vector(kept))
+
+
+def _replace(vm: Vm, items: dict[str, str]) -> None:
+    """Store a context. Whether it names the addresses of the NICs depends on all of them."""
+    nics = {
+        nic["NIC_ID"]: {
+            key: items.pop(f"ETH{nic['NIC_ID']}_{key}", nic.get("IP", "") if key == "IP" else "")
+            for key in (*_OF_NIC, *_OF_NETWORK)
+        }
+        for nic in vm.spec.vectors("NIC")
+    }
+    vm.spec.set("CONTEXT", Vector(items | _as_items(nics)))
+
+
+def network_items(draft: Draft, vm: Vm) -> dict[str, str]:
+    items = _as_items({nic["NIC_ID"]: _settings(draft, nic) for nic in vm.spec.vectors("NIC")})
+    for alias in vm.spec.vectors("NIC_ALIAS"):
+        items |= _items(draft, alias)
+    for device in pci.nics(vm):
+        items |= checks.given(_items(draft, device))
+    return items
+
+
+def _prefix(nic: Mapping[str, str]) -> str:
+    if pci.is_nic(nic) and "PCI_ID" in nic:
+        return f"PCI{nic['PCI_ID']}_"
+    if "PARENT_ID" in nic and "ALIAS_ID" in nic:
+        return f"ETH{nic['PARENT_ID']}_ALIAS{nic['ALIAS_ID']}_"
+    return f"ETH{nic['NIC_ID']}_"
+
+
+def _items(draft: Draft, nic: Mapping[str, str]) -> dict[str, str]:
+    return {_prefix(nic) + key: value for key, value in _settings(draft, nic).items()}
+
+
+def _as_items(nics: dict[str, dict[str, str]]) -> dict[str, str]:
+    """Turn the settings of all NICs, by NIC_ID, into items of the context."""
+    if all(it["METHOD"] == "dhcp" or not it["IP"] for it in nics.values()):
+        # cloud-init ignores METHOD. Any ETHn_IP* variable, even an empty one, makes it configure
+        # every NIC statically, if need be with an address that it derives from the MAC.
+        for settings in nics.values():
+            del settings["IP"]
+            for key in [key for key in settings if key.startswith("IP") and not settings[key]]:
+                del settings[key]
+    return {f"ETH{number}_{key}": value for number, it in nics.items() for key, value in it.items()}
+
+
+def _settings(draft: Draft, nic: Mapping[str, str]) -> dict[str, str]:
+    if "NETWORK_ID" not in nic:  # until the scheduler has chosen one
+        return dict.fromkeys((*_OF_NIC, *_OF_NETWORK), "")
+    network, range_id = draft.edit(Network, int(nic["NETWORK_ID"])), int(nic["AR_ID"])
+    own = {key: nic.get(key, "") for key in _OF_NIC}
+    own["IP6"] = own["IP6"] or nic.get("IP6_GLOBAL", "")
+    own["VROUTER_IP6"] = nic.get("VROUTER_IP6_GLOBAL", own["VROUTER_IP6"])
+    return own | {
+        key: nic.get(name) or network.attribute(range_id, name) for key, name in _OF_NETWORK.items()
+    }

@@ -1,0 +1,78 @@
+"""A new VM."""
+
+from __future__ import annotations
+
+from oned.model.calls.access import create
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import internal_error, referenced
+from oned.model.common import checks, usage
+from oned.model.common.resource import Resource, at_most
+from oned.model.pools import names
+from oned.model.tables.levels import Level
+from oned.model.vm_states import State
+from oned.resources.images import Image
+from oned.resources.vms import callers
+from oned.resources.vms.capacity import demand
+from oned.resources.vms.definition import spec
+from oned.resources.vms.history import transitions
+from oned.resources.vms.model import Vm
+from oned.resources.vms.origin import Origin
+from oned.resources.vms.storage import file_images, volumes
+from oned.template import Template
+
+RESOURCE: Resource[Vm] = Resource(
+    noun="vm",
+    model=Vm,
+    usage=demand.usage,
+    quota=at_most(spec.SIZE_MAX),
+    after_update=spec.updated,
+)
+
+
+def allocate(draft: Draft, template: Template, *, hold: bool, origin: Origin | None = None) -> Vm:
+    """Create a VM of the caller, with its images, leases and quota usage.
+
+    Restricted attributes are not checked here: a VM template may have them.
+    """
+    call, origin = draft.call, origin or Origin()
+    call.authorize(create(Vm.KIND))
+    usage.wait_for_quotas(call)
+    vm = draft.insert(call.own(Vm(name="", stime=call.now, template=template)))
+    vm.name = template.get("NAME") or f"{template.get('TEMPLATE_NAME')[:100] or 'one'}-{vm.oid}"
+    if fault := names.check_name(vm.name):
+        raise internal_error(fault)
+    callers.keep_group(call, vm)
+    spec.validate(call, vm, origin)
+    hold = hold or call.config.vm_submit_on_hold or checks.is_yes(template, "SUBMIT_ON_HOLD")
+    for name in ("NAME", "TEMPLATE_NAME", "SUBMIT_ON_HOLD"):
+        vm.template.remove(name)
+    with referenced():
+        spec.resolve(draft, vm, origin)
+    if not call.has(Level.SAFEGUARDS) and any(map(volumes.is_thick, vm.spec.vectors("DISK"))):
+        origin.warnings.append("SPARSE = NO has no effect until all servers of the zone know it")
+    if hold:
+        vm.spec.set("SUBMIT_ON_HOLD", "YES")
+    submit(draft, vm, readiness(call, vm), cause=f"created by {call.author.uname}")
+    transitions.warn(draft, vm, *origin.log_lines())
+    return vm
+
+
+def submit(draft: Draft, vm: Vm, state: State, *, cause: str) -> None:
+    """Set the state of a VM that was never deployed. A new one must fit into its quotas."""
+    with demand.recounted(draft, vm, check=vm.lifecycle_state is State.INIT):
+        vm.state, vm.lcm_state = state.value
+    transitions.log(draft, vm, "I", f"{cause}; new state is {state.name}")
+
+
+def readiness(call: Call, vm: Vm) -> State:
+    """Return the state that a new VM's images allow."""
+    ids = {int(disk["IMAGE_ID"]) for disk in vm.spec.vectors("DISK") if "IMAGE_ID" in disk}
+    ids.update(file_images.image_ids(vm))
+    images = Image.load_all(call.reader, ids)
+    if any(image.has_failed for image in images):
+        return State.CLONING_FAILURE
+    # One that is not in the table yet is cloned by this very call.
+    if len(images) < len(ids) or any(image.is_locked for image in images):
+        return State.CLONING
+    return State.HOLD if vm.spec.get("SUBMIT_ON_HOLD") else State.PENDING

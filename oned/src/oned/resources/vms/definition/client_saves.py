@@ -1,0 +1,89 @@
+"""Accepts the devices that OpenNebula's ``onevm save`` copies from a VM into a cloned template.
+
+They have items that the server generated or the network gave, many of which are restricted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+
+from oned.model.calls.call import Call
+from oned.model.calls.failures import Failure
+from oned.model.common import checks, references
+from oned.resources.networks.filtering import FILTERS, GROUPS
+from oned.resources.networks.model import Network
+from oned.resources.vms import attributes
+from oned.resources.vms.attributes.security import INHERITED, NONE
+from oned.resources.vms.network import nic_requests
+from oned.resources.vms.storage import disks
+from oned.template import Template, Vector
+
+_MARK = "SAVED_TEMPLATE_ID"
+_MANAGED = "OPENNEBULA_MANAGED"
+_REMOVED_BY_CLIENT = ("BRIDGE", "VLAN_ID")
+"""Restricted, but without effect: a NIC has its network's."""
+
+
+def tidy(call: Call, new: Template, old: Template) -> None:
+    """Reduce the devices of such an update to what was set on them. It grants nothing."""
+    if new.get(_MARK) in ("", old.get(_MARK)) or len(new.vectors("NIC")) > attributes.NICS_MAX:
+        return
+    found, originals = new.vectors("DISK"), old.vectors("DISK")
+    new.remove("DISK")
+    for at, disk in enumerate(found):
+        items = checks.given(disk, without=disks.DERIVED)
+        if at < len(originals) and _MANAGED in originals[at]:
+            items.setdefault(_MANAGED, originals[at][_MANAGED])
+        new.add("DISK", Vector(items))
+    found, unused = new.vectors("NIC"), _networks(call, old)
+    new.remove("NIC")
+    for at, nic in enumerate(found):
+        items = _nic(call, nic, unused, new.vector("NIC_DEFAULT") or {})
+        if items.get("NAME") == f"NIC{at}":  # It would be escaped, and its aliases left behind.
+            del items["NAME"]
+        if INHERITED in items and GROUPS not in items:
+            named = {GROUPS: "" if items[INHERITED] == NONE else items[INHERITED]}
+            groups, lacking = nic_requests.groups(call, at, named)
+            items[INHERITED] = groups[GROUPS] or NONE
+            call.warn(*lacking)
+        new.add("NIC", Vector(items))
+    system = new.vector("OS") or Vector()
+    if "UUID" in system and system == old.vector("OS"):  # The saved VM has that UUID.
+        new.set("OS", Vector(checks.given(system, without=["UUID"])))
+
+
+def _networks(call: Call, template: Template) -> list[tuple[Network, Vector]]:
+    found = []
+    for nic in template.vectors("NIC")[: attributes.NICS_MAX]:
+        with suppress(Failure):
+            oid = references.find_id(call, Network.KIND, nic, call.caller.uid)
+            found.append((call.view(Network, oid), nic))
+    return found
+
+
+def _nic(
+    call: Call, nic: Vector, unused: list[tuple[Network, Vector]], defaults: Mapping[str, str]
+) -> dict[str, str]:
+    """The client names a network without its ID or owner, so look among the template's first."""
+    if "NETWORK_ID" in nic or "NETWORK" not in nic:
+        return dict(nic)
+    original: Mapping[str, str] = {}
+    if match := next((it for it in unused if it[0].name == nic["NETWORK"]), None):
+        unused.remove(match)
+        network, original = match
+    else:
+        try:
+            network = call.view(
+                Network, references.find_id(call, Network.KIND, nic, call.caller.uid)
+            )
+        except Failure:
+            return dict(nic)
+    items = nic_requests.own_items(network, nic, defaults)
+    ranges = [it.id for it in network.ranges]
+    for key in FILTERS:
+        is_given = any(checks.is_yes({key: network.attribute(it, key)}, key) for it in ranges)
+        if key not in original and checks.is_yes(items, key) and (is_given or key in defaults):
+            del items[key]
+    kept = {key: original[key] for key in _REMOVED_BY_CLIENT if key in original}
+    return items | kept | {"NETWORK_ID": str(network.oid)}

@@ -1,0 +1,94 @@
+"""Removes what names a device or snapshot by its ID, before another one gets that ID."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Collection
+
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Failure
+from oned.model.common import checks
+from oned.model.tables.levels import Level
+from oned.resources.settings import backup_settings
+from oned.resources.vm_sets.backupjobs.model import BackupJob
+from oned.resources.vms.attributes.schedules import SNAPSHOT_ACTIONS
+from oned.resources.vms.history import transitions
+from oned.resources.vms.machine import hardware
+from oned.resources.vms.model import Vm
+from oned.resources.vms.schedules import reading
+from oned.resources.vms.schedules.model import SCHEDULES, Repeat, ScheduledAction
+from oned.template import Vector
+from oned.template.types import bare
+
+
+def forget_disk(draft: Draft, vm: Vm, number: int, *, is_new: bool = False) -> None:
+    """Call this for a disk that is removed, or before one that ``is_new`` is added.
+
+    Earlier releases left references behind. Only a snapshot can be scheduled for a future disk.
+    """
+
+    def is_outdated(action: ScheduledAction) -> bool:
+        is_ahead = is_new and action.action == "disk-snapshot-create" and action.done < 0
+        return _arguments(action).get("disk_id") == number and not is_ahead
+
+    _forget_boot(draft, vm, "disk", number)
+    _forget_selection(draft, vm, number)
+    _cancel(draft, vm, is_outdated, f"its disk {number} was detached")
+
+
+def forget_nic(draft: Draft, vm: Vm, number: int) -> None:
+    """As ``forget_disk``."""
+    _forget_boot(draft, vm, "nic", number)
+
+
+def forget_snapshots(draft: Draft, vm: Vm, ids: Collection[int], disk: int | None = None) -> None:
+    """For deleted snapshots of a disk or the system. Repeated actions rely on the reuse of IDs."""
+
+    def is_outdated(action: ScheduledAction) -> bool:
+        named = _arguments(action)
+        is_meant = named.get("disk_id") == disk and named.get("snapshot_id") in ids
+        return is_meant and action.period == Repeat.NONE
+
+    _cancel(draft, vm, is_outdated, "its snapshot was deleted")
+
+
+def _forget_boot(draft: Draft, vm: Vm, kind: str, number: int) -> None:
+    system = hardware.section(vm, "OS")
+    names = bare(system.get("BOOT", "")).replace(",", " ").split()
+    kept = [it for it in names if not re.fullmatch(f"{kind}0*{number}", it.lower())]
+    if kept != names:
+        vm.spec.set("OS", Vector(checks.given({**system, "BOOT": ",".join(kept)})))
+        transitions.log(draft, vm, "W", f"OS/BOOT no longer has the detached {kind}{number}")
+
+
+def _forget_selection(draft: Draft, vm: Vm, number: int) -> None:
+    if number not in vm.backups.disk_ids:
+        return
+    job = BackupJob.load(draft.call.reader, vm.backups.job) if vm.backups.job >= 0 else None
+    if job and job.settings.get("DISK_IDS"):  # It names the same IDs in all its VMs, at each run.
+        return
+    kept = tuple(it for it in vm.backups.disk_ids if it != number)
+    if kept or draft.call.has(Level.SAFEGUARDS):
+        text = backup_settings.DISK_IDS.format(kept or backup_settings.NO_DISKS)
+        vm.backups = vm.backups.configured(DISK_IDS=text)
+        message = f"BACKUP_CONFIG/DISK_IDS is now {text}: disk {number} was detached"
+        transitions.log(draft, vm, "W", message)
+
+
+def _cancel(
+    draft: Draft, vm: Vm, is_outdated: Callable[[ScheduledAction], bool], reason: str
+) -> None:
+    for action in draft.find(SCHEDULES, vm=vm.oid) if vm.sched_actions else ():
+        if action.is_pending and is_outdated(action):
+            vm.sched_actions -= {action.id}
+            draft.delete(SCHEDULES, vm.oid, action.id)
+            title = f"scheduled action {action.id} ({action.action})"
+            transitions.log(draft, vm, "W", f"{title} is deleted: {reason}")
+
+
+def _arguments(action: ScheduledAction) -> dict[str, int | str]:
+    try:
+        _, (_, *values) = reading.api_call(action)
+    except Failure:  # An imported action may have any ARGS. It never runs.
+        return {}
+    return dict(zip(SNAPSHOT_ACTIONS.get(action.action, ()), values, strict=False))

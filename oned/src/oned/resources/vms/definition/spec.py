@@ -1,0 +1,239 @@
+"""From the template that a user wrote to what a VM is, and the images and leases that it holds."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Failure, internal_error
+from oned.model.common import checks, sealing
+from oned.resources import images
+from oned.resources.datastores import Datastore
+from oned.resources.settings import ha_settings
+from oned.resources.vms import attributes, domain
+from oned.resources.vms.attributes import requirements
+from oned.resources.vms.attributes.placement import RANKS
+from oned.resources.vms.backups import settings as backups
+from oned.resources.vms.capacity.dedicated import numa, pci
+from oned.resources.vms.contextualization import context, context_paths
+from oned.resources.vms.contextualization.variables import Variables
+from oned.resources.vms.definition import spellings
+from oned.resources.vms.lifecycle import group_membership
+from oned.resources.vms.machine import hardware, uuids
+from oned.resources.vms.model import Vm
+from oned.resources.vms.network import nics, routers
+from oned.resources.vms.origin import Origin
+from oned.resources.vms.schedules import editing as schedules
+from oned.resources.vms.storage import disks, file_images, volumes
+from oned.template import Template, Vector, warnings
+from oned.template.schema import Fault
+from oned.template.types import bare
+
+SIZE_MAX = 256 * 1024
+"""Of a VM: each change of its state writes all of it to the log."""
+
+_DROPPED = (
+    *("VMID", "SECURITY_GROUP_RULE", "AUTOMATIC_REQUIREMENTS"),
+    *("AUTOMATIC_DS_REQUIREMENTS", "AUTOMATIC_NIC_REQUIREMENTS"),
+)
+
+
+def validate(call: Call, vm: Vm, origin: Origin) -> None:
+    """Decrypt the template of a new VM, and check its size and the type of each attribute."""
+    check_size(vm)
+    sealing.unseal(call, Vm.KIND, vm.template)  # a secret of a VM template may have variables
+    hardware.check_capacity(vm.template)
+    vm.template.remove(warnings.ATTRIBUTE)  # those of its VM template
+    origin.warnings.extend(attributes.validate_new(vm, origin.template))
+    attributes.check_level(call, vm.template)
+    hardware.check_password(vm.template, origin.template)
+
+
+def check_template(new: Template, old: Template) -> None:
+    """Warn of the faults of a VM template: it may be incomplete, or meant for another zone.
+
+    A newly misspelt guard is refused, because ``instantiate`` only warns of a stored one.
+    """
+    devices = Template.stored(it for it in new if it.name in attributes.VECTORS)
+    checks.validate(attributes.VM, devices, old, new=Fault.NAME)
+    hardware.check_password(new, old)
+    new.remove(warnings.ATTRIBUTE)
+    checks.warn(new, *attributes.doubts(new))
+
+
+def updated(call: Call, vm: Vm, old: Template) -> None:
+    """Warn of the faults of an updated USER_TEMPLATE. It changes no hardware, so none is refused.
+
+    Clients may repeat the VM's TEMPLATE, and a plain value such as OS = linux is a label.
+    """
+    ranks = Template.stored(it for it in vm.template if it.name in RANKS)
+    attributes.check_level(call, ranks, old)
+    ha_settings.check_level(call, vm.template, old)
+    vm.template.remove(warnings.ATTRIBUTE)
+    checked = Template.stored(
+        each
+        for each in vm.template
+        if isinstance(each.value, Vector) or each.name not in attributes.VECTORS
+    )
+    found = attributes.doubts(checked, vm.spec)
+    for check in (schedules.check_update, backups.check_update, group_membership.check_update):
+        try:
+            check(vm, old)
+        except Failure as failure:
+            found.append(failure.text)
+    checks.warn(vm.template, *found, *requirements.resolve(vm.template, old))
+
+
+def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
+    """Move what the server knows from ``vm.template`` to ``vm.spec``; take images and leases.
+
+    The VM must have passed ``validate``.
+
+    Raises:
+        Failure: the template is wrong, or the caller may not use what it names.
+    """
+    ha_settings.check_level(draft.call, vm.template, Template())
+    given, original = vm.template, Template.stored(vm.template)
+    vm.spec.set("VMID", str(vm.oid))
+    for name, value in origin.fixed.items():
+        vm.spec.set(name, value)
+    for name in _DROPPED:
+        given.remove(name)
+    origin.warnings.extend(hardware.warnings(given))
+    uuid = hardware.given_uuid(given)
+    hardware.resolve(vm, draft.call.fresh)
+    if uuid:
+        uuids.claim(draft, vm, uuid)
+    numa.resolve(vm)
+    volumes.check_mode(draft.call, vm)
+    file_images.resolve_boot(draft, vm, origin)
+
+    schedules.take(draft, vm)
+    group_membership.resolve(draft, vm)
+    wanted_context = context.take(vm)
+    devices = {
+        **nics.resolve(draft, vm),
+        "DISK": disks.resolve(draft, vm, wanted_context, origin),
+    }
+    _set_boot_order(vm, devices)
+    for name, found in devices.items():
+        for device in found:
+            vm.spec.add(name, Vector(device))
+    set_automatic_requirements(vm, _common_clusters(vm))
+    volumes.check_pooled_mode(vm)
+    backups.take(draft.call, vm, origin)
+
+    variables = Variables(draft, vm, wanted_context or {})
+    if wanted_context is not None:
+        vm.spec.set("CONTEXT", context.resolve(draft, vm, wanted_context, variables, origin))
+        origin.warnings.extend(file_images.script_warnings(vm, context_paths.names(vm)))
+    domain.check(draft.call, vm)
+    origin.warnings.extend(requirements.resolve(given, Template(), variables.expand))
+    spellings.record(vm, original, sealing.encrypted_paths(draft.call, Vm.KIND))
+    for template in (vm.spec, given):
+        sealing.check_own(draft.call, Vm.KIND, template, old=Template())
+        sealing.seal(draft, Vm.KIND, template, old=Template())
+    check_size(vm)
+
+
+def release(draft: Draft, vm: Vm, *, damaged: bool) -> None:
+    """Give images and leases back; ``damaged`` when persistent disks were not saved."""
+    schedules.delete(draft, vm, *vm.sched_actions)
+    nics.release(draft, vm)
+    group_membership.release(draft, vm)
+    routers.release(draft, vm)
+    for oid in {*_ids(vm, "IMAGE_ID"), *file_images.image_ids(vm)}:
+        images.release(draft, oid, vm.oid, damaged=damaged)
+
+
+def clusters(call: Call, vm: Vm) -> frozenset[int] | None:
+    """The clusters that have all datastores and networks of a VM now; None when it needs none."""
+    found = [call.view(Datastore, oid).clusters for oid in _ids(vm, "DATASTORE_ID")]
+    found += [network.clusters for network in nics.networks(call, vm)]
+    return frozenset(set.intersection(*found)) if found else None
+
+
+def _ids(vm: Vm, key: str) -> list[int]:
+    """Of the images of a VM, or of their datastores."""
+    holders = (*vm.spec.vectors("DISK"), *file_images.boot_records(vm))
+    return sorted({int(disk[key]) for disk in holders if "IMAGE_ID" in disk})
+
+
+def check_size(vm: Vm) -> None:
+    if len(vm.body()) > SIZE_MAX:
+        raise internal_error(f"The template of a VM has {SIZE_MAX >> 10} KiB at most")
+
+
+def reset_boot_order(vm: Vm) -> None:
+    """Apply a changed OS/BOOT to the devices of an existing VM."""
+    devices = {
+        name: [{key: it[key] for key in it if key != "ORDER"} for it in vm.spec.vectors(name)]
+        for name in ("DISK", "NIC")
+    }
+    _set_boot_order(vm, devices)
+    for name, found in devices.items():
+        vm.spec.remove(name)
+        for device in found:
+            vm.spec.add(name, Vector(device))
+
+
+def _set_boot_order(vm: Vm, devices: dict[str, list[dict[str, str]]]) -> None:
+    names = bare(hardware.section(vm, "OS").get("BOOT", "")).replace(",", " ").upper().split()
+    for order, name in enumerate(dict.fromkeys(names), 1):
+        found = re.fullmatch(r"(DISK|NIC)([0-9]{1,4})", name)
+        if not found:
+            raise internal_error("Wrong OS/BOOT value. It must be a list such as disk0,nic0")
+        kind, number = found[1], int(found[2])
+        device = next((it for it in devices[kind] if it[f"{kind}_ID"] == str(number)), None)
+        if device is None:
+            raise internal_error(f"Wrong OS/BOOT value. Device with {kind}_ID {number} not found")
+        device["ORDER"] = str(order)
+
+
+def _common_clusters(vm: Vm) -> list[int]:
+    """Those of a new VM; none when any will do."""
+    common: set[int] = set()
+    for name, holder in (
+        (file_images.VECTOR, "Datastore"),
+        ("DISK", "Datastore"),
+        ("NIC", "Network"),
+        ("NIC_ALIAS", "Network"),
+        ("PCI", "Network"),
+    ):
+        for number, device in enumerate(vm.spec.vectors(name)):
+            if name == "DISK" and "IMAGE_ID" not in device:
+                continue
+            if (name == "PCI" and not pci.is_nic(device)) or (
+                name == "NIC" and "NETWORK_ID" not in device
+            ):
+                continue
+            own = {int(oid) for oid in device.get("CLUSTER_ID", "").split(",") if oid}
+            subject = f"{holder} for {name} {number}"
+            if not own:
+                raise internal_error(f"Missing clusters. {subject} is not in any cluster")
+            if common and common.isdisjoint(own):
+                raise internal_error(
+                    f"Incompatible clusters in {name}. {subject} is not in the same cluster as the"
+                    f" one used by other VM elements (cluster {','.join(map(str, sorted(common)))})"
+                )
+            common = common & own if common else own
+    return sorted(common)
+
+
+def _any_of(test: str, oids: Iterable[int]) -> str:
+    return f"({' | '.join([f'{test} {oid}' for oid in oids])})"
+
+
+def set_automatic_requirements(vm: Vm, common: list[int]) -> None:
+    """For clients to show. The scheduler asks ``clusters``, which follows later changes."""
+    of_host = "(PIN_POLICY = PINNED)" if numa.is_pinned(vm) else "!(PIN_POLICY = PINNED)"
+    if common:
+        of_host = f"{_any_of('CLUSTER_ID =', common)} & {of_host}"
+    for name in ("AUTOMATIC_DS_REQUIREMENTS", "AUTOMATIC_NIC_REQUIREMENTS"):
+        if common:
+            vm.spec.set(name, _any_of('"CLUSTERS/ID" @>', common))
+        else:
+            vm.spec.remove(name)
+    vm.spec.set("AUTOMATIC_REQUIREMENTS", of_host)

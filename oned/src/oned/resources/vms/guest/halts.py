@@ -1,0 +1,51 @@
+"""Shows paused, sleeping and crashed domains in ERROR and in the log. The VM stays RUNNING."""
+
+from __future__ import annotations
+
+import json
+
+from oned.agent.protocol import HALTED, Report
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.pools import xml
+from oned.model.vm_states import State
+from oned.resources.hosts.model import Host
+from oned.resources.vms.history import notices, transitions
+from oned.resources.vms.lifecycle import work
+from oned.resources.vms.model import Vm
+
+_SHOWN = "SELECT oid FROM vm_pool WHERE oid IN (SELECT value FROM json_each(?)) AND instr(body, ?)"
+
+
+def shown(vm: Vm) -> str:
+    """The reason that the VM's ERROR gives for a halt; empty if it gives none."""
+    return notices.find(vm, HALTED)
+
+
+def suspects(call: Call, host_id: int, report: Report) -> list[int]:
+    """The VMs that are halted or shown as halted. This searches the bodies of the host's VMs."""
+    vms = sorted(call.load(Host, host_id).vms)
+    marked = {oid for (oid,) in call.reader.rows(_SHOWN, (json.dumps(vms), HALTED))}
+    return [oid for oid in vms if oid in marked or f"one-{oid}" in report["halted"]]
+
+
+def compare(call: Call, oid: int, host_id: int, report: Report) -> None:
+    """Record that a domain has halted, or that it no longer is."""
+    vm = call.load(Vm, oid)
+    if vm.read_only or not vm.lifecycle_state.is_on_host or vm.current_history.hid != host_id:
+        return
+    machine = work.machine(call, vm)
+    exists = (report["domains"] or {}).get(machine["domain"]) == machine["uuid"]
+    reason = xml.printable(report["halted"].get(machine["domain"], "")) if exists else ""
+    if notices.as_shown(reason) == shown(vm) or (
+        reason and vm.lifecycle_state is not State.RUNNING
+    ):
+        return
+    with Draft(call) as draft:
+        vm = draft.edit(Vm, oid)
+        if reason:
+            notices.show(draft, vm, HALTED, f"MONITOR: {HALTED}{reason}")
+        else:
+            notices.remove(vm, HALTED)
+            if exists:
+                transitions.log(draft, vm, "I", f"MONITOR: {HALTED}running again")

@@ -1,0 +1,63 @@
+"""Boots guests after their host has rebooted. Its boot ID tells that from a guest's shutdown."""
+
+from __future__ import annotations
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.vm_states import State
+from oned.resources.hosts.model import Host
+from oned.resources.hosts.records import BOOTS, Boot
+from oned.resources.vms import lifecycle
+from oned.resources.vms.attributes.availability import AUTOSTART
+from oned.resources.vms.ha import policy
+from oned.resources.vms.history import transitions
+from oned.resources.vms.lifecycle import engine, store
+from oned.resources.vms.lifecycle.declaration import is_idle
+from oned.resources.vms.model import Vm
+from oned.resources.vms.steps.power import UP
+
+
+def candidates(call: Call, host_id: int, boot_id: str) -> list[int] | None:
+    """List the VMs to ``start``; None if there is no new boot to ``record``."""
+    known = BOOTS.get(call.reader, host_id)
+    if not call.has(BOOTS.level) or (known and known.boot_id == boot_id):
+        return None
+    return sorted(call.load(Host, host_id).vms) if known else []
+
+
+def start(call: Call, oid: int, host_id: int) -> None:
+    """Boot a VM's guest if its settings ask for that, now or after its open operation.
+
+    Raises:
+        Failure: it was powered off, and would exceed a quota.
+    """
+    vm, draft = call.load(Vm, oid), Draft(call)
+    if not vm.lifecycle_state.is_on_host or vm.current_history.hid != host_id:
+        return
+    default = "NO" if policy.of(call, vm) == policy.NONE else "YES"
+    if (mode := AUTOSTART.read(vm.template.get("AUTOSTART"), default)) == "NO":
+        return
+    cause = f"host {vm.current_history.hostname} has rebooted"
+    with (
+        draft,
+        store.editing(draft, draft.update(vm)) as run,
+        engine.transition(run, cause, check=True),
+    ):
+        if not is_idle(run):
+            # The journal may report a boot as done that happened before the host's own.
+            is_booting = run.state.name.startswith("BOOT") and run.awaited is not None
+            engine.restart_afterwards(run, is_booting=is_booting)
+        elif run.state in UP or (mode, run.state) == ("ALWAYS", State.POWEROFF):
+            engine.impose(run, lifecycle.create("restart"))
+        elif (mode, run.state) == ("ALWAYS", State.SUSPENDED):
+            engine.impose(run, lifecycle.create("restore"))
+
+
+def explain(call: Call, oid: int, reason: str) -> None:
+    with Draft(call) as draft:
+        transitions.explain(draft, draft.edit(Vm, oid), "ERROR", f"AUTOSTART: {reason}")
+
+
+def record(call: Call, host_id: int, boot_id: str) -> None:
+    with Draft(call) as draft:
+        draft.put(BOOTS, Boot(call.load(Host, host_id).oid, boot_id))

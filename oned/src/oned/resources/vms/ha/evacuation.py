@@ -1,0 +1,121 @@
+"""Takes VMs off a fenced host. Each decision checks the fence again: the host may be back."""
+
+from __future__ import annotations
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error
+from oned.model.pools import xml
+from oned.resources.datastores import Datastore
+from oned.resources.hosts.model import MONITORED, Host
+from oned.resources.vms import affinity, lifecycle
+from oned.resources.vms.capacity import demand
+from oned.resources.vms.ha import policy
+from oned.resources.vms.history import transitions
+from oned.resources.vms.lifecycle import Role, Run, engine, store, takeover
+from oned.resources.vms.lifecycle.declaration import is_idle
+from oned.resources.vms.model import Vm
+from oned.resources.vms.steps.migration import checks
+from oned.resources.vms.steps.power import UP
+
+
+def largest_first(call: Call, host_id: int) -> list[int]:
+    """List a host's VMs in the order that gives each the best chance to fit elsewhere."""
+    vms = Vm.load_all(call.reader, call.load(Host, host_id).vms)
+    return [vm.oid for vm in sorted(vms, key=lambda it: (-demand.capacity(it).memory_kb, it.oid))]
+
+
+def has_fenced_home(call: Call, vm: Vm) -> bool:
+    return vm.lifecycle_state.is_on_host and policy.is_fenced(call, vm, vm.current_history.hid)
+
+
+def settle(call: Call, oid: int) -> None:
+    """Do what needs no new host: end retired placements, redirect a move, or recreate."""
+    vm, draft = call.load(Vm, oid), Draft(call)
+    run = store.load(draft, vm)
+    lost = [each for each in run.placements if policy.is_fenced(call, vm, each.host_id)]
+    if not lost:
+        return
+    cause = f"host {lost[0].hostname} is fenced"
+    if retired := [each for each in lost if each.role == Role.RETIRED]:
+        with draft, store.editing(draft, draft.update(vm)) as run, engine.transition(run, cause):
+            for placement in retired:
+                takeover.write_off(run, placement)
+    elif run.spans_hosts or run.is_stored:
+        with store.editing(draft, draft.update(vm)) as run, engine.transition(run, cause):
+            is_changed = engine.redirect(
+                run,
+                {Role(each.role) for each in lost},
+                is_portable=not policy.obstacle(run),
+                restarts=policy.of(call, vm) != policy.NONE,
+            )
+        if is_changed:
+            draft.commit()
+    elif policy.needs_host(run) and policy.obstacle(run) and policy.may_recreate(run):
+        with draft:
+            lifecycle.start(draft, draft.update(vm), lifecycle.create("rebuild"), cause=cause)
+
+
+def is_due(call: Call, oid: int) -> bool:
+    """Whether the policy asks for a new host now.
+
+    Raises:
+        Failure: it does, but the VM cannot move.
+    """
+    vm = call.load(Vm, oid)
+    run = store.load(Draft(call), vm)
+    if not policy.needs_host(run) or run.spans_hosts or not has_fenced_home(call, vm):
+        return False
+    _check_portable(run)
+    return True
+
+
+def carry_out(call: Call, oid: int, host_id: int) -> None:
+    """Move a VM as planned, if its policy still asks for that."""
+    host = call.load(Host, host_id)
+    if is_due(call, oid) and host.state == MONITORED:
+        affinity.check(call, call.load(Vm, oid), host_id, moves=True)
+        with Draft(call) as draft:
+            move(draft, draft.edit(Vm, oid), host, enforce=True, by="HA_POLICY")
+
+
+def move(draft: Draft, vm: Vm, host: Host, *, enforce: bool, by: str) -> None:
+    """Give a VM whose home is fenced to another host, where its guest or operation continues.
+
+    Raises:
+        Failure: the VM cannot move, or the host cannot take it.
+    """
+    call, found = draft.call, store.load(draft, vm)
+    _check_portable(found)
+    datastore = call.view(Datastore, vm.current_history.ds_id)
+    checks.check_target(call, vm, host, datastore)
+    checks.check_hypervisor(vm, host, keeps_memory=found.state not in UP)
+    if enforce:
+        checks.check_capacity(vm, host, datastore)
+    cause = f"host {vm.current_history.hostname} is fenced; moved to {host.name} by {by}"
+    vm.template.remove("SCHED_MESSAGE")
+    with store.editing(draft, vm) as run, engine.transition(run, cause):
+        if is_idle(run):
+            engine.impose(run, lifecycle.create("restart" if run.state in UP else "relocate"))
+        engine.restart_afterwards(run)
+        takeover.move(run, host)
+
+
+def explain(call: Call, oid: int, reason: str) -> None:
+    """Show on a VM why it stays on its fenced host, unless it says so already."""
+    vm, message = call.load(Vm, oid), xml.printable(f"Cannot restart VM elsewhere: {reason}")
+    if has_fenced_home(call, vm) and not vm.template.get("SCHED_MESSAGE").endswith(message):
+        with Draft(call) as draft:
+            transitions.explain(draft, draft.update(vm), "SCHED_MESSAGE", message)
+
+
+def _check_portable(run: Run) -> None:
+    if reason := policy.obstacle(run):
+        raise action_error(reason)
+    if is_idle(run):
+        return
+    if run.awaited is None:
+        raise action_error(f"It has failed. First run: onevm recover --retry {run.vm.oid}")
+    is_at_home = not run.spans_hosts and run.awaited.host_id == run.vm.current_history.hid
+    if not is_at_home or not engine.operation_of(run).may_change_host(run):
+        raise action_error(f'Its operation "{run.current.kind}" needs the fenced host')

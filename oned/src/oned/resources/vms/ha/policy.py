@@ -1,0 +1,93 @@
+"""Which VMs start on another host. A VM's setting overrides its cluster's, and that the zone's."""
+
+from __future__ import annotations
+
+from oned.config.kinds import HA_POLICY
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.vm_states import State
+from oned.resources.clusters import Cluster
+from oned.resources.datastores import Datastore
+from oned.resources.hosts import fences
+from oned.resources.hosts.fences import Phase
+from oned.resources.hosts.model import Host
+from oned.resources.vms.lifecycle import Role, Run, store
+from oned.resources.vms.lifecycle.declaration import is_idle
+from oned.resources.vms.machine import firmware
+from oned.resources.vms.model import Vm
+from oned.resources.vms.steps.power import UP
+from oned.resources.vms.storage import blocklist, volumes
+from oned.template.types import BOOLEAN
+
+NONE, RESTART, RECREATE = HA_POLICY.words
+
+
+def of_cluster(call: Call, cluster_id: int) -> str:
+    given = call.view(Cluster, cluster_id).template.get("HA_POLICY")
+    return HA_POLICY.read(given, call.config.ha.policy)
+
+
+def of(call: Call, vm: Vm) -> str:
+    """Return the policy of a VM that is on a host."""
+    return HA_POLICY.read(vm.template.get("HA_POLICY"), of_cluster(call, vm.current_history.cid))
+
+
+def allows_blocklist(call: Call, cluster_id: int) -> bool:
+    """A VM cannot allow it by itself, because it cuts off all the VMs of a host."""
+    given = call.view(Cluster, cluster_id).template.get("HA_BLOCKLIST")
+    return BOOLEAN.read(given, call.config.ha.blocklist)
+
+
+def accepts_blocklist(call: Call, vm: Vm) -> bool:
+    """Whether a blocklist stops all the VM's writes, and its owner does not ask for more."""
+    is_allowed = BOOLEAN.read(vm.template.get("HA_BLOCKLIST"), True)
+    return is_allowed and blocklist.covers(call, vm) and not firmware.state_files(vm)
+
+
+def is_fenced(call: Call, vm: Vm, host_id: int) -> bool:
+    """Whether a host is fenced in a way that counts for this VM."""
+    fence = fences.load(call.reader, host_id)
+    if fence is None or fence.phase is not Phase.BLOCKLISTED:
+        return fence is not None and fence.phase is Phase.FENCED
+    if not (vm.lifecycle_state.is_on_host and accepts_blocklist(call, vm)):
+        return False
+    return all(each in fence.clusters for each in blocklist.clusters(call, vm))
+
+
+def obstacle(run: Run) -> str:
+    """Why no other host can take over the VM's files; empty if one can."""
+    home = run.placement(Role.HOME)
+    if run.vm.read_only:
+        return "It was imported read-only"
+    if not volumes.is_on_shared_storage(run.call, run.vm):
+        return f"Its disks are on host {home.hostname}"
+    if not run.call.view(Datastore, home.ds_id).backend.is_shared:
+        if (run.state if run.open is None else run.began_in) is State.SUSPENDED:
+            return f"Its saved memory is on host {home.hostname}"
+        if firmware.state_files(run.vm):
+            return f"Its UEFI variables or its TPM are on host {home.hostname}"
+    return ""
+
+
+def needs_host(run: Run) -> bool:
+    """Whether a VM with a policy has a guest to run, or an operation to finish."""
+    is_active = run.state in UP if is_idle(run) else run.awaited is not None
+    return is_active and run.state.is_on_host and of(run.call, run.vm) != NONE
+
+
+def may_recreate(run: Run) -> bool:
+    """Whether the VM starts from its images again. A persistent one would lose its writes."""
+    disks = run.vm.spec.vectors("DISK")
+    return (
+        of(run.call, run.vm) == RECREATE
+        and not run.vm.read_only
+        and (is_idle(run) or run.current.kind in ("deploy", "restart"))
+        and not any(volumes.save_target(run.call, it) or volumes.is_pooled(it) for it in disks)
+    )
+
+
+def would_move(call: Call, vm: Vm, host: Host) -> bool:
+    """Whether fencing a host would let this VM continue elsewhere."""
+    run = store.load(Draft(call), vm)
+    is_there = any(each.host_id == host.oid for each in run.active)
+    return is_there and needs_host(run) and (not obstacle(run) or may_recreate(run))

@@ -1,0 +1,1 @@
+"""What is recorded about a VM: history records, accounting rows, its log and its ERROR."""

@@ -1,0 +1,43 @@
+"""Records the transitions of a VM: its history, its log and its errors."""
+
+from __future__ import annotations
+
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import dated
+from oned.model.common import checks
+from oned.model.pools import xml
+from oned.model.tables import series
+from oned.resources.vms.history import ledger
+from oned.resources.vms.model import HistoryRecord, Vm
+
+
+def open_record(draft: Draft, vm: Vm, record: HistoryRecord) -> None:
+    """Close the VM's history record, if it has one, and go on with this one."""
+    if former := vm.record:
+        former.close(draft.call.now)
+        row = series.HISTORY.row(vm.oid, former.seq, former.to_xml())
+        draft.put(series.HISTORY.rows, row, is_new=True)
+        ledger.close(draft, former)
+        record.seq = former.seq + 1
+    vm.record = record
+
+
+def log(draft: Draft, vm: Vm, severity: str, message: str) -> None:
+    """Add a line to the VM's log, which is replicated with the change that it describes."""
+    entry = {"TIME": draft.call.now, "SEVERITY": severity, "MESSAGE": message}
+    row = series.LOG.row(vm.oid, draft.new_id(series.LOG.table), xml.record("ENTRY", entry))
+    draft.put(series.LOG.rows, row, is_new=True)
+
+
+def warn(draft: Draft, vm: Vm, *texts: str) -> None:
+    """Report input that does not apply as written: to the caller, on the VM and in its log."""
+    draft.call.warn(*texts)
+    checks.warn(vm.template, *texts)
+    for text in texts:
+        log(draft, vm, "W", text)
+
+
+def explain(draft: Draft, vm: Vm, attribute: str, message: str) -> None:
+    """Put a problem into the log, and into the attribute where clients look for it."""
+    vm.template.set(attribute, dated(message, draft.call.now))
+    log(draft, vm, "E" if attribute == "ERROR" else "W", message)

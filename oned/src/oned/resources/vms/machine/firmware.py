@@ -1,0 +1,43 @@
+"""A VM's UEFI variables and TPM state, which are files in its directory."""
+
+from __future__ import annotations
+
+from posixpath import basename
+
+from oned.agent.facets.tpms import TPM_STATE
+from oned.resources.vms.machine import hardware
+from oned.resources.vms.model import Vm
+
+FORMER_SUFFIX = "_VARS.fd"
+
+
+def tpm_model(vm: Vm) -> str:
+    """Empty if the VM has no TPM."""
+    return hardware.effective(vm, "TPM").get("MODEL", "")
+
+
+def variables_file(vm: Vm) -> str:
+    """Empty for BIOS. Each firmware has its own file, since size and enrolled keys differ."""
+    name = _own_name(vm)
+    ours, _, former = hardware.section(vm, "OS").get(hardware.VARIABLES, "").partition(":")
+    return basename(former) if ours == name and former.endswith(FORMER_SUFFIX) else name
+
+
+def keep_variables(vm: Vm, former: str) -> None:
+    """Go on using OpenNebula's file, which a running domain names, until the firmware changes."""
+    hardware.set_item(vm, "OS", hardware.VARIABLES, f"{_own_name(vm)}:{former}")
+
+
+def _own_name(vm: Vm) -> str:
+    match hardware.firmware(vm):
+        case "BIOS":
+            return ""
+        case "UEFI":
+            return "nvram.secure" if hardware.has_secure_boot(vm) else "nvram"
+        case path:
+            return f"nvram.{basename(path)}"
+
+
+def state_files(vm: Vm) -> list[str]:
+    """The files besides disks that the guest writes to. Its first boot creates them."""
+    return list(filter(None, (variables_file(vm), tpm_model(vm) and TPM_STATE)))

@@ -1,0 +1,337 @@
+"""A new VM's capacity, firmware and devices, other than disks and NICs.
+
+``domain`` relies on these checks and on the types in ``attributes``: what libvirt would refuse on
+every host is refused at creation.
+"""
+
+from __future__ import annotations
+
+from base64 import urlsafe_b64encode
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from functools import lru_cache
+from hashlib import sha256
+from math import prod
+from typing import NamedTuple
+from urllib.parse import parse_qsl, urlencode
+from uuid import UUID
+
+from oned.model.calls.failures import internal_error
+from oned.model.common import checks
+from oned.resources.settings.vm_settings import fields
+from oned.resources.settings.vm_settings.defaults import PINNED
+from oned.resources.vms import attributes
+from oned.resources.vms.model import Vm
+from oned.template import Template, Vector
+from oned.template.schema import near_miss
+from oned.template.types import BadValue
+
+VNC_PASSWORD_BYTES = 8
+"""The VNC protocol uses no more: clients ignore the rest, and libvirt refuses it."""
+
+PASSWORD_BYTES = {"VNC": VNC_PASSWORD_BYTES, "SPICE": 59}
+
+_SECRET = ("PASSWD", "RANDOM_PASSWD")
+
+_VERSION = "HARDWARE_VERSION"
+"""The item of OS that marks VMs created since release 0.3.
+
+The default CPU model cannot be stored as CPU_MODEL/MODEL: Terraform would plan to remove it.
+"""
+
+ADDRESSES, BOOT_DISKS = "BUS_ADDRESSES", "BOOT_DISKS"
+"""Items of OS that preserve the bus addresses and the boot order when devices come and go."""
+
+_EMPTY = Vector()
+
+_DEFAULTS = "HARDWARE_DEFAULTS"
+"""The item of OS with the defaults that host, cluster and zone had at the first deployment."""
+
+VARIABLES = "UEFI_VARIABLES"
+"""The item of OS with two file names for UEFI variables: ours, a colon, and OpenNebula's."""
+
+_NEW, _IMPORTED = "2", "imported"
+
+INTERNAL_ITEMS = ("UUID", _VERSION, ADDRESSES, BOOT_DISKS, _DEFAULTS, VARIABLES)
+"""The items of OS that ``resolve`` does not take from a template."""
+
+_CAN_BE_OFF = {
+    name: [key for key, kind in schema.fields.items() if isinstance(kind, fields.OrOff)]
+    for name, schema in attributes.SECTIONS.items()
+}
+
+
+def check_capacity(given: Template) -> None:
+    """Require MEMORY and CPU. The errors begin like OpenNebula's."""
+    for name, expected in (("MEMORY", "integer"), ("CPU", "float or integer")):
+        try:
+            attributes.SINGLES[name].parse(given.get(name))
+        except BadValue as error:
+            raise internal_error(
+                f"{name} attribute must be a positive {expected} value. Give {error}"
+            ) from None
+
+
+def resolve(vm: Vm, fresh: str) -> None:
+    """Move the validated attributes to ``vm.spec``; ``fresh`` is the call's random text."""
+    for name, kind in attributes.SINGLES.items():
+        if value := kind.canonical(vm.template.get(name)):
+            vm.spec.set(name, value)
+            vm.template.remove(name)
+    uuid, password = (sha256(f"{use} {vm.oid} {fresh}".encode()).digest() for use in ("id", "key"))
+    completions: dict[str, Callable[[dict[str, str]], None]] = {
+        "OS": lambda values: _os(values, UUID(bytes=uuid[:16], version=4)),
+        "TOPOLOGY": lambda values: _topology(values, vcpus(vm)),
+        "GRAPHICS": lambda values: complete_graphics(values, urlsafe_b64encode(password).decode()),
+    }
+    for name in attributes.SECTIONS:
+        is_given = vm.template.vector(name) is not None or vm.template.values(name) == [""]
+        values = next(iter(attributes.take(vm, name)), {})
+        if name in completions:
+            with checks.within(name):
+                completions[name](values)
+        if values or is_given:
+            vm.spec.set(name, Vector(values))
+    for device in attributes.take(vm, "INPUT"):
+        if _is_ps2_tablet(device):
+            device["BUS"] = "usb"
+        elif device.get("BUS") == "ps2":
+            device.setdefault("TYPE", "mouse")
+        vm.spec.add("INPUT", Vector(device))
+
+
+def given_uuid(given: Template) -> str:
+    """The OS/UUID that a validated template asks for; empty if it leaves that to the server."""
+    return without_disabled("OS", attributes.items("OS", given.vector("OS") or {})).get("UUID", "")
+
+
+def section(vm: Vm, name: str) -> Vector:
+    """A vector of a resolved VM; empty when it has none."""
+    found = vm.spec.vector(name)
+    return _EMPTY if found is None else found
+
+
+def effective(vm: Vm, name: str) -> dict[str, str]:
+    """A section with its pinned defaults, and without the items that are turned off."""
+    found, own = pinned_defaults(vm, name), vm.spec.vector(name)
+    if own:
+        found.update(own.items())
+    return without_disabled(name, found)
+
+
+def without_disabled(name: str, items: Mapping[str, str]) -> dict[str, str]:
+    found = dict(items)
+    for key in _CAN_BE_OFF[name]:
+        if key in found and fields.is_off(found[key]):
+            del found[key]
+    return found
+
+
+def pinned_defaults(vm: Vm, name: str) -> dict[str, str]:
+    stored = section(vm, "OS").get(_DEFAULTS)
+    return dict(_parse_defaults(stored, name)) if stored and name in PINNED else {}
+
+
+@lru_cache(maxsize=64)
+def _parse_defaults(stored: str, name: str) -> Mapping[str, str]:
+    """Validates them again, because release 0.2 stores any item that a user writes."""
+    items = {path.removeprefix(f"{name}."): text for path, text in parse_qsl(stored)}
+    return fields.valid_items(PINNED[name], items)
+
+
+def store_defaults(vm: Vm, vectors: Mapping[str, Mapping[str, str]]) -> None:
+    paths = {f"{name}.{key}": it for name, items in vectors.items() for key, it in items.items()}
+    set_item(vm, "OS", _DEFAULTS, urlencode(paths))
+
+
+def set_item(vm: Vm, name: str, key: str, value: str) -> None:
+    vm.spec.set(name, Vector({**section(vm, name), key: value}))
+
+
+def has_guest_agent(vm: Vm) -> bool:
+    return checks.is_yes(effective(vm, "FEATURES"), "GUEST_AGENT", default=True)
+
+
+def has_video(vm: Vm) -> bool:
+    """Whether the domain has a video device, which libvirt adds by itself for a console."""
+    model = effective(vm, "VIDEO").get("TYPE", "auto")
+    if model == "auto":
+        return not is_legacy(vm) or bool(section(vm, "GRAPHICS"))
+    return model != "none"
+
+
+def vcpus(vm: Vm) -> int:
+    return int(vm.spec.get("VCPU", "1"))
+
+
+def io_threads(vm: Vm) -> int:
+    return int(effective(vm, "FEATURES").get("IOTHREADS", 0))
+
+
+def names_architecture(system: Mapping[str, str]) -> bool:
+    return "ARCH" in system or "MACHINE" in system
+
+
+def implies_arm(system: Mapping[str, str]) -> bool:
+    """Whether these items of OS describe an aarch64 guest."""
+    if "ARCH" in system:
+        return system["ARCH"] == fields.ARM
+    return system.get("MACHINE", "").startswith("virt")
+
+
+def is_arm(vm: Vm) -> bool:
+    return _platform(vm).is_arm
+
+
+def firmware(vm: Vm) -> str:
+    """BIOS, UEFI, or the path of a UEFI firmware."""
+    return _platform(vm).firmware
+
+
+def has_secure_boot(vm: Vm) -> bool:
+    return _platform(vm).has_secure_boot
+
+
+def needs_smm(vm: Vm) -> bool:
+    """Whether the firmware protects its variables with x86's System Management Mode."""
+    return _platform(vm).needs_smm
+
+
+def machine_type(vm: Vm) -> str:
+    """Empty for libvirt's default, which is pc."""
+    return _platform(vm).machine
+
+
+def is_q35(vm: Vm) -> bool:
+    """Whether the machine has SATA instead of IDE."""
+    return "q35" in machine_type(vm)
+
+
+def is_express(vm: Vm) -> bool:
+    """Whether the machine has PCI Express ports instead of slots. It then has no IDE."""
+    platform = _platform(vm)
+    return platform.is_arm or "q35" in platform.machine
+
+
+class _Platform(NamedTuple):
+    is_arm: bool = False
+    firmware: str = "BIOS"
+    has_secure_boot: bool = False
+    needs_smm: bool = False
+    machine: str = ""
+
+
+_PLATFORM_ITEMS = ("ARCH", "MACHINE", "FIRMWARE", "FIRMWARE_SECURE")
+
+
+def _platform(vm: Vm) -> _Platform:
+    return _derive_platform(*map(section(vm, "OS").get, (_DEFAULTS, *_PLATFORM_ITEMS)))
+
+
+@lru_cache(maxsize=64)  # one domain asks dozens of times
+def _derive_platform(defaults: str | None, *values: str | None) -> _Platform:
+    own = {key: it for key, it in zip(_PLATFORM_ITEMS, values, strict=True) if it}
+    system = {**_parse_defaults(defaults or "", "OS"), **own}
+    arm, machine = implies_arm(system), system.get("MACHINE", "")
+    loader = system.get("FIRMWARE", "UEFI" if arm else "BIOS")
+    if loader != "UEFI" and not loader.startswith("/"):  # release 0.2 stored any spelling of BIOS
+        return _Platform(arm, machine=machine or ("virt" if arm else ""))
+    is_secure = checks.is_yes(system, "FIRMWARE_SECURE")
+    smm = not arm and (is_secure or loader.endswith((".secboot.fd", ".ms.fd", ".snakeoil.fd")))
+    machine = machine or ("virt" if arm else "q35" if smm else "")
+    return _Platform(arm, loader, is_secure, smm, machine)
+
+
+def is_legacy(vm: Vm) -> bool:
+    """Whether release 0.2 created the VM. Its guest keeps the CPU and PCI slots that it knows."""
+    return _VERSION not in section(vm, "OS")
+
+
+def is_imported(vm: Vm) -> bool:
+    """Whether OpenNebula first deployed the VM. Its guest keeps the CPU that it knows."""
+    return section(vm, "OS").get(_VERSION) == _IMPORTED
+
+
+def mark_imported(vm: Vm, fresh: str) -> None:
+    """Give a VM of OpenNebula the items of OS that every VM has here."""
+    set_item(vm, "OS", _VERSION, _IMPORTED if vm.record else _NEW)
+    uuid = UUID(bytes=sha256(f"id {vm.oid} {fresh}".encode()).digest()[:16], version=4)
+    for text in (section(vm, "OS").get("UUID", ""), vm.deploy_id):
+        with suppress(ValueError):
+            uuid = UUID(text)
+    set_item(vm, "OS", "UUID", str(uuid))
+
+
+def _os(values: dict[str, str], uuid: UUID) -> None:
+    for key in INTERNAL_ITEMS:  # clients copy OS from other VMs
+        values.pop(key, None)
+    values |= {"UUID": str(uuid), _VERSION: _NEW}
+
+
+def _topology(values: dict[str, str], count: int) -> None:
+    if not values or values.get("PIN_POLICY", "NONE") != "NONE":
+        return  # capacity.dedicated.numa completes the topology of a pinned VM
+    # As in OpenNebula, 0 means not set, and the default is one socket.
+    numbers = {key: it for key in attributes.TOPOLOGY if (it := int(values.get(key, 0)))}
+    numbers = numbers or {"CORES": count}
+    if prod(numbers.values()) != count:
+        raise internal_error("Total threads per core and socket needs to match VCPU")
+    values |= {key: str(numbers.get(key, 1)) for key in attributes.TOPOLOGY}
+
+
+def warnings(given: Template) -> list[str]:
+    """Describe what ``resolve`` changes, because QEMU or a protocol would not take it."""
+    found = password_warnings(given)
+    if any(_is_ps2_tablet(attributes.items("INPUT", it)) for it in given.vectors("INPUT")):
+        found.append("INPUT: a tablet cannot be on ps2, so it is on usb")
+    return found
+
+
+def password_warnings(given: Template) -> list[str]:
+    """Describe a console's password that does not apply as written."""
+    found, graphics = [], attributes.items("GRAPHICS", given.vector("GRAPHICS") or {})
+    kind, password = graphics.get("TYPE", ""), graphics.get("PASSWD", "")
+    if kind in PASSWORD_BYTES and cut_password(kind, password) != password:
+        most = PASSWORD_BYTES[kind]
+        found.append(f"GRAPHICS/PASSWD is too long: {kind} checks only its first {most} bytes")
+    return found + [f"GRAPHICS: {it} sets no password" for it in password_slips(graphics)]
+
+
+def _is_ps2_tablet(device: Mapping[str, str]) -> bool:
+    return (device.get("TYPE"), device.get("BUS")) == ("tablet", "ps2")
+
+
+def cut_password(console: str, text: str) -> str:
+    """The part of a password that this type of console uses."""
+    return text.encode()[: PASSWORD_BYTES.get(console)].decode(errors="ignore")
+
+
+def password_slips(graphics: Mapping[str, str]) -> list[str]:
+    """The unknown items of a console without a password that seem meant to set one."""
+    if graphics.get("TYPE") not in PASSWORD_BYTES or "PASSWD" in graphics:
+        return []
+    if checks.is_yes(graphics, "RANDOM_PASSWD"):
+        return []
+    return [
+        key for key in graphics if key not in _SECRET and ("PASS" in key or near_miss(key, _SECRET))
+    ]
+
+
+def check_password(given: Template, stored: Template) -> None:
+    """Refuse a new misspelling that leaves a console open, against the author's intent."""
+    for key in password_slips(attributes.items("GRAPHICS", given.vector("GRAPHICS") or {})):
+        if key not in (stored.vector("GRAPHICS") or ()):
+            raise internal_error(
+                f"GRAPHICS: Unknown attribute {key}. Did you mean PASSWD or RANDOM_PASSWD?"
+            )
+
+
+def complete_graphics(values: dict[str, str], random_password: str) -> None:
+    """Set the password of a console; without a console, remove all items."""
+    if values.get("TYPE", "NONE") == "NONE":
+        values.clear()
+        return
+    if checks.is_yes(values, "RANDOM_PASSWD"):
+        values.setdefault("PASSWD", random_password)
+    if "PASSWD" in values:
+        values["PASSWD"] = cut_password(values["TYPE"], values["PASSWD"])

@@ -1,0 +1,68 @@
+"""Keeps OS/UUID unique among the VMs that have not ended.
+
+Hosts address a domain by its UUID, so a VM with another's could block it, or be taken for it.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft, derive
+from oned.model.calls.failures import action_error, internal_error
+from oned.model.calls.migrations import Migration
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+from oned.model.vm_states import State
+from oned.resources.vms.machine import hardware
+from oned.resources.vms.model import Vm
+
+_WITHOUT_DOMAIN = (State.PENDING, State.HOLD, State.POWEROFF, State.UNDEPLOYED)
+
+
+class VmUuid(NamedTuple):
+    """A VM's OS/UUID. Only imported VMs can share one."""
+
+    oid: int
+    uuid: str
+
+
+UUIDS = Table("vm_uuids", VmUuid, indexes=(("uuid",),), level=Level.SAFEGUARDS)
+
+
+def claim(draft: Draft, vm: Vm, uuid: str) -> None:
+    """Give a VM the UUID that its owner chose, unless another VM has it."""
+    call = draft.call
+    call.require(Level.SAFEGUARDS, "OS/UUID")
+    if not MIGRATION.is_done(call):
+        raise action_error("OS/UUID works once the zone has indexed its VMs: onezone level")
+    for other in draft.find(UUIDS, uuid=uuid):
+        if other.oid != vm.oid:
+            holder = f"VM {other.oid}" if call.author.is_admin else "another VM"
+            raise internal_error(f"OS/UUID {uuid} is in use by {holder}")
+    hardware.set_item(vm, "OS", "UUID", uuid)
+    draft.put(UUIDS, VmUuid(vm.oid, uuid))  # for further VMs of this call
+
+
+def change(draft: Draft, vm: Vm, uuid: str) -> None:
+    """Replace the UUID of an existing VM."""
+    if vm.lifecycle_state not in _WITHOUT_DOMAIN or "SNAPSHOT" in vm.spec:
+        raise internal_error(
+            "OS/UUID cannot be changed while the VM runs or has system snapshots. Power it off"
+        )
+    claim(draft, vm, uuid)
+    vm.deploy_id = vm.deploy_id and uuid
+
+
+def _row(_call: Call, vm: Vm) -> VmUuid | None:
+    uuid = hardware.section(vm, "OS").get("UUID", "")
+    return VmUuid(vm.oid, uuid.lower()) if uuid and vm.lifecycle_state is not State.DONE else None
+
+
+def _index(draft: Draft, oid: int) -> None:
+    if row := _row(draft.call, draft.call.load(Vm, oid)):
+        draft.put(UUIDS, row)
+
+
+derive(Vm, UUIDS, _row)
+MIGRATION = Migration("vm-uuids", Level.SAFEGUARDS, Vm.KIND.rows, _index)

@@ -1,0 +1,1 @@
+"""The ``one.vm.*`` and ``one.vmpool.*`` methods, except those that an operation declares."""

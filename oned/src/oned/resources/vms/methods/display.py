@@ -1,0 +1,190 @@
+"""The forms in which clients see a VM. They are stored with it, so that reading parses nothing.
+
+A VM without these rows, below level 4 or before the migration, is rendered from its body.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+from typing import NamedTuple
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft, derive
+from oned.model.calls.migrations import Migration
+from oned.model.pools import xml
+from oned.model.tables.levels import Level
+from oned.model.tables.table import Table
+from oned.resources.secgroups import vm_rules
+from oned.resources.vms.capacity.dedicated import pci
+from oned.resources.vms.definition import spellings
+from oned.resources.vms.model import Vm
+from oned.resources.vms.schedules import model as schedules
+from oned.template import Attribute, Template, Vector
+from oned.template.xml import element
+
+
+class ShortForm(NamedTuple):
+    """A VM as ``one.vmpool.info`` lists it."""
+
+    oid: int
+    body: str
+
+
+class Spelling(NamedTuple):
+    """The replacement in a VM's body that restores its owner's spellings: see ``written``."""
+
+    oid: int
+    stored_xml: str
+    shown_xml: str
+
+
+SHORT_FORMS = Table("vm_short_forms", ShortForm, level=Level.OPERATIONS)
+SPELLINGS = Table("vm_spellings", Spelling, level=Level.OPERATIONS)
+
+_HEAD_TAGS = (
+    *("ID", "UID", "GID", "UNAME", "GNAME", "NAME", "LAST_POLL", "STATE", "LCM_STATE"),
+    *("RESCHED", "STIME", "ETIME", "DEPLOY_ID", "LOCK"),
+)
+_HEAD = [each for each in Vm.KIND.elements if each.tag in _HEAD_TAGS]
+_CAPACITY = ("CPU", "MEMORY", "VCPU")
+_OF_NIC = (
+    *("IP", "EXTERNAL_IP", "IP6", "IP6_ULA", "IP6_LINK", "IP6_GLOBAL", "MAC"),
+    *("NETWORK", "NETWORK_ID", "NIC_ID", "SECURITY_GROUPS"),
+    *("NETWORK_MODE", "SCHED_RANK", "SCHED_REQUIREMENTS"),
+)
+_NICS = ("NIC", "PCI", "NIC_ALIAS")
+"""The short form shows each of them as a NIC."""
+_SPEC = {
+    **dict.fromkeys(_CAPACITY, ()),
+    "DISK": (
+        *("DISK_ID", "DATASTORE", "DATASTORE_ID", "IMAGE", "IMAGE_ID", "SIZE", "TYPE", "CLONE"),
+        *("CLONE_TARGET", "LN_TARGET", "DISK_SNAPSHOT_TOTAL_SIZE"),
+    ),
+    "NIC": _OF_NIC,
+    "GRAPHICS": (),
+}
+"""In the order of OpenNebula's schema, which is not alphabetical here."""
+_TEMPLATE = dict.fromkeys(
+    (
+        "ERROR",
+        "LABELS",
+        "SCHED_DS_RANK",
+        "SCHED_DS_REQUIREMENTS",
+        "SCHED_MESSAGE",
+        "SCHED_RANK",
+        "SCHED_REQUIREMENTS",
+    ),
+    (),
+)
+_RECORD = ("oid", "seq", "hostname", "hid", "cid", "ds_id", "vm_mad", "tm_mad", "action")
+
+
+def full(call: Call, oid: int, body: str) -> str:
+    """Return a VM's body with its owner's spellings."""
+    if not spellings.has_spellings(body):
+        return body
+    found = SPELLINGS.get(call.reader, oid)
+    # The row does not fit a body that was decrypted, or read before the VM's last change.
+    if found and found.stored_xml in body:
+        return body.replace(found.stored_xml, found.shown_xml, 1)
+    return spellings.restore(Vm.parse(body)).body()
+
+
+def joined(call: Call, oid: int, body: str) -> str:
+    """Add a VM's security group rules and scheduled actions to the TEMPLATE in its body."""
+    rules = vm_rules.shown(call, oid)
+    actions = schedules.to_xml(call.reader, oid, body)
+    if not (rules or actions):
+        return body
+    # OpenNebula's schema has the rules in their alphabetical place, and the actions last.
+    at = end = body.index("<TEMPLATE>") + len("<TEMPLATE>")
+    while body[end + 1] != "/":
+        name, end = xml.skip_attribute(body, end)
+        if name < "SECURITY_GROUP_RULE":
+            at = end
+        elif not actions:
+            break
+    return "".join((body[:at], rules, body[at:end], actions, body[end:]))
+
+
+def short(vm: Vm) -> str:
+    """Render the short form. A change of it needs a migration that rewrites the stored ones."""
+    head = "".join([each.write(getattr(vm, each.name, None)) for each in _HEAD])
+    record = ""
+    if vm.record:
+        record = xml.record("HISTORY", {name: getattr(vm.record, name) for name in _RECORD})
+    return (
+        f"<VM>{head}<TEMPLATE>{_part(_listed_spec(vm), _SPEC)}</TEMPLATE><MONITORING/>"
+        f"<USER_TEMPLATE>{_part(vm.template, _TEMPLATE)}</USER_TEMPLATE>"
+        f"<HISTORY_RECORDS>{record}</HISTORY_RECORDS></VM>"
+    )
+
+
+def short_has_any(paths: Iterable[str]) -> bool:
+    """Whether the short form includes one of these paths, ``NAME`` or ``VECTOR/ITEM``."""
+    listed = _SPEC | dict.fromkeys(_NICS, _OF_NIC) | _TEMPLATE
+    return any(
+        name in listed and (not listed[name] or item in listed[name])
+        for name, _, item in (path.partition("/") for path in paths)
+    )
+
+
+def _part(template: Template, wanted: Mapping[str, tuple[str, ...]]) -> str:
+    """Render some attributes; of vectors, only the named items if any are named."""
+    parts = [
+        element(name, Vector.stored({key: it for key, it in value.items() if key in items}))
+        if items and isinstance(value, Vector)
+        else element(name, value)
+        for name, items in wanted.items()
+        for value in template.values(name)
+    ]
+    return "".join(parts)
+
+
+def _listed_spec(vm: Vm) -> Template:
+    spec = _shown_spec(vm)
+    nics = [it for name in _NICS for it in spec.vectors(name) if name != "PCI" or pci.is_nic(it)]
+    return Template.stored(
+        [
+            *(Attribute(name, spec.get(name)) for name in _CAPACITY),
+            *spec.attributes("DISK"),
+            *(Attribute("NIC", it) for it in nics),
+            *spec.attributes("GRAPHICS"),
+        ]
+    )
+
+
+def _shown_spec(vm: Vm) -> Template:
+    if not spellings.has_spellings(vm.spec.to_xml()):
+        return vm.spec
+    return spellings.restore(replace(vm, spec=vm.spec.copy())).spec
+
+
+def _spelling(_call: Call, vm: Vm) -> Spelling | None:
+    stored, shown = vm.spec.to_xml(), _shown_spec(vm).to_xml()
+    if stored == shown:
+        return None
+    start = _common_length(stored, shown)
+    end = -_common_length(stored[start:][::-1], shown[start:][::-1])
+    old, new = stored[start:end], shown[start:end]
+    is_unambiguous = spellings.has_spellings(old) and stored.replace(old, new, 1) == shown
+    return Spelling(vm.oid, old, new) if is_unambiguous else Spelling(vm.oid, stored, shown)
+
+
+def _common_length(one: str, other: str) -> int:
+    """Return the length of the common prefix, up to its last angle bracket."""
+    same = bisect_left(range(len(one)), True, key=lambda at: not other.startswith(one[: at + 1]))
+    return max(one.rfind("<", 0, same), 0)
+
+
+def _derive_rows(draft: Draft, oid: int) -> None:
+    draft.edit(Vm, oid)
+
+
+derive(Vm, SHORT_FORMS, lambda _call, vm: ShortForm(vm.oid, short(vm)))
+derive(Vm, SPELLINGS, _spelling)
+MIGRATION = Migration("vm-short-forms", Level.OPERATIONS, Vm.KIND.rows, _derive_rows)
+# The short forms gain aliases and PCI NICs, and volatile disks their datastore.
+Migration("vm-devices", Level.SAFEGUARDS, Vm.KIND.rows, _derive_rows)

@@ -1,0 +1,118 @@
+"""Runs due actions through the handlers of the API, as the users who scheduled them.
+
+One log entry starts the operation and marks the action as done. So it runs exactly once, whenever
+the leader fails.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from oned.errors import TemplateError
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Failure, dated
+from oned.model.calls.registry import Registry
+from oned.model.tables.entry import Statement
+from oned.model.tables.table import Table
+from oned.model.vm_states import State
+from oned.resources.vms import callers, lifecycle
+from oned.resources.vms.history import notices, transitions
+from oned.resources.vms.lifecycle import engine
+from oned.resources.vms.methods import actions, backup_queue
+from oned.resources.vms.model import Vm
+from oned.resources.vms.schedules import power, reading, recurrence
+from oned.resources.vms.schedules.model import OWNER, SCHEDULES, ScheduledAction
+
+_NOTICE = "SCHED_ACTION: "
+
+
+def pending(
+    call: Call, oid: int, table: Table[ScheduledAction] = SCHEDULES
+) -> list[ScheduledAction]:
+    return [each for each in table.find(call.reader, vm=oid) if each.is_pending]
+
+
+def run_due(call: Call, methods: Registry, oid: int) -> None:
+    """Start the oldest due action that a VM accepts, and record why older ones are refused."""
+    if (vm := Vm.load(call.reader, oid)) is None:
+        return
+    draft, due, now = Draft(call), list[ScheduledAction](), call.now
+    for action in (each for each in pending(call, oid) if each.time <= now):
+        if recurrence.has_expired(action, now):
+            draft.put(SCHEDULES, recurrence.skipped(action, now))
+            transitions.log(draft, vm, "W", f"{action.title} is skipped: its series has ended")
+        else:
+            due.append(action)
+    due.sort(key=lambda each: recurrence.latest(each, now))
+    refusals = []
+    for action in _in_turn(due):
+        try:
+            started = _start(call, methods, vm, action)
+        except (Failure, TemplateError) as refusal:
+            refusals.append(f"{action.title} is refused: {refusal}")
+            if not action.message.endswith(str(refusal)):
+                draft.put(SCHEDULES, action._replace(message=dated(str(refusal), now)))
+                transitions.log(draft, vm, "W", f"{action.title} will be retried: {refusal}")
+        else:
+            draft.put(SCHEDULES, recurrence.after_run(action, now))
+            power.lapse(draft, vm, action.action, due[: due.index(action)])
+            outcome = "has begun" if started else "is not needed"
+            transitions.log(draft, vm, "I", f"{action.title} {outcome}")
+            # In this order, because a VM that ends deletes its actions.
+            draft.commit(*started)
+            return
+    _show(draft, vm, next(iter(refusals), ""))
+    draft.commit()
+
+
+def _in_turn(due: list[ScheduledAction]) -> list[ScheduledAction]:
+    """A refused start or stop waits for a later one, which would make it obsolete."""
+    last = max((at for at, each in enumerate(due) if power.overrules(each.action)), default=0)
+    waiting = [each for each in due[:last] if each.message and power.can_lapse(each.action)]
+    return [each for each in due if each not in waiting] + waiting
+
+
+def _show(draft: Draft, vm: Vm, refusal: str) -> None:
+    """Keep ERROR in step. Each change of an action leads to another visit, which gets here."""
+    state = vm.lifecycle_state
+    if notices.find(vm, _NOTICE) == notices.as_shown(refusal) or vm.read_only or not state.exists:
+        return
+    if not refusal:
+        notices.remove(draft.update(vm), _NOTICE)
+    elif not (state.is_changing or state in (State.PENDING, State.CLONING)):
+        notices.show(draft, draft.update(vm), _NOTICE, _NOTICE + refusal)
+
+
+def _start(call: Call, methods: Registry, vm: Vm, action: ScheduledAction) -> tuple[Statement, ...]:
+    """Return the change that the user's own call would make now."""
+    own = call.again()
+    own.method, arguments = reading.api_call(action)
+    uid = vm.uid if action.uid == OWNER else action.uid
+    own.caller, own.ids = callers.caller(call, uid, action.egid), call.ids
+    method = methods.get(own.method)
+    unlike_users: dict[str, Callable[..., object]] = {
+        "one.vm.action": _act,
+        "one.vm.backup": _queue_backup,
+    }
+    try:
+        unlike_users.get(own.method, method.handler)(own, *method.bind(arguments))
+    except Failure as failure:
+        is_state = failure.text == engine.wrong_state(action.action, vm).text
+        if is_state and power.is_needless(action.action, vm.lifecycle_state):
+            return ()
+        raise
+    return own.changes
+
+
+def _act(call: Call, name: str, oid: int) -> None:
+    """Unlike a user's call, it does not overrule the actions that are due after it."""
+    with Draft(call) as draft:
+        actions.perform(draft, name, oid)
+
+
+def _queue_backup(call: Call, oid: int, datastore_id: int, reset: bool) -> None:
+    """Unlike a user's call, it waits for its turn within MAX_BACKUPS."""
+    with Draft(call) as draft:
+        vm = call.load_authorized(Vm, oid, lifecycle.right(call, "sched-action"))
+        backup_queue.request(draft, vm, datastore_id, reset=reset)

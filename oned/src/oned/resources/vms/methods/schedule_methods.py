@@ -1,0 +1,92 @@
+"""``one.vm.schedadd``, ``schedupdate`` and ``scheddelete``."""
+
+from __future__ import annotations
+
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error
+from oned.model.calls.registry import Registry, integer, template
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import verbs
+from oned.model.tables.levels import Level
+from oned.resources.vms import lifecycle
+from oned.resources.vms.attributes.schedules import NAME
+from oned.resources.vms.definition.allocation import RESOURCE
+from oned.resources.vms.history import transitions
+from oned.resources.vms.lifecycle import engine
+from oned.resources.vms.model import Vm
+from oned.resources.vms.schedules import editing
+from oned.resources.vms.schedules.model import SCHEDULES, ScheduledAction
+
+
+def register(registry: Registry) -> None:
+    """Declare them."""
+    rights = verbs.needed(Right.MANAGE, Vm.KIND)
+    vm, action, given = integer("id"), integer("sched_id"), template("template")
+    with registry.since(Level.OPERATIONS):
+        registry.write(
+            "one.vm.schedadd", _add, vm, given, rights=rights, summary="Schedule an action"
+        )
+        registry.write(
+            "one.vm.schedupdate",
+            _update,
+            *(vm, action, given),
+            rights=rights,
+            summary="Change a scheduled action",
+        )
+        registry.write(
+            "one.vm.scheddelete",
+            _delete,
+            *(vm, action),
+            rights=rights,
+            summary="Delete a scheduled action",
+        )
+
+
+def _add(call: Call, oid: int, given: TemplateArgument) -> int:
+    with Draft(call) as draft:
+        vm = _load(draft, oid)
+        return _write(draft, vm, editing.allocate(draft, vm), given)
+
+
+def _update(call: Call, oid: int, sched_id: int, given: TemplateArgument) -> int:
+    with Draft(call) as draft:
+        return _write(draft, _load(draft, oid), _find(draft, oid, sched_id), given)
+
+
+def _delete(call: Call, oid: int, sched_id: int) -> int:
+    with Draft(call) as draft:
+        vm = _load(draft, oid)
+        editing.delete(draft, vm, _find(draft, oid, sched_id).id)
+        transitions.log(
+            draft, vm, "I", f"scheduled action {sched_id} deleted by {call.caller.uname}"
+        )
+    return oid
+
+
+def _load(draft: Draft, oid: int) -> Vm:
+    vm = draft.call.load_authorized(Vm, oid, lifecycle.right(draft.call, "sched-action"))
+    if not vm.lifecycle_state.exists:
+        raise engine.wrong_state("sched-action", vm)
+    return draft.update(vm)
+
+
+def _find(draft: Draft, oid: int, sched_id: int) -> ScheduledAction:
+    found = draft.get(SCHEDULES, oid, sched_id)
+    if found is None:
+        raise action_error(f"{NAME} with id = {sched_id} doesn't exist")
+    return found
+
+
+def _write(draft: Draft, vm: Vm, old: ScheduledAction, given: TemplateArgument) -> int:
+    caller, new = draft.call.caller, given.accept()
+    verbs.check_restricted(draft.call, RESOURCE, new, called=NAME)
+    vectors = new.vectors(NAME)
+    if len(vectors) != 1:
+        raise action_error(f"{'More than one' if vectors else 'No'} {NAME} attribute in template")
+    # An action runs as its last editor, so an edit cannot borrow another user's rights.
+    own = old._replace(uid=caller.uid, egid=caller.egid)
+    editing.write(draft, vm, own, vectors[0])
+    transitions.log(draft, vm, "I", f"scheduled action {old.id} set by {caller.uname}")
+    return old.id

@@ -1,0 +1,136 @@
+"""Attaches security groups to NICs, tracks where hosts need them, and shows what is in force."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+
+from oned.model.access.permissions import Right
+from oned.model.calls.access import needs
+from oned.model.calls.call import Call
+from oned.model.calls.draft import WRITTEN, Draft
+from oned.model.calls.failures import action_error, internal_error
+from oned.model.calls.registry import Registry, integer
+from oned.model.common import verbs
+from oned.model.pools import xml
+from oned.model.vm_states import State
+from oned.resources.networks import filtering
+from oned.resources.secgroups import enforcement
+from oned.resources.secgroups.model import (
+    ERRORS,
+    MEMBERS,
+    PORTS,
+    WITHHELD,
+    Member,
+    Ports,
+    SecurityGroup,
+)
+from oned.resources.vms import lifecycle
+from oned.resources.vms.history import transitions
+from oned.resources.vms.lifecycle.placements import PLACEMENTS
+from oned.resources.vms.model import Vm
+from oned.resources.vms.network import closed_nics, security
+from oned.resources.vms.steps.hotplug import devices
+
+
+@WRITTEN.of(Vm)
+def _update_rows(draft: Draft, vm: Vm) -> None:
+    """Older VMs join the default group here too, when the migrations of level 4 write them."""
+    if not draft.call.has(MEMBERS.level):
+        return
+    groups = set() if vm.lifecycle_state is State.DONE else security.group_ids(vm)
+    stored = {row.group_id for row in draft.find(MEMBERS, vm=vm.oid)}
+    for oid in sorted(stored - groups):
+        draft.delete(MEMBERS, vm.oid, oid)
+    for oid in sorted(groups - stored):
+        draft.put(MEMBERS, Member(vm.oid, oid), is_new=True)
+    if vm.record:
+        _update_ports(draft, vm)
+
+
+def _update_ports(draft: Draft, vm: Vm) -> None:
+    body = security.ports(vm)
+    placements = draft.find(PLACEMENTS, vm=vm.oid) if body else []
+    hosts = {each.host_id for each in placements if not each.is_stored}
+    rows = draft.find(PORTS, vm=vm.oid)
+    stored = {row.host_id: row.body for row in rows}
+    for host_id in sorted(hosts | stored.keys()):
+        if host_id not in hosts:
+            draft.delete(PORTS, vm.oid, host_id)
+        elif stored.get(host_id) != body:
+            draft.put(PORTS, Ports(vm.oid, host_id, body))
+    if any(row.is_confirmed == WITHHELD for row in rows):
+        closed_nics.follow_rows(draft, vm)
+
+
+def register(registry: Registry) -> None:
+    """Declare the methods."""
+    manage, use = verbs.needed(Right.MANAGE, Vm.KIND), verbs.needed(Right.USE, SecurityGroup.KIND)
+    with registry.since(MEMBERS.level):
+        for verb, rights, summary in (
+            ("attach", (*manage, *use), "Add a security group to a NIC"),
+            ("detach", manage, "Remove a security group from a NIC"),
+        ):
+            registry.write(
+                f"one.vm.{verb}sg",
+                partial(_change, attaches=verb == "attach"),
+                *(integer("id"), integer("nic_id"), integer("secgroup_id")),
+                rights=rights,
+                summary=summary,
+            )
+    registry.read(
+        "one.vm.firewall",
+        _firewall,
+        integer("id"),
+        rights=verbs.needed(Right.USE, Vm.KIND),
+        summary="The filters of each NIC and whether they are in force (not in OpenNebula)",
+    )
+
+
+def _change(call: Call, oid: int, nic_id: int, group_id: int, *, attaches: bool) -> int:
+    """This needs no operation: every host that has the VM, or gets it, follows its rows."""
+    vm = call.load(Vm, oid)
+    rights = [needs(lifecycle.right(call, "sg-attach"), vm, Vm.KIND)]
+    if attaches:
+        rights.append(needs(Right.USE, call.load(SecurityGroup, group_id), SecurityGroup.KIND))
+    call.authorize(*rights)
+    if (nic := devices.find(vm, "NIC", nic_id)) is None:
+        raise internal_error(f"VM {oid} doesn't have NIC id {nic_id}")
+    if vm.lifecycle_state is State.DONE:
+        raise action_error(f"VM {oid} is in wrong state DONE")
+    groups = filtering.group_ids(nic)
+    if attaches == (group_id in groups):
+        where = "already in" if attaches else "is not in"
+        raise action_error(f"VM {oid} SG {group_id} {where} NIC {nic_id}")
+    with Draft(call) as draft:
+        items = security.group_items(call, groups ^ {group_id}, are_own="NETWORK_ID" in nic)
+        devices.update_nic(draft.update(vm), nic_id, items)
+        done = "attached to" if attaches else "detached from"
+        line = f"security group {group_id} {done} NIC {nic_id} by {call.caller.uname}"
+        transitions.log(draft, vm, "I", line)
+    return oid
+
+
+def _firewall(call: Call, oid: int) -> str:
+    vm = call.load_authorized(Vm, oid, Right.USE, lock=False)
+    status = _status(call, vm)
+    return f"<FIREWALL>{''.join(_nic(it, status) for it in vm.spec.vectors('NIC'))}</FIREWALL>"
+
+
+def _status(call: Call, vm: Vm) -> str:
+    row = PORTS.get(call.reader, vm.oid, vm.record.hid) if vm.record else None
+    if row is None:
+        return "not deployed"
+    if error := ERRORS.get(call.reader, row.host_id):
+        # The text may quote the rules of other tenants.
+        return f"error: {error.message if call.caller.is_admin else 'ask an administrator'}"
+    if row.is_confirmed == WITHHELD:
+        return f"error: closed, because {closed_nics.REASON}"
+    return "in force" if enforcement.is_current(call, row) else "outdated: waiting for the host"
+
+
+def _nic(nic: Mapping[str, str], status: str) -> str:
+    if "VN_MAD" in nic and not filtering.is_filtered(nic):
+        status = f"not filtered: driver {nic['VN_MAD']}"
+    fields = {key: nic.get(key, "") for key in ("NIC_ID", "NETWORK", *filtering.FIELDS)}
+    return xml.record("NIC", fields | {"STATUS": status})

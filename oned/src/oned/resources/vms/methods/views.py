@@ -1,0 +1,144 @@
+"""The methods that read VMs: one, lists, its open order and its log."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from dataclasses import replace
+from functools import partial
+
+from oned.model.access.permissions import Right
+from oned.model.calls import access
+from oned.model.calls.access import Condition
+from oned.model.calls.call import Call
+from oned.model.calls.failures import not_found, wrong_parameter
+from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer, string
+from oned.model.common import lists, sealing, verbs
+from oned.model.common.lists import Listing, Parts, Stream
+from oned.model.pools import objects
+from oned.model.tables import series
+from oned.model.vm_states import ACTIVE, State
+from oned.resources.vms.definition.allocation import RESOURCE
+from oned.resources.vms.methods import display
+from oned.resources.vms.methods.search import Query
+from oned.resources.vms.model import Vm
+
+_ANY, _NOT_DONE, _LAST_STATE = -2, -1, 11
+_SEARCHED_AT_ONCE = 128 * 1024
+_RECORDS = "<HISTORY_RECORDS>"
+
+
+def register(registry: Registry) -> None:
+    """Declare them."""
+    verbs.register_info(registry, replace(RESOURCE, show=_with_history))
+    for name, extended in (("info", False), ("infoextended", True)):
+        registry.read(
+            f"one.vmpool.{name}",
+            partial(_pool, extended=extended),
+            *(integer("filter"), integer("start"), integer("end"), integer("state")),
+            Parameter("query", Type.STRING, default=""),
+            summary=f"Virtual machines in a state, as {'full' if extended else 'short'} XML",
+        )
+    registry.read(
+        "one.vmpool.infoset",
+        _set,
+        *(string("ids"), boolean("extended")),
+        summary="Virtual machines by their IDs, separated by commas, as XML",
+    )
+    registry.read(
+        "one.vm.log",
+        _log,
+        integer("id"),
+        rights=verbs.needed(Right.USE, Vm.KIND),
+        summary="All that happened to a virtual machine, as XML (not in OpenNebula)",
+    )
+
+
+def _with_sample(call: Call, oid: int, body: str) -> str:
+    """Return the full form, with the current monitoring sample of an active VM."""
+    body = display.full(call, oid, body)
+    sample = call.reader.observed.samples.vms.get(oid)
+    if sample is None:
+        return body
+    head, _, rest = body.partition("<MONITORING/>")
+    if f"<STATE>{ACTIVE}<" not in head:
+        return body
+    return head.replace("<LAST_POLL>0<", f"<LAST_POLL>{sample.time}<") + sample.to_xml() + rest
+
+
+def brief(call: Call, oid: int) -> str:
+    """Return ``one.vm.info`` without what is joined to it: rules, schedules and earlier history."""
+    if (found := objects.read_body(call.reader, Vm.KIND, oid)) is None:
+        raise not_found(Vm.KIND.word, oid)
+    call.authorize(access.needs(Right.USE, found[0], Vm.KIND, lock=False))
+    return _with_sample(call, oid, sealing.shown(call, Vm, found[1]))
+
+
+def _with_history(call: Call, oid: int, body: str) -> str:
+    body = _with_sample(call, oid, body)
+    body = display.joined(call, oid, body)
+    return (_RECORDS + series.HISTORY.read(call.reader, oid)).join(body.rsplit(_RECORDS, 1))
+
+
+def _pool(  # noqa: PLR0917
+    call: Call, flag: int, start: int, end: int, state: int, query: str, *, extended: bool
+) -> Listing | Stream:
+    if not _ANY <= state <= _LAST_STATE:
+        raise wrong_parameter(f"Incorrect state filter {state}")
+    special = {_ANY: Condition(), _NOT_DONE: Condition("state != ?", State.DONE.value[:1])}
+    where = special.get(state, Condition("state = ?", (state,)))
+    page = range(2**31)
+    if query and end < lists.TO_END:  # A page of a search counts matches, not rows.
+        page, start, end = page[max(start, 0) :][:-end], lists.FROM_START, lists.TO_END
+    chosen = lists.choose(call, Vm.KIND, filter_flag=flag, start=start, end=end, where=where)
+    if query:
+        parts = partial(_search, call, chosen, Query(query), page, extended=extended)
+        return Stream(Vm.KIND.pool_root, parts)
+    return _listing(call, chosen, extended=extended)
+
+
+def _search(
+    call: Call, chosen: lists.Chosen, query: Query, page: range, *, extended: bool
+) -> Parts:
+    found, matches, size = list[str](), 0, 0
+    with closing(call.reader.scan(*chosen.objects())) as rows:
+        for key, stored in rows:
+            # Searches what the caller would be shown, so that a match reveals no secret.
+            oid, body = int(key or 0), sealing.shown(call, Vm, str(stored))
+            if query.matches(full := _with_sample(call, oid, body)):
+                if matches in page:
+                    found.append(full if extended else _short(call, oid, body))
+                if (matches := matches + 1) == page.stop:
+                    break
+            if (size := size + len(body)) >= _SEARCHED_AT_ONCE:
+                yield "".join(found)
+                found, size = [], 0
+    yield "".join(found)
+
+
+def _set(call: Call, ids: str, extended: bool) -> Listing:
+    words = [word.strip() for word in ids.split(",", 20_000)]
+    wanted = frozenset(int(word[:11]) for word in words if word.isdecimal())
+    chosen = lists.choose(call, Vm.KIND, where=Condition(f"oid IN ({access.numbers(wanted)})"))
+    return _listing(call, chosen, extended=extended)
+
+
+def _listing(call: Call, chosen: lists.Chosen, *, extended: bool) -> Listing:
+    if not extended and _has_short_forms(call):
+        return Listing(chosen._replace(source=display.SHORT_FORMS.name))
+    resource = replace(RESOURCE, show=_with_sample if extended else _short)
+    return Listing(chosen, partial(verbs.show_pool, call, resource), has_parts=True)
+
+
+def _has_short_forms(call: Call) -> bool:
+    # A value that was stored before oned.conf made it a secret is encrypted when it is shown.
+    secrets = sealing.encrypted_paths(call, Vm.KIND)
+    return display.MIGRATION.is_done(call) and not display.short_has_any(secrets)
+
+
+def _short(_call: Call, _oid: int, body: str) -> str:
+    return display.short(Vm.parse(body))
+
+
+def _log(call: Call, oid: int) -> str:
+    call.load_authorized(Vm, oid, Right.USE, lock=False)
+    return f"<LOG>{series.LOG.read(call.reader, oid)}</LOG>"

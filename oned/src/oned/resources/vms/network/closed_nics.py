@@ -1,0 +1,44 @@
+"""A VM's ERROR says so while a host has closed its NICs for lack of room for their rules."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.resources.secgroups.model import PORTS, WITHHELD, Ports
+from oned.resources.vms.history import notices
+from oned.resources.vms.model import Vm
+
+REASON = (
+    "the host has no room for more rules of this VM's owner. Use fewer rules there, or another host"
+)
+_NOTICE = "FIREWALL: The NICs are closed, because "
+
+
+def changing(call: Call, loaded: Iterable[Ports]) -> list[Ports]:
+    """Return the rows that a host has just closed or opened. Each needs ``confirm``."""
+    stored = ((row, PORTS.get(call.reader, row.vm, row.host_id)) for row in loaded)
+    return [row for row, old in stored if old and _is_closed(old) != _is_closed(row)]
+
+
+def confirm(call: Call, row: Ports) -> None:
+    """Store such a row together with its VM's notice."""
+    if (stored := PORTS.get(call.reader, row.vm, row.host_id)) and stored.body == row.body:
+        with Draft(call) as draft:
+            draft.put(PORTS, row)
+            vm = draft.edit(Vm, row.vm)
+            if _is_closed(row):
+                notices.show(draft, vm, _NOTICE, _NOTICE + REASON)
+            else:
+                follow_rows(draft, vm)
+
+
+def follow_rows(draft: Draft, vm: Vm) -> None:
+    """Remove the notice, unless a host still keeps the NICs closed."""
+    if not any(map(_is_closed, draft.find(PORTS, vm=vm.oid))):
+        notices.remove(vm, _NOTICE)
+
+
+def _is_closed(row: Ports) -> bool:
+    return row.is_confirmed == WITHHELD

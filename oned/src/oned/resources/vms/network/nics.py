@@ -1,0 +1,226 @@
+"""Resolves a VM's network interfaces, each with a lease."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import TypeAlias
+
+from oned.model.access.permissions import Right
+from oned.model.calls.access import needs
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error, internal_error, not_supported
+from oned.model.common import checks, references
+from oned.model.pools import objects
+from oned.resources.networks import bandwidth, definitions, leases, ranges
+from oned.resources.networks.model import Network
+from oned.resources.vms import attributes
+from oned.resources.vms.attributes import requirements
+from oned.resources.vms.capacity.dedicated import pci
+from oned.resources.vms.history import transitions
+from oned.resources.vms.machine import hardware
+from oned.resources.vms.model import Vm
+from oned.resources.vms.network import nic_links, routers, security
+from oned.template import Vector, types
+
+_NAMING = ("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME")
+DERIVED = (
+    *(*nic_links.DERIVED, *ranges.PORTS, "SHARED", "PCI_ID"),
+    *("ORDER", "PARENT_NETWORK_ID", "ATTACH", "ALIAS_IDS", "ALIAS_ID", "PARENT_ID"),
+)
+INHERITED = ("MTU", "METRIC", "METHOD", "GATEWAY", "DNS", "IP6_METRIC", "IP6_METHOD")
+
+_Nics: TypeAlias = Sequence[Mapping[str, str]]
+
+
+def resolve(draft: Draft, vm: Vm) -> dict[str, list[dict[str, str]]]:
+    """Take the leases of a new VM and return its NIC, PCI and NIC_ALIAS attributes."""
+    defaults = next(iter(attributes.take(vm, "NIC_DEFAULT")), {})
+    for key in _NAMING:
+        if key in defaults:
+            raise internal_error(f"Attribute {key} is not allowed inside NIC_DEFAULT.")
+    if defaults:
+        vm.spec.set("NIC_DEFAULT", Vector(defaults))
+    found = [
+        _first(draft, vm, number, nic) for number, nic in enumerate(attributes.take(vm, "NIC"))
+    ]
+    devices: list[dict[str, str]] = []
+    for given in attributes.take(vm, "PCI"):
+        devices.append(_pci(draft, vm, given, found, devices))
+    aliases: list[dict[str, str]] = []
+    for given in attributes.take(vm, "NIC_ALIAS"):
+        aliases.append(_alias(draft, vm, given, found, aliases, devices))
+    for nic in found:
+        nic.update(checks.given(alias_ids(nic["NIC_ID"], aliases)))
+    return {"NIC": found, "PCI": devices, "NIC_ALIAS": aliases}
+
+
+def resolve_another(draft: Draft, vm: Vm, name: str, written: Mapping[str, str]) -> dict[str, str]:
+    """Resolve a validated NIC, PCI or NIC_ALIAS for an existing VM, and take its lease."""
+    given = attributes.items(name, written)
+    if name == "NIC":
+        return _nic(draft, vm, _next_id(with_aliases(vm), "NIC_ID"), given)
+    found, aliases, devices = map(vm.spec.vectors, ("NIC", "NIC_ALIAS", "PCI"))
+    if name == "PCI":
+        return _pci(draft, vm, given, [*found, *aliases], devices)
+    return _alias(draft, vm, given, found, aliases, devices)
+
+
+def with_aliases(vm: Vm) -> list[Vector]:
+    """All that have a lease, including PCI devices with TYPE=NIC."""
+    connected = [nic for nic in vm.spec.vectors("NIC") if "NETWORK_ID" in nic]
+    return connected + vm.spec.vectors("NIC_ALIAS") + pci.nics(vm)
+
+
+def unconnected(vm: Vm) -> list[Vector]:
+    """The NICs with NETWORK_MODE = auto that have no network yet."""
+    return [nic for nic in vm.spec.vectors("NIC") if "NETWORK_ID" not in nic]
+
+
+def is_automatic(vm: Vm, given: Mapping[str, str]) -> bool:
+    """Whether the scheduler is to choose a NIC's network."""
+    nic = {**hardware.section(vm, "NIC_DEFAULT"), **given}
+    return nic.get("NETWORK_MODE") == "auto" and not (nic.get("NETWORK") or nic.get("NETWORK_ID"))
+
+
+def add_unconnected(draft: Draft, vm: Vm, given: dict[str, str]) -> None:
+    """Add an automatic NIC to a VM whose other NICs are connected."""
+    vm.spec.add("NIC", Vector(_first(draft, vm, _next_id(with_aliases(vm), "NIC_ID"), given)))
+
+
+def connect(draft: Draft, vm: Vm, number: int, network_id: int) -> Vector:
+    """Give an unconnected NIC its network and lease, and return it."""
+    old = next((nic for nic in unconnected(vm) if nic["NIC_ID"] == str(number)), None)
+    if old is None:
+        raise action_error(f"NIC {number} does not wait for a network (NETWORK_MODE = auto)")
+    kept = {key: old[key] for key in ("NAME", "ORDER", "ALIAS_IDS") if key in old}
+    new = Vector(_nic(draft, vm, number, {**old, "NETWORK_ID": str(network_id)}) | kept)
+    found = vm.spec.vectors("NIC")
+    vm.spec.remove("NIC")
+    for nic in found:
+        vm.spec.add("NIC", new if nic == old else nic)
+    return new
+
+
+def alias_ids(nic_id: str, aliases: _Nics) -> dict[str, str]:
+    """The item in which a NIC lists its aliases."""
+    return {"ALIAS_IDS": ",".join(it["NIC_ID"] for it in aliases if it["PARENT_ID"] == nic_id)}
+
+
+def _next_id(devices: _Nics, key: str) -> int:
+    return max((int(device[key]) for device in devices if key in device), default=-1) + 1
+
+
+def _pci(
+    draft: Draft, vm: Vm, given: dict[str, str], nics: _Nics, devices: _Nics
+) -> dict[str, str]:
+    device = pci.resolve(_next_id(devices, "PCI_ID"), given)
+    if not pci.is_nic(device):
+        return device
+    nic = _nic(draft, vm, _next_id([*nics, *devices], "NIC_ID"), device, pci_id=device["PCI_ID"])
+    # NIC_DEFAULT and the network's bridge and filters apply only to virtual NICs.
+    kept = {*device, *INHERITED, "NAME", "NIC_ID", "AR_ID", "CLUSTER_ID", "MAC", "VLAN_ID"}
+    return {key: it for key, it in nic.items() if key in kept or key.startswith(("IP", "NETWORK"))}
+
+
+def _alias(  # noqa: PLR0917
+    draft: Draft, vm: Vm, given: dict[str, str], nics: _Nics, aliases: _Nics, devices: _Nics
+) -> dict[str, str]:
+    carrier = next((nic for nic in nics if nic["NAME"] == given.get("PARENT")), None)
+    if carrier is None:
+        raise internal_error(
+            f"NIC named {given.get('PARENT', '')} not found for alias. Set PARENT to the NAME of a"
+            " NIC, such as NIC0"
+        )
+    parent = carrier["NIC_ID"]
+    number, name = _next_id([*nics, *aliases, *devices], "NIC_ID"), given.get("NAME", "")
+    siblings = [alias for alias in aliases if alias["PARENT_ID"] == parent]
+    if re.fullmatch(r"NIC[0-9]+_ALIAS[0-9]+", name):
+        name = f"_{name}"
+    alias = _nic(draft, vm, number, given | {"NAME": name or f"NIC{parent}_ALIAS{number}"})
+    transitions.warn(draft, vm, *security.alias_warnings(alias, carrier, given))
+    return alias | {"PARENT_ID": parent, "ALIAS_ID": str(_next_id(siblings, "ALIAS_ID"))}
+
+
+def _first(draft: Draft, vm: Vm, number: int, given: dict[str, str]) -> dict[str, str]:
+    """Resolve a NIC of a new VM, unless the scheduler is to choose its network."""
+    nic = {**hardware.section(vm, "NIC_DEFAULT"), **given}
+    if not is_automatic(vm, given):
+        return _nic(draft, vm, number, given)
+    with checks.within(f"NIC {number}"):
+        bandwidth.check(nic)
+        requirements.check_nic(nic)
+    choice = {key: nic.get(key, "") for key in ("NETWORK_MODE", "SCHED_REQUIREMENTS", "SCHED_RANK")}
+    own = checks.given(given | choice, without=DERIVED)
+    return own | {"NIC_ID": str(number), "NAME": _name(nic, number)}
+
+
+def _name(nic: Mapping[str, str], number: int) -> str:
+    name = nic.get("NAME", "")
+    return f"_{name}" if re.fullmatch(r"NIC[0-9]+", name) else name or f"NIC{number}"
+
+
+def _nic(
+    draft: Draft, vm: Vm, number: int, given: dict[str, str], *, pci_id: str = ""
+) -> dict[str, str]:
+    nic = checks.given({**hardware.section(vm, "NIC_DEFAULT"), **given}, without=DERIVED)
+    if pci_id:
+        nic["PCI_ID"] = pci_id
+    with checks.within(f"NIC {number}"):
+        bandwidth.check(nic)
+        network = _network(draft, vm, nic)
+    nic["NAME"] = _name(nic, number)
+    nic |= {"NIC_ID": str(number), "TARGET": f"one-{vm.oid}-{number}"}
+    nic = security.inherited(draft.call, network, _leased(draft, network, vm, nic), given)
+    return nic_links.inherited(draft.call, network, nic, given)
+
+
+def release(draft: Draft, vm: Vm) -> None:
+    """Free the leases."""
+    for nic in with_aliases(vm):
+        leases.release(draft, vm.oid, nic)
+
+
+def networks(call: Call, vm: Vm) -> list[Network]:
+    """Those of a VM, without any that was deleted after its range was removed by force."""
+    oids = sorted({int(nic["NETWORK_ID"]) for nic in with_aliases(vm)})
+    return [call.view(Network, it) for it in oids if objects.exists(call.reader, Network.KIND, it)]
+
+
+def _network(draft: Draft, vm: Vm, nic: dict[str, str]) -> Network:
+    if "NETWORK" not in nic and "NETWORK_ID" not in nic:
+        if nic.get("NETWORK_MODE") == "auto":
+            raise action_error(
+                "NETWORK_MODE = auto is not for aliases or PCI devices. Name a network"
+            )
+        raise not_supported("A NIC without NETWORK or NETWORK_ID")
+    network = draft.edit(Network, references.find_id(draft.call, Network.KIND, nic, vm.uid))
+    draft.call.authorize(needs(Right.USE, network, Network.KIND))
+    return network
+
+
+def _address(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dict[str, str]:
+    lease = leases.take(draft, network, vm.oid, nic)
+    items = {"AR_ID": str(lease.range.id)}
+    if lease.range.is_shared:
+        mac = definitions.random_mac(draft.call, nic["TARGET"])
+        items |= {"MAC": types.MAC.format(mac), "SHARED": "YES"}
+    return items | lease.range.address(lease.offset)
+
+
+def _leased(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dict[str, str]:
+    address = routers.connect(draft, vm, nic) or _address(draft, network, vm, nic)
+    inherited = {key: network.attribute(int(address["AR_ID"]), key) for key in INHERITED}
+    if network.is_reservation:
+        inherited["PARENT_NETWORK_ID"] = str(network.parent_id)
+    if "IP6" in address:  # Terraform reads these back. They are not leased, and have no effect.
+        inherited |= {key: nic.get(key, "") for key in ranges.SLAAC}
+    return {
+        **checks.given(inherited),
+        **checks.given(nic, without=ranges.ADDRESSES),
+        **address,
+        "NETWORK": network.name,
+        "NETWORK_ID": str(network.oid),
+        "CLUSTER_ID": ",".join(map(str, sorted(network.clusters))),
+    }

@@ -1,0 +1,70 @@
+"""one.vm.migrate, and the same for the scheduler."""
+
+from __future__ import annotations
+
+from oned.model.access.permissions import Right
+from oned.model.calls.access import needs
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error
+from oned.model.calls.registry import Parameter, Registry, Type, integer
+from oned.model.tables.levels import Level
+from oned.model.vm_states import State
+from oned.resources.datastores import Datastore
+from oned.resources.hosts.model import Host
+from oned.resources.vms import lifecycle
+from oned.resources.vms.ha import evacuation
+from oned.resources.vms.model import Vm
+from oned.resources.vms.operations.live_migrate import LiveMigrate
+from oned.resources.vms.operations.migrate import MODES, Migrate
+from oned.resources.vms.steps.migration.move import Move
+
+
+def register(registry: Registry) -> None:
+    with registry.since(Level.OPERATIONS):
+        registry.write(
+            "one.vm.migrate",
+            _migrate,
+            *(integer("id"), integer("host_id"), Parameter("live", Type.BOOLEAN)),
+            Parameter("enforce", Type.BOOLEAN, default=False),
+            Parameter("datastore_id", Type.INT, default=-1),
+            Parameter("type", Type.INT, default=0),
+            rights=("ADMIN VM", "MANAGE HOST"),
+            summary="Migrate live, or by checkpoint (0), poweroff (1) or poweroff-hard (2)",
+        )
+
+
+def _migrate(  # noqa: PLR0917
+    call: Call, oid: int, host_id: int, live: bool, enforce: bool, datastore_id: int, mode: int
+) -> int:
+    host, vm = call.load(Host, host_id), call.load(Vm, oid)
+    call.authorize(
+        needs(lifecycle.right(call, "migrate"), vm, Vm.KIND), needs(Right.MANAGE, host, Host.KIND)
+    )
+    if datastore_id != -1:
+        call.load_authorized(Datastore, datastore_id, Right.USE)
+    if mode not in MODES:
+        raise action_error(f"The type is {mode}, but must be 0 (save), 1 (poff) or 2 (poff-hard)")
+    if evacuation.has_fenced_home(call, vm):
+        if datastore_id not in (-1, vm.current_history.ds_id):
+            raise action_error("A VM cannot change its datastore while its host is fenced")
+        with Draft(call) as draft:
+            evacuation.move(draft, draft.update(vm), host, enforce=enforce, by=call.caller.uname)
+        return oid
+    move = choose(vm, live=live, mode=mode)
+    move.host_id, move.datastore_id, move.enforce = host_id, datastore_id, enforce
+    with Draft(call) as draft:
+        lifecycle.start(draft, draft.edit(Vm, oid), move)
+    return oid
+
+
+def choose(vm: Vm, *, live: bool, mode: int) -> Move:
+    """The operation that migrates a VM in its present state, still without a target."""
+    state = vm.lifecycle_state.without_backup
+    if state not in Migrate.KIND.begins_in:
+        why = ""
+        if state is State.UNKNOWN:
+            command = f"onehost fenced {vm.current_history.hid}"
+            why = f": the VM may still run on its host. If that is powered off, run '{command}'"
+        raise action_error(f"Migrate action is not available for state {state.name}{why}")
+    return LiveMigrate() if live and state is State.RUNNING else Migrate(mode=mode)

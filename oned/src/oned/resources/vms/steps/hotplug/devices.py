@@ -1,0 +1,204 @@
+"""Adds one DISK, NIC or PCI device to a deployed VM, or removes one."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Literal, TypeAlias
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error
+from oned.model.common import checks, sealing
+from oned.model.tables.levels import Level
+from oned.model.tables.orders import DUMMY
+from oned.resources import images
+from oned.resources.datastores import Datastore
+from oned.resources.hosts import Host
+from oned.resources.networks import leases
+from oned.resources.vms import attributes, bus_addresses, domain
+from oned.resources.vms.attributes.dedicated import PCI_MAX
+from oned.resources.vms.attributes.interfaces import ALIASES_MAX
+from oned.resources.vms.capacity.dedicated import pci
+from oned.resources.vms.contextualization import context
+from oned.resources.vms.definition import reused_ids, spec, spellings
+from oned.resources.vms.lifecycle import work
+from oned.resources.vms.machine import hardware
+from oned.resources.vms.model import Vm
+from oned.resources.vms.network import nics, routers
+from oned.resources.vms.origin import Origin
+from oned.resources.vms.storage import disks, volumes
+from oned.template import Template, Vector
+
+Name: TypeAlias = Literal["DISK", "NIC", "NIC_ALIAS", "PCI"]
+
+
+def find(vm: Vm, name: Name, number: int) -> Vector | None:
+    return next((it for it in vm.spec.vectors(name) if it[_id_key(name)] == str(number)), None)
+
+
+def get(vm: Vm, name: Name, number: int) -> Vector:
+    device = find(vm, name, number)
+    assert device is not None, f"VM {vm.oid} has no {name} {number}"
+    return device
+
+
+def add_disk(draft: Draft, vm: Vm, given: Vector, origin: Origin) -> int:
+    """Add a validated DISK, take its image, and return its ID."""
+    call = draft.call
+    _check_count(vm, "DISK", attributes.DISKS_MAX)
+    disk = disks.resolve_another(draft, vm, given, origin)
+    domain.check_disk(vm, disk)
+    if "IMAGE_ID" in disk:
+        _check_cluster(vm, disk, f"Image [{disk['IMAGE_ID']}]")
+    datastore = call.load(Datastore, vm.current_history.ds_id)
+    volumes.bind_disk(draft, vm, disk, datastore)
+    check_space(call, vm, disk, datastore)
+    drives = [work.drive(call, each) for each in vm.spec.vectors("DISK")]
+    hardware.set_item(vm, "OS", hardware.BOOT_DISKS, " ".join(domain.boot_disks(vm, drives)))
+    reused_ids.forget_disk(draft, vm, int(disk["DISK_ID"]), is_new=True)
+    if call.has(Level.SAFEGUARDS):
+        disk[disks.ATTACHED] = str(vm.current_history.seq)
+    _add(draft, vm, "DISK", disk, given)
+    return int(disk["DISK_ID"])
+
+
+def add_nic(draft: Draft, vm: Vm, name: Name, given: Vector) -> int:
+    """Add a validated NIC or NIC_ALIAS and its context, take its lease, and return its ID."""
+    _check_count(vm, name, attributes.NICS_MAX if name == "NIC" else ALIASES_MAX)
+    nic = nics.resolve_another(draft, vm, name, given)
+    _check_cluster(vm, nic, "Virtual network")
+    reused_ids.forget_nic(draft, vm, int(nic["NIC_ID"]))
+    _add(draft, vm, name, nic, given)
+    if name == "NIC_ALIAS":
+        _list_aliases(vm, nic["PARENT_ID"])
+    return int(nic["NIC_ID"])
+
+
+def add_pci(draft: Draft, vm: Vm, given: Vector) -> None:
+    """Add a validated PCI device. One with TYPE=NIC takes a lease."""
+    _check_count(vm, "PCI", PCI_MAX)
+    device = nics.resolve_another(draft, vm, "PCI", given)
+    if pci.is_nic(device):
+        _check_cluster(vm, device, "Virtual network")
+    _add(draft, vm, "PCI", device, given)
+    domain.check(draft.call, vm)
+
+
+def remove_pci(draft: Draft, vm: Vm, number: int) -> None:
+    device = _remove(draft.call, vm, "PCI", number)
+    context.remove_pci(vm, number)
+    if pci.is_nic(device):
+        leases.release(draft, vm.oid, device)
+
+
+def update_nic(vm: Vm, number: int, items: Mapping[str, str]) -> None:
+    """Set items of a NIC. Empty ones are removed."""
+    found, device = vm.spec.vectors("NIC"), get(vm, "NIC", number)
+    vm.spec.remove("NIC")
+    for nic in found:
+        vm.spec.add("NIC", Vector(checks.given({**nic, **items})) if nic == device else nic)
+
+
+def remove_disk(draft: Draft, vm: Vm, number: int) -> None:
+    """Remove a DISK, and release its image unless another disk has the same one."""
+    vm.snapshots.pop(number, None)
+    reused_ids.forget_disk(draft, vm, number)
+    image = _remove(draft.call, vm, "DISK", number).get("IMAGE_ID")
+    if image and all(disk.get("IMAGE_ID") != image for disk in vm.spec.vectors("DISK")):
+        images.release(draft, int(image), vm.oid)
+
+
+def remove_nic(draft: Draft, vm: Vm, number: int) -> None:
+    """Remove an alias, or a NIC with its aliases. Their context and leases go with them."""
+    if find(vm, "NIC_ALIAS", number):
+        nic = _remove(draft.call, vm, "NIC_ALIAS", number)
+        _list_aliases(vm, nic["PARENT_ID"])
+    else:
+        for alias in vm.spec.vectors("NIC_ALIAS"):
+            if alias["PARENT_ID"] == str(number):
+                remove_nic(draft, vm, int(alias["NIC_ID"]))
+        nic = _remove(draft.call, vm, "NIC", number)
+        reused_ids.forget_nic(draft, vm, number)
+    context.remove_nic(vm, nic)
+    leases.release(draft, vm.oid, nic)
+    routers.disconnect(draft, vm, nic)
+
+
+def mark(vm: Vm, name: Name, number: int | None) -> None:
+    """Set ATTACH=YES on this device alone. Clients show it as being attached or detached."""
+    found = vm.spec.vectors(name)
+    vm.spec.remove(name)
+    for device in found:
+        items = {key: value for key, value in device.items() if key != "ATTACH"}
+        is_marked = device[_id_key(name)] == str(number)
+        vm.spec.add(name, Vector(items | {"ATTACH": "YES"} if is_marked else items))
+
+
+def check_hotpluggable(vm: Vm, disk: Mapping[str, str]) -> None:
+    """Refuse a disk on a bus that QEMU cannot change while it runs."""
+    bus = disks.bus(vm, disk)
+    if bus in {"ide", "sata"} and vm.current_history.vm_mad != DUMMY:
+        raise action_error(
+            f"{disk['TARGET']} is on {bus.upper()}, and only virtio and SCSI disks can be attached"
+            " or detached while the VM runs. Power it off first"
+        )
+
+
+def _id_key(name: Name) -> str:
+    return f"{name.removesuffix('_ALIAS')}_ID"
+
+
+def _list_aliases(vm: Vm, parent_id: str) -> None:
+    update_nic(vm, int(parent_id), nics.alias_ids(parent_id, vm.spec.vectors("NIC_ALIAS")))
+
+
+def _add(draft: Draft, vm: Vm, name: Name, device: dict[str, str], given: Vector) -> None:
+    call, layout, old = draft.call, bus_addresses.current(vm), Template.stored(vm.spec)
+    vm.spec.add(name, Vector(device))
+    if name != "DISK" and "NIC_ID" in device:
+        context.add_nic(draft, vm, device)
+    bus_addresses.store(vm, layout)
+    spellings.record_last(vm, name, given, sealing.encrypted_paths(call, Vm.KIND))
+    sealing.check_own(call, Vm.KIND, vm.spec, old=old)
+    sealing.seal(draft, Vm.KIND, vm.spec, old=old)
+    _update_requirements(call, vm)
+    spec.check_size(vm)
+
+
+def _remove(call: Call, vm: Vm, name: Name, number: int) -> Vector:
+    device, found, layout = get(vm, name, number), vm.spec.vectors(name), bus_addresses.current(vm)
+    vm.spec.remove(name)
+    for other in found:
+        if other != device:
+            vm.spec.add(name, other)
+    layout.pop(bus_addresses.name(name.removesuffix("_ALIAS"), device), None)
+    bus_addresses.store(vm, layout)
+    spellings.forget(vm, name, found.index(device))
+    _update_requirements(call, vm)
+    return device
+
+
+def _update_requirements(call: Call, vm: Vm) -> None:
+    spec.set_automatic_requirements(vm, sorted(spec.clusters(call, vm) or ()))
+
+
+def _check_count(vm: Vm, name: Name, limit: int) -> None:
+    if len(vm.spec.vectors(name)) >= limit:
+        raise action_error(f"A VM can have at most {limit} {name} attributes")
+
+
+def _check_cluster(vm: Vm, device: Mapping[str, str], subject: str) -> None:
+    cluster = vm.current_history.cid
+    if str(cluster) not in device.get("CLUSTER_ID", "").split(","):
+        raise action_error(f"{subject} is not part of cluster [{cluster}]")
+
+
+def check_space(call: Call, vm: Vm, disk: Mapping[str, str], datastore: Datastore) -> None:
+    if reason := volumes.lack_of_space([disk], datastore):
+        raise action_error(reason)
+    host, needed = call.load(Host, vm.current_history.hid), volumes.host_mb([disk], datastore)
+    if host.share["MAX_DISK"] and needed > host.free.disk_mb:
+        raise action_error(
+            f"Not enough space on host [{host.oid}]: the disk needs {needed} MB,"
+            f" and {host.free.disk_mb} MB are free"
+        )

@@ -1,0 +1,61 @@
+"""Rights, input and errors of the methods that attach and detach devices."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Code, Failure, action_error
+from oned.model.calls.registry import Parameter, Registry, integer
+from oned.model.calls.template_argument import TemplateArgument
+from oned.model.common import verbs
+from oned.model.tables.levels import Level
+from oned.resources.vms import attributes, lifecycle
+from oned.resources.vms.definition.allocation import RESOURCE
+from oned.resources.vms.lifecycle import Operation
+from oned.resources.vms.model import Vm
+from oned.resources.vms.steps.hotplug.devices import Name
+from oned.template import Template
+
+
+def declare(
+    registry: Registry, name: str, handler: Callable[..., int], device: Parameter, summary: str
+) -> None:
+    rights = verbs.needed(Right.MANAGE, Vm.KIND)
+    with registry.since(Level.OPERATIONS):
+        registry.write(name, handler, integer("id"), device, rights=rights, summary=summary)
+
+
+def load(call: Call, oid: int, name: Name) -> Vm:
+    """In VM_*_OPERATIONS, ``disk-attach`` and ``nic-attach`` also stand for detaching."""
+    return call.load_authorized(Vm, oid, lifecycle.right(call, f"{name.lower()}-attach"))
+
+
+def read_device(call: Call, vm: Vm, name: Name, given: TemplateArgument) -> dict[str, str]:
+    """Validate a template that describes one device, and return that device as written."""
+    template = given.accept()
+    verbs.check_restricted(call, RESOURCE, template, called=name)
+    call.warn(*attributes.validate(replace(vm, template=template, spec=Template()), Template()))
+    device = template.vector(name)
+    if device is None or len(template) != 1:
+        raise action_error(f"The template must contain one {name} attribute, and nothing else")
+    return dict(device)
+
+
+def start(call: Call, oid: int, operation: Operation, refusal: str) -> int:
+    """Begin the operation. ``refusal`` begins the error for a VM in the wrong state."""
+    with Draft(call) as draft:
+        vm = draft.edit(Vm, oid)
+        if not lifecycle.accepts(draft, vm, operation):
+            raise action_error(f"{refusal} VM {oid}, wrong state {vm.lifecycle_state.name}.")
+        try:
+            lifecycle.start(draft, vm, operation)
+        except Failure as failure:
+            # OpenNebula reports the same faults as INTERNAL when it creates a VM.
+            if failure.code is Code.INTERNAL:
+                raise action_error(failure.text) from None
+            raise
+    return oid

@@ -1,0 +1,73 @@
+"""Builds the work of hotplug orders, and reads their results."""
+
+from __future__ import annotations
+
+from typing import Literal, TypeAlias
+
+from oned.agent.actions.devices import ChangeContext, Hotplug
+from oned.agent.actions.single_disks import DiskWork
+from oned.agent.protocol import Result
+from oned.resources.vms import bus_addresses
+from oned.resources.vms.domain import device_xml
+from oned.resources.vms.domain.device_xml import to_text
+from oned.resources.vms.lifecycle import Run, work
+from oned.resources.vms.machine import hardware
+from oned.resources.vms.machine.defaults import Defaults
+from oned.resources.vms.steps.hotplug import devices
+from oned.resources.vms.storage import disks, volumes
+
+UNPLUG_SECONDS = 60
+"""How long a guest may take to release a device."""
+
+_Action: TypeAlias = Literal["plug", "unplug", "find"]
+
+
+def volume(
+    run: Run, action: Literal["create-disk", "save-disk", "delete-disk"], disk_id: int
+) -> DiskWork:
+    reference = volumes.reference(run.call, devices.get(run.vm, "DISK", disk_id))
+    return DiskWork(action=action, machine=work.machine(run.call, run.vm), disk=reference)
+
+
+def disk(run: Run, action: _Action, disk_id: int) -> Hotplug:
+    vm, machine, layout = run.vm, work.machine(run.call, run.vm), bus_addresses.layout(run.vm)
+    drive = work.drive(run.call, devices.get(vm, "DISK", disk_id))
+    drive = drive._replace(disk=Defaults(run.call, vm).complete_disk(drive.disk))
+    is_scsi = disks.bus(vm, drive.disk) == "scsi"
+    return Hotplug(
+        action=action,
+        machine=machine,
+        device=to_text(device_xml.build_drive(vm, drive, machine, layout)),
+        controllers=[to_text(device_xml.build_scsi_controller(vm, layout))] if is_scsi else [],
+        nics=[],
+    )
+
+
+def nic(run: Run, action: _Action, nic_id: int) -> Hotplug:
+    vm, device = run.vm, devices.get(run.vm, "NIC", nic_id)
+    return Hotplug(
+        action=action,
+        machine=work.machine(run.call, vm),
+        device=to_text(device_xml.build_nic(vm, device, bus_addresses.layout(vm))),
+        controllers=[],
+        nics=[work.nic(device)],
+    )
+
+
+def context(run: Run) -> ChangeContext:
+    """Secrets stay encrypted, because the order is stored."""
+    vm, machine = run.vm, work.machine(run.call, run.vm)
+    variables = hardware.section(vm, "CONTEXT")
+    drive = device_xml.context_drive(variables)
+    return ChangeContext(
+        action="context",
+        machine=machine,
+        device=to_text(device_xml.build_drive(vm, drive, machine, bus_addresses.layout(vm))),
+        context_disk=drive.volume["name"],
+        context=dict(variables),
+    )
+
+
+def is_attached(found: Result, *, default: bool) -> bool:
+    """Read the result of ``find``, which has no answer if there is no domain."""
+    return bool(found.get("details", {}).get("attached", default))

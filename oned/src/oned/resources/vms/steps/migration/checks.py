@@ -1,0 +1,92 @@
+"""Refuses migrations that cannot succeed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import action_error, not_supported
+from oned.model.tables.orders import DUMMY
+from oned.resources.datastores import Datastore
+from oned.resources.hosts.model import OFFLINE, Host
+from oned.resources.vms.capacity import demand
+from oned.resources.vms.definition import spec
+from oned.resources.vms.lifecycle import deployment
+from oned.resources.vms.machine import architectures
+from oned.resources.vms.model import Vm
+from oned.resources.vms.steps.migration.tables import ROUTES
+from oned.resources.vms.storage import volumes
+
+
+def check_target(call: Call, vm: Vm, host: Host, datastore: Datastore) -> None:
+    now = vm.current_history
+    if host.state == OFFLINE:
+        raise action_error("Host is offline, cannot use it to deploy VM")
+    if host.target is None:
+        raise not_supported(f"VM_MAD {host.vm_mad}")
+    if (host.oid, datastore.oid) == (now.hid, now.ds_id):
+        raise action_error(f"VM is already running on host [{now.hid}] and datastore [{now.ds_id}]")
+    architectures.check(vm, host)
+    clusters = spec.clusters(call, vm)
+    if clusters is not None and host.cluster_id not in clusters:
+        raise action_error(
+            f"Cannot migrate VM [{vm.oid}] to host [{host.oid}]. Host is in cluster"
+            f" [{host.cluster_id}], and VM requires to be placed on cluster [{_ids(clusters)}]"
+        )
+    if not datastore.is_system:
+        raise action_error(f"datastore [{datastore.oid}] is not a system datastore.")
+    if datastore.oid != now.ds_id and not datastore.backend.can_migrate:
+        raise action_error("System datastore migration not supported by driver")
+    if datastore.backend != call.load(Datastore, now.ds_id).backend:
+        raise action_error("Cannot migrate to a system datastore with a different driver")
+    if reason := volumes.incompatibility(vm.spec.vectors("DISK"), datastore):
+        raise action_error(reason)
+    if host.cluster_id not in datastore.clusters:
+        raise action_error(
+            f"Cannot migrate VM [{vm.oid}] to host [{host.oid}] and system datastore"
+            f" [{datastore.oid}]. Host is in cluster [{host.cluster_id}], and the datastore is in"
+            f" cluster [{_ids(datastore.clusters)}]"
+        )
+
+
+def check_hypervisor(vm: Vm, host: Host, *, keeps_memory: bool) -> None:
+    """A guest can change between KVM and emulation when it boots. A dummy host has no disks."""
+    old, new = vm.current_history.vm_mad, host.vm_mad
+    if old != new and (keeps_memory or DUMMY in (old, new)):
+        hint = "" if DUMMY in (old, new) else ", unless the VM is powered off"
+        raise action_error(f"Cannot migrate from VM_MAD {old} to VM_MAD {new}{hint}")
+
+
+def check_capacity(vm: Vm, host: Host, datastore: Datastore) -> None:
+    if host.oid != vm.current_history.hid:
+        deployment.check_capacity(vm, host)
+    if datastore.oid != vm.current_history.ds_id and (
+        lack := volumes.lack_of_space(vm.spec.vectors("DISK"), datastore)
+    ):
+        raise action_error(lack)
+
+
+@contextmanager
+def counting_arrivals(draft: Draft, vm: Vm, new_cluster: int) -> Iterator[None]:
+    """Within the block, the quotas of a VM's owners include the VMs on their way to a cluster."""
+
+    def count_in(other: Vm, cluster: int) -> None:
+        with demand.recounted(draft, other, check=False):
+            other.current_history.cid = cluster
+
+    routes = draft.find(ROUTES, new_cluster=new_cluster) if new_cluster >= 0 else []
+    found = (draft.call.load(Vm, route.vm) for route in routes)
+    arriving = [
+        (it, it.current_history.cid) for it in found if it.uid == vm.uid or it.gid == vm.gid
+    ]
+    for other, _ in arriving:
+        count_in(other, new_cluster)
+    yield
+    for other, cluster in arriving:
+        count_in(other, cluster)
+
+
+def _ids(ids: Iterable[int]) -> str:
+    return ",".join(map(str, sorted(ids)))

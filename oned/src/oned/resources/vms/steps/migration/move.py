@@ -1,0 +1,144 @@
+"""The beginning and the end that all migrations have."""
+
+from __future__ import annotations
+
+from oned.agent.migration.protocol import Adopt, Arrival, Vacate
+from oned.agent.protocol import Result, Work
+from oned.model.vm_states import State
+from oned.resources.datastores import Datastore
+from oned.resources.hosts.model import Host
+from oned.resources.vms.capacity.dedicated import pci
+from oned.resources.vms.lifecycle import ABORT, COMMIT, FAIL, Next, Operation, Role, Run, step
+from oned.resources.vms.steps.migration import checks, orders
+from oned.resources.vms.steps.migration.tables import ROUTES, Route
+from oned.resources.vms.storage import volumes
+
+
+class Move(Operation):
+    """Base of the operations that give a VM another placement.
+
+    Attributes:
+        enforce: check the target's capacity.
+        migration: names this migration in the files of both hosts.
+        has_moved: the handover has happened, so the former target is the VM's home.
+        is_running: whether the guest runs in its home, as far as is known.
+    """
+
+    host_id: int = -1
+    datastore_id: int = -1
+    enforce: bool = False
+    migration: str = ""
+    has_moved: bool = False
+    is_running: bool = False
+    has_checkpoint: bool = False
+
+    def reserve(self, run: Run, *, keeps_memory: bool) -> None:
+        """Check the target, and book the VM there."""
+        call, vm = run.call, run.vm
+        if self.datastore_id == -1:
+            self.datastore_id = vm.current_history.ds_id
+        host, datastore = call.load(Host, self.host_id), call.load(Datastore, self.datastore_id)
+        checks.check_target(call, vm, host, datastore)
+        checks.check_hypervisor(vm, host, keeps_memory=keeps_memory)
+        if keeps_memory:
+            pci.check_memory_can_be_saved(vm)
+        if self.enforce:
+            checks.check_capacity(vm, host, datastore)
+        if datastore.backend.is_shared and datastore.oid != vm.current_history.ds_id:
+            size_mb = volumes.system_mb(vm.spec.vectors("DISK"))
+            run.draft.edit(Datastore, datastore.oid).debit(size_mb)
+        new_cluster = -1 if host.cluster_id == vm.current_history.cid else host.cluster_id
+        with checks.counting_arrivals(run.draft, vm, new_cluster):
+            run.place(Role.TARGET, host, datastore, keeps_memory=keeps_memory)
+        run.draft.put(ROUTES, Route(vm.oid, vm.current_history.hid, host.oid, new_cluster))
+        run.log("I", f"Migrating to host {host.name}, datastore {datastore.name}")
+        vm.template.remove("SCHED_MESSAGE")
+        # The time is part of it because a restored zone repeats epochs.
+        self.migration = f"{run.placement(Role.TARGET).epoch}-{call.now}"
+        self.is_running = run.began_in is State.RUNNING
+
+    def hand_over(self, run: Run) -> None:
+        """Make the target the VM's home. There is no way back from here."""
+        run.switch()
+        self.has_moved = True
+
+    @step(None)
+    def adopt(self, run: Run) -> Work:
+        """The target takes over the VM's volumes."""
+        return Adopt(
+            action="adopt",
+            machine=orders.machine(run, Role.HOME),
+            former_directory=orders.machine(run, Role.SOURCE)["directory"],
+            port=orders.new_port(run, Role.SOURCE, Role.HOME),
+        )
+
+    @adopt.result
+    def adopted(self, run: Run, result: Result) -> Next:
+        if result["outcome"] != "done":
+            return FAIL
+        self.is_running = result.get("running", self.is_running)
+        return self.leave(run)
+
+    def leave(self, run: Run) -> Next:
+        """End the placement that is not the VM's home. The VM does not wait for another host."""
+        run.draft.delete(ROUTES, run.vm.oid)
+        if orders.is_same_host(run, self._spare):
+            return self.clean_up
+        self._retire_spare(run)
+        return self.finish(run)
+
+    def give_up_guest(self, run: Run) -> Next:
+        """End at a fenced home, without the guest's memory. The VM's policy applies from there."""
+        self.is_running = self.has_checkpoint = False
+        self.abandon(run)
+        self._retire_spare(run)
+        return self.ending
+
+    def _retire_spare(self, run: Run) -> None:
+        works = [run.control("release", self._spare)]
+        if not orders.is_same_directory(run, self._spare):
+            works.append(self._deletion(run))
+        run.retire(self._spare, *works)
+
+    @step(None, on=lambda self: self._spare)
+    def clean_up(self, run: Run) -> Work:
+        """After a move within one host, delete the directory that is no longer used."""
+        return self._deletion(run)
+
+    @clean_up.result
+    def cleaned_up(self, run: Run, _result: Result) -> Next:
+        # A directory that could not be deleted is named in the VM's ERROR.
+        run.unplace(self._spare)
+        return self.finish(run)
+
+    def finish(self, _run: Run) -> Next:
+        """Continue once the VM has a single placement again."""
+        return self.ending
+
+    def commit(self, run: Run) -> State:
+        if self.is_running:
+            return State.RUNNING
+        if (record := run.vm.current_history).rstime and not record.retime:
+            run.stamp("retime")
+        return State.SUSPENDED if self.has_checkpoint else State.POWEROFF
+
+    def abort(self, run: Run) -> State:
+        self.abandon(run)
+        return self.commit(run)
+
+    def abandon(self, run: Run) -> None:
+        run.draft.delete(ROUTES, run.vm.oid)
+
+    @property
+    def ending(self) -> Next:
+        return COMMIT if self.has_moved else ABORT
+
+    @property
+    def _spare(self) -> Role:
+        return Role.SOURCE if self.has_moved else Role.TARGET
+
+    def _deletion(self, run: Run) -> Work:
+        machine = orders.machine(run, self._spare)
+        if self.has_moved:
+            return Vacate(action="vacate", machine=machine)
+        return Arrival(action="discard", machine=machine, migration=self.migration)

@@ -1,0 +1,73 @@
+"""The base of the operations on one disk's data."""
+
+from __future__ import annotations
+
+from oned.agent.actions.disk_contents import ChangeDisk, Verb
+from oned.agent.protocol import Result, Work
+from oned.model.calls.failures import action_error
+from oned.resources.images.snapshot_tree import Tree
+from oned.resources.vms.lifecycle import (
+    ABORT,
+    COMMIT,
+    COPY_SECONDS,
+    Next,
+    Operation,
+    Run,
+    step,
+    work,
+)
+from oned.resources.vms.steps.hotplug import devices
+from oned.resources.vms.steps.snapshots import records
+from oned.resources.vms.storage import disks, volumes
+from oned.template import Vector
+
+
+class DiskChange(Operation):
+    """One order changes the disk. If it fails, another one cleans up and reports what is there."""
+
+    disk_id: int
+
+    def disk(self, run: Run) -> Vector:
+        if (disk := devices.find(run.vm, "DISK", self.disk_id)) is None:
+            raise action_error("VM disk does not exist")
+        return disk
+
+    def tree(self, run: Run) -> Tree:
+        return records.tree(run.vm, self.disk_id)
+
+    def order(self, run: Run, action: Verb, snapshot: int = -1) -> ChangeDisk:
+        disk = self.disk(run)
+        wanted = ChangeDisk(
+            action=action,
+            machine=work.machine(run.call, run.vm),
+            disk=volumes.reference(run.call, disk),
+            device="" if disks.is_read_only(disk) else disk["TARGET"],
+        )
+        if snapshot >= 0:
+            wanted["snapshot"] = snapshot
+        return wanted
+
+    @step(None, seconds=COPY_SECONDS)
+    def settle(self, run: Run) -> Work:
+        """After an error or `recover --failure`: clean up, and inspect the disk."""
+        return self.order(run, "settle-disk")
+
+    @settle.result
+    def settled(self, run: Run, result: Result) -> Next:
+        if result["outcome"] not in ("done", "failed"):
+            return self.settle
+        return self.conclude(run, result) if "details" in result else ABORT
+
+    def after(self, result: Result) -> Next:
+        return COMMIT if result["outcome"] == "done" else self.settle
+
+    def conclude(self, _run: Run, _found: Result, /) -> Next:
+        """Continue with the disk's size and snapshots as the host found them."""
+        return ABORT
+
+    def recover(self, run: Run, *, success: bool) -> Next:
+        """A verdict cannot replace the work: `--success` repeats the step."""
+        return self.retry(run) if success else self.settle
+
+    def abandon(self, run: Run) -> None:
+        self.abort(run)

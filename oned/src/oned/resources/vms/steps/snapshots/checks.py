@@ -1,0 +1,71 @@
+"""Refuses changes of disks and snapshots before anything is ordered."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from oned.model.access.permissions import Right
+from oned.model.calls.failures import action_error
+from oned.resources import datastores
+from oned.resources.datastores import Datastore
+from oned.resources.datastores.backends import Backend
+from oned.resources.images import Image
+from oned.resources.vms.lifecycle import Run
+from oned.resources.vms.model import Vm
+from oned.resources.vms.steps.hotplug import devices
+from oned.resources.vms.storage import volumes
+
+SNAPSHOTS_MAX = 128
+"""Of all kinds in one VM. They are part of its row."""
+_NAME_MAX = 128
+
+
+def name(text: str) -> None:
+    if len(text) > _NAME_MAX or not text.isprintable() or "]]>" in text:
+        raise action_error(
+            f"The name of a snapshot must be one line of at most {_NAME_MAX} characters,"
+            " without ]]>"
+        )
+
+
+def count(vm: Vm) -> None:
+    of_disks = sum(len(tree.snapshots) for tree in vm.snapshots.values())
+    if of_disks + len(vm.spec.vectors("SNAPSHOT")) >= SNAPSHOTS_MAX:
+        raise action_error(f"A VM can have at most {SNAPSHOTS_MAX} snapshots. Delete one first")
+
+
+def no_system_snapshots(vm: Vm, action: str) -> None:
+    if "SNAPSHOT" in vm.spec:
+        raise action_error(
+            f"Cannot {action} while the VM has system snapshots, which are stored inside its"
+            f" disks. Delete them first: onevm snapshot-delete {vm.oid} ID"
+        )
+
+
+def image_rights(run: Run, disk: Mapping[str, str]) -> None:
+    """Changing a persistent disk changes its image, and the quota usage of that image's owner."""
+    if "PERSISTENT" in disk:
+        run.call.load_authorized(Image, int(disk["IMAGE_ID"]), Right.MANAGE)
+
+
+def backend(run: Run, disk: Mapping[str, str]) -> Backend:
+    """Return the backend that has a disk's data."""
+    return run.call.view(Datastore, _datastore_id(run.vm, disk)).backend
+
+
+def reserve_space(run: Run, disk: Mapping[str, str], size_mb: int) -> None:
+    """Refuse unless the storage of a disk has this much more space."""
+    call = run.call
+    datastore = call.load(Datastore, _datastore_id(run.vm, disk))
+    if "PERSISTENT" in disk or not datastore.is_system:
+        datastores.check_space(call, call.load(Datastore, int(disk["DATASTORE_ID"])), size_mb)
+    if datastore.is_system and not run.is_stored:
+        growth = {**disk, "SIZE": str(size_mb), "DISK_SNAPSHOT_TOTAL_SIZE": "0"}
+        devices.check_space(call, run.vm, growth, datastore)
+        if datastore.backend.is_shared:
+            run.draft.edit(Datastore, datastore.oid).debit(size_mb)
+
+
+def _datastore_id(vm: Vm, disk: Mapping[str, str]) -> int:
+    is_with_image = "IMAGE_ID" in disk and (volumes.is_in_place(disk) or volumes.is_pooled(disk))
+    return int(disk["DATASTORE_ID"]) if is_with_image else vm.current_history.ds_id

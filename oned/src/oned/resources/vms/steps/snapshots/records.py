@@ -1,0 +1,106 @@
+"""Keeps the sizes and snapshots of a VM's disks, and its system snapshots.
+
+A persistent image gets each change of its disk at once, so that its owner's quota is enforced.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from oned.agent.actions.system_snapshots import description_file
+from oned.agent.protocol import SNAPSHOTS_SUFFIX, Work
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.common import checks
+from oned.resources.images import snapshots
+from oned.resources.images.snapshot_tree import EMPTY, Tree
+from oned.resources.vms.definition import reused_ids
+from oned.resources.vms.model import Vm
+from oned.resources.vms.storage import disks, volumes
+from oned.template import Vector, types
+
+
+def tree(vm: Vm, disk_id: int) -> Tree:
+    return vm.snapshots.get(disk_id, EMPTY)
+
+
+def edit(vm: Vm, name: str, number: int, **items: str) -> Vector:
+    """Change the DISK or SNAPSHOT with this ID, and return it. An empty value removes its item."""
+    vectors = {int(it[f"{name}_ID"]): it for it in vm.spec.vectors(name)}
+    kept = {key: it for key, it in vectors[number].items() if key not in items}
+    vectors[number] = Vector(kept | checks.given(items))
+    vm.spec.remove(name)
+    for vector in vectors.values():
+        vm.spec.add(name, vector)
+    return vectors[number]
+
+
+def set_size(draft: Draft, vm: Vm, disk_id: int, size_mb: int, *, check: bool = False) -> None:
+    disk = edit(vm, "DISK", disk_id, SIZE=str(size_mb))
+    if "PERSISTENT" in disk:
+        with snapshots.recounted(draft, int(disk["IMAGE_ID"]), check=check) as image:
+            image.size = size_mb
+
+
+def set_tree(draft: Draft, vm: Vm, disk_id: int, new: Tree, *, check: bool = False) -> None:
+    vm.snapshots[disk_id] = new
+    disk = edit(vm, "DISK", disk_id, DISK_SNAPSHOT_TOTAL_SIZE=str(new.total_mb))
+    if "PERSISTENT" in disk:
+        with snapshots.recounted(draft, int(disk["IMAGE_ID"]), check=check) as image:
+            image.snapshots = new
+
+
+def discard_unsaved(draft: Draft, vm: Vm) -> None:
+    """Forget the changes that were deleted with the VM's volumes."""
+    system = [int(each["SNAPSHOT_ID"]) for each in vm.spec.vectors("SNAPSHOT")]
+    reused_ids.forget_snapshots(draft, vm, system)
+    vm.spec.remove("SNAPSHOT")
+    for disk in vm.spec.vectors("DISK"):
+        disk_id = int(disk["DISK_ID"])
+        if "PERSISTENT" not in disk:
+            if deleted := vm.snapshots.pop(disk_id, None):
+                reused_ids.forget_snapshots(draft, vm, deleted.ids, disk_id)
+                edit(vm, "DISK", disk_id, DISK_SNAPSHOT_TOTAL_SIZE="0")
+        elif volumes.save_target(draft.call, disk):
+            _restore_image(draft, vm, disk_id, disk)
+        else:  # The image has all changes, and a recreated VM starts from there.
+            next_id = str(tree(vm, disk_id).next_id or "")
+            edit(vm, "DISK", disk_id, ORIGINAL_SIZE=disk["SIZE"], ORIGINAL_NEXT_SNAPSHOT=next_id)
+
+
+def _restore_image(draft: Draft, vm: Vm, disk_id: int, disk: Mapping[str, str]) -> None:
+    if disk["SIZE"] != disk["ORIGINAL_SIZE"]:
+        set_size(draft, vm, disk_id, int(disk["ORIGINAL_SIZE"]))
+    if saved := vm.snapshots.get(disk_id):
+        first_new = types.Integer().read(disk.get("ORIGINAL_NEXT_SNAPSHOT", ""), 0)
+        for number in saved.ids:
+            if number >= first_new:
+                saved = saved.remove(number)
+        set_tree(draft, vm, disk_id, saved)
+
+
+def purging(call: Call, vm: Vm, work: Work, disk_id: int | None = None) -> Work:
+    """Make a save or deletion first remove system snapshots from one or all persistent disks."""
+    if not (names := [each["HYPERVISOR_ID"] for each in vm.spec.vectors("SNAPSHOT")]):
+        return work
+    persistent = (
+        volumes.reference(call, disk)
+        for disk in vm.spec.vectors("DISK")
+        if disk_id in (None, int(disk["DISK_ID"]))
+        and "PERSISTENT" in disk
+        and not disks.is_read_only(disk)
+    )
+    return {
+        **work,
+        "system_snapshots": [[it, names] for it in persistent if it["format"] == "qcow2"],
+    }
+
+
+def files(vm: Vm) -> list[str]:
+    """List the snapshots' files in the VM's directory, which must move with it."""
+    return [
+        f"{disks.file_name(disk)}{SNAPSHOTS_SUFFIX}/{number}"
+        for disk in volumes.files(vm.spec.vectors("DISK"))
+        if not volumes.is_in_place(disk)
+        for number in tree(vm, int(disk["DISK_ID"])).ids
+    ] + [description_file(each["HYPERVISOR_ID"]) for each in vm.spec.vectors("SNAPSHOT")]

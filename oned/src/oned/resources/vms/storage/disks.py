@@ -1,0 +1,207 @@
+"""Resolves a VM's disks, from images or volatile, and assigns their names in the guest."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from string import ascii_lowercase
+
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import internal_error
+from oned.model.common import checks
+from oned.resources import images
+from oned.resources.datastores import ceph
+from oned.resources.images import Image
+from oned.resources.images.attributes import OF_DISKS, stays_writable
+from oned.resources.vms import attributes
+from oned.resources.vms.machine import hardware
+from oned.resources.vms.model import Vm
+from oned.resources.vms.origin import Origin
+from oned.template import Template
+from oned.template.types import bare
+
+ATTACHED = "ATTACH_SEQ"
+"""The history record that an attach ended. It tells a disk from earlier ones with its DISK_ID."""
+
+DERIVED = (
+    *("DISK_ID", "ORDER", "SOURCE", "CLONE", "SAVE", "PERSISTENT", "CLONING", "IMAGE_STATE"),
+    *("RBD_NAME", ATTACHED, *ceph.SETTINGS),
+    *("DATASTORE", "DATASTORE_ID", "CLUSTER_ID", "TM_MAD", "DISK_TYPE", "ATTACH", "VOLUME_TYPE"),
+    *("CLONE_TARGET", "LN_TARGET", "ORIGINAL_SIZE", "SIZE_PREV", "DISK_SNAPSHOT_TOTAL_SIZE"),
+)
+"""Only the server sets these. They are dropped, not refused: clients copy disks from other VMs."""
+
+_IDE_LETTERS = "abcd"
+
+
+def resolve(
+    draft: Draft, vm: Vm, context: dict[str, str] | None, origin: Origin
+) -> list[dict[str, str]]:
+    """Take the images of a new VM and return its disks. The context gets DISK_ID and TARGET."""
+    disks = []
+    written = [disk for disk in vm.template.vectors("DISK") if attributes.items("DISK", disk)]
+    for number, given in enumerate(attributes.take(vm, "DISK")):
+        with checks.within(f"DISK {number}"):
+            disks.append(_disk(draft, vm, number, checks.given(given, without=DERIVED), origin))
+    system = [disk for disk in disks if _is_system(draft, disk)][:1]
+    cdroms = [disk for disk in disks if is_cdrom(disk)]
+    others = [disk for disk in disks if disk not in system and disk not in cdroms]
+    if context is not None:
+        context["DISK_ID"] = str(len(disks))
+        cdroms.append(context)
+    _assign_targets(vm, [*system, *cdroms, *others])
+    for disk in cdroms:
+        _check_cdrom(disk)
+    for disk in (*system, *others):
+        _check_read_only(draft, vm, disk, written[int(disk["DISK_ID"])], origin)
+    return disks
+
+
+def resolve_another(
+    draft: Draft, vm: Vm, written: Mapping[str, str], origin: Origin
+) -> dict[str, str]:
+    """Resolve a validated DISK for an existing VM, and take its image."""
+    present = [dict(disk) for disk in with_context(vm)]
+    number = max((int(disk["DISK_ID"]) for disk in present), default=-1) + 1
+    given = checks.given(attributes.items("DISK", written), without=DERIVED)
+    disk = _disk(draft, vm, number, given, origin)
+    if "CLONING" in disk:
+        raise internal_error(f"Cannot acquire image {disk['IMAGE_ID']}, it is locked")
+    if any(other["TARGET"] == disk.get("TARGET") for other in present):
+        raise internal_error(f"Target {disk['TARGET']} is already in use.")
+    _assign_targets(vm, [*present, disk])
+    if is_cdrom(disk):
+        _check_cdrom(disk)
+    else:
+        _check_read_only(draft, vm, disk, written, origin)
+    return disk
+
+
+def context_disk(context: Mapping[str, str]) -> dict[str, str]:
+    """Describe the context CD as a DISK."""
+    return {"TYPE": "CDROM", "DISK_ID": context["DISK_ID"], "TARGET": context["TARGET"]}
+
+
+def with_context(vm: Vm) -> list[Mapping[str, str]]:
+    """All disks of a resolved VM, including its context CD."""
+    return [*vm.spec.vectors("DISK"), *map(context_disk, vm.spec.vectors("CONTEXT"))]
+
+
+def _check_cdrom(disk: Mapping[str, str]) -> None:
+    if disk["TARGET"].startswith("vd"):
+        raise internal_error(f"A CD-ROM cannot be {disk['TARGET']}: use a TARGET with hd or sd")
+
+
+def _check_read_only(
+    draft: Draft, vm: Vm, disk: dict[str, str], written: Mapping[str, str], origin: Origin
+) -> None:
+    image = draft.edit(Image, int(disk["IMAGE_ID"])).template if "IMAGE_ID" in disk else Template()
+    origin.warnings.extend(f"Image of {disk['TARGET']}: {it}" for it in OF_DISKS.warnings(image))
+    source = written if written.get("READONLY") else image
+    if is_read_only(disk) and bus(vm, disk) in {"ide", "sata"}:
+        fault = f"The read-only disk {disk['TARGET']} needs virtio: set DEV_PREFIX=vd"
+        if not stays_writable(source):
+            raise internal_error(fault)
+        disk["READONLY"] = "NO"
+        origin.warnings.append(f"READONLY is ignored: {fault}")
+
+
+def has_image(disk: Mapping[str, str]) -> bool:
+    return bool(disk.get("IMAGE_ID") or disk.get("IMAGE"))
+
+
+def is_cdrom(disk: Mapping[str, str]) -> bool:
+    return disk.get("TYPE") in ("CDROM", "RBD_CDROM")
+
+
+def is_read_only(disk: Mapping[str, str]) -> bool:
+    """Release 0.2 stored other spellings of YES, and left those disks writable."""
+    return disk.get("READONLY", "").upper() == "YES"
+
+
+def total_mb(disk: Mapping[str, str]) -> int:
+    """The size of a disk with its snapshots, each at its full size."""
+    return int(disk["SIZE"]) + int(disk.get("DISK_SNAPSHOT_TOTAL_SIZE", 0))
+
+
+def file_name(disk: Mapping[str, str]) -> str:
+    """Of a disk or the context, in the VM's directory."""
+    return f"disk.{disk['DISK_ID']}"
+
+
+def bus(vm: Vm, disk: Mapping[str, str]) -> str:
+    prefix = disk["TARGET"][:2]
+    if prefix == "vd":
+        return "virtio"
+    if hardware.is_arm(vm):
+        return "scsi"
+    if hardware.is_q35(vm) and (prefix == "hd" or is_cdrom(disk)):
+        return "sata"
+    return "ide" if prefix == "hd" else hardware.effective(vm, "OS").get("SD_DISK_BUS", "scsi")
+
+
+def check_targets(vm: Vm) -> None:
+    """Refuse the targets that the machine's buses lack."""
+    _assign_targets(vm, [dict(disk) for disk in with_context(vm)])
+
+
+def _is_system(draft: Draft, disk: Mapping[str, str]) -> bool:
+    return "IMAGE_ID" in disk and draft.edit(Image, int(disk["IMAGE_ID"])).type == images.Type.OS
+
+
+def _disk(
+    draft: Draft, vm: Vm, number: int, disk: dict[str, str], origin: Origin
+) -> dict[str, str]:
+    disk["DISK_ID"] = str(number)
+    if has_image(disk):
+        disk = images.acquire(draft, vm, disk)
+        if "ORIGINAL_NEXT_SNAPSHOT" in disk:
+            vm.snapshots[number] = draft.edit(Image, int(disk["IMAGE_ID"])).snapshots
+        disk = attributes.items("DISK", disk)
+    else:
+        _volatile(disk, origin)
+    if not is_cdrom(disk):
+        disk.setdefault("DEV_PREFIX", draft.call.config.default_device_prefix)
+    if disk.get("IO") == "native" and disk.setdefault("CACHE", "none") not in {
+        "none",
+        "directsync",
+    }:
+        raise internal_error("IO=native needs CACHE=none or CACHE=directsync")
+    if disk.get("SERIAL", "").lower() == "auto":
+        disk["SERIAL"] = f"{vm.oid}-{number}"
+    return disk
+
+
+def _volatile(disk: dict[str, str], origin: Origin) -> None:
+    kind = disk["TYPE"] = bare(disk.get("TYPE", ""))
+    if kind.lower() not in {"fs", "swap"}:
+        raise internal_error(
+            f"Unknown disk type {kind[:20]}. Set IMAGE, IMAGE_ID, TYPE=fs or TYPE=swap"
+        )
+    if "SIZE" not in disk:
+        raise internal_error("A volatile disk needs a SIZE in MB")
+    if file_system := attributes.FILE_SYSTEM.read(disk.get("FORMAT", ""), ""):
+        del disk["FORMAT"]  # its meaning before OpenNebula 6
+        disk.setdefault("FS", file_system)
+        origin.warnings.append(f"DISK {disk['DISK_ID']}: FORMAT = {file_system} is read as FS.")
+    disk["FORMAT"] = (
+        "raw" if kind.lower() == "swap" else disk.get("FORMAT", disk.get("DRIVER", "raw"))
+    )
+    checks.validate(attributes.VOLATILE_DISK, disk)
+    disk |= checks.given(attributes.VOLATILE_DISK.canonical(disk))
+    disk |= {"DRIVER": disk["FORMAT"], "DISK_TYPE": "FILE", "SAVE": "NO"}
+
+
+def _assign_targets(vm: Vm, disks: list[dict[str, str]]) -> None:
+    """Given targets count first; the others get the lowest free letter, in this order."""
+    taken: set[str] = set()
+    for disk in sorted(disks, key=lambda disk: not disk.get("TARGET")):
+        prefix = disk.get("DEV_PREFIX") or ("sd" if hardware.is_express(vm) else "hd")
+        free = (prefix + letter for letter in ascii_lowercase if prefix + letter not in taken)
+        target = disk["TARGET"] = disk.get("TARGET") or next(free)
+        if target in taken:
+            raise internal_error(f"Two disks have defined the same target {target}")
+        if bus(vm, disk) == "ide" and target[2] not in _IDE_LETTERS:
+            raise internal_error(
+                f"IDE has only hda to hdd, not {target}: set DEV_PREFIX to sd or vd"
+            )
+        taken.add(target)

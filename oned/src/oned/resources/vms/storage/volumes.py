@@ -1,0 +1,278 @@
+"""Decides what a VM's disks are in a system datastore, where they count, and their XML."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, MutableMapping
+
+from lxml import etree
+
+from oned.agent.protocol import Disk, Location, Machine
+from oned.model.calls.call import Call
+from oned.model.calls.draft import WRITTEN, Draft
+from oned.model.calls.failures import action_error, not_supported
+from oned.model.common import checks
+from oned.model.tables.levels import Level
+from oned.model.tables.orders import DUMMY
+from oned.resources import images
+from oned.resources.datastores import Datastore
+from oned.resources.datastores.attributes import COMPATIBLE, IDS
+from oned.resources.datastores.backends import BY_TM_MAD
+from oned.resources.images import Image
+from oned.resources.vms.model import Vm
+from oned.resources.vms.storage import rbd, stored_files
+from oned.resources.vms.storage.disks import file_name, is_cdrom, is_read_only, total_mb
+from oned.resources.vms.storage.rbd import is_pooled as is_pooled  # noqa: PLC0414
+from oned.template import Vector
+
+_MODE = "TM_MAD_SYSTEM"
+
+
+def check_mode(call: Call, vm: Vm) -> None:
+    """Refuse a new VM whose TM_MAD_SYSTEM a leader of an earlier release would ignore."""
+    if backend := BY_TM_MAD.get(mode := vm.spec.get(_MODE).lower()):
+        call.require(backend.level, f"{_MODE} {mode}")
+
+
+def check_pooled_mode(vm: Vm) -> None:
+    """Refuse a new VM that asks for local copies of Ceph images."""
+    for disk in filter(is_pooled, vm.spec.vectors("DISK")):
+        mode = (disk.get(_MODE) or vm.spec.get(_MODE)).lower()
+        if mode in BY_TM_MAD and not BY_TM_MAD[mode].is_central:
+            raise not_supported(f"{_MODE} {mode} for the Ceph image {disk['IMAGE_ID']}")
+
+
+def bind(draft: Draft, vm: Vm, datastore: Datastore) -> None:
+    """Decide how each disk is created, when a VM is deployed. This may change its quota usage."""
+    if reason := _wrong_mode(vm, datastore):
+        raise action_error(reason)
+    if _MODE not in vm.spec:  # OpenNebula's schema requires it
+        vm.spec.set(_MODE, "local" if datastore.tm_mad == DUMMY else datastore.tm_mad)
+    disks = [dict(disk) for disk in vm.spec.vectors("DISK")]
+    vm.spec.remove("DISK")
+    for disk in disks:
+        bind_disk(draft, vm, disk, datastore)
+        vm.spec.add("DISK", Vector(disk))
+
+
+def bind_disk(draft: Draft, vm: Vm, disk: MutableMapping[str, str], datastore: Datastore) -> None:
+    """Record on a new DISK how it is created, so that later settings cannot reinterpret it."""
+    if reason := incompatibility([disk], datastore):
+        raise action_error(reason)
+    describe(draft.call, vm, disk, datastore)
+    if "IMAGE_ID" not in disk and draft.call.has(Level.SAFEGUARDS):
+        disk.update(datastore.disk_defaults | checks.given(disk))
+        disk.pop("TM_MAD", None)  # that of a recreated VM's former datastore
+    size_mb = system_mb([disk])
+    if size_mb if is_pooled(disk) else datastore.backend.is_shared:
+        draft.edit(Datastore, datastore.oid).debit(size_mb)
+
+
+def describe(call: Call, vm: Vm, disk: MutableMapping[str, str], datastore: Datastore) -> None:
+    """Set the items that say what a DISK is in a system datastore."""
+    backend, image = datastore.backend, image_of(call, disk)
+    disk.pop("VOLUME_TYPE", None)
+    if image and disk.get("FORMAT"):  # The former file of an imported disk may have had another.
+        disk.update(FORMAT=image.format, DRIVER=image.format)
+    rbd.bind(disk, vm.oid, datastore)
+    if is_pooled(disk):
+        return
+    if "IMAGE_ID" in disk:
+        disk["LN_TARGET"] = "SYSTEM"
+    if not backend.is_shared:
+        return
+    if image and (home := call.view(Datastore, image.datastore_id)).backend == backend:
+        disk["LN_TARGET"] = "NONE"
+        is_standalone = checks.is_yes(home.template, "QCOW2_STANDALONE")
+        if image.format in backend.thin_formats and not (is_in_place(disk) or is_standalone):
+            disk["VOLUME_TYPE"] = "THIN"
+
+
+@WRITTEN.of(Vm)
+def _name_datastore(draft: Draft, vm: Vm) -> None:
+    """Show on each volatile disk which system datastore has it, also after a migration."""
+    if vm.record is None or not draft.call.has(Level.SAFEGUARDS):
+        return
+    disks = vm.spec.vectors("DISK")
+    named = [it if "IMAGE_ID" in it else _located(draft.call, it, vm.record.ds_id) for it in disks]
+    if named != disks:
+        vm.spec.remove("DISK")
+        for disk in named:
+            vm.spec.add("DISK", disk)
+
+
+def _located(call: Call, disk: Vector, system_id: int) -> Vector:
+    """An RBD image stays in the datastore that it was created in."""
+    oid = disk["DATASTORE_ID"] if is_pooled(disk) and "DATASTORE_ID" in disk else str(system_id)
+    is_current = "TM_MAD" in disk and disk.get("DATASTORE_ID") == oid
+    if is_current or not (found := Datastore.load(call.reader, int(oid))):
+        return disk
+    items = {"DATASTORE": found.name, "DATASTORE_ID": oid, "TM_MAD": found.tm_mad}
+    return Vector({**disk, **items, "CLUSTER_ID": ",".join(map(str, sorted(found.clusters)))})
+
+
+def refusal(vm: Vm, datastore: Datastore) -> str:
+    """Why a system datastore cannot take a VM now; empty if it can."""
+    if stored_files.is_stored(vm):
+        return stored_files.datastore_refusal(vm, datastore)
+    disks = vm.spec.vectors("DISK")
+    return _wrong_mode(vm, datastore) or lack_of_space(disks, datastore)
+
+
+def lack_of_space(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> str:
+    """Empty if the disks fit at their full size. Local storage is part of a host's capacity."""
+    if not datastore.has_own_space:
+        return ""
+    disks = [disk for disk in disks if not _is_on_host(disk, datastore)]
+    if not datastore.total_mb:
+        return (
+            f"System datastore {datastore.oid} is not measured yet."
+            f" See: onedatastore show {datastore.oid}"
+        )
+    if system_mb(disks) > datastore.available_mb:
+        return f"Not enough space in system datastore {datastore.oid}"
+    return ""
+
+
+def is_native(vm: Vm, datastore: Datastore) -> bool:
+    """Whether each disk prefers this backend: by its TM_MAD_SYSTEM, or its image's TM_MAD."""
+    drivers = (
+        disk.get(_MODE) or (disk.get("TM_MAD", "") if "IMAGE_ID" in disk else "")
+        for disk in vm.spec.vectors("DISK")
+    )
+    return all(_suits(driver, datastore) for driver in drivers)
+
+
+def rank(vm: Vm, datastore: Datastore) -> tuple[bool, bool, int]:
+    """Sort the best system datastore first, for a deployment that names none."""
+    return bool(_wrong_mode(vm, datastore)), not is_native(vm, datastore), datastore.oid
+
+
+def incompatibility(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> str:
+    """Empty unless the datastore of a disk's image excludes this system datastore."""
+    for disk in disks:
+        if COMPATIBLE in disk and datastore.oid not in IDS.read(disk[COMPATIBLE], [datastore.oid]):
+            return (
+                f"System datastore {datastore.oid} is not in {COMPATIBLE} of datastore"
+                f" {disk.get('DATASTORE_ID')}"
+            )
+    return ""
+
+
+def _wrong_mode(vm: Vm, datastore: Datastore) -> str:
+    if _suits(mode := vm.spec.get(_MODE), datastore):
+        return incompatibility(vm.spec.vectors("DISK"), datastore)
+    return f"{_MODE} is {mode}, but system datastore {datastore.oid} has TM_MAD {datastore.tm_mad}"
+
+
+def _suits(driver: str, datastore: Datastore) -> bool:
+    return BY_TM_MAD.get(driver.lower(), datastore.backend) == datastore.backend
+
+
+def is_in_place(disk: Mapping[str, str]) -> bool:
+    """Whether the guest uses the image itself."""
+    return disk.get("LN_TARGET") == "NONE" and disk.get("CLONE") == "NO"
+
+
+def is_thick(disk: Mapping[str, str]) -> bool:
+    """Whether a disk's file is allocated in full. Ceph ignores SPARSE, as in OpenNebula."""
+    is_sparse = checks.is_yes(disk, "SPARSE", default=True)
+    return not (is_sparse or is_pooled(disk) or is_cdrom(disk) or is_read_only(disk))
+
+
+def is_cloned_in_pool(disk: Mapping[str, str]) -> bool:
+    """Whether it takes space in its image's datastore, rather than in the system datastore."""
+    return is_pooled(disk) and disk.get("CLONE") == "YES"
+
+
+def files(disks: Iterable[Mapping[str, str]]) -> list[Mapping[str, str]]:
+    """The disks that are in the VM's directory."""
+    return [disk for disk in disks if not is_pooled(disk)]
+
+
+def is_on_shared_storage(call: Call, vm: Vm) -> bool:
+    """Whether the disks of a deployed VM outlast its host. A CD-ROM can be copied again."""
+    if call.view(Datastore, vm.current_history.ds_id).backend.is_shared:
+        return True
+    disks = vm.spec.vectors("DISK")
+    return any(map(is_pooled, disks)) and all(map(is_cdrom, files(disks)))
+
+
+def system_mb(disks: Iterable[Mapping[str, str]]) -> int:
+    """The size to which these disks can grow in a system datastore."""
+    return sum(
+        total_mb(disk) for disk in disks if not (is_in_place(disk) or is_cloned_in_pool(disk))
+    )
+
+
+def host_mb(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> int:
+    """The space that they need on a host's own disk."""
+    return sum(total_mb(disk) for disk in disks if _is_on_host(disk, datastore))
+
+
+def _is_on_host(disk: Mapping[str, str], datastore: Datastore) -> bool:
+    """Also for a DISK that is not bound yet."""
+    if "IMAGE_ID" in disk:
+        return not (datastore.backend.is_shared or is_pooled(disk))
+    return not datastore.backend.is_central
+
+
+def image_of(call: Call, disk: Mapping[str, str]) -> Image | None:
+    """As it is now: one that was being imported when the VM was created had no format yet."""
+    return call.view(Image, int(disk["IMAGE_ID"])) if "IMAGE_ID" in disk else None
+
+
+def reference(call: Call, disk: Mapping[str, str]) -> Disk:
+    """Describe a bound DISK for its host."""
+    image = image_of(call, disk)
+    filesystem = "swap" if disk["TYPE"].lower() == "swap" else disk.get("FS", "")
+    volume = Disk(
+        name=file_name(disk),
+        source=images.location(call, image) if image else None,
+        format=disk.get("FORMAT") or (image.format if image else "raw"),
+        size_mb=int(disk["SIZE"]),
+        filesystem="" if image else filesystem,
+    )
+    if is_thick(disk) and call.has(Level.SAFEGUARDS):
+        volume["is_thick"] = True
+    if is_pooled(disk):
+        volume["volume"], volume["is_cdrom"] = rbd.location(call, disk), is_cdrom(disk)
+        volume["kind"] = "link" if is_in_place(disk) else "thin" if image else "copy"
+    elif is_in_place(disk):
+        volume["kind"] = "link"
+    # Release 0.2 stored any VOLUME_TYPE that a user wrote, but never this LN_TARGET.
+    elif disk.get("LN_TARGET") == "NONE" and disk.get("VOLUME_TYPE") == "THIN":
+        volume["kind"] = "thin"
+    elif image and image.snapshots.ids:
+        volume["snapshots"] = image.snapshots.ids
+    return volume
+
+
+def save_target(call: Call, disk: Mapping[str, str]) -> Location | None:
+    """The image to which a disk must be copied back before it is deleted, if any."""
+    if checks.is_yes(disk, "SAVE") and not is_in_place(disk) and (image := image_of(call, disk)):
+        return images.location(call, image)
+    return None
+
+
+def check_saving(call: Call, disks: Iterable[Mapping[str, str]]) -> None:
+    """Refuse to copy a disk back while its image's layers are being separated."""
+    for disk in disks:
+        if save_target(call, disk) and (image := image_of(call, disk)):
+            if image.is_locked and image.snapshots.next_id:
+                raise action_error(f"Image {image.oid} is still being adopted. Try again later")
+
+
+def add_source(node: etree._Element, machine: Machine, volume: Disk) -> None:
+    """Name a volume and its whole backing chain in libvirt's ``<disk>``."""
+    if "volume" in volume:
+        rbd.add_source(node, volume["volume"])
+        return
+    path, image = f"{machine['directory']}/{volume['name']}", volume["source"]
+    kind = volume.get("kind")
+    node.set("type", "file")
+    etree.SubElement(node, "source", file=image["path"] if image and kind == "link" else path)
+    if image and kind == "thin":
+        node = etree.SubElement(node, "backingStore", type="file")
+        etree.SubElement(node, "format", type=volume["format"])
+        etree.SubElement(node, "source", file=image["path"])
+    etree.SubElement(node, "backingStore")  # The chain ends here, whatever a file's header says.
